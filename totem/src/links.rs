@@ -427,10 +427,13 @@ impl Links {
         copies
     }
 
-    /// Largest plain packet that reaches all nodes without fragments, in bytes.
+    /// Largest plain packet that reaches all nodes without fragments, in bytes. It leaves space for
+    /// the envelope of relayed packets.
     #[must_use]
     pub fn mtu(&self) -> usize {
-        if self.is_single() { self.paths(0).map_or(0, Paths::mtu) } else { self.mtu }
+        let first = || self.paths(0).map_or(0, Paths::mtu);
+        let mtu = if self.is_single() { first() } else { self.mtu };
+        mtu.saturating_sub(self.relay.envelope_size())
     }
 
     // -- outputs ----------------------------------------------------------------------------

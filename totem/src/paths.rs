@@ -512,6 +512,12 @@ pub(crate) fn frame_header(packet: &[u8]) -> Option<([u8; 12], Seq, u32)> {
     Some((*ring, place, u32::from_be_bytes(*originator)))
 }
 
+/// Whether this is an answer to a probe of the ring, and not to one of a link.
+pub(crate) fn is_answer_to_ring(packet: &[u8]) -> bool {
+    let [a, b, ..] = NONCE_MARK.to_be_bytes();
+    packet.starts_with(&[KIND_SIGNAL, Signal::ANSWER]) && packet.get(2..4) != Some(&[a, b])
+}
+
 /// Derives a nonce that cannot be guessed without the salt.
 const fn scramble(salt: u64, number: u64) -> u64 {
     // Finalizer of SplitMix64 (Steele, Lea, Flood 2014).

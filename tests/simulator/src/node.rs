@@ -101,6 +101,9 @@ pub struct Node {
     forwarded: BTreeSet<(NodeId, Vec<u8>)>,
     /// This node has forwarded a packet to the same neighbour twice.
     loops: bool,
+    /// Number of packets that took a known route since the last look, and of those that were
+    /// flooded.
+    relayed: [u64; 2],
     clock: Clock,
     boot: u64,
     /// Epoch of the daemon, which identifies its incarnation to other nodes.
@@ -146,6 +149,7 @@ impl Node {
             installed: false,
             forwarded: BTreeSet::new(),
             loops: false,
+            relayed: [0; 2],
             clock: Clock { ppm: machine.clock_ppm, offset, stood: Duration::ZERO },
             boot: 0,
             epoch: 0,

@@ -46,6 +46,8 @@ pub struct Plan {
     pub disk: DurationRange,
     /// Delay between the expiry of a timer and its processing.
     pub lateness: DurationRange,
+    /// Processor time that a daemon needs to send or receive a packet.
+    pub packet_cost: Duration,
     /// Messages of the clients.
     pub traffic: Traffic,
     /// Time between two actions of the programs in process groups; `None` if there are none.

@@ -150,6 +150,7 @@ pub fn plain() -> Plan {
         calm,
         disk: fixed(2),
         lateness: DurationRange::NONE,
+        packet_cost: Duration::ZERO,
         traffic: Traffic { pause: fixed(1), burst: 1, safe: 0, long: 0, huge: 0 },
         programs: None,
         callback: 0,

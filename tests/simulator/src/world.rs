@@ -7,6 +7,7 @@
 //! - `world/evictions.rs` checks that only absent nodes are evicted.
 //! - `world/faults.rs` injects faults.
 //! - `world/groups.rs` runs the programs in process groups.
+//! - `world/load.rs` simulates busy processors.
 //! - `world/places.rs` delivers packets by address.
 //! - `world/relays.rs` passes relayed packets to their receivers.
 //! - `world/versions.rs` changes the configuration.
@@ -19,6 +20,7 @@ mod calm;
 mod evictions;
 mod faults;
 mod groups;
+mod load;
 mod places;
 pub mod progress;
 mod relays;
@@ -52,6 +54,7 @@ use crate::trace::{Detail, Trace};
 use crate::violation::Violation;
 
 use self::evictions::Absences;
+use self::load::Processor;
 use self::progress::Due;
 use self::versions::{Admin, HelperResult};
 use self::witness::{Witness, Word};
@@ -67,6 +70,10 @@ enum ScheduledEvent {
         to: usize,
         socket: Socket,
         parcel: Datagram,
+    },
+    /// A daemon reads the next packet that has arrived.
+    Read {
+        node: usize,
     },
     Alarm {
         node: usize,
@@ -165,6 +172,7 @@ pub struct World {
     order: u64,
     heap: BinaryHeap<Entry>,
     nodes: Vec<Node>,
+    processors: Vec<Processor>,
     network: Network,
     places: Option<Places>,
     meddler: Option<Attacker>,
@@ -212,6 +220,7 @@ impl World {
             order: 0,
             heap: BinaryHeap::new(),
             nodes,
+            processors: vec![Processor::new(); count],
             network,
             places: plan.homes.map(|_| Places::new(count)),
             meddler,
@@ -355,6 +364,7 @@ impl World {
         }
         match entry.what {
             ScheduledEvent::Arrive { to, socket, parcel } => self.arrive(to, socket, &parcel),
+            ScheduledEvent::Read { node } => self.read(node),
             ScheduledEvent::Alarm { node, boot, deadline } => self.alarm(node, boot, deadline),
             ScheduledEvent::Stored { node, boot, ticket } => self.stored(node, boot, ticket),
             ScheduledEvent::Hint { to, link, about } => self.hint(to, link, about),
@@ -393,6 +403,9 @@ impl World {
     fn alarm(&mut self, node: usize, boot: u64, deadline: Instant) {
         if self.nodes[node].boot() != boot {
             return;
+        }
+        if let Some(free) = self.busy_until(node) {
+            return self.schedule_at(free, ScheduledEvent::Alarm { node, boot, deadline });
         }
         if self.nodes[node].rings(deadline, self.now) {
             self.trace.fine(self.now, Some(node), || "timeout".into());
@@ -438,7 +451,7 @@ impl World {
             return;
         }
         match self.nodes[to].buffer(socket, parcel) {
-            None => self.receive(to, socket, parcel),
+            None => self.enqueue(to, socket, parcel),
             Some(true) => {}
             Some(false) => self.figures.count("packet dropped by a full buffer"),
         }

@@ -61,6 +61,14 @@ fn nobody_is_evicted_while_a_path_through_other_members_exists() {
     assert!(demanded > 50 * outcome.figures.seeds, "{demanded} messages were demanded");
 }
 
+/// Messages continue within 200 ms, although each packet costs processor time.
+#[test]
+fn busy_hosts_survive_the_failure_of_one_of_two_networks() {
+    let outcome = hold(Kind::Switches, 10);
+    let demanded = outcome.figures.faults["message demanded in time"];
+    assert!(demanded > 50 * outcome.figures.seeds, "{demanded} messages were demanded");
+}
+
 /// A ring without a broken path sends no packet through relays.
 #[test]
 fn relaying_costs_a_healthy_ring_nothing() {

@@ -68,6 +68,23 @@ const SEEDS: &[(Kind, u64, &str)] = &[
         12_490,
         "who only listened took a busy ring for an idle one, and sent tokens again late",
     ),
+    (Kind::Relays, 682, "an idle ring did not retransmit the token that a broken path had lost"),
+    (Kind::Relays, 836, "requests for the held token did not arrive"),
+    (Kind::Relays, 852, "a token was lost on one new broken path after the other"),
+    (Kind::Relays, 900, "the same"),
+    (Kind::Relays, 373, "false alarms delayed the next path check"),
+    (Kind::Relays, 464, "the same"),
+    (Kind::Relays, 494, "the same"),
+    (Kind::Relays, 559, "a restarted node joined late, because packets to it were not relayed"),
+    (Kind::Relays, 3_030, "the same after a pause"),
+    (Kind::Relays, 1_090, "probes that a broken path had lost were repeated too late"),
+    (Kind::Relays, 2_603, "a path failed 31 ms before a deadline"),
+    (Kind::Relays, 766, "rings were expected to merge without a path in both directions"),
+    (Kind::Relays, 934, "the same"),
+    (Kind::Relays, 767, "a node looked dead, because one of its packets in a path check was lost"),
+    (Kind::Relays, 2_198, "false alarms after a restart delayed the next path check"),
+    (Kind::Relays, 2_280, "a path that failed soon after a join was not relayed"),
+    (Kind::Relays, 1_889, "a node outside of the ring was expected to relay for its members"),
 ];
 
 #[test]

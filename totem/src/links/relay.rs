@@ -16,6 +16,7 @@ mod check;
 mod envelope;
 mod forward;
 mod glue;
+mod pending;
 mod repeats;
 mod route;
 
@@ -27,14 +28,14 @@ use bytes::Bytes;
 
 use self::check::{PathCheck, Step};
 use self::envelope::Envelope;
+use self::pending::Pending;
 use self::repeats::Repeats;
 use super::Action;
 use crate::ids::{NodeId, NodeSet};
 use crate::instant::Instant;
 use crate::planted;
 use crate::planted::Plant;
-use crate::seal::OVERHEAD;
-use crate::wire::{KIND_FRAME, KIND_JOIN};
+use crate::wire::{KIND_FRAME, KIND_JOIN, KIND_RELAY};
 
 /// A repaired path must work for this long before packets for the node are no longer relayed.
 const STABLE: Duration = Duration::from_secs(5);
@@ -42,6 +43,9 @@ const STABLE: Duration = Duration::from_secs(5);
 /// A path to a new node counts as broken only after this time, because the node may just be
 /// starting.
 const KNOWN: Duration = Duration::from_millis(400);
+
+/// The same if the node takes part in path checks.
+const CHECKED: Duration = Duration::from_millis(100);
 
 /// A node that others receive and this one does not is asked for after this time.
 const HIDDEN: Duration = Duration::from_millis(40);
@@ -70,6 +74,9 @@ const MAX_HOPS: u8 = 7;
 /// In larger clusters, flooded packets go to this many neighbours, which forward them only to the
 /// receiver.
 const SMALL_CLUSTER: usize = 8;
+
+/// The same for packets of the ring, which follow the routes a moment later.
+const TINY_CLUSTER: usize = 6;
 
 /// Clusters with more nodes do not relay. The packets of a path check grow with the square of the
 /// number of nodes. If busy hosts delay them, paths look broken, and the checks and relayed packets
@@ -135,6 +142,7 @@ pub(super) struct Relay {
     broken: BTreeMap<NodeId, Broken>,
     /// Nodes that may have missed packets, and until when packets to them are flooded.
     doubts: BTreeMap<NodeId, Instant>,
+    pending: Pending,
     check: PathCheck,
     /// Next neighbour on the route to each node, according to the last path check.
     routes: BTreeMap<NodeId, NodeId>,
@@ -161,7 +169,8 @@ impl Relay {
             known: BTreeMap::new(),
             broken: BTreeMap::new(),
             doubts: BTreeMap::new(),
-            check: PathCheck::new(),
+            pending: Pending::new(),
+            check: PathCheck::new(me),
             routes: BTreeMap::new(),
             detours: BTreeMap::new(),
             repeats: Repeats::new(),
@@ -177,6 +186,12 @@ impl Relay {
     /// A join was sent or received, so the nodes that take part may have changed.
     pub(super) const fn note_join(&mut self) {
         self.outdated = true;
+    }
+
+    /// A beacon arrived from a node that receives these others.
+    pub(super) fn note_beacon(&mut self, from: NodeId, heard: &NodeSet) {
+        let is_known = |node: &NodeId| *node == self.me || self.known.contains_key(node);
+        self.outdated |= !is_known(&from) || !heard.iter().all(is_known);
     }
 
     /// Evaluates a join of another node, which lists the nodes that its sender receives. A node
@@ -234,8 +249,9 @@ impl Relay {
         }
         planted!(self.plant, LossesNotChecked => return);
         self.check.request_urgently(now);
-        if self.broken.contains_key(&node) && !self.routes.contains_key(&node) {
-            // No node has reached it in the last check.
+        let is_dead = self.broken.contains_key(&node) && !self.routes.contains_key(&node);
+        // If all paths work, the losses have another reason, and a flood would make them worse.
+        if is_dead || self.broken.is_empty() && self.check.is_postponed(now) {
             return;
         }
         self.doubts.insert(node, now + DOUBT);
@@ -288,8 +304,7 @@ impl Relay {
                 Step::Hello => self.greet_all(actions),
                 Step::List => {
                     planted!(self.plant, ListsNotSent => continue);
-                    let list = envelope::list(self.check.number(), self.check.receives());
-                    self.flood(self.known.keys().copied().collect(), list, actions);
+                    self.send_list(actions);
                 }
                 Step::Evaluate => self.evaluate(now, actions),
             }
@@ -302,6 +317,22 @@ impl Relay {
         actions.extend(able.map(|&node| Action::Forward(node, hello.clone())));
     }
 
+    /// Sends the nodes whose hello has arrived to all others. If all paths work, one packet for
+    /// each node is enough.
+    fn send_list(&mut self, actions: &mut VecDeque<Action>) {
+        let list = envelope::list(self.check.number(), self.check.receives());
+        let receivers: NodeSet = self.known.keys().copied().collect();
+        if !receivers.is_subset(self.check.receives()) {
+            self.check.flood_lists();
+        }
+        if self.check.floods() {
+            return self.flood(receivers, list, actions);
+        }
+        let header = Envelope { flooded: false, hops: 0, receivers }.encode().freeze();
+        let envelopes = self.peers.able.iter().map(|&node| (node, header.clone())).collect();
+        self.wrap(envelopes, list, actions);
+    }
+
     /// Updates the broken paths of this node, and reports them to the operator.
     fn evaluate(&mut self, now: Instant, actions: &mut VecDeque<Action>) {
         for (&node, &known) in &self.known {
@@ -311,7 +342,9 @@ impl Relay {
                 {
                     broken.repaired.get_or_insert(now);
                 }
-            } else if now.since(known) >= KNOWN || self.peers.hidden.contains(&node) {
+            } else if now.since(known) >= if self.check.has_list(node) { CHECKED } else { KNOWN }
+                || self.peers.hidden.contains(&node)
+            {
                 let new = Broken { since: now, repaired: None, heard: None, reported: false };
                 let broken = self.broken.entry(node).or_insert(new);
                 if broken.repaired.take().is_some() {
@@ -328,6 +361,7 @@ impl Relay {
             !over
         });
         self.update_routes();
+        self.repeat_pending(actions);
         self.report(now, actions);
         if !self.broken.is_empty() && !planted!(self.plant, BrokenPathsNotChecked) {
             self.check.request(now, REFRESH);
@@ -361,9 +395,13 @@ impl Relay {
             return;
         }
         let from = if planted!(self.plant, ListsOfOthers) { self.me } else { from };
-        if let Some((number, receives)) = envelope::read_list(packet)
-            && self.check.note_list(from, number, receives)
-        {
+        let Some((number, receives)) = envelope::read_list(packet) else { return };
+        let is_missing = |node: &NodeId| *node != from && !receives.contains(node);
+        let is_complete = !is_missing(&self.me) && !self.known.keys().any(is_missing);
+        if !is_complete && number == self.check.number() && self.check.flood_lists() {
+            self.send_list(actions);
+        }
+        if self.check.note_list(from, number, receives) {
             self.evaluate(now, actions);
         }
     }
@@ -417,13 +455,8 @@ impl Relay {
         match packet.first() {
             Some(&KIND_FRAME) if !again => {
                 // The members retransmit missing frames, so only broken paths are worth a copy.
-                receivers.retain(|node| {
-                    self.broken.get(node).is_some_and(|broken| broken.repaired.is_none())
-                });
-                let header =
-                    Envelope { flooded: false, hops: MAX_HOPS, receivers: receivers.clone() };
-                let fits = header.encode().len() + OVERHEAD + packet.len() <= room;
-                if fits && !receivers.is_empty() {
+                receivers = self.unreached().collect();
+                if !receivers.is_empty() && packet.len() + self.envelope_size() <= room {
                     self.send_routed(&receivers, packet, actions);
                 }
                 return;
@@ -450,15 +483,19 @@ impl Relay {
         }
     }
 
-    /// Sends a frame that was retransmitted before to all nodes through all neighbours.
+    /// Sends a frame that was retransmitted before to all nodes through all neighbours, unless all
+    /// paths work.
     pub(super) fn flood_frame(
         &mut self,
         now: Instant,
         frame: &[u8],
         actions: &mut VecDeque<Action>,
     ) {
-        if !self.known.is_empty() {
-            self.check.request_urgently(now);
+        if self.known.is_empty() {
+            return;
+        }
+        self.check.request_urgently(now);
+        if !self.broken.is_empty() || !self.check.is_postponed(now) {
             self.flood(self.peers.able.clone(), Bytes::copy_from_slice(frame), actions);
         }
     }
@@ -482,6 +519,10 @@ impl Relay {
         let mut rest = receivers - &routed;
         if !doubted {
             rest.retain(|&node| {
+                // The only path to the node has been repaired.
+                if self.broken.get(&node).is_some_and(|broken| broken.repaired.is_some()) {
+                    return false;
+                }
                 let last = self.flooded.get(&(kind, node));
                 last.is_none_or(|last| now.since(*last) >= FLOOD_INTERVAL)
             });
@@ -518,7 +559,9 @@ impl Relay {
 
     fn flood(&mut self, receivers: NodeSet, packet: Bytes, actions: &mut VecDeque<Action>) {
         let able = &self.peers.able;
-        let small = able.len() < SMALL_CLUSTER;
+        // The lists of the path check must reach every node.
+        let is_list = packet.first() == Some(&KIND_RELAY);
+        let small = able.len() < if is_list { SMALL_CLUSTER } else { TINY_CLUSTER };
         // Different receivers use different neighbours.
         let start = receivers.first().copied().unwrap_or(self.me);
         let neighbours = able.range(start..).chain(able.range(..start));

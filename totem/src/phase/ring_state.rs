@@ -27,8 +27,8 @@ use crate::wire::{DraftFrame, MAX_HOLES, Packet, Token};
 /// The ring is idle after this many visits without new or missing frames.
 pub(crate) const IDLE_VISITS: u32 = 2;
 
-/// The token is held longer after this many visits without new or missing frames.
-const LONG_IDLE_VISITS: u32 = 40;
+/// The token is held longer after this many rotations without new or missing frames.
+const LONG_IDLE_ROTATIONS: u32 = 20;
 
 /// Number of tokens that are sent to both ports of the successor after a token was lost.
 const REDUNDANT_TOKENS: u32 = 64;
@@ -89,6 +89,12 @@ struct Forwarded {
 /// Frames to send after the token (accelerated ring).
 pub(crate) type PostToken = Vec<Bytes>;
 
+/// How long the token is held after this many idle rotations.
+fn hold_after(rotations: u32, timing: &Timing) -> Duration {
+    let max = if rotations < LONG_IDLE_ROTATIONS { timing.hold } else { 2 * timing.hold };
+    max.min(timing.token / 16).max(timing.hold)
+}
+
 impl RingState {
     pub(crate) fn new(local: &Local, ring: RingId, members: NodeSet, first: Seq) -> Self {
         let me = local.me();
@@ -136,10 +142,11 @@ impl RingState {
         self.idle_visits > IDLE_VISITS
     }
 
-    /// How long an idle ring holds the token. Longer if it has been idle for a while.
+    /// How long this member holds the token of an idle ring. Longer if the ring has been idle for a
+    /// while. The holder visits the token twice per rotation. The others must have counted enough
+    /// visits before, or they would retransmit the token while it is held.
     pub(crate) fn hold(&self, timing: &Timing) -> Duration {
-        let max = if self.idle_visits < LONG_IDLE_VISITS { timing.hold } else { 2 * timing.hold };
-        max.min(timing.token / 16).max(timing.hold)
+        hold_after(self.idle_visits / 2, timing)
     }
 
     /// Whether this member assigned the last sequence number. It is likely to send next, so it
@@ -328,7 +335,7 @@ impl RingState {
         }
         let timing = &local.config.timing;
         // The successor may hold the token, and clocks are not exact.
-        let rest = self.hold(timing) * 5 / 4;
+        let rest = hold_after(self.idle_visits + IDLE_VISITS, timing) * 5 / 4;
         let interval =
             if idle { rest + local.token_overdue() } else { local.token_retransmit_timeout() };
         let interval = interval.min(timing.token / 8);

@@ -65,6 +65,8 @@ impl Beacon {
 }
 
 impl Signal {
+    /// Type number of a request for the held token.
+    pub(crate) const HOLD_CANCEL: u8 = 1;
     /// Type number of a probe.
     pub(crate) const PROBE: u8 = 2;
     /// Type number of an answer.
@@ -72,7 +74,7 @@ impl Signal {
 
     pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, PacketError> {
         match reader.u8()? {
-            1 => reader.ring().map(Self::HoldCancel),
+            Self::HOLD_CANCEL => reader.ring().map(Self::HoldCancel),
             Self::PROBE => reader.u64().map(Self::Probe),
             Self::ANSWER => reader.u64().map(Self::Answer),
             4 => Ok(Self::CommitReceived(reader.ring()?, reader.u32()?)),
@@ -82,7 +84,7 @@ impl Signal {
 
     pub(super) fn write(self, writer: &mut Writer) {
         match self {
-            Self::HoldCancel(ring) => writer.kind(1, |writer| writer.ring(ring)),
+            Self::HoldCancel(ring) => writer.kind(Self::HOLD_CANCEL, |writer| writer.ring(ring)),
             Self::Probe(nonce) => writer.kind(Self::PROBE, |writer| writer.0.put_u64(nonce)),
             Self::Answer(nonce) => writer.kind(Self::ANSWER, |writer| writer.0.put_u64(nonce)),
             Self::CommitReceived(ring, hop) => writer.kind(4, |writer| {

@@ -213,12 +213,16 @@ impl Node {
             links.set_relay_peers(stack.relay_peers(local));
         }
         let Some(mut post) = self.post(now) else { return Vec::new() };
-        let mut forwarded = Vec::new();
+        let (mut forwarded, mut relayed) = (Vec::new(), [0; 2]);
         while let Some(next) = post.links.poll() {
             match next {
                 Action::Path(link, action) => post.act(link, action),
                 Action::Relay { envelopes, packet } => {
                     let sealed = post.crypto.seal(&packet);
+                    // Byte 2 of a header tells whether the packet is flooded. The path check always
+                    // floods its lists, which are packets of kind 8.
+                    let flooded = envelopes.iter().any(|(_, header)| header[2] == 1);
+                    relayed[usize::from(flooded)] += u64::from(packet[0] != 8);
                     for (neighbour, header) in envelopes {
                         post.relay(neighbour, &[header, sealed.clone()].concat());
                     }
@@ -241,6 +245,7 @@ impl Node {
             let id = packet[4..34 + 4 * usize::from(receivers)].to_vec();
             self.loops |= !self.forwarded.insert((neighbour, id));
         }
+        self.relayed = [0, 1].map(|kind| self.relayed[kind] + relayed[kind]);
         moved.into_iter().for_each(|(node, to)| self.relocate(node, to));
         if let Some(stack) = &mut self.stack {
             stack.set_path_mtu(fits);
@@ -283,6 +288,12 @@ impl Node {
     #[must_use]
     pub const fn loops(&self) -> bool {
         self.loops
+    }
+
+    /// Number of packets that took a known route since the last call, and of those that were
+    /// flooded.
+    pub fn take_relayed(&mut self) -> [u64; 2] {
+        core::mem::take(&mut self.relayed)
     }
 
     /// Counters of relayed packets.

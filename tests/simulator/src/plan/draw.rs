@@ -18,6 +18,7 @@ pub mod paused;
 pub mod relays;
 mod reloads;
 mod set_pieces;
+pub mod switches;
 pub mod torn;
 pub mod votes;
 
@@ -83,6 +84,7 @@ pub fn draw(seed: u64) -> Plan {
         calm: if rng.once_in(5) { Quality { loss: PERCENT / 2, ..calm } } else { calm },
         disk,
         lateness,
+        packet_cost: Duration::ZERO,
         traffic,
         programs: programs(seed),
         callback: 0,

@@ -2,7 +2,7 @@
 //! function below `draw/`.
 
 use super::Plan;
-use super::draw::{deaf, disks, draw, links, moving, paused, relays, torn, votes};
+use super::draw::{deaf, disks, draw, links, moving, paused, relays, switches, torn, votes};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
@@ -20,6 +20,8 @@ pub enum Kind {
     Paused,
     /// Some nodes cannot reach each other directly, in one or both directions.
     Relays,
+    /// Eight busy hosts lose one of two networks.
+    Switches,
     /// Recoveries are interrupted again and again.
     Torn,
     /// Every node expects a different number of votes.
@@ -36,7 +38,7 @@ pub enum Kind {
 
 impl Kind {
     /// All kinds, with their names on the command line.
-    pub const ALL: [(&str, Self); 13] = [
+    pub const ALL: [(&str, Self); 14] = [
         ("usual", Self::Usual),
         ("deaf", Self::Deaf),
         ("disks", Self::Disks),
@@ -44,6 +46,7 @@ impl Kind {
         ("moving", Self::Moving),
         ("paused", Self::Paused),
         ("relays", Self::Relays),
+        ("switches", Self::Switches),
         ("torn", Self::Torn),
         ("mismatched", Self::Mismatched),
         ("operated", Self::Operated),
@@ -67,6 +70,7 @@ impl Kind {
             Self::Moving => moving::moving(seed),
             Self::Paused => paused::paused(seed),
             Self::Relays => relays::relays(seed),
+            Self::Switches => switches::switches(seed),
             Self::Torn => torn::torn(seed),
             Self::Mismatched => votes::mismatched(seed),
             Self::Operated => votes::operated(seed),

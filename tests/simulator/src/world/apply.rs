@@ -56,6 +56,7 @@ impl World {
             self.sessions(node, told);
             let letters = self.nodes[node].tend(self.now);
             self.post(node, letters);
+            self.note_relayed(node);
             if self.nodes[node].loops() {
                 self.fail("relayed packets do not loop", &Breach::of(node), "forwarded twice");
             }
@@ -285,7 +286,8 @@ impl World {
     pub(super) fn carry(&mut self, from: usize, to: usize, socket: Socket, bytes: &Bytes) {
         self.figures.packets += 1;
         let packet = Departure { from, to, socket, size: bytes.len() };
-        let arrivals = self.network.route(self.now, packet, &mut self.figures);
+        let leaves = self.departure(from);
+        let arrivals = self.network.route(leaves, packet, &mut self.figures);
         for at in arrivals.into_iter().flatten() {
             let source = self.places.as_ref().and_then(|places| places.at(from));
             let parcel = Datagram { from, bytes: bytes.clone(), genuine: true, source };
@@ -389,6 +391,7 @@ impl World {
 
     fn message(&mut self, node: usize, from: NodeId, guarantee: Guarantee, payload: &Bytes) {
         self.figures.messages += 1;
+        self.note_delivery(node);
         self.figures.bytes += u64::try_from(payload.len()).expect("sizes have 64 bits at most");
         let sender = self.nodes.iter().position(|other| other.id() == from);
         let (Some(message), Some(from)) = (message::decode(payload), sender) else {

@@ -32,6 +32,7 @@ impl World {
             return self.post_by_address(from, letters);
         }
         for OutgoingPacket { socket, to, bytes, .. } in letters {
+            self.spend(from);
             match to {
                 Some(to) => self.carry_one(from, to, socket, &bytes),
                 None => {
@@ -56,6 +57,9 @@ impl World {
         let apart = !self.has_network_per_pair();
         self.note_connectivity();
         self.network.lay(cable);
+        if cable.most == 0 {
+            self.note_path_failure();
+        }
         self.note_connectivity();
         if self.has_common_network() {
             self.start_stability_check();

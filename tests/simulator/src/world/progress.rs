@@ -32,6 +32,9 @@ const MAX_DISK_RECOVERY: Duration = Duration::from_millis(2_000);
 /// Maximum delivery time when a link fails and another one works.
 const MAX_FAILOVER: Duration = Duration::from_millis(100);
 
+/// The same for busy hosts.
+const MAX_BUSY_FAILOVER: Duration = Duration::from_millis(200);
+
 /// Time to merge after the network was repaired. Each partition may have failed to merge before,
 /// and waits a few token timeouts between two attempts.
 const TOKENS_TO_MERGE: u32 = 7;
@@ -45,6 +48,8 @@ pub(super) struct Due {
     group: NodeIndexSet,
     /// The message is not checked if something has changed since this time.
     since: Instant,
+    /// The deadline was extended, because a path failed while the message was on its way.
+    extended: bool,
 }
 
 impl World {
@@ -103,15 +108,19 @@ impl World {
         // With a pause grace, a message may take a token timeout.
         let brief = if timing.grace > timing.token { timing.token } else { brief };
         let redundant = self.network.links() > 1 || self.plan.relays;
-        let brief = if redundant { brief.min(MAX_FAILOVER) } else { brief };
+        let busy = !self.plan.packet_cost.is_zero();
+        let failover = if busy { MAX_BUSY_FAILOVER } else { MAX_FAILOVER };
+        let brief = if redundant { brief.min(failover) } else { brief };
         let group = if self.now < settled { NodeIndexSet::of(node) } else { group };
-        let due = Due { message, group, since: self.disturbed };
+        // A node that joins later does not get the message.
+        let group = self.concerned(group, node);
+        let due = Due { message, group, since: self.disturbed, extended: false };
         self.schedule_at(settled.max(self.now) + brief, ScheduledEvent::Due(due));
     }
 
     /// Checks that a message has arrived.
     pub(super) fn due(&mut self, due: Due) {
-        let Due { message, group, since } = due;
+        let Due { message, group, since, extended } = due;
         if self.is_healing() || self.disturbed != since {
             return;
         }
@@ -122,6 +131,12 @@ impl World {
         }
         let group = self.concerned(group, message.sender);
         if let Some(node) = group.iter().find(|node| !history.has_delivered(*node, message)) {
+            // Each fault has its own time. One extension shows that the ring gets ahead of them.
+            let detected = self.path_failed() + MAX_FAILOVER;
+            if self.plan.relays && !extended && self.now < detected {
+                let due = Due { extended: true, ..due };
+                return self.schedule_at(detected, ScheduledEvent::Due(due));
+            }
             let detail = format!("{group:?} are connected, nothing changed since {since}");
             let breach =
                 Breach { nodes: vec![message.sender, node], messages: vec![message], detail };
@@ -154,7 +169,7 @@ impl World {
             node.is_up() && !node.is_paused() && !node.disk.may_block()
         };
         let running: Vec<usize> = (0..self.nodes.len()).filter(runs).collect();
-        let relayed = self.is_connected_by_relays();
+        let relayed = self.is_connected_by_relays() && self.can_merge();
         let whole = |a, b| relayed || (0..self.network.links()).any(|link| self.joins(link, a, b));
         let mut groups: Vec<NodeIndexSet> = vec![NodeIndexSet::EMPTY];
         for &node in &running {

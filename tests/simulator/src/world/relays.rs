@@ -64,19 +64,48 @@ impl World {
 
     /// Whether relaying connects all running nodes.
     pub(super) fn is_connected_by_relays(&self) -> bool {
-        if !self.plan.relays {
-            return false;
-        }
+        let is_open = |link, from, to| self.network.is_open(link, from, to);
+        self.plan.relays && self.is_connected(self.all(), is_open)
+    }
+
+    /// Whether relaying connects the members of each ring. Other nodes do not relay for them.
+    pub(super) fn are_rings_connected(&self) -> bool {
+        let history = self.checks.history();
+        let rings = (0..self.nodes.len()).filter_map(|node| history.local_ring(node));
+        let mut rings = rings.filter_map(|local| history.rings.get(&local.ring));
+        let is_open = |link, from, to| self.network.is_open(link, from, to);
+        rings.all(|ring| self.is_connected(ring.members, is_open))
+    }
+
+    fn all(&self) -> NodeIndexSet {
+        (0..self.nodes.len()).collect()
+    }
+
+    /// Whether the running nodes are one ring, or can form one. A node learns the features of
+    /// another one from answers, so two rings merge only over a path that works in both directions.
+    pub(super) fn can_merge(&self) -> bool {
+        let is_open =
+            |from, to| (0..self.network.links()).any(|link| self.network.is_open(link, from, to));
+        let both_open = |_, a, b| is_open(a, b) && is_open(b, a);
+        self.is_operational() || self.is_connected(self.all(), both_open)
+    }
+
+    /// Whether there is a chain of open paths from each of these nodes to every other one. Nodes
+    /// that do not run are ignored.
+    fn is_connected(
+        &self,
+        nodes: NodeIndexSet,
+        is_open: impl Fn(usize, usize, usize) -> bool,
+    ) -> bool {
         let runs = |node: &usize| self.nodes[*node].is_up() && !self.nodes[*node].is_paused();
-        let all: NodeIndexSet = (0..self.nodes.len()).filter(runs).collect();
+        let all: NodeIndexSet = nodes.iter().filter(runs).collect();
         let reached = |from: usize| {
             let mut reached = NodeIndexSet::of(from);
             loop {
                 let next = all.iter().find(|&to| {
-                    let is_open = |from| {
-                        (0..self.network.links()).any(|link| self.network.is_open(link, from, to))
-                    };
-                    !reached.has(to) && reached.iter().any(is_open)
+                    let reaches =
+                        |from| (0..self.network.links()).any(|link| is_open(link, from, to));
+                    !reached.has(to) && reached.iter().any(reaches)
                 });
                 let Some(next) = next else { break reached };
                 reached.insert(next);

@@ -108,6 +108,7 @@ impl World {
 
     pub(super) fn heal(&mut self) {
         self.trace.story(self.now, None, || "everything is repaired".into());
+        self.check_routes();
         self.triggers.clear();
         self.network.join();
         self.network.set_all(self.plan.calm);

@@ -2,9 +2,9 @@
 //!
 //! The first node that loses packets sends a numbered hello to every other node. A node that
 //! receives a hello with a new number does the same, so the check spreads over all working paths.
-//! Shortly afterwards, each node floods the list of nodes whose hello has arrived. All nodes then
-//! have the same directed graph. One-way faults need no special treatment, and a dead node sends no
-//! list, so no route leads to it.
+//! Shortly afterwards, each node sends the list of nodes whose hello has arrived. If a hello is
+//! missing anywhere, all nodes flood their lists. All nodes then have the same directed graph.
+//! One-way faults need no special treatment. A dead node sends no list, so no route leads to it.
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;
@@ -23,8 +23,11 @@ const DURATION: Duration = Duration::from_millis(35);
 const CORRECTION_DELAY: Duration = Duration::from_millis(5);
 
 /// Interval between two checks. While losses continue and checks find no reason, it doubles.
-const MIN_INTERVAL: Duration = Duration::from_millis(100);
+const MIN_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Losses have ended if they requested no check for this long. The next one starts immediately.
+const QUIET: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stage {
@@ -51,17 +54,23 @@ pub(super) enum Step {
 
 #[derive(Debug)]
 pub(super) struct PathCheck {
+    me: NodeId,
     number: u64,
     started: Option<Instant>,
     stage: Stage,
     /// Time of the next step.
     due: Option<Instant>,
-    /// When to start the next check.
+    /// When to start the next check, and whether because of losses.
     next: Option<Instant>,
+    next_urgent: bool,
+    /// This node requested the current check because of losses.
+    urgent: bool,
     /// Nodes whose hello has arrived.
     receives: NodeSet,
     /// Whether the list that was sent last is complete.
     listed: bool,
+    /// A hello is missing somewhere, so lists may not arrive directly.
+    floods: bool,
     /// The lists of the current check, by receiver.
     lists: BTreeMap<NodeId, NodeSet>,
     /// The lists of the last complete check.
@@ -69,22 +78,29 @@ pub(super) struct PathCheck {
     /// When this node last started a check because of losses, and the interval to the next one.
     last_urgent: Option<Instant>,
     interval: Duration,
+    /// When losses last requested a check.
+    requested: Option<Instant>,
 }
 
 impl PathCheck {
-    pub(super) const fn new() -> Self {
+    pub(super) const fn new(me: NodeId) -> Self {
         Self {
+            me,
             number: 0,
             started: None,
             stage: Stage::Idle,
             due: None,
             next: None,
+            next_urgent: false,
+            urgent: false,
             receives: NodeSet::new(),
             listed: true,
+            floods: false,
             lists: BTreeMap::new(),
             graph: BTreeMap::new(),
             last_urgent: None,
             interval: MIN_INTERVAL,
+            requested: None,
         }
     }
 
@@ -103,6 +119,11 @@ impl PathCheck {
         self.graph.get(&to).is_some_and(|receives| receives.contains(&from))
     }
 
+    /// Whether the node took part in the last check.
+    pub(super) fn has_list(&self, node: NodeId) -> bool {
+        self.graph.contains_key(&node)
+    }
+
     /// Starts a check `after` this time.
     pub(super) fn request(&mut self, now: Instant, after: Duration) {
         let earliest = self.started.map_or(now, |started| started + MIN_INTERVAL);
@@ -112,11 +133,21 @@ impl PathCheck {
 
     /// Starts a check soon, because packets were lost.
     pub(super) fn request_urgently(&mut self, now: Instant) {
+        if self.requested.replace(now).is_some_and(|last| now.since(last) >= QUIET) {
+            self.interval = MIN_INTERVAL;
+        }
+        self.next_urgent = true;
         let earliest = self.last_urgent.map_or(now, |last| last + self.interval);
         self.request(now, earliest.since(now));
         if self.last_urgent.is_none_or(|last| last + self.interval <= now) {
             self.last_urgent = Some(now);
         }
+    }
+
+    /// Whether the last checks found no reason for the losses, so that the next one has to wait.
+    pub(super) fn is_postponed(&self, now: Instant) -> bool {
+        let waits = self.last_urgent.is_some_and(|last| now < last + self.interval);
+        waits && self.interval > MIN_INTERVAL && self.stage == Stage::Idle
     }
 
     /// When to call [`PathCheck::tick`] next.
@@ -141,9 +172,12 @@ impl PathCheck {
             Stage::Greeted => (Stage::Listening, Some(started + LIST_DELAY), Step::Hello),
             Stage::Listening => (Stage::Listed, Some(started + DURATION), Step::List),
             Stage::Listed => {
-                let changed = self.graph != self.lists;
-                self.interval =
-                    if changed { MIN_INTERVAL } else { MAX_INTERVAL.min(2 * self.interval) };
+                self.assume_lost_lists();
+                if self.graph != self.lists {
+                    self.interval = MIN_INTERVAL;
+                } else if self.urgent {
+                    self.interval = MAX_INTERVAL.min(2 * self.interval);
+                }
                 self.graph.clone_from(&self.lists);
                 (Stage::Idle, (!self.listed).then_some(now), Step::Evaluate)
             }
@@ -153,10 +187,25 @@ impl PathCheck {
         Some(step)
     }
 
+    /// Replaces lists that were lost. A node without a list is alive if its hellos have arrived
+    /// somewhere, and then probably receives those that receive it.
+    fn assume_lost_lists(&mut self) {
+        let mut lost: BTreeMap<NodeId, NodeSet> = BTreeMap::new();
+        for (&receiver, receives) in self.lists.iter().chain([(&self.me, &self.receives)]) {
+            for sender in receives.iter().filter(|&node| *node != self.me) {
+                if !self.lists.contains_key(sender) {
+                    lost.entry(*sender).or_default().insert(receiver);
+                }
+            }
+        }
+        self.lists.extend(lost);
+    }
+
     fn start(&mut self, now: Instant, number: u64) {
         (self.number, self.started, self.next) = (number, Some(now), None);
+        self.urgent = core::mem::take(&mut self.next_urgent);
         (self.stage, self.due) = (Stage::Greeted, Some(now + SECOND_HELLO));
-        (self.receives, self.listed) = (NodeSet::new(), true);
+        (self.receives, self.listed, self.floods) = (NodeSet::new(), true, false);
         self.lists.clear();
     }
 
@@ -177,6 +226,18 @@ impl PathCheck {
             }
         }
         is_new.then_some(Greeting::All)
+    }
+
+    /// Whether this node must flood its list.
+    pub(super) const fn floods(&self) -> bool {
+        self.floods
+    }
+
+    /// A hello is missing somewhere. Returns whether the list of this node must be flooded now,
+    /// because it was sent directly.
+    pub(super) fn flood_lists(&mut self) -> bool {
+        let was_sent = matches!(self.stage, Stage::Idle | Stage::Listed);
+        !core::mem::replace(&mut self.floods, true) && was_sent
     }
 
     /// Stores the list of another node. Returns whether a completed check has changed.

@@ -5,10 +5,13 @@ use bytes::Bytes;
 use super::{Multicast, RelayPeers, Relayed};
 use crate::ids::NodeId;
 use crate::instant::Instant;
-use crate::links::{LinkSet, Links, MAX_LINKS, is_answer};
-use crate::paths::Paths;
+use crate::links::{LinkSet, Links, MAX_LINKS};
+use crate::paths::{Paths, is_answer_to_ring};
 use crate::planted;
-use crate::wire::{KIND_JOIN, KIND_PATH, KIND_RELAY, Packet, Signal};
+use crate::wire::{
+    KIND_BEACON, KIND_COMMIT, KIND_JOIN, KIND_PATH, KIND_RELAY, KIND_SIGNAL, KIND_TOKEN, Packet,
+    Signal,
+};
 
 impl Links {
     /// Sets the nodes that relay packets for each other, see [`crate::Ring::relay_peers`].
@@ -29,7 +32,7 @@ impl Links {
     /// ring.
     pub fn receive_relayed(&mut self, now: Instant, from: NodeId, packet: Bytes) -> Option<Bytes> {
         self.now = now;
-        self.relay.note_heard(now, from, is_answer(&packet));
+        self.relay.note_heard(now, from, is_answer_to_ring(&packet));
         match packet.first() {
             Some(&KIND_RELAY) => {
                 self.relay.note_list(now, from, &packet, &mut self.actions);
@@ -80,25 +83,34 @@ impl Links {
             self.relay.receive(self.now, from, &packet, &mut self.actions);
             return None;
         }
-        self.relay.note_heard(self.now, from, is_answer(&packet));
+        self.relay.note_heard(self.now, from, is_answer_to_ring(&packet));
         self.note_join(from, &packet);
         Some(packet)
     }
 
+    /// Evaluates a join or beacon, which may mention nodes that this one does not receive.
     fn note_join(&mut self, from: NodeId, packet: &Bytes) {
-        if packet.first() != Some(&KIND_JOIN) {
+        if !matches!(packet.first(), Some(&(KIND_JOIN | KIND_BEACON))) {
             return;
         }
-        self.relay.note_join();
-        if let Ok(Packet::Join(join)) = Packet::decode(packet) {
-            self.relay.note_receivers(self.now, from, &join.heard);
+        match Packet::decode(packet) {
+            Ok(Packet::Join(join)) => {
+                self.relay.note_join();
+                self.relay.note_receivers(self.now, from, &join.heard);
+            }
+            Ok(Packet::Beacon(beacon)) => self.relay.note_beacon(from, &beacon.heard),
+            Ok(_) | Err(_) => {}
         }
     }
 
     /// Relays a multicast packet to the nodes that it does not reach.
     pub(in crate::links) fn relay_to_all(&mut self, packet: &[u8], again: bool) {
-        if packet.first() == Some(&KIND_JOIN) {
-            self.relay.note_join();
+        match packet {
+            [KIND_JOIN, ..] => self.relay.note_join(),
+            [KIND_SIGNAL, Signal::HOLD_CANCEL, ..] => {
+                self.relay.note_hold_cancel(self.now, packet);
+            }
+            _ => {}
         }
         if again && self.relay.repeats.is_resent(packet) {
             self.relay.flood_frame(self.now, packet, &mut self.actions);
@@ -111,9 +123,15 @@ impl Links {
 
     /// Relays a unicast packet if its path is broken or in doubt.
     pub(in crate::links) fn relay_to(&mut self, node: NodeId, packet: &[u8], fallback: bool) {
-        if fallback && self.relay.repeats.is_repeated(node, packet) {
-            self.doubt(node);
-            self.relay.repeats.forget_copy();
+        if !fallback && matches!(packet.first(), Some(&(KIND_TOKEN | KIND_COMMIT))) {
+            self.relay.pending.note_token(self.now, node, packet);
+        }
+        if fallback {
+            self.relay.note_fallback(self.now, packet);
+            if self.relay.repeats.is_repeated(node, packet) {
+                self.doubt(node);
+                self.relay.repeats.forget_copy();
+            }
         }
         if !self.relay.is_idle() {
             self.relay.send_to(self.now, node, packet, &mut self.actions);

@@ -23,8 +23,8 @@ pub(super) struct Repeats {
     last_token: Vec<u8>,
     /// Ring and sequence number of the last retransmitted frames.
     resent: VecDeque<[u8; FRAME_ID]>,
-    /// Unanswered probes of the ring.
-    probes: BTreeMap<NodeId, u32>,
+    /// Number of unanswered probes of the ring, and the last one.
+    probes: BTreeMap<NodeId, (u32, Vec<u8>)>,
     /// Joins in a row that do not list this node, by sender.
     missed: BTreeMap<NodeId, u32>,
     /// Last unicast packet, since the ring sends some to both ports.
@@ -73,8 +73,10 @@ impl Repeats {
                 false
             }
             [KIND_SIGNAL, Signal::PROBE, ..] => {
-                let probes = self.probes.entry(node).or_default();
+                let (probes, last) = self.probes.entry(node).or_default();
                 *probes = probes.saturating_add(1);
+                last.clear();
+                last.extend_from_slice(packet);
                 *probes > 1
             }
             _ => false,
@@ -91,6 +93,11 @@ impl Repeats {
         let missed = self.missed.entry(from).or_default();
         *missed = missed.saturating_add(1);
         *missed >= MISSED_JOINS
+    }
+
+    /// Nodes that have not answered the ring, and the last probe of each.
+    pub(super) fn unanswered(&self) -> impl Iterator<Item = (NodeId, &[u8])> {
+        self.probes.iter().map(|(&node, (_, probe))| (node, &probe[..]))
     }
 
     /// The node has answered a probe.

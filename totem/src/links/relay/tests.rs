@@ -1,8 +1,8 @@
 use bytes::BytesMut;
 
 use super::*;
-use crate::seal::{ClusterKey, Sealer};
-use crate::wire::KIND_TOKEN;
+use crate::seal::{ClusterKey, OVERHEAD, Sealer};
+use crate::wire::{KIND_SIGNAL, KIND_TOKEN, Signal};
 
 fn node(id: u32) -> NodeId {
     NodeId::new(id).expect("not zero")
@@ -155,6 +155,50 @@ fn a_check_finds_all_broken_paths_within_40_milliseconds() {
     assert!(relays.iter().all(|relay| relay.doubts.is_empty()));
 }
 
+/// Otherwise a node whose list was lost looks dead until the next check.
+#[test]
+fn a_lost_list_does_not_close_the_paths_to_its_node() {
+    let mut check = PathCheck::new(node(1));
+    check.request_urgently(at(0));
+    let step = |check: &mut PathCheck, millis| check.tick(at(millis));
+    assert_eq!(step(&mut check, 0), Some(Step::Hello));
+    check.greeted(at(1), node(2), check.number());
+    assert_eq!([8, 20].map(|at| step(&mut check, at)), [Some(Step::Hello), Some(Step::List)]);
+    check.note_list(node(2), check.number(), [1, 3].map(node).into());
+    assert_eq!(step(&mut check, 35), Some(Step::Evaluate));
+    let open = |from, to| check.is_open(node(from), node(to));
+    assert!(open(1, 2) && open(2, 3), "node 3 is alive, because node 2 receives it");
+    assert!(!open(1, 3) && !open(2, 4), "node 1 does not receive node 3, and nobody node 4");
+}
+
+/// Otherwise false alarms delay the detection of the next broken path by up to a second.
+#[test]
+fn a_loss_after_a_quiet_time_is_checked_immediately() {
+    let mut check = PathCheck::new(node(1));
+    let mut started = 0;
+    for now in 0..1_900 {
+        if now < 1_600 {
+            check.request_urgently(at(now));
+        }
+        while let Some(step) = check.tick(at(now)) {
+            started += u32::from(step == Step::Hello);
+        }
+    }
+    assert!(started < 20, "{started} hellos were sent, although the checks found nothing");
+    assert!(check.due() > Some(at(1_900)), "the next check is postponed");
+    check.request_urgently(at(1_900));
+    assert_eq!(check.tick(at(1_900)), Some(Step::Hello));
+}
+
+/// A path may fail just after a node has joined.
+#[test]
+fn the_path_to_a_new_node_counts_as_broken_as_soon_as_the_node_takes_part_in_checks() {
+    let mut relays = cluster(3);
+    relays[0].doubt(at(110), node(2));
+    run(&mut relays, 110..160, |from, to| from == to || from + to != 3);
+    assert_eq!(relays[0].via(node(2)), Some(node(3)));
+}
+
 #[test]
 fn no_route_leads_to_a_dead_node() {
     let mut relays = cluster(4);
@@ -212,6 +256,71 @@ fn nothing_is_relayed_until_the_second_copy_of_a_token() {
     let Some(Action::Relay { envelopes, .. }) = actions.pop_front() else { panic!("{actions:?}") };
     assert_eq!(envelopes.iter().map(|(to, _)| *to).collect::<Vec<_>>(), [node(3)]);
     assert_eq!(actions, [], "the copy for the other port takes the same route");
+}
+
+/// Receivers of relayed packets, and the packets.
+fn relayed(actions: VecDeque<Action>) -> Vec<(NodeSet, Bytes)> {
+    let receivers = |header: &Bytes| {
+        let sealed = [&header[..], &[0; OVERHEAD]].concat();
+        Envelope::decode(&sealed.into()).expect("an envelope").0.receivers
+    };
+    let relayed = |action| {
+        let Action::Relay { envelopes, packet } = action else { return None };
+        Some((receivers(&envelopes[0].1), packet))
+    };
+    actions.into_iter().filter_map(relayed).collect()
+}
+
+#[test]
+fn a_request_for_the_token_that_remains_unanswered_starts_a_path_check() {
+    let mut relay = relay(&[2, 3]);
+    let (request, mut actions) = ([KIND_SIGNAL, Signal::HOLD_CANCEL], VecDeque::new());
+    relay.note_hold_cancel(at(1_000), &request);
+    relay.note_hold_cancel(at(1_003), &request);
+    relay.tick(at(1_003), &mut actions);
+    assert_eq!(actions, [], "the token may be on its way");
+    relay.pending.note_token(at(1_004), node(2), &[KIND_TOKEN, 1]);
+    relay.note_hold_cancel(at(1_020), &request);
+    relay.tick(at(1_020), &mut actions);
+    assert_eq!(actions, [], "a request for the next token");
+    relay.note_hold_cancel(at(1_030), &request);
+    relay.tick(at(1_030), &mut actions);
+    assert!(matches!(actions.front(), Some(Action::Forward(..))), "{actions:?}");
+}
+
+#[test]
+fn lost_packets_are_repeated_as_soon_as_a_route_is_known() {
+    let mut relays = cluster(3);
+    let (token, request) = ([KIND_TOKEN, 1], [KIND_SIGNAL, Signal::HOLD_CANCEL]);
+    let probe = [KIND_SIGNAL, Signal::PROBE, 1];
+    relays[0].pending.note_token(at(900), node(2), &token);
+    relays[0].note_hold_cancel(at(900), &request);
+    relays[0].repeats.is_repeated(node(2), &probe);
+    let repeated = |relay: &mut Relay| {
+        let mut actions = VecDeque::new();
+        relay.repeat_pending(&mut actions);
+        let to = NodeSet::from([node(2)]);
+        let all = relayed(actions).into_iter();
+        all.map(|(receivers, packet)| (receivers == to).then_some(packet)).collect::<Vec<_>>()
+    };
+    assert_eq!(repeated(&mut relays[0]), [], "no path is broken");
+    relays[0].doubt(at(1_000), node(2));
+    run(&mut relays, 1_000..1_050, |from, to| [from, to] != [1, 2]);
+    let [token, request, probe] =
+        [&token[..], &request, &probe].map(|packet| Some(Bytes::copy_from_slice(packet)));
+    assert_eq!(repeated(&mut relays[0]), [probe, token.clone(), request]);
+    relays[0].note_heard(at(1_050), node(2), true);
+    relays[0].pending.note_token(at(1_050), node(3), &[KIND_TOKEN, 2]);
+    assert_eq!(repeated(&mut relays[0]), [], "the node has answered, and has the token");
+}
+
+#[test]
+fn unknown_nodes_in_a_beacon_are_looked_at_immediately() {
+    let mut relay = relay(&[2, 3]);
+    relay.note_beacon(node(2), &[1, 2, 3].map(node).into());
+    assert!(!relay.take_outdated(at(100)), "all nodes are known");
+    relay.note_beacon(node(2), &[1, 2, 4].map(node).into());
+    assert!(relay.take_outdated(at(100)));
 }
 
 #[test]

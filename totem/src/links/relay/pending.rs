@@ -1,0 +1,125 @@
+//! The last packets of this node that the ring may be waiting for.
+//!
+//! An idle ring retransmits a lost token only after a while. So a node that finds a broken path
+//! repeats the packets that were lost there, as soon as it has a route.
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::envelope::Envelope;
+use super::{MAX_HOPS, Relay};
+use crate::ids::{NodeId, NodeSet};
+use crate::instant::Instant;
+use crate::links::Action;
+use crate::seal::OVERHEAD;
+
+/// The ring replies to a token, or to a request for it, within this time unless packets are lost.
+const OVERDUE: Duration = Duration::from_millis(8);
+
+#[derive(Debug)]
+pub(super) struct Pending {
+    /// Receiver of the last token.
+    to: Option<NodeId>,
+    token: Vec<u8>,
+    /// When the token was sent for the first time.
+    sent: Instant,
+    /// Request for the token of an idle ring, until this node passes the token on.
+    hold_cancel: Vec<u8>,
+    requested: Instant,
+}
+
+impl Pending {
+    pub(super) const fn new() -> Self {
+        Self {
+            to: None,
+            token: Vec::new(),
+            sent: Instant::ORIGIN,
+            hold_cancel: Vec::new(),
+            requested: Instant::ORIGIN,
+        }
+    }
+
+    /// A token is sent to this node, for the first time or again.
+    pub(super) fn note_token(&mut self, now: Instant, node: NodeId, packet: &[u8]) {
+        if self.token == packet {
+            return;
+        }
+        (self.to, self.sent) = (Some(node), now);
+        self.hold_cancel.clear();
+        self.token.clear();
+        self.token.extend_from_slice(packet);
+    }
+
+    /// The token of an idle ring is requested. Returns whether the request is repeated so late that
+    /// packets were lost.
+    fn note_hold_cancel(&mut self, now: Instant, packet: &[u8]) -> bool {
+        if self.hold_cancel == packet {
+            return now.since(self.requested) >= OVERDUE;
+        }
+        self.requested = now;
+        self.hold_cancel.clear();
+        self.hold_cancel.extend_from_slice(packet);
+        false
+    }
+
+    /// Whether this is a late retransmission of the last token.
+    fn is_overdue(&self, now: Instant, packet: &[u8]) -> bool {
+        now.since(self.sent) >= OVERDUE && self.token == packet
+    }
+}
+
+impl Relay {
+    /// Nodes that new frames do not reach directly.
+    pub(super) fn unreached(&self) -> impl Iterator<Item = NodeId> {
+        let broken = self.broken.iter().filter(|(_, broken)| broken.repaired.is_none());
+        broken.map(|(&node, _)| node)
+    }
+
+    /// Size in bytes that relaying adds to a new frame.
+    pub(in crate::links) fn envelope_size(&self) -> usize {
+        let receivers: NodeSet = self.unreached().collect();
+        if receivers.is_empty() {
+            return 0;
+        }
+        let header = Envelope { flooded: false, hops: MAX_HOPS, receivers };
+        header.encode().len() + OVERHEAD
+    }
+
+    /// Repeats the packets that were lost on broken paths: the last token, the request for it, and
+    /// probes.
+    pub(super) fn repeat_pending(&mut self, actions: &mut VecDeque<Action>) {
+        let broken: NodeSet = self.unreached().collect();
+        if broken.is_empty() {
+            return;
+        }
+        let probes = self.repeats.unanswered().filter(|(node, _)| broken.contains(node));
+        let mut lost: Vec<(NodeSet, Vec<u8>)> =
+            probes.map(|(node, probe)| (NodeSet::from([node]), probe.into())).collect();
+        if let Some(node) = self.pending.to.filter(|node| broken.contains(node)) {
+            lost.push((NodeSet::from([node]), self.pending.token.clone()));
+        }
+        if !self.pending.hold_cancel.is_empty() {
+            lost.push((broken, self.pending.hold_cancel.clone()));
+        }
+        for (receivers, packet) in lost {
+            self.send_routed(&receivers, &packet, actions);
+        }
+    }
+
+    /// The token of an idle ring is requested.
+    pub(super) fn note_hold_cancel(&mut self, now: Instant, packet: &[u8]) {
+        let overdue = self.pending.note_hold_cancel(now, packet);
+        if overdue && self.known.len() >= 2 {
+            self.check.request_urgently(now);
+        }
+    }
+
+    /// A packet is sent to the data port of a node. If there are broken paths already, a single
+    /// late token is a reason to check them again.
+    pub(super) fn note_fallback(&mut self, now: Instant, packet: &[u8]) {
+        if !self.broken.is_empty() && self.pending.is_overdue(now, packet) {
+            self.check.request_urgently(now);
+        }
+    }
+}
