@@ -218,9 +218,11 @@ impl Machines {
     /// Waits until a fence agent switches a machine off. Returns the time.
     ///
     /// # Errors
-    /// No agent does so in time.
+    /// No agent does so in time, or another machine is switched off first.
     pub fn fenced(&self, node: &str, since: Instant) -> io::Result<Instant> {
-        self.wait(&format!("fencing of {node}"), |state| first(&state.fenced, node, since))
+        let next = |state: &State| state.fenced.iter().find(|(_, at)| *at > since).cloned();
+        let (fenced, at) = self.wait(&format!("fencing of {node}"), next)?;
+        if fenced == node { Ok(at) } else { Err(io::Error::other(format!("{fenced} was fenced"))) }
     }
 
     /// Waits until a machine resets itself. Returns the time.

@@ -74,7 +74,10 @@ fn test(dir: PathBuf, outages: impl Iterator<Item = io::Result<Outage>>) -> io::
         let outage = outage?;
         if let Err(why) = round(&machines, outage) {
             println!("{}: {why}", outage.name());
-            machines.save_log(other(outage.victim()), outage.name())?;
+            both(|node| {
+                machines.boot(node)?;
+                machines.save_log(node, &format!("{}-{node}", outage.name()))
+            })?;
             failed += 1;
         }
     }
