@@ -92,6 +92,15 @@ impl Negotiation {
         }
     }
 
+    /// Called when a node probes this one. Ends a long backoff: the path may have been repaired,
+    /// and the next ring would be formed without the node before it is probed again.
+    pub(crate) fn on_probed(&mut self, now: Instant, node: NodeId) {
+        let is_far = |known: &&mut PeerEntry| known.next_probe > now + SILENCE_RESET;
+        if let Some(known) = self.0.get_mut(&node).filter(is_far) {
+            (known.probes, known.next_probe) = (0, now);
+        }
+    }
+
     /// Restarts the negotiation with all nodes.
     pub(crate) fn reprobe(&mut self, now: Instant) {
         for known in self.0.values_mut() {

@@ -199,6 +199,10 @@ bugs! {
     BrokenPathsNotChecked,
     /// Packets are relayed forever after the repair of a path.
     RepairsIgnored,
+    /// A relayed packet counts as a packet of the relay.
+    RelayTakenForSender,
+    /// A silent member counts as alive while the joins of other nodes mention it.
+    DeadKeptByOthers,
     // -- storage, services, packets ---------------------------------------------------------
     /// A restarted node ignores its stored ring sequence.
     DiskIgnored,

@@ -188,6 +188,7 @@ impl Ring {
         let announced = Software::from_probe(nonce);
         if let Some(software) = announced {
             self.local.negotiation.record(from, software);
+            self.local.negotiation.on_probed(now, from);
         }
         if !matches!(self.phase, Some(Phase::Left(_))) {
             let nonce = announced.map_or(nonce, |_| Software::OWN.answer_nonce());

@@ -41,7 +41,7 @@ const FIRST: [(Planted, u64); 18] = [
 ];
 
 /// Bugs in the selection of relays and in forwarding.
-const RELAYS: [Planted; 15] = [
+const RELAYS: [Planted; 17] = [
     Planted::RelayLoops,
     Planted::RelaysSendBack,
     Planted::OneCopyPerPacket,
@@ -57,6 +57,8 @@ const RELAYS: [Planted; 15] = [
     Planted::FloodsUseOneNeighbour,
     Planted::BrokenPathsNotChecked,
     Planted::RepairsIgnored,
+    Planted::RelayTakenForSender,
+    Planted::DeadKeptByOthers,
 ];
 
 /// The seed and violation that revealed a bug.

@@ -19,6 +19,7 @@ mod glue;
 mod pending;
 mod repeats;
 mod route;
+mod send;
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -35,7 +36,6 @@ use crate::ids::{NodeId, NodeSet};
 use crate::instant::Instant;
 use crate::planted;
 use crate::planted::Plant;
-use crate::wire::{KIND_FRAME, KIND_JOIN, KIND_RELAY};
 
 /// A repaired path must work for this long before packets for the node are no longer relayed.
 const STABLE: Duration = Duration::from_secs(5);
@@ -59,9 +59,6 @@ const PEERS_INTERVAL: Duration = Duration::from_millis(20);
 /// Interval between two path checks while a path is broken.
 const REFRESH: Duration = Duration::from_secs(1);
 
-/// Without a route, packets of one kind for a node are flooded at this interval.
-const FLOOD_INTERVAL: Duration = Duration::from_millis(40);
-
 /// A broken path is reported after this time, since a cable may just have been moved.
 const REPORT_DELAY: Duration = Duration::from_secs(3);
 
@@ -70,13 +67,6 @@ const ALIVE: Duration = Duration::from_secs(1);
 
 /// Maximum number of relays between two nodes.
 const MAX_HOPS: u8 = 7;
-
-/// In larger clusters, flooded packets go to this many neighbours, which forward them only to the
-/// receiver.
-const SMALL_CLUSTER: usize = 8;
-
-/// The same for packets of the ring, which follow the routes a moment later.
-const TINY_CLUSTER: usize = 6;
 
 /// Clusters with more nodes do not relay. The packets of a path check grow with the square of the
 /// number of nodes. If busy hosts delay them, paths look broken, and the checks and relayed packets
@@ -96,16 +86,6 @@ pub struct RelayPeers {
     pub able: NodeSet,
     /// Nodes that other members receive and this one does not, so that their features are unknown.
     pub hidden: NodeSet,
-}
-
-/// A packet for all nodes.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Multicast<'a> {
-    packet: &'a [u8],
-    /// The packet is a retransmitted frame.
-    again: bool,
-    /// Size of the largest packet that fits without fragments.
-    room: usize,
 }
 
 /// Counters of relayed packets.
@@ -183,9 +163,13 @@ impl Relay {
         }
     }
 
-    /// A join was sent or received, so the nodes that take part may have changed.
-    pub(super) const fn note_join(&mut self) {
+    /// This node or another one has sent a join, so the nodes that take part may have changed.
+    pub(super) fn note_join(&mut self, now: Instant, from: NodeId) {
         self.outdated = true;
+        let takes_part = from == self.me || self.known.contains_key(&from);
+        if takes_part && self.repeats.starts_gathering(now, from) {
+            self.check.reset_backoff(now);
+        }
     }
 
     /// A beacon arrived from a node that receives these others.
@@ -439,151 +423,6 @@ impl Relay {
     /// Whether packets from one node do not arrive at another one.
     fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
         from == self.me && self.peers.hidden.contains(&to) || !self.check.is_open(from, to)
-    }
-
-    // -- sending ----------------------------------------------------------------------------
-
-    /// Relays a packet for all nodes to those with a broken path.
-    pub(super) fn send_to_all(
-        &mut self,
-        now: Instant,
-        packet: &Multicast<'_>,
-        actions: &mut VecDeque<Action>,
-    ) {
-        let &Multicast { packet, again, room } = packet;
-        let mut receivers: NodeSet = self.broken.keys().copied().collect();
-        match packet.first() {
-            Some(&KIND_FRAME) if !again => {
-                // The members retransmit missing frames, so only broken paths are worth a copy.
-                receivers = self.unreached().collect();
-                if !receivers.is_empty() && packet.len() + self.envelope_size() <= room {
-                    self.send_routed(&receivers, packet, actions);
-                }
-                return;
-            }
-            // The relays may have changed as well.
-            Some(&KIND_JOIN) => self.check.request_urgently(now),
-            _ => {}
-        }
-        receivers.extend(self.doubts.keys());
-        self.relay(now, &receivers, packet, actions);
-    }
-
-    /// Relays a packet for one node, if its path is broken or in doubt.
-    pub(super) fn send_to(
-        &mut self,
-        now: Instant,
-        node: NodeId,
-        packet: &[u8],
-        actions: &mut VecDeque<Action>,
-    ) {
-        let is_relayed = self.broken.contains_key(&node) || self.doubts.contains_key(&node);
-        if is_relayed && !self.repeats.is_copy(now, node, packet) {
-            self.relay(now, &NodeSet::from([node]), packet, actions);
-        }
-    }
-
-    /// Sends a frame that was retransmitted before to all nodes through all neighbours, unless all
-    /// paths work.
-    pub(super) fn flood_frame(
-        &mut self,
-        now: Instant,
-        frame: &[u8],
-        actions: &mut VecDeque<Action>,
-    ) {
-        if self.known.is_empty() {
-            return;
-        }
-        self.check.request_urgently(now);
-        if !self.broken.is_empty() || !self.check.is_postponed(now) {
-            self.flood(self.peers.able.clone(), Bytes::copy_from_slice(frame), actions);
-        }
-    }
-
-    fn relay(
-        &mut self,
-        now: Instant,
-        receivers: &NodeSet,
-        packet: &[u8],
-        actions: &mut VecDeque<Action>,
-    ) {
-        if planted!(self.plant, TokensNotRelayed)
-            && packet.first() == Some(&crate::wire::KIND_TOKEN)
-        {
-            return;
-        }
-        let doubted = receivers.iter().any(|node| self.doubts.contains_key(node));
-        let routed =
-            if doubted { NodeSet::new() } else { self.send_routed(receivers, packet, actions) };
-        let kind = packet.first().copied().unwrap_or_default();
-        let mut rest = receivers - &routed;
-        if !doubted {
-            rest.retain(|&node| {
-                // The only path to the node has been repaired.
-                if self.broken.get(&node).is_some_and(|broken| broken.repaired.is_some()) {
-                    return false;
-                }
-                let last = self.flooded.get(&(kind, node));
-                last.is_none_or(|last| now.since(*last) >= FLOOD_INTERVAL)
-            });
-            self.flooded.extend(rest.iter().map(|&node| ((kind, node), now)));
-        }
-        if !rest.is_empty() {
-            self.flood(rest, Bytes::copy_from_slice(packet), actions);
-        }
-    }
-
-    /// Sends a packet to the next neighbours. Returns the receivers that have a route.
-    fn send_routed(
-        &mut self,
-        receivers: &NodeSet,
-        packet: &[u8],
-        actions: &mut VecDeque<Action>,
-    ) -> NodeSet {
-        let mut routes: BTreeMap<NodeId, NodeSet> = BTreeMap::new();
-        for receiver in receivers {
-            if let Some(&neighbour) = self.detours.get(receiver) {
-                routes.entry(neighbour).or_default().insert(*receiver);
-            }
-        }
-        let routed = routes.values().flatten().copied().collect();
-        let envelope = |(neighbour, receivers)| {
-            let hops = if planted!(self.plant, OneRelayPerPacket) { 1 } else { MAX_HOPS };
-            let header = Envelope { flooded: false, hops, receivers };
-            (neighbour, header.encode().freeze())
-        };
-        let packet = Bytes::copy_from_slice(packet);
-        self.wrap(routes.into_iter().map(envelope).collect(), packet, actions);
-        routed
-    }
-
-    fn flood(&mut self, receivers: NodeSet, packet: Bytes, actions: &mut VecDeque<Action>) {
-        let able = &self.peers.able;
-        // The lists of the path check must reach every node.
-        let is_list = packet.first() == Some(&KIND_RELAY);
-        let small = able.len() < if is_list { SMALL_CLUSTER } else { TINY_CLUSTER };
-        // Different receivers use different neighbours.
-        let start = receivers.first().copied().unwrap_or(self.me);
-        let neighbours = able.range(start..).chain(able.range(..start));
-        let only = receivers.first().copied().filter(|_| receivers.len() == 1);
-        let neighbours = neighbours.filter(|node| Some(**node) != only);
-        let hops = if small { MAX_HOPS } else { 1 };
-        let header = Envelope { flooded: true, hops, receivers }.encode().freeze();
-        let count = if planted!(self.plant, FloodsUseOneNeighbour) { 1 } else { SMALL_CLUSTER };
-        let envelopes = neighbours.take(count).map(|&node| (node, header.clone()));
-        self.wrap(envelopes.collect(), packet, actions);
-    }
-
-    fn wrap(
-        &mut self,
-        envelopes: Vec<(NodeId, Bytes)>,
-        packet: Bytes,
-        actions: &mut VecDeque<Action>,
-    ) {
-        if !envelopes.is_empty() {
-            self.counters.sent += 1;
-            actions.push_back(Action::Relay { envelopes, packet });
-        }
     }
 }
 

@@ -95,3 +95,19 @@ fn a_node_is_probed_at_once_after_a_silence() {
     assert_eq!(known.on_heard(at(2_000), node(2), 1, false), Some(at(2_000)));
     assert_eq!(known.due(at(2_000), PROBE_INTERVAL, &NodeSet::new(), |_| false).0, [(node(2), 7)]);
 }
+
+#[test]
+fn a_probe_of_the_node_ends_a_long_backoff() {
+    let (mut known, members) = (Negotiation::default(), NodeSet::from([node(2)]));
+    known.on_heard(at(0), node(2), 1, false);
+    let next = |known: &mut Negotiation, now| known.due(now, PROBE_INTERVAL, &members, |_| false);
+    next(&mut known, at(0));
+    known.on_probed(at(1), node(2));
+    assert_eq!(next(&mut known, at(1)), (Vec::new(), Some(at(20))), "a short wait remains");
+    for millis in [20, 60, 140, 300, 620] {
+        next(&mut known, at(millis));
+    }
+    assert_eq!(next(&mut known, at(700)), (Vec::new(), Some(at(1_260))));
+    known.on_probed(at(700), node(2));
+    assert_eq!(next(&mut known, at(700)), (Vec::from([(node(2), 6)]), Some(at(720))));
+}

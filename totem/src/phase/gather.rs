@@ -274,6 +274,9 @@ impl Gather {
                 local.note_reported_departure(node, departure);
             }
         }
+        planted!(local.config.plant, DeadKeptByOthers => {
+            self.old.heard.extend(join.candidates.iter().map(|&node| (node, now)));
+        });
         let mutual = join.heard.contains(&me) || join.candidates.contains(&me);
         if !self.candidates.contains(&from) && !mutual {
             return;

@@ -1,7 +1,7 @@
 //! Relayed packets, and the connectivity that relaying promises: as long as packets can get from
 //! every running node to every other one, no node may notice a broken path.
 
-use totem::Input;
+use totem::{Input, planted};
 
 use super::World;
 use crate::check::Breach;
@@ -30,7 +30,8 @@ impl World {
             match crypto.open(self.now, &parcel) {
                 Ok(Received::Opened(opened)) => {
                     self.figures.count("relayed packet");
-                    let from = opened.from;
+                    let is_forged = planted!(self.plan.plant, RelayTakenForSender);
+                    let from = if is_forged { self.nodes[parcel.from].id() } else { opened.from };
                     if let Some(text) = describe_check(&opened.bytes) {
                         self.trace.fine(self.now, Some(to), || format!("from {from}: {text}"));
                     }

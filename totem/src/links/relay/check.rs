@@ -144,6 +144,14 @@ impl PathCheck {
         }
     }
 
+    /// Ends the backoff, because a member may be removed before a postponed check would start.
+    pub(super) fn reset_backoff(&mut self, now: Instant) {
+        self.interval = MIN_INTERVAL;
+        if self.next_urgent {
+            self.request(now, Duration::ZERO);
+        }
+    }
+
     /// Whether the last checks found no reason for the losses, so that the next one has to wait.
     pub(super) fn is_postponed(&self, now: Instant) -> bool {
         let waits = self.last_urgent.is_some_and(|last| now < last + self.interval);

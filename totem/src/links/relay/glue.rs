@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 
-use super::{Multicast, RelayPeers, Relayed};
+use super::send::Multicast;
+use super::{RelayPeers, Relayed};
 use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::links::{LinkSet, Links, MAX_LINKS};
@@ -95,7 +96,7 @@ impl Links {
         }
         match Packet::decode(packet) {
             Ok(Packet::Join(join)) => {
-                self.relay.note_join();
+                self.relay.note_join(self.now, from);
                 self.relay.note_receivers(self.now, from, &join.heard);
             }
             Ok(Packet::Beacon(beacon)) => self.relay.note_beacon(from, &beacon.heard),
@@ -106,7 +107,7 @@ impl Links {
     /// Relays a multicast packet to the nodes that it does not reach.
     pub(in crate::links) fn relay_to_all(&mut self, packet: &[u8], again: bool) {
         match packet {
-            [KIND_JOIN, ..] => self.relay.note_join(),
+            [KIND_JOIN, ..] => self.relay.note_join(self.now, self.relay.me),
             [KIND_SIGNAL, Signal::HOLD_CANCEL, ..] => {
                 self.relay.note_hold_cancel(self.now, packet);
             }

@@ -17,6 +17,9 @@ use crate::seal::OVERHEAD;
 /// The ring replies to a token, or to a request for it, within this time unless packets are lost.
 const OVERDUE: Duration = Duration::from_millis(8);
 
+/// Random losses rarely stop a token for this long.
+const STALLED: Duration = Duration::from_millis(200);
+
 #[derive(Debug)]
 pub(super) struct Pending {
     /// Receiver of the last token.
@@ -24,6 +27,8 @@ pub(super) struct Pending {
     token: Vec<u8>,
     /// When the token was sent for the first time.
     sent: Instant,
+    /// The token has been retransmitted for `STALLED`.
+    stalled: bool,
     /// Request for the token of an idle ring, until this node passes the token on.
     hold_cancel: Vec<u8>,
     requested: Instant,
@@ -35,6 +40,7 @@ impl Pending {
             to: None,
             token: Vec::new(),
             sent: Instant::ORIGIN,
+            stalled: false,
             hold_cancel: Vec::new(),
             requested: Instant::ORIGIN,
         }
@@ -45,7 +51,7 @@ impl Pending {
         if self.token == packet {
             return;
         }
-        (self.to, self.sent) = (Some(node), now);
+        (self.to, self.sent, self.stalled) = (Some(node), now, false);
         self.hold_cancel.clear();
         self.token.clear();
         self.token.extend_from_slice(packet);
@@ -66,6 +72,12 @@ impl Pending {
     /// Whether this is a late retransmission of the last token.
     fn is_overdue(&self, now: Instant, packet: &[u8]) -> bool {
         now.since(self.sent) >= OVERDUE && self.token == packet
+    }
+
+    /// Whether this is the first retransmission of the last token after `STALLED`.
+    fn begins_stall(&mut self, now: Instant, packet: &[u8]) -> bool {
+        let is_stalled = now.since(self.sent) >= STALLED && self.token == packet;
+        is_stalled && !core::mem::replace(&mut self.stalled, true)
     }
 }
 
@@ -116,8 +128,12 @@ impl Relay {
     }
 
     /// A packet is sent to the data port of a node. If there are broken paths already, a single
-    /// late token is a reason to check them again.
+    /// late token is a reason to check them again. Earlier false alarms do not postpone the check
+    /// of a stalled ring until the token timeout.
     pub(super) fn note_fallback(&mut self, now: Instant, packet: &[u8]) {
+        if self.pending.begins_stall(now, packet) {
+            self.check.reset_backoff(now);
+        }
         if !self.broken.is_empty() && self.pending.is_overdue(now, packet) {
             self.check.request_urgently(now);
         }

@@ -2,6 +2,7 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use crate::ids::{NodeId, NodeSet};
 use crate::instant::Instant;
@@ -17,6 +18,9 @@ const MAX_RESENT: usize = 64;
 /// not receive this node.
 const MISSED_JOINS: u32 = 2;
 
+/// A node that gathers repeats its join within this time.
+const MAX_JOIN_INTERVAL: Duration = Duration::from_millis(200);
+
 #[derive(Debug)]
 pub(super) struct Repeats {
     /// Last token or commit token that was sent to both ports.
@@ -27,6 +31,8 @@ pub(super) struct Repeats {
     probes: BTreeMap<NodeId, (u32, Vec<u8>)>,
     /// Joins in a row that do not list this node, by sender.
     missed: BTreeMap<NodeId, u32>,
+    /// Time of the last join, by sender.
+    joins: BTreeMap<NodeId, Instant>,
     /// Last unicast packet, since the ring sends some to both ports.
     last_unicast: (Option<NodeId>, Vec<u8>, Instant),
 }
@@ -38,6 +44,7 @@ impl Repeats {
             resent: VecDeque::new(),
             probes: BTreeMap::new(),
             missed: BTreeMap::new(),
+            joins: BTreeMap::new(),
             last_unicast: (None, Vec::new(), Instant::ORIGIN),
         }
     }
@@ -45,6 +52,12 @@ impl Repeats {
     pub(super) fn retain(&mut self, keep: impl Fn(NodeId) -> bool) {
         self.probes.retain(|node, _| keep(*node));
         self.missed.retain(|node, _| keep(*node));
+        self.joins.retain(|node, _| keep(*node));
+    }
+
+    /// Called for each join. Returns whether it is the first one of its sender for some time.
+    pub(super) fn starts_gathering(&mut self, now: Instant, from: NodeId) -> bool {
+        self.joins.insert(from, now).is_none_or(|last| now.since(last) > MAX_JOIN_INTERVAL)
     }
 
     /// Whether this node has retransmitted the frame before. Some member does not receive it then.

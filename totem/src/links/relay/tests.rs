@@ -190,6 +190,37 @@ fn a_loss_after_a_quiet_time_is_checked_immediately() {
     assert_eq!(check.tick(at(1_900)), Some(Step::Hello));
 }
 
+/// Node 1 after 1.6 s of losses for which the checks found no reason.
+fn after_false_alarms() -> Relay {
+    let mut relays = cluster(3);
+    for now in (1_000..2_600).step_by(10) {
+        relays[0].doubt(at(now), node(2));
+        run(&mut relays, now..now + 10, |_, _| true);
+    }
+    assert!(relays[0].due() > Some(at(3_000)), "the next check is postponed");
+    relays.remove(0)
+}
+
+/// Otherwise the next ring is formed with outdated routes, and without a node that is alive.
+#[test]
+fn a_node_that_starts_to_gather_ends_the_backoff() {
+    for from in [1, 3] {
+        let mut relay = after_false_alarms();
+        relay.note_join(at(2_600), node(from));
+        assert!(relay.due() <= Some(at(2_650)), "join of node {from}");
+    }
+}
+
+#[test]
+fn a_stalled_token_ends_the_backoff() {
+    let (mut relay, token) = (after_false_alarms(), [KIND_TOKEN, 1]);
+    relay.pending.note_token(at(2_600), node(2), &token);
+    relay.note_fallback(at(2_700), &token);
+    assert!(relay.due() > Some(at(3_000)), "a few lost copies are no stall");
+    relay.note_fallback(at(2_800), &token);
+    assert_eq!(relay.due(), Some(at(2_800)));
+}
+
 /// A path may fail just after a node has joined.
 #[test]
 fn the_path_to_a_new_node_counts_as_broken_as_soon_as_the_node_takes_part_in_checks() {
