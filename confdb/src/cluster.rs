@@ -14,6 +14,7 @@
 //! in the list of nodes.
 
 pub mod alerts;
+mod clones;
 pub mod fencing;
 pub mod files;
 pub mod host_settings;

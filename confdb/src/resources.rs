@@ -8,6 +8,7 @@
 //! The attributes and their order are those of rgmanager's agents. Each one has an [`Effect`]. If
 //! an attribute is ignored, a warning explains the alternative.
 
+pub mod clones;
 mod databases;
 pub mod debian;
 mod enterprise;
@@ -128,6 +129,9 @@ pub enum Effect {
     },
 }
 
+/// The elements that the resource manager runs, which are direct children of `rm`.
+pub const TOP_LEVEL: [&str; 3] = ["service", "vm", "clone"];
+
 /// Attributes of all resource types.
 pub const COMMON: &[Attribute] = &[
     manager("ref"),
@@ -191,9 +195,7 @@ pub fn server_type(kind: &str, get: impl Fn(&str) -> Option<String>) -> Option<S
         return find(kind)?.server;
     }
     let agent = get("type")?;
-    let agent = agent.trim();
-    let agent = agent.strip_prefix("ocf:").unwrap_or(agent);
-    let agent = agent.strip_prefix("heartbeat:").unwrap_or(agent);
+    let agent = clones::short_agent(&agent);
     servers::AGENTS.iter().find(|(known, _)| *known == agent)?.1
 }
 

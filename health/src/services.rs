@@ -9,6 +9,9 @@ use crate::{FencedNode, Found, Kind, Severity, Times};
 /// Reason why a node cannot start a service while its manager probes the node.
 pub const STILL_CHECKING: &str = "its manager still checks what runs there";
 
+/// Reason why a node cannot start a service before its manager has arrived.
+pub const NO_MANAGER: &str = "no resource manager runs there";
+
 /// Prefix in the reason why a node cannot start a service that moves with another one.
 const RUNS_WITH: &str = "it runs only with ";
 
@@ -23,6 +26,18 @@ pub fn runs_with(leader: &str) -> String {
 #[must_use]
 pub fn moves_with_another(reason: &str) -> bool {
     reason.starts_with(RUNS_WITH)
+}
+
+/// Name of the instance of a clone on a node, such as `clone:web@node1`.
+#[must_use]
+pub fn instance_name(clone: &str, node: &str) -> String {
+    format!("{clone}@{node}")
+}
+
+/// Splits the name of an instance into its clone and its node. `None` for other services.
+#[must_use]
+pub fn split_instance(name: &str) -> Option<(&str, &str)> {
+    name.rsplit_once('@').filter(|_| name.starts_with("clone:"))
 }
 
 /// Prefix in the reason of a stopped service. Problems omit it, since their summary contains it.
@@ -73,6 +88,12 @@ impl Service {
     #[must_use]
     pub fn is_running(&self) -> bool {
         self.state == "started"
+    }
+
+    /// The clone of which this is an instance.
+    #[must_use]
+    pub fn clone_name(&self) -> Option<&str> {
+        split_instance(&self.name).map(|(clone, _)| clone)
     }
 
     /// Severity of the state. A service that an operator has stopped is a [`Severity::Note`].

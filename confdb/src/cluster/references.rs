@@ -12,7 +12,7 @@ pub use self::services::service_names;
 use super::fencing::watchdog;
 use super::reader::Reader;
 use crate::error::{Fault, quoted};
-use crate::resources::primary;
+use crate::resources::{TOP_LEVEL, primary};
 use crate::tree::{Handle, Tree};
 
 /// Maximum number of valid names in an error message.
@@ -93,10 +93,8 @@ fn resource_manager(reader: &mut Reader<'_>, rm: Handle, nodes: &BTreeSet<String
         }
         resources.entry(kind).or_default().extend(name);
     }
-    let services: Vec<Handle> = descendants(reader.tree(), rm, &["service"])
-        .into_iter()
-        .chain(descendants(reader.tree(), rm, &["vm"]))
-        .collect();
+    let services: Vec<Handle> =
+        TOP_LEVEL.into_iter().flat_map(|kind| tree.children_named(rm, kind)).collect();
     for &service in &services {
         check_reference(reader, service, "domain", "a failoverdomain", &domains);
     }

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use super::clones;
 use super::reader::Reader;
 use crate::error::Fault;
 use crate::resources::{self, primary};
@@ -31,7 +32,8 @@ pub(super) fn check(reader: &mut Reader<'_>, cluster: Handle) {
         let lists = tree.children_named(rm, "resources").flat_map(|list| tree.children(list));
         let shelf: Shelf<'_> = lists.filter_map(named).collect();
         let mut known = FirstUsers::default();
-        for service in tree.children_named(rm, "service") {
+        let is_group = |it: &Handle| ["service", "clone"].contains(&tree.name(*it));
+        for service in tree.children(rm).iter().copied().filter(is_group) {
             let mut waiting = vec![service];
             while let Some(object) = waiting.pop() {
                 waiting.extend(tree.children(object));
@@ -39,6 +41,9 @@ pub(super) fn check(reader: &mut Reader<'_>, cluster: Handle) {
                 let name = text(tree, object, "ref").map(|name| (tree.name(object), name));
                 let from = name.and_then(|key| shelf.get(&key)).copied().unwrap_or(object);
                 let resource = Resource { object, from };
+                if tree.name(service) == "clone" {
+                    clones::check(reader, service, object, from);
+                }
                 listener_without_database(reader, resource);
                 shared(reader, service, resource, &mut known.servers);
                 exclusive(reader, service, resource, &mut known.exclusive);

@@ -84,20 +84,21 @@ fn unique_name(
     let tree = reader.tree();
     let Some(name) = reader.text(Some(service), "name") else { return };
     let line = tree.position(service).map(|position| position.line);
-    let key = format!("{}:{name}", tree.name(service));
+    // The primary of a clone is a service with the name of the clone.
+    let kind = Some(tree.name(service)).filter(|kind| *kind != "clone").unwrap_or("service");
+    let key = format!("{kind}:{name}");
     let Some(first) = known.get(&key) else {
         known.insert(key, line);
         return;
     };
     let position = first.map_or_else(String::new, |line| format!(" in line {line}"));
-    let what =
-        format!("{} is already the name of a {}{position}", quoted(&name), tree.name(service));
+    let what = format!("{} is already the name of a {kind}{position}", quoted(&name));
     reader.warning(Some(service), Some("name"), Fault::new(what).expected("a unique name"));
 }
 
 /// Warns about invalid policies, which would be replaced by defaults.
 fn policy(reader: &mut Reader<'_>, service: Handle) {
-    if !["service", "vm"].contains(&reader.tree().name(service)) {
+    if !resources::TOP_LEVEL.contains(&reader.tree().name(service)) {
         return;
     }
     let text = |reader: &Reader<'_>, key: &str| {
@@ -115,7 +116,7 @@ fn policy(reader: &mut Reader<'_>, service: Handle) {
             reader.warning(Some(service), Some(key), Fault::value(&text, "a number"));
         }
     }
-    for key in ["autostart", "exclusive"] {
+    for key in ["autostart", "exclusive", "promotable"] {
         let word = text(reader, key);
         let means = |text: &String| parse_bool(text).is_some() || text.parse::<u32>().is_ok();
         if let Some(text) = word.filter(|text| !means(text)) {

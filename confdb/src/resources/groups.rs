@@ -1,5 +1,5 @@
-//! Resource types `service` and `vm`, which are direct children of `rm`: rows of the table in
-//! [`crate::resources`].
+//! Resource types `service`, `clone` and `vm`, which are direct children of `rm`: rows of the table
+//! in [`crate::resources`].
 
 use super::{
     Attribute, Backend, Parameters, ResourceType, ignored, kind, manager, passed, renamed,
@@ -50,6 +50,29 @@ pub(super) const TYPES: &[ResourceType] = &[
                 policy("max_restarts", "0"),
                 policy("restart_expire_time", "0"),
                 policy("priority", "0"),
+            ],
+        )
+    },
+    ResourceType {
+        timeouts: (5, 5),
+        checks: &[],
+        max_uses: Some(1),
+        notes: "a group of resources that run on all nodes at the same time",
+        ..kind(
+            "clone",
+            Backend::Group,
+            &[
+                manager("name").flags("pue"),
+                policy("promotable", "0"),
+                policy("domain", ""),
+                policy("autostart", "1"),
+                policy("hardrecovery", ""),
+                policy("recovery", "restart"),
+                policy("depend", ""),
+                policy("depend_mode", "hard"),
+                policy("with", ""),
+                policy("max_restarts", "0"),
+                policy("restart_expire_time", "0"),
             ],
         )
     },

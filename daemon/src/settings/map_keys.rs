@@ -169,7 +169,7 @@ impl Keys {
             Value::U32(u32::try_from(count).unwrap_or(u32::MAX))
         };
         self.add(FENCE_DEVICES, count("fencedevices", &["fencedevice"]));
-        self.add(SERVICES, count("rm", &["service", "vm"]));
+        self.add(SERVICES, count("rm", &confdb::resources::TOP_LEVEL));
     }
 
     fn ring(&mut self, cluster: &Cluster, settings: &Settings) {

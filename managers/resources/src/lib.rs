@@ -27,7 +27,7 @@ pub mod runner;
 pub mod schedule;
 pub mod types;
 
-pub use plan::{Domain, Plan, Policy, Recovery, Resource, Service, Warning};
+pub use plan::{Domain, Plan, Policy, Recovery, Resource, Role, Service, Warning};
 pub use runner::{Applied, Checked, Failure, Found, Outcome, Runner};
 pub use types::{Folders, Types};
 

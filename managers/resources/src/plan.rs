@@ -5,6 +5,7 @@
 //! start and reports the reason. Running a service without its disk would be worse than not running
 //! it.
 
+mod clones;
 mod domains;
 mod policy;
 mod read;
@@ -24,7 +25,8 @@ use crate::types::{Action, Types};
 pub struct Plan {
     /// In the order of the configuration.
     pub domains: Vec<Domain>,
-    /// Services and virtual machines, in the order of the configuration.
+    /// Services, virtual machines and clones, in the order of the configuration. A promotable clone
+    /// is followed by its primary.
     pub services: Vec<Service>,
     /// Probable mistakes, in the order of the text.
     pub warnings: Vec<Warning>,
@@ -46,7 +48,7 @@ pub struct Domain {
     pub nodes: Vec<(String, u32)>,
 }
 
-/// Parsed `<service>` or `<vm>` element.
+/// Parsed `<service>`, `<vm>` or `<clone>` element.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Service {
     /// For example `service:www` or `vm:guest`.
@@ -58,6 +60,19 @@ pub struct Service {
 }
 
 impl Service {
+    /// Whether this describes the instances of a clone, one on each node.
+    #[must_use]
+    pub fn is_clone(&self) -> bool {
+        self.root.kind == "clone"
+    }
+
+    /// The clone whose primary this service is.
+    #[must_use]
+    pub fn promotes(&self) -> Option<&str> {
+        let is_primary = self.root.children.iter().any(|it| it.role == Role::Primary);
+        self.policy.with.as_deref().filter(|_| is_primary)
+    }
+
     /// Returns a copy for a restart on the node where the service was running. It skips the
     /// duplicate address detection, which takes two seconds for each address.
     #[must_use]
@@ -126,6 +141,7 @@ pub struct Resource {
     /// Attributes that can change without a restart.
     pub reconfigurable: Vec<String>,
     pub means: ResourceBackend,
+    pub role: Role,
     /// Actions with their timeouts and intervals.
     pub actions: Vec<Action>,
     /// Effect of a failure on the service.
@@ -148,6 +164,17 @@ impl Resource {
         }
         self.children.iter_mut().for_each(Self::skip_address_check);
     }
+}
+
+/// Role of a resource in a promotable clone.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Role {
+    /// The resource is never promoted.
+    Plain,
+    /// The resource runs on every node, and starts as a secondary.
+    Instance,
+    /// The promotion of the local instance: a start promotes it, and a stop demotes it.
+    Primary,
 }
 
 /// Effect of a failed resource on its service.
@@ -233,6 +260,17 @@ impl Resource {
     #[must_use]
     pub fn id(&self) -> String {
         format!("{}:{}", self.kind, self.name)
+    }
+
+    /// Name of the action that starts or stops the resource, for logs.
+    #[must_use]
+    pub const fn step(&self, starts: bool) -> &'static str {
+        match (self.role, starts) {
+            (Role::Primary, true) => "promote",
+            (Role::Primary, false) => "demote",
+            (Role::Plain | Role::Instance, true) => "start",
+            (Role::Plain | Role::Instance, false) => "stop",
+        }
     }
 
     /// Timeout of an action.

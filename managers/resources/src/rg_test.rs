@@ -208,7 +208,9 @@ impl Terminal<'_> {
         let all = layout.subtree(0);
         let order = if word == "stop" { layout.stops(&all) } else { all.into_iter().collect() };
         for place in order {
-            writeln!(self.out, "[{word}] {}", layout.resource(place).id())?;
+            let resource = layout.resource(place);
+            let word = if word == "status" { word } else { resource.step(word == "start") };
+            writeln!(self.out, "[{word}] {}", resource.id())?;
         }
         Ok(())
     }
@@ -300,7 +302,8 @@ fn changes(old: &Plan, new: &Plan) -> Vec<String> {
 
 fn lines(text: &mut String, word: &str, layout: &Layout<'_>, places: &[usize]) {
     for place in places {
-        text.push_str(&format!("[{word}] {}\n", layout.resource(*place).id()));
+        let resource = layout.resource(*place);
+        text.push_str(&format!("[{}] {}\n", resource.step(word == "start"), resource.id()));
     }
 }
 

@@ -12,6 +12,7 @@ mod mount;
 mod mount_users;
 mod outcome;
 mod preview;
+mod promotion;
 mod repair;
 mod scope;
 mod script;
@@ -36,7 +37,7 @@ use self::stop::{MAX_TRIES, RETRY_DELAY, STILL_RUNNING};
 use crate::backend::ResourceBackend;
 use crate::delta::Delta;
 use crate::order::{Failed, Layout, Operation, Sequence};
-use crate::plan::{Resource, Service};
+use crate::plan::{Resource, Role, Service};
 use crate::schedule::Watch;
 
 /// Receives log messages for operators.
@@ -261,19 +262,20 @@ impl Runner {
             // Another service still needs the resource, or it is configured to stay.
             let left = does == JobAction::Stop && (!self.leaves(&id, service) || resource.stays());
             if resource.means != ResourceBackend::Nothing && !left {
-                (self.log)(&format!("[{}] {id}", does.word()));
+                (self.log)(&format!("[{}] {id}", resource.step(does == JobAction::Start)));
             }
             let ran = self.has_run(service, &id);
             if does == JobAction::Start {
                 // Set before the start, because the future may be dropped in the middle of it.
                 self.set_ran(service, &id, true);
             }
-            let answer = if left {
-                Answer::Done
-            } else if does == JobAction::Stop {
-                self.halt(resource, ran).await
-            } else {
-                self.raise(resource).await
+            let answer = match (does == JobAction::Start, resource.role) {
+                _ if left => Answer::Done,
+                (true, Role::Plain) => self.raise(resource).await,
+                (true, Role::Instance) => self.start_secondary(resource).await,
+                (true, Role::Primary) => self.promote(resource).await,
+                (false, Role::Plain | Role::Instance) => self.halt(resource, ran).await,
+                (false, Role::Primary) => self.demote(resource, ran).await,
             };
             let nothing = matches!(answer, Answer::Absent(_)) && !ran;
             if nothing || answer == Answer::Done && does == JobAction::Stop {

@@ -170,7 +170,8 @@ pub fn actions(metadata: &Metadata) -> Vec<Action> {
     let mut actions: Vec<Action> = Vec::new();
     for it in metadata.actions() {
         let name = if it.name == "monitor" { "status" } else { &it.name };
-        if !["start", "stop", "status", "recover", "reconfig"].contains(&name) {
+        if !["start", "stop", "status", "recover", "reconfig", "promote", "demote"].contains(&name)
+        {
             continue;
         }
         let known = |action: &Action| action.name == name && action.depth == it.depth();
@@ -192,8 +193,8 @@ pub fn actions(metadata: &Metadata) -> Vec<Action> {
 #[must_use]
 pub fn usual(action: &str) -> Duration {
     Duration::from_secs(match action {
-        "start" => 300,
-        "stop" => 120,
+        "start" | "promote" => 300,
+        "stop" | "demote" => 120,
         _ => 60,
     })
 }

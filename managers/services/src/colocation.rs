@@ -28,7 +28,10 @@ impl Rivals<'_> {
     /// Reason why the service cannot run on the node of `other`, if there is one.
     #[must_use]
     pub fn conflict(&self, other: &str) -> Option<Refusal> {
-        if self.apart.is_empty() && self.exclusive.is_empty() {
+        // An instance of a clone shares its node with any service.
+        let is_instance = |name| self.policies.clone_of(name).is_some();
+        let is_free = self.apart.is_empty() && self.exclusive.is_empty();
+        if is_free || is_instance(other) || is_instance(self.leader) {
             return None;
         }
         let leader = self.policies.leader(other);
@@ -117,6 +120,9 @@ impl ClusterPolicy {
         let mut waiting = vec![service];
         while let Some(name) = waiting.pop() {
             let needed = self.services.get(name).into_iter().flat_map(Policy::needed);
+            let instances = self.clones.contains_key(name).then(|| self.services.keys());
+            let instances = instances.into_iter().flatten().map(String::as_str);
+            let needed = needed.chain(instances.filter(|it| self.clone_of(it) == Some(name)));
             for needed in needed.filter(|needed| checked.insert(*needed)) {
                 if needed == other {
                     return true;

@@ -7,6 +7,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`policy`] | cluster policy from the configuration, equal on all nodes |
+//! | [`clones`] | clones: one instance on each node, and the primary of a promotable clone |
 //! | [`colocation`] | colocation: services that share a node, and services that never do |
 //! | [`placement`] | placement: where a service may run, and why not elsewhere |
 //! | [`machine`] | replicated state machine: state and owner of each service |
@@ -15,6 +16,7 @@
 //! | [`shell`] | `rgmanager`: main loop and all I/O |
 //! | [`tools`] | `clusvcadm` and `clustat` |
 
+pub mod clones;
 pub mod colocation;
 pub mod machine;
 pub mod node_agent;

@@ -8,6 +8,7 @@
 //! The jobs of a node follow from the state alone ([`Services::duty`]). Results for an older
 //! generation of a service are ignored.
 
+mod clones;
 mod command;
 mod explain;
 mod forbidden;
@@ -60,10 +61,16 @@ pub struct Services {
     rules: u32,
 }
 
-/// Newest version of the rules that this release supports. Since version 1, a service causes
-/// fencing only once for the same reason, only one node at a time fences a node, and there are
-/// standby nodes, a maintenance mode, and services that run together or apart.
-pub(crate) const RULES: u32 = 1;
+/// Since this version of the rules, a service causes fencing only once for the same reason, only
+/// one node at a time fences a node, and there are standby nodes, a maintenance mode, and services
+/// that run together or apart.
+const RULES_1: u32 = 1;
+
+/// Since this version of the rules, there are clones.
+const RULES_2: u32 = 2;
+
+/// Newest version of the rules that this release supports.
+pub(crate) const RULES: u32 = RULES_2;
 
 impl Services {
     /// Policy from the active configuration.
@@ -111,6 +118,10 @@ impl Services {
     /// Sets the version of the rules that all managers support.
     pub fn on_rules(&mut self, rules: u32) {
         let before = std::mem::replace(&mut self.rules, rules);
+        if rules < RULES_2 {
+            // Older managers drop only this field. The instances stay until the next `Configure`.
+            self.policies.clones.clear();
+        }
         if before == 0 || rules == 0 {
             // Managers with the old rules do not transfer these fields to joining managers.
             self.services.values_mut().for_each(|service| service.blamed.clear());
@@ -286,7 +297,7 @@ impl Services {
     /// Records why services failed to stop on a node that was fenced or has rebooted. The same
     /// reasons do not cause fencing again.
     fn blame(&mut self, node: u32) {
-        if self.rules < RULES {
+        if self.rules < RULES_1 {
             return;
         }
         for service in self.services.values_mut().filter(|it| it.owner == Some(node)) {
@@ -379,7 +390,7 @@ impl Services {
 
     fn not_started(&mut self, name: &str, from: u32, words: String) {
         let once = self.policies.services.get(name).map(|policy| policy.recovery);
-        let all = self.rules < RULES;
+        let all = self.rules < RULES_1;
         let Some(service) = self.services.get_mut(name) else { return };
         // A start on another node after the loss of a node is not a restart.
         let restarts = all || service.ran && service.last_owner == Some(from);
@@ -438,7 +449,7 @@ pub(crate) fn reason(words: &str) -> String {
 }
 
 /// Truncates the output of an agent to its end, which contains the reason.
-fn shorten(mut words: String) -> String {
+pub(crate) fn shorten(mut words: String) -> String {
     let surplus = words.len().saturating_sub(MAX_OUTPUT_LEN);
     let cut = (surplus..words.len()).find(|at| words.is_char_boundary(*at)).unwrap_or(0);
     words.drain(..cut);

@@ -275,9 +275,9 @@ impl NodeAgent {
             Input::Unanswered { service, report } => drop(self.unanswered.insert(service, report)),
             Input::Configured(policies) => {
                 // A new service may already be running here, until a check shows otherwise.
-                let new =
-                    policies.services.keys().filter(|it| !self.policies.services.contains_key(*it));
-                self.local.extend(new.cloned());
+                let [old, new] =
+                    [&self.policies, &*policies].map(|it| it.clone().with_instances().services);
+                self.local.extend(new.into_keys().filter(|name| !old.contains_key(name)));
                 self.policies = *policies;
             }
             Input::Proven(proofs) => self.proofs = proofs,
@@ -399,7 +399,12 @@ impl NodeAgent {
         let known = |name: &String| {
             services.services().contains_key(name) || self.policies.services.contains_key(name)
         };
-        let left: Vec<String> = self.local.iter().filter(|name| !known(name)).cloned().collect();
+        let mut left: Vec<String> = self.local.iter().filter(|it| !known(it)).cloned().collect();
+        if !left.is_empty() {
+            // The instances of a new clone are about to become part of the replicated state.
+            let expected = services.supported(self.policies.clone()).services;
+            left.retain(|name| !expected.contains_key(name));
+        }
         for service in left {
             if !self.jobs.contains_key(&service) {
                 self.jobs.insert(service.clone(), Work { task: LOCAL_STOP, outcome: None });

@@ -66,6 +66,8 @@ pub enum Refusal {
     Apart(String),
     /// The service runs only on the node of this one, which is not running there.
     Elsewhere(String),
+    /// The service runs only beside an instance of this clone, and none is running there.
+    NoInstance(String),
 }
 
 impl Refusal {
@@ -73,7 +75,7 @@ impl Refusal {
     #[must_use]
     pub fn text(&self) -> String {
         match self {
-            Self::Away => "no resource manager runs there".to_owned(),
+            Self::Away => health::services::NO_MANAGER.to_owned(),
             Self::Looking => health::services::STILL_CHECKING.to_owned(),
             Self::Leaving => "its manager is being stopped".to_owned(),
             Self::Locked => "locked there by 'clusvcadm -l'".to_owned(),
@@ -84,6 +86,7 @@ impl Refusal {
             Self::Exclusive => "another service is there, and one of them runs alone".to_owned(),
             Self::Apart(other) => format!("{other} is there, and the two never share a node"),
             Self::Elsewhere(leader) => health::services::runs_with(leader),
+            Self::NoInstance(clone) => format!("it needs {clone}, which does not run there"),
         }
     }
 }

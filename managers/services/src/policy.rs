@@ -8,6 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::clones::ClonePolicy;
+
 /// Policy from one version of the configuration.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -26,6 +28,8 @@ pub struct ClusterPolicy {
     pub domains: BTreeMap<String, Domain>,
     /// Services by full name, for example `service:www`.
     pub services: BTreeMap<String, Policy>,
+    /// Clones by full name, for example `clone:web`.
+    pub clones: BTreeMap<String, ClonePolicy>,
 }
 
 /// Configured node.

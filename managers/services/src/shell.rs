@@ -11,6 +11,7 @@ mod jobs;
 pub(crate) mod journal;
 mod old_configurations;
 mod outage;
+mod promotable;
 mod requests;
 mod serve;
 mod settings;
@@ -81,8 +82,8 @@ pub struct Manager {
     changed: Instant,
     /// Whether services are running here although this node is not in the fence domain.
     outside: bool,
-    /// Whether `with` and `apart_from` are configured without effect, because of an old manager.
-    ignored: bool,
+    /// Warnings about settings that have no effect because of an old manager.
+    ignored: Vec<&'static str>,
     /// Earliest time of the next request that the fence domain guards a node.
     guard_at: Option<Instant>,
     requests: Requests,
@@ -187,8 +188,7 @@ impl Manager {
         let mut jobs = Jobs::new(runner, journal.clone());
         if !first {
             for text in old_configurations::load(&paths.run_dir) {
-                let text = Text { version: 0, text, nodes: Vec::new(), contest: false };
-                jobs.remember(Settings::read(text).await.services);
+                jobs.remember(Settings::read(Text::former(text, &status.me)).await.services);
             }
         }
         let mut manager = Self {
@@ -212,7 +212,7 @@ impl Manager {
             proofs: Vec::new(),
             changed: Instant::now(),
             outside: false,
-            ignored: false,
+            ignored: Vec::new(),
             guard_at: None,
             requests: Requests::default(),
             tickets: arrival,
@@ -376,17 +376,20 @@ impl Manager {
         self.warn_of_old_managers();
     }
 
-    /// Warns once if `with` and `apart_from` have no effect, because a node runs an old manager.
+    /// Warns once about settings that have no effect, because a node runs an old manager.
     fn warn_of_old_managers(&mut self) {
         let is_member = self.state.shared.present().any(|node| node == self.me);
-        let is_configured = self.node_agent.policies().has_colocation();
-        let ignored = is_configured && is_member && !self.state.shared.supports_colocation();
-        if std::mem::replace(&mut self.ignored, ignored) != ignored && ignored {
-            self.journal.log(
-                "\"with\" and \"apart_from\" have no effect until all nodes run release 0.3 or \
-                 later",
-            );
-        }
+        let (policies, services) = (self.node_agent.policies(), &self.state.shared);
+        let colocation = (policies.has_colocation() && !services.supports_colocation()).then_some(
+            "\"with\" and \"apart_from\" have no effect until all nodes run release 0.3 or later",
+        );
+        let clones = (!policies.clones.is_empty() && !services.supports_clones())
+            .then_some("clones do not run until rgmanager is upgraded on all nodes");
+        let ignored: Vec<&str> =
+            colocation.into_iter().chain(clones).filter(|_| is_member).collect();
+        let new = ignored.iter().filter(|warning| !self.ignored.contains(warning));
+        new.for_each(|warning| self.journal.log(warning));
+        self.ignored = ignored;
     }
 
     fn on_state(&mut self, state: State) {
@@ -542,7 +545,7 @@ async fn text(daemon: &Daemon) -> Result<Text, Error> {
         let (running, status, nodes) = (daemon.running()?, daemon.status()?, daemon.nodes()?);
         let nodes = nodes.into_iter().map(|node| (node.id, node.name)).collect();
         let (version, contest) = (status.config_version, status.two_node);
-        Ok(Text { version, text: running.text.to_vec(), nodes, contest })
+        Ok(Text { version, text: running.text.to_vec(), me: status.me.id, nodes, contest })
     };
     daemon.ask(ask).await
 }

@@ -3,6 +3,7 @@
 //! Standard output and exit statuses equal those of rgmanager byte for byte, because scripts parse
 //! them. Reasons and hints are printed to stderr, by `clustat -l`, and in JSON.
 
+mod clones;
 pub mod clustat;
 pub mod clusvcadm;
 mod show;

@@ -51,7 +51,7 @@ pub(crate) fn policies(
     });
     let services = services.collect();
     let (contest, nodes) = (nodes == 2, (1..=nodes).map(node).collect());
-    ClusterPolicy { version, contest, maintenance: false, nodes, domains, services }
+    ClusterPolicy { version, contest, nodes, domains, services, ..ClusterPolicy::default() }
 }
 
 /// Makes some services run together, and keeps two apart unless `free`. The generator is a copy, so

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::ring::Ring;
 
 /// Fields that managers with the old rules do not support, and drop.
-const NEW_FIELDS: [&str; 11] = [
+const NEW_FIELDS: [&str; 12] = [
     "rules",
     "daemons",
     "weighed",
@@ -23,6 +23,7 @@ const NEW_FIELDS: [&str; 11] = [
     "restart_grace",
     "standby",
     "maintenance",
+    "clones",
 ];
 
 /// Identifies the last view that used a state. The default value means "no state".

@@ -2,7 +2,7 @@
 
 use client::{Connection, Error, Node, NodeState, Step};
 use health::Service;
-use health::services::{STILL_CHECKING, moves_with_another};
+use health::services::{NO_MANAGER, STILL_CHECKING, moves_with_another};
 use serde::Deserialize;
 
 use super::NAME;
@@ -76,6 +76,29 @@ impl ServiceStatus {
         candidates.any(|candidate| candidate.refuses == STILL_CHECKING)
     }
 
+    /// Describes the services that should run and do not, one line each.
+    pub(super) fn not_running(&self) -> Vec<String> {
+        let missing = self.services().filter(|it| it.wanted && !it.is_running());
+        missing.map(|it| format!("{} is {}: {}", it.name, it.state, it.summary)).collect()
+    }
+
+    /// Describes the pending work of the resource managers on these nodes after their start. `None`
+    /// if all services run, or wait for something else.
+    pub(super) fn starting(&self, managers: &[&String]) -> Option<String> {
+        let is_late = |name: &&&String| {
+            let mut candidates = self.services.iter().flatten().flat_map(|it| &it.nodes);
+            self.config_version == Some(0)
+                || !self.manager(name).is_some_and(|it| it.rgmanager)
+                || candidates.any(|it| it.name == ***name && it.refuses == NO_MANAGER)
+        };
+        if let Some(name) = managers.iter().find(is_late) {
+            return Some(format!("rgmanager starts on {name}"));
+        }
+        let moves = |it: &Service| ["checking", "starting", "stopping"].contains(&&*it.state);
+        let is_busy = self.is_settling() || self.services().any(moves);
+        Some(self.not_running().join("; ")).filter(|lines| is_busy && !lines.is_empty())
+    }
+
     /// The services on a node that will not move elsewhere: frozen and failed ones, and those that
     /// no other node can run.
     pub(super) fn stranded(&self, node: &str) -> Vec<Finding> {
@@ -93,6 +116,10 @@ impl ServiceStatus {
             if state == "failed" {
                 let what = format!("{name} could not be stopped: {}", service.summary);
                 return problem(what, format!("clustat -l -s {name}"));
+            }
+            // An instance of a clone stops with its node.
+            if service.clone_name().is_some() {
+                return None;
             }
             // A service that moves with another one can run where that one can.
             let is_able = |it: &Candidate| it.refuses.is_empty() || moves_with_another(&it.refuses);

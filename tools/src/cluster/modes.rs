@@ -209,8 +209,13 @@ impl Session<'_, '_, '_> {
 
 /// The nodes whose resource managers support neither modes nor services that run together or apart.
 pub(super) fn old_managers(daemon: &mut Connection) -> Vec<String> {
+    managers_before(daemon, 1)
+}
+
+/// The nodes whose resource managers do not support this version of the rules.
+pub(super) fn managers_before(daemon: &mut Connection, rules: u32) -> Vec<String> {
     let (managers, nodes) = (daemon.group_members(GROUP), daemon.nodes().unwrap_or_default());
-    let old = managers.unwrap_or_default().into_iter().filter(|it| it.pid >> PID_BITS == 0);
+    let old = managers.unwrap_or_default().into_iter().filter(|it| it.pid >> PID_BITS < rules);
     let name = |id: u32| nodes.iter().find(|node| node.id == id).map(|node| node.name.clone());
     old.filter_map(|it| name(it.node)).collect()
 }

@@ -2,7 +2,7 @@
 //! command line names it. `docs/operations.md` has the same table with explanations.
 
 /// The beginning of a command of `pcs`, and the replacement. The first match counts.
-const COMMANDS: [(&str, &str); 34] = [
+const COMMANDS: [(&str, &str); 36] = [
     ("node standby", "cluster standby NODE"),
     ("node unstandby", "cluster unstandby NODE"),
     ("node maintenance", "cluster maintenance on"),
@@ -12,6 +12,8 @@ const COMMANDS: [(&str, &str); 34] = [
     ("resource create", "cluster service add NAME"),
     ("resource update", "cluster service change NAME"),
     ("resource delete", "cluster service remove NAME"),
+    ("resource clone", "cluster service add NAME --clone"),
+    ("resource promotable", "cluster service add NAME --promotable"),
     ("resource move", "clusvcadm -r NAME"),
     ("resource disable", "clusvcadm -d NAME"),
     ("resource enable", "clusvcadm -e NAME"),

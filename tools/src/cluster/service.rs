@@ -7,7 +7,7 @@ mod hosts;
 pub(super) mod options;
 mod plan;
 pub(super) mod resource;
-mod state;
+pub(super) mod state;
 
 use std::io;
 
@@ -20,10 +20,13 @@ use self::plan::Service;
 use self::resource::Mistake;
 use super::edit::{Draft, descendants, findings, value};
 use super::finding::{Finding, any_problem};
-use super::modes::old_managers;
+use super::modes::{managers_before, old_managers};
 use super::{EXIT_PROBLEM, NAME, Session};
 use crate::cman;
 use crate::cman::version::service_changes;
+
+/// Version of the rules of `rgmanager` that introduced clones.
+const CLONE_RULES: u32 = 2;
 
 impl Session<'_, '_, '_> {
     pub(super) fn service(&mut self, command: &ServiceCommand) -> io::Result<u8> {
@@ -35,15 +38,21 @@ impl Session<'_, '_, '_> {
             Err(finding) => return self.refuse(&[finding]),
         };
         let (planned, parts, dry_run) = match command {
-            ServiceCommand::Add { name, parts, dry_run } => {
-                (plan::add(&mut draft.editor, name, parts), parts, *dry_run)
+            ServiceCommand::Add { name, parts, clone, promotable, dry_run } => {
+                let added = if *clone || *promotable {
+                    plan::add_clone(&mut draft.editor, name, parts, *promotable)
+                } else {
+                    plan::add(&mut draft.editor, name, parts)
+                };
+                (added, parts, *dry_run)
             }
             ServiceCommand::Change { name, parts, also, without, dry_run } => {
                 let changed = plan::change(&mut draft.editor, name, parts, *also, without);
                 (changed, parts, *dry_run)
             }
             ServiceCommand::Remove { name, dry_run } => {
-                return self.remove_service(&mut draft, &Service::parse(name), *dry_run);
+                let service = Service::resolve(draft.editor.tree(), name);
+                return self.remove_service(&mut draft, &service, *dry_run);
             }
             ServiceCommand::List => return Ok(0),
         };
@@ -75,20 +84,15 @@ impl Session<'_, '_, '_> {
             let remedy = "systemctl start rgmanager; the service starts with it";
             all.push(Finding::warning([&here], why.clone(), remedy));
         }
-        let old = old_managers(&mut draft.daemon);
-        if parts.has_colocation() && !old.is_empty() {
-            let what = "rgmanager of release 0.2 or earlier runs there, so that services do not \
-                        run together or apart yet";
-            all.push(Finding::warning(&old, what, "upgrade it: cluster upgrade"));
-        }
-        if !any_problem(&all) && parts.has_resources() {
-            let check = Check {
-                kind: service.kind,
-                name: &service.name,
-                text: &draft.editor.text(),
-                addresses: &new_addresses(draft),
-            };
-            all.extend(hosts::check(&remote, &here, &nodes, &check));
+        all.extend(unsupported(draft, service, parts));
+        let primary = service.primary(draft.editor.tree());
+        let (text, mut addresses) = (draft.editor.text(), new_addresses(draft));
+        for Service { kind, name } in std::iter::once(service).chain(&primary) {
+            if !any_problem(&all) && parts.has_resources() {
+                let addresses = &std::mem::take(&mut addresses);
+                let check = Check { kind, name, text: &text, addresses };
+                all.extend(hosts::check(&remote, &here, &nodes, &check));
+            }
         }
         let changes = if dry_run { changes(draft) } else { Vec::new() };
         if let Some(code) = self.finish(draft, &all, dry_run)? {
@@ -97,23 +101,25 @@ impl Session<'_, '_, '_> {
             }
             return Ok(code);
         }
-        let id = service.id();
-        let before = managed.as_ref().ok().and_then(|all| all.iter().find(|it| it.name == id));
-        let is_idle = match before {
-            Some(before) => ["disabled", "stopped", "failed"].contains(&before.state.as_str()),
-            None => !plan::starts_alone(draft.editor.tree(), service),
-        };
-        if managed.is_err() || is_idle {
-            return self.done(&all, &format!("{id} is configured; clusvcadm -e {id} starts it"));
-        }
-        match state::wait(&remote, &here, &id, draft.editor.next_version()) {
-            Ok(owner) => self.done(&all, &format!("{id} runs on {owner}")),
-            Err(why) => {
-                writeln!(self.streams.err, "{NAME}: {id} does not run: {why}")?;
-                writeln!(self.streams.err, "{NAME}: clustat -l explains its state")?;
-                Ok(EXIT_PROBLEM)
+        let starts_alone = plan::starts_alone(draft.editor.tree(), service);
+        let mut results = Vec::new();
+        for id in std::iter::once(service).chain(&primary).map(Service::id) {
+            let before = managed.as_ref().ok().map(|all| state::was_idle(all, &id));
+            if before.is_none_or(|idle| idle.unwrap_or(!starts_alone)) {
+                results.push(format!("{id} is configured; clusvcadm -e {id} starts it"));
+                break;
+            }
+            match state::wait(&remote, &here, &id, draft.editor.next_version()) {
+                Ok(owner) if results.is_empty() => results.push(format!("{id} runs on {owner}")),
+                Ok(owner) => results.push(format!("its primary {id} runs on {owner}")),
+                Err(why) => {
+                    writeln!(self.streams.err, "{NAME}: {id} does not run: {why}")?;
+                    writeln!(self.streams.err, "{NAME}: clustat -l explains its state")?;
+                    return Ok(EXIT_PROBLEM);
+                }
             }
         }
+        self.done(&all, &results.join("; "))
     }
 
     fn remove_service(
@@ -122,6 +128,7 @@ impl Session<'_, '_, '_> {
         service: &Service,
         dry_run: bool,
     ) -> io::Result<u8> {
+        let primary = service.primary(draft.editor.tree());
         if let Err(mistake) = plan::remove(&mut draft.editor, service) {
             return self.refuse_mistake(draft, mistake);
         }
@@ -129,12 +136,19 @@ impl Session<'_, '_, '_> {
         let all = findings(&draft.editor, &here, |_| false);
         let remote = self.remote([&here]);
         let id = service.id();
+        // The primary stops first. Clones do not run while a node has an old `rgmanager`.
+        let mut running: Vec<String> = primary.iter().chain([service]).map(Service::id).collect();
+        if let (true, Ok(known)) = (service.is_clone(), state::states(&remote, &here)) {
+            running.retain(|id| known.iter().any(|it| state::is_part(it, id)));
+        }
         if !dry_run {
             if !self.options.json {
                 writeln!(self.streams.out, "stopping {id}")?;
                 self.streams.out.flush()?;
             }
-            if let Err(why) = state::enable(&remote, &here, &id, false) {
+            if let Err(why) =
+                running.iter().try_for_each(|it| state::enable(&remote, &here, it, false))
+            {
                 let what = format!("{id} cannot be stopped: {}", why.trim().replace('\n', "; "));
                 let remedy = "clustat -l explains its state; rgmanager must run on this node";
                 return self.refuse(&[Finding::problem([&here], what, remedy)]);
@@ -149,7 +163,8 @@ impl Session<'_, '_, '_> {
                 Ok(0)
             }
             Some(code) => {
-                let again = state::enable(&remote, &here, &id, true);
+                let again =
+                    running.iter().rev().try_for_each(|it| state::enable(&remote, &here, it, true));
                 let now =
                     if again.is_ok() { "runs again" } else { "is stopped: clusvcadm -e starts it" };
                 writeln!(self.streams.err, "{NAME}: {id} {now}")?;
@@ -180,7 +195,10 @@ impl Session<'_, '_, '_> {
         for service in services {
             let name = value(&conf.tree, service, "name");
             let mut line = format!("{name}: {}", resources(&conf.tree, service).join(", "));
-            let others = attributes(&conf.tree, service);
+            let mut others = attributes(&conf.tree, service);
+            if conf.tree.name(service) == "clone" {
+                others.insert(0, "clone".to_owned());
+            }
             if !others.is_empty() {
                 line = format!("{line} ({})", others.join(" "));
             }
@@ -188,6 +206,22 @@ impl Session<'_, '_, '_> {
         }
         Ok(0)
     }
+}
+
+/// Findings about settings that the resource manager of some node does not support.
+fn unsupported(draft: &mut Draft, service: &Service, parts: &Parts) -> Option<Finding> {
+    let remedy = "upgrade it: cluster upgrade";
+    let tree = draft.editor.tree();
+    let with = service.require(tree).map(|it| value(tree, it, "with")).unwrap_or_default();
+    if service.is_clone() || parts.with.is_some() && with.starts_with("clone:") {
+        let old = managers_before(&mut draft.daemon, CLONE_RULES);
+        let what = "its rgmanager does not support clones, so none would run";
+        return (!old.is_empty()).then(|| Finding::problem(&old, what, remedy));
+    }
+    let old = old_managers(&mut draft.daemon);
+    let what = "rgmanager of release 0.2 or earlier runs there, so that services do not run \
+                together or apart yet";
+    (parts.has_colocation() && !old.is_empty()).then(|| Finding::warning(&old, what, remedy))
 }
 
 /// The effect of a draft on running services, as `rg_test` prints it.

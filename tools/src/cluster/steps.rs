@@ -35,6 +35,10 @@ pub(super) struct Steps<'a> {
 }
 
 impl Steps<'_> {
+    pub(super) const fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
     /// Prints a line, unless the output is JSON.
     pub(super) fn print(&mut self, line: impl fmt::Display) {
         if !self.json {

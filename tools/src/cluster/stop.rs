@@ -8,13 +8,14 @@
 
 use std::io;
 
-use super::drain::{move_services, objections};
+use super::drain::{has_manager, move_services, objections};
 use super::engine::uses_directory;
 use super::finding::{Finding, Level, any_problem, list};
 use super::host_report::{Host, ReportRequest};
 use super::live::{LiveCluster, ServiceStatus};
 use super::operation::{AbsenceOptions, Scope, StepOptions};
 use super::plan::{self, HostTask, join, shell_quote};
+use super::service::state;
 use super::steps::{StepResult, Steps};
 use super::{Session, collect, node_names};
 use crate::loader::Environment;
@@ -73,8 +74,13 @@ impl Session<'_, '_, '_> {
         let (here, members) = (cluster.here.clone(), cluster.members());
         let runs = |state: &str| !matches!(state, "disabled" | "failed");
         let services = status.services().filter(|it| runs(&it.state) && !it.frozen);
-        let services: Vec<String> = services.map(|it| shell_quote(&it.name)).collect();
-        let again: Vec<String> = services.iter().map(|it| format!("clusvcadm -e {it}")).collect();
+        // Clones stop last, or their primaries would move from one instance to the next.
+        let (instances, services): (Vec<_>, Vec<_>) =
+            services.partition(|it| it.clone_name().is_some());
+        let stages = [services, instances]
+            .map(|stage| stage.iter().map(|it| shell_quote(&it.name)).collect::<Vec<_>>());
+        let again = stages.iter().rev().flatten().map(|it| format!("clusvcadm -e {it}"));
+        let again: Vec<String> = again.collect();
         let way_out = format!(
             "to stop the rest, run the command again; to go back: cluster start --all{}{}",
             if again.is_empty() { "" } else { ", then " },
@@ -84,7 +90,9 @@ impl Session<'_, '_, '_> {
             // A host that cannot be reached is found before anything stops.
             members.iter().try_for_each(|host| steps.ask(host, ":").map(drop))?;
             let disable = |it: &String| HostTask::run(&here, format!("clusvcadm -d {it}"));
-            steps.run_all(&services.iter().map(disable).collect::<Vec<_>>())?;
+            for stage in &stages {
+                steps.run_all(&stage.iter().map(disable).collect::<Vec<_>>())?;
+            }
             let units = ["rgmanager", "dlm", "fenced", "clusterd"];
             units.iter().try_for_each(|unit| steps.run(&members, &stop(unit)))
         })
@@ -116,7 +124,10 @@ impl Session<'_, '_, '_> {
         let missing = unreached.into_iter().map(|it| Finding { level: Level::Warning, ..it });
         super::finding::print(&missing.collect::<Vec<_>>(), self.streams.err)?;
         let way_out = "cluster check finds the problem";
-        self.in_steps(&all, options, way_out, |steps| start(&hosts, steps))
+        self.in_steps(&all, options, way_out, |steps| {
+            start(&hosts, steps)?;
+            if scope.all { await_services(&hosts, steps) } else { Ok(()) }
+        })
     }
 
     /// `cluster enable` and `cluster disable`.
@@ -180,6 +191,26 @@ fn start(hosts: &[Host], steps: &mut Steps<'_>) -> StepResult {
     let units = hosts.iter().filter(|host| host.report.systemd);
     stages.push(units.map(|host| HostTask::run(&host.name, START_MANAGERS)).collect());
     stages.iter().filter(|stage| !stage.is_empty()).try_for_each(|stage| steps.run_all(stage))
+}
+
+/// Waits until the resource managers of these hosts have started all services that they can.
+fn await_services(hosts: &[Host], steps: &mut Steps<'_>) -> StepResult {
+    let is_managed = |host: &&Host| {
+        host.report.systemd && (steps.dry_run || has_manager(steps, &host.name).unwrap_or(false))
+    };
+    let managers: Vec<&String> = hosts.iter().filter(is_managed).map(|it| &it.name).collect();
+    let Some(first) = managers.first() else { return Ok(()) };
+    let (remote, mut status) = (steps.remote().clone(), ServiceStatus::default());
+    steps.wait("the services run", || match state::status(&remote, first) {
+        Ok(now) => {
+            status = now;
+            status.starting(&managers)
+        }
+        Err(why) => Some(why),
+    })?;
+    // The cluster has started. These wait for something else, such as a node that is off.
+    status.not_running().iter().for_each(|line| steps.print(line));
+    Ok(())
 }
 
 /// Services that would keep running without the cluster.

@@ -13,7 +13,7 @@ const END: &str = "<!-- end -->\n";
 
 fn table() -> String {
     let mut text = "| element | run by | attributes | |\n|---|---|---|---|\n".to_owned();
-    for kind in types().filter(|kind| kind.name != "service") {
+    for kind in types().filter(|kind| !["service", "clone"].contains(&kind.name)) {
         let by = backend(kind);
         // Writing to a string cannot fail.
         let _ =

@@ -108,7 +108,8 @@ fn agent(reader: &mut Reader<'_>, device: Handle, agent: &str) {
 pub(super) fn nodes(reader: &mut Reader<'_>, cluster: Handle) {
     let tree = reader.tree();
     let nodes: Vec<Handle> = descendants(tree, cluster, &["clusternodes", "clusternode"]).collect();
-    let services = ["service", "vm"].iter().flat_map(|it| descendants(tree, cluster, &["rm", *it]));
+    let services =
+        crate::resources::TOP_LEVEL.iter().flat_map(|it| descendants(tree, cluster, &["rm", *it]));
     if nodes.len() < 2 || services.count() == 0 {
         return;
     }

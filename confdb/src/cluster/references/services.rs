@@ -48,13 +48,48 @@ pub(super) fn check(reader: &mut Reader<'_>, rm: Handle, services: &[Handle]) {
             nodes: allowed_nodes(tree, rm, &text(object, "domain")),
         };
         let name = text(object, "name");
-        if !name.is_empty() {
-            all.insert(format!("{}:{name}", tree.name(object)), service);
+        if name.is_empty() {
+            continue;
         }
+        let id = format!("{}:{name}", tree.name(object));
+        if is_clone(&id) && is_enabled(tree, object, "promotable") {
+            let (needed, nodes) = (vec![("with", id.clone())], service.nodes.clone());
+            let primary = Service { object, needed, apart_from: Vec::new(), nodes };
+            all.entry(full_name(&name)).or_insert(primary);
+        }
+        all.insert(id, service);
     }
+    check_clones(reader, &all);
     check_names(reader, &all);
     check_cycles(reader, &all);
     check_colocation(reader, &all);
+}
+
+fn is_clone(name: &str) -> bool {
+    name.starts_with("clone:")
+}
+
+/// Warns about constraints that a clone cannot satisfy, because it runs on several nodes.
+fn check_clones(reader: &mut Reader<'_>, services: &Services) {
+    for (name, service) in services {
+        let mut warn = |key, fault| reader.warning(Some(service.object), Some(key), fault);
+        if service.apart_from.iter().any(|other| is_clone(other)) {
+            let fault = Fault::new("a service cannot run apart from a clone");
+            warn("apart_from", fault.expected("failover domains without a common node"));
+        }
+        let Some((_, with)) = service.needed.iter().find(|(key, _)| *key == "with") else {
+            continue;
+        };
+        let allowed = services.get(with).and_then(|other| other.nodes.as_ref());
+        let nodes = service.nodes.as_ref().zip(allowed).filter(|(own, _)| !own.is_empty());
+        if is_clone(name) && !is_clone(with) {
+            let fault = Fault::new("a clone cannot run with a service, which has only one node");
+            warn("with", fault.expected("another clone, or depend instead of with"));
+        } else if is_clone(with) && nodes.is_some_and(|(own, other)| own.is_disjoint(other)) {
+            let fault = Fault::new(format!("no node may run it together with {with}"));
+            warn("with", fault.expected("failover domains with a common node"));
+        }
+    }
 }
 
 /// Nodes of a restricted failover domain.
@@ -113,10 +148,11 @@ fn check_cycles(reader: &mut Reader<'_>, services: &Services) {
     }
 }
 
-/// The service that selects the node of each service: the last one in its chain of `with`.
+/// The service that selects the node of each service: the last one in its chain of `with`. A clone
+/// selects no node.
 fn leaders(services: &Services) -> BTreeMap<&String, &String> {
     let next = |name: &String| {
-        let with = services[name].needed.iter().find(|(key, _)| *key == "with");
+        let with = services[name].needed.iter().find(|(key, it)| *key == "with" && !is_clone(it));
         with.and_then(|(_, name)| services.get_key_value(name)).map(|(name, _)| name)
     };
     let mut leaders: BTreeMap<&String, &String> = BTreeMap::new();

@@ -70,9 +70,9 @@ const EVENTS: ElementSchema = inner(
 /// The element `action` of a resource.
 pub(super) const ACTION: ElementSchema = leaf("action", &["name", "depth", "interval", "timeout"]);
 
-/// Whether the element is a service or virtual machine, which are direct children of `rm`.
+/// Whether the element is a service, clone or virtual machine, which are direct children of `rm`.
 pub(super) fn is_service(name: &str) -> bool {
-    ["service", "vm"].contains(&name)
+    resources::TOP_LEVEL.contains(&name)
 }
 
 /// Reports unknown names and settings without effect in a resource and its children. Recursive; the

@@ -6,7 +6,7 @@ use fastrand::Rng;
 
 use super::{Layout, Operation, Sequence};
 use crate::backend::{Attributes, ResourceBackend};
-use crate::plan::{FailureScope, RateLimit, Resource};
+use crate::plan::{FailureScope, RateLimit, Resource, Role};
 
 /// Generates a random service.
 fn resource(rng: &mut Rng, name: &mut u32, depth: u32) -> Resource {
@@ -22,6 +22,7 @@ fn resource(rng: &mut Rng, name: &mut u32, depth: u32) -> Resource {
         attributes: Attributes::default(),
         reconfigurable: Vec::new(),
         means: ResourceBackend::Nothing,
+        role: Role::Plain,
         actions: Vec::new(),
         stake: if spare { FailureScope::Spare } else { FailureScope::Service },
         patience: RateLimit::default(),

@@ -8,7 +8,7 @@ use agents::metadata::span;
 use confdb::boolean::parse_bool;
 use confdb::cluster::service_names;
 
-use super::{Policy, Recovery, Resource, full_name};
+use super::{Policy, Recovery, Resource, Role, full_name};
 use crate::backend::Attributes;
 
 /// Values of the attribute `recovery`.
@@ -56,7 +56,12 @@ impl Resource {
         if self.means == crate::backend::ResourceBackend::Nothing {
             Duration::ZERO
         } else {
-            self.limit(action)
+            let further: &[&str] = match (self.role, action) {
+                (Role::Plain, _) | (Role::Instance, "stop") => &[],
+                (Role::Instance, _) => &["status", "demote"],
+                (Role::Primary, _) => &["status", "promote", "demote"],
+            };
+            further.iter().chain([&action]).map(|action| self.limit(action)).sum()
         }
     }
 }

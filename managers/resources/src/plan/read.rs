@@ -10,7 +10,7 @@ use confdb::resources;
 use confdb::spelling::nearest;
 use confdb::tree::{Handle, Tree};
 
-use super::{FailureScope, Policy, RateLimit, Resource, Service, Warning, warnings};
+use super::{FailureScope, Policy, RateLimit, Resource, Role, Service, Warning, clones, warnings};
 use crate::backend::{self, Attributes, ResourceBackend, ocf};
 use crate::types::{Action, Type, Types, actions};
 
@@ -70,13 +70,22 @@ impl<'t> Builder<'t> {
         let mut services: Vec<Service> = Vec::new();
         let mut known = BTreeSet::new();
         for element in self.tree.children(rm) {
-            if !["service", "vm"].contains(&self.tree.name(*element)) {
+            if !resources::TOP_LEVEL.contains(&self.tree.name(*element)) {
                 continue;
             }
             let root = self.resource(*element, &mut Vec::new());
             // If two services have the same name, the first one counts. `confdb` reports the
             // duplicate.
-            if !root.name.is_empty() && known.insert(root.id()) {
+            if root.name.is_empty() || !known.insert(root.id()) {
+                continue;
+            }
+            if root.kind == "clone" {
+                // Releases without clones run the service of that name.
+                let mut others = self.tree.children_named(rm, "service");
+                if !others.any(|it| self.name(it, "service") == root.name) {
+                    services.extend(clones::services(root));
+                }
+            } else {
                 services.push(Service { name: root.id(), policy: Policy::of(&root), root });
             }
         }
@@ -108,7 +117,9 @@ impl<'t> Builder<'t> {
         for element in BTreeSet::from([from, element]) {
             self.overrides(element, &mut made.actions);
         }
-        above.push(Ancestor { kind: kind.to_owned(), attributes: made.attributes.clone() });
+        // The resources of a clone inherit and start like those of a service.
+        let as_parent = if kind == "clone" { "service" } else { kind };
+        above.push(Ancestor { kind: as_parent.to_owned(), attributes: made.attributes.clone() });
         let children = tree.children(element).iter().filter(|it| tree.name(**it) != "action");
         let children = children.map(|child| self.resource(*child, above)).collect();
         above.pop();
@@ -119,6 +130,7 @@ impl<'t> Builder<'t> {
             attributes: made.attributes,
             reconfigurable: made.reconfigurable,
             means: made.means,
+            role: Role::Plain,
             actions: made.actions,
             stake: stake(&attribute),
             patience: bound(&attribute, "__max_failures", "__failure_expire_time"),

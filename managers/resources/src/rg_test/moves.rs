@@ -12,6 +12,10 @@ pub(super) fn describe(old: &Plan, new: &Plan, name: &str) -> Option<String> {
         let then = self::allowed(old, before);
         then.is_none_or(|then| then.iter().any(|node| !now.contains(node)))
     });
+    if after.is_clone() {
+        let nodes = allowed.filter(|_| is_narrower)?;
+        return Some(format!("{name} stops on all nodes except {}", nodes.join(", ")));
+    }
     let mut reasons = Vec::new();
     if let Some(nodes) = allowed.filter(|_| is_narrower) {
         reasons.push(format!("unless it runs on {}", nodes.join(" or ")));
@@ -22,7 +26,11 @@ pub(super) fn describe(old: &Plan, new: &Plan, name: &str) -> Option<String> {
     if let Some(leader) =
         after.policy.with.as_ref().filter(|_| after.policy.with != before.policy.with)
     {
-        reasons.push(format!("if {leader} runs on another node"));
+        reasons.push(if leader.starts_with("clone:") {
+            format!("if {leader} does not run on its node")
+        } else {
+            format!("if {leader} runs on another node")
+        });
     }
     let is_new = |other: &&String| !before.policy.apart_from.contains(other);
     let others: Vec<&str> =

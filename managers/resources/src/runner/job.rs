@@ -15,7 +15,7 @@ use super::host::{Host, is_installed};
 use super::{Log, link, scope, script, unit};
 use crate::backend::local::HostDefaults;
 use crate::backend::{Attributes, ResourceBackend, ocf};
-use crate::plan::Resource;
+use crate::plan::{Resource, Role};
 
 /// Directory for runtime files, which the OCF agents require.
 const RUNTIME_DIR: &str = "/run/resource-agents";
@@ -40,7 +40,7 @@ pub(super) enum JobAction {
     /// Checks whether the resource could start here, without starting it. With `thorough` the agent
     /// validates its parameters.
     Validate { thorough: bool },
-    /// Action of custom rgmanager agents: `recover` or `reconfig`.
+    /// `promote` or `demote`, or an action of custom rgmanager agents: `recover` or `reconfig`.
     Other(&'static str),
 }
 
@@ -66,6 +66,7 @@ pub(super) struct Job {
     kind: String,
     name: String,
     means: ResourceBackend,
+    role: Role,
     attributes: Attributes,
     does: JobAction,
     limit: Duration,
@@ -95,6 +96,7 @@ impl Job {
             kind: resource.kind.clone(),
             name: resource.name.clone(),
             means: resource.means.clone(),
+            role: resource.role,
             attributes: resource.attributes.clone(),
             does,
             limit: resource.limit(does.word()),
@@ -211,7 +213,16 @@ impl Job {
         // Packages create the directory at boot, which does not happen in a container.
         let _ = std::fs::create_dir_all(RUNTIME_DIR);
         let outcome = self.execute(call).await;
+        self.answer_of_agent(&outcome)
+    }
+
+    /// Interprets the exit status of an OCF agent.
+    fn answer_of_agent(&self, outcome: &Outcome) -> Answer {
         match (&outcome.ended, self.does) {
+            // The instance runs, and is not promoted.
+            (Ended::Exited(0 | 190), JobAction::Status { .. }) if self.role == Role::Primary => {
+                Answer::Stopped
+            }
             // OCF exit statuses: running, promoted, or running in a degraded state.
             (Ended::Exited(0 | 8 | 190 | 191), JobAction::Status { .. }) => Answer::Done,
             (Ended::Exited(7), JobAction::Status { .. }) => Answer::Stopped,
@@ -220,7 +231,7 @@ impl Job {
             (Ended::Exited(5), _) => Answer::Absent(outcome.reason()),
             // The agent does not implement the validation.
             (Ended::Exited(3), JobAction::Validate { .. }) | (Ended::Exited(0), _) => Answer::Done,
-            _ => self.failed(&outcome),
+            _ => self.failed(outcome),
         }
     }
 

@@ -77,7 +77,7 @@ impl Runner {
     }
 
     /// Current status of a resource.
-    async fn observe(&self, resource: &Resource) -> Answer {
+    pub(super) async fn observe(&self, resource: &Resource) -> Answer {
         self.job(resource, JobAction::Status { depth: 0, interval: Duration::ZERO }).run().await
     }
 

@@ -14,6 +14,7 @@ mod debian;
 mod depths;
 mod drbd;
 mod guests;
+mod promotion;
 mod servers;
 mod stops;
 mod units;

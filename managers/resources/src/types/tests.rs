@@ -22,7 +22,7 @@ fn actions_have_a_timeout_and_a_normalized_name() {
          <action name=\"stop\" timeout=\"7\"/>\
          <action name=\"monitor\" depth=\"0\" interval=\"9\"/><action name=\"status\"/>\
          <action name=\"monitor\" depth=\"10\" interval=\"1m\"/>\
-         <action name=\"promote\"/></actions></resource-agent>",
+         <action name=\"notify\"/></actions></resource-agent>",
     );
     let actions = actions(&metadata.expect("the metadata is valid"));
     let found: Vec<_> =

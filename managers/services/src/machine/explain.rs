@@ -51,7 +51,10 @@ impl Services {
     #[must_use]
     pub fn condition(&self, name: &str, members: &[u32], acting: bool) -> Condition {
         let Some(service) = self.services.get(name) else { return Condition::default() };
-        let (state, number) = service.state();
+        let is_waiting = (service.phase, service.goal) == (Phase::Idle, Goal::Run);
+        // No other node recovers an instance of a clone.
+        let is_absent = is_waiting && self.absence(name).is_some();
+        let (state, number) = if is_absent { ("stopped", 110) } else { service.state() };
         let Service { owner, last_owner, .. } = *service;
         let mut why = service.why.clone();
         let error = service.tried.values().find(|error| !error.is_empty());
@@ -80,7 +83,9 @@ impl Services {
     pub fn explain(&self, name: &str, members: &[u32]) -> Explanation {
         let Some(service) = self.services.get(name) else { return Explanation::default() };
         let judged = self.judge(name);
-        let nodes = judged.iter().map(|(id, verdict)| {
+        let only = self.policies.node_of(name);
+        let nodes = judged.iter().filter(|(id, _)| only.is_none_or(|only| only == *id));
+        let nodes = nodes.map(|(id, verdict)| {
             // Other refusals prevent a start, and do not concern a service that is already there.
             let is_owner = service.owner == Some(*id);
             let why = if is_owner { self.forbidden(name) } else { verdict.clone().err() };
@@ -104,7 +109,7 @@ impl Services {
             health::Service {
                 name: name.clone(),
                 state: shown.state.to_owned(),
-                wanted: matches!(service.goal, Goal::Run | Goal::Pause),
+                wanted: matches!(service.goal, Goal::Run | Goal::Pause) && !self.is_excused(name),
                 owner: named(shown.owner),
                 last_owner: named(shown.last_owner),
                 since: i64::try_from(service.since).unwrap_or_default(),
@@ -211,9 +216,20 @@ impl Services {
     }
 
     fn waits_to_start(&self, name: &str, free: Option<u32>, members: &[u32]) -> (String, String) {
+        if let Some(event) = self.absence(name) {
+            return (event, String::new());
+        }
+        if let Some(instance) = self.awaited_instance(name, &self.judge(name)) {
+            return (format!("{instance}, on the node that it prefers"), String::new());
+        }
         if let Some(needed) = self.lacks(name) {
-            let known = self.services.contains_key(needed);
-            let missing = if known { "" } else { " and which is not in cluster.conf" };
+            let missing = if !self.providers(needed).is_empty() {
+                ""
+            } else if needed.starts_with("clone:") && !self.supports_clones() {
+                " and which does not run until rgmanager is upgraded on all nodes"
+            } else {
+                " and which is not in cluster.conf"
+            };
             return (format!("{needed}, which it needs{missing}"), self.enabling(name, members));
         }
         let Some(free) = free else {
@@ -244,6 +260,9 @@ impl Services {
             match self.lacks(needed) {
                 Some(other) => needed = other,
                 None if needed == name => return format!("clusvcadm -e {name}"),
+                None if self.instances(needed).any(|(_, it)| it.goal != Goal::Run) => {
+                    return format!("clusvcadm -e {needed}");
+                }
                 None => return self.explain(needed, members).next,
             }
         }

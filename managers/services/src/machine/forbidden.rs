@@ -6,7 +6,7 @@
 
 use common::planted;
 
-use super::{Code, Goal, Phase, RULES, Service, Services};
+use super::{Code, Goal, Phase, RULES_1, Service, Services};
 use crate::placement::Refusal;
 
 impl Services {
@@ -23,6 +23,10 @@ impl Services {
             && self.services.get(leader).is_some_and(|leader| leader.phase == Phase::Started)
         {
             Some(Refusal::Elsewhere(leader.to_owned()))
+        } else if let Some(clone) = self.clone_with(name)
+            && self.instance_for(name, owner).is_none()
+        {
+            Some(Refusal::NoInstance(clone.to_owned()))
         } else {
             let rivals = self.policies.rivals(name);
             self.others_running(name, owner).find_map(|other| rivals.conflict(other))
@@ -31,10 +35,10 @@ impl Services {
 
     /// The same reason as the reply to a request that would stop the service.
     pub(super) fn refuses_restart(&self, name: &str) -> Option<Code> {
-        let refusal = self.forbidden(name).filter(|_| self.rules >= RULES)?;
+        let refusal = self.forbidden(name).filter(|_| self.rules >= RULES_1)?;
         Some(if refusal == Refusal::Exclusive {
             Code::Exclusive
-        } else if matches!(refusal, Refusal::Elsewhere(_)) {
+        } else if matches!(refusal, Refusal::Elsewhere(_) | Refusal::NoInstance(_)) {
             Code::Depend
         } else {
             Code::Domain
@@ -44,7 +48,7 @@ impl Services {
     /// Moves a running service away from a node that the configuration forbids, if another node can
     /// run it.
     pub(super) fn leaves_forbidden(&mut self, name: &str, owner: u32) -> bool {
-        if self.rules < RULES || planted!(ForbiddenStays) {
+        if self.rules < RULES_1 || planted!(ForbiddenStays) {
             return false;
         }
         let Some(refusal) = self.forbidden(name) else { return false };

@@ -4,20 +4,30 @@
 //! checked, but never started, stopped or moved, and no node is fenced because of them. Only an
 //! agent that is already running completes its start or stop.
 
-use super::{Goal, LocalState, Phase, RULES, Service, Services};
+use super::{Goal, LocalState, Phase, RULES_1, RULES_2, Service, Services};
 use crate::policy::ClusterPolicy;
 
 impl Services {
     /// The policy as far as all managers in the current view support it.
     #[must_use]
-    pub fn supported(&self, policies: ClusterPolicy) -> ClusterPolicy {
-        if self.rules < RULES { policies.without_modes().without_colocation() } else { policies }
+    pub fn supported(&self, mut policies: ClusterPolicy) -> ClusterPolicy {
+        if self.supports_clones() {
+            return policies.with_instances();
+        }
+        policies.clones.clear();
+        if self.rules < RULES_1 { policies.without_modes().without_colocation() } else { policies }
+    }
+
+    /// Whether all managers in the current view support clones.
+    #[must_use]
+    pub const fn supports_clones(&self) -> bool {
+        self.rules >= RULES_2
     }
 
     /// Whether all managers in the current view support `with` and `apart_from`.
     #[must_use]
     pub const fn supports_colocation(&self) -> bool {
-        self.rules >= RULES
+        self.rules >= RULES_1
     }
 
     /// Whether no manager may start, stop or move the service: it is frozen, or the cluster is in

@@ -4,7 +4,7 @@
 //! not stopped for a relocation to a node that could not run it.
 
 use super::{
-    Code, Goal, LocalState, Phase, REMEMBERED, RULES, Reply, Request, Services, Waiter, Wish,
+    Code, Goal, LocalState, Phase, REMEMBERED, RULES_1, Reply, Request, Services, Waiter, Wish,
 };
 use crate::placement::Refusal;
 
@@ -70,7 +70,7 @@ impl Services {
             }
             Some(Err(Refusal::Locked | Refusal::Standby)) => Some(Code::Again),
             Some(Err(Refusal::Outside | Refusal::Apart(_))) => Some(Code::Domain),
-            Some(Err(Refusal::Elsewhere(_))) => Some(Code::Depend),
+            Some(Err(Refusal::Elsewhere(_) | Refusal::NoInstance(_))) => Some(Code::Depend),
             Some(Err(Refusal::Exclusive)) => Some(Code::Exclusive),
         }
     }
@@ -111,7 +111,7 @@ impl Services {
     /// Cancels a failback that is still due after a node has joined, if the operator has chosen a
     /// node. Only the next node that joins moves the service again.
     fn cancel_failback(&mut self, name: &str, target: Option<u32>) {
-        if self.rules >= RULES
+        if self.rules >= RULES_1
             && target.is_some()
             && let Some(service) = self.services.get_mut(name)
         {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use common::planted;
 use serde::{Deserialize, Serialize};
 
-use super::{Goal, LocalState, Node, Phase, RULES, Service, Services};
+use super::{Goal, LocalState, Node, Phase, RULES_1, Service, Services};
 
 /// Job of a node for one service.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -122,10 +122,14 @@ impl Services {
 
     /// Whether services that depend on this one are stopping first.
     fn is_needed(&self, name: &str) -> bool {
+        let clone = self.policies.clone_of(name);
         let needs = |(other, service): (&String, &Service)| {
             let policy = self.policies.services.get(other);
             let needs = policy.is_some_and(|policy| {
-                policy.depend_hard && policy.needed().any(|needed| needed == name)
+                let needs_clone = clone.is_some() && policy.depend.as_deref() == clone;
+                let is_named = policy.needed().any(|needed| needed == name);
+                let needs_instance = self.lacks_instance(other) == Some(name);
+                policy.depend_hard && (is_named || needs_clone || needs_instance)
             });
             let stops = service.phase == Phase::Stopping
                 && !matches!(service.owner_state(), Some(LocalState::Stuck(_)));
@@ -162,7 +166,7 @@ impl Services {
     /// failed attempts.
     #[must_use]
     pub fn to_fence(&self, me: u32) -> Vec<(u32, u32)> {
-        if self.rules < RULES || planted!(FencerChanges) {
+        if self.rules < RULES_1 || planted!(FencerChanges) {
             return self.former_to_fence(me);
         }
         let condemned = |id: &u32| self.condemned(*id).is_some();
@@ -185,7 +189,7 @@ impl Services {
     /// that node reports that it has failed, or its manager has gone: otherwise a second node would
     /// start while the agents of the first are still running.
     pub(super) fn choose_fencers(&mut self) {
-        if self.rules < RULES {
+        if self.rules < RULES_1 {
             return;
         }
         let nodes = |is: fn(&Node) -> bool| -> BTreeSet<u32> {

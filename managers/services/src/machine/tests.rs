@@ -1,3 +1,4 @@
+mod clones;
 mod colocation;
 mod forbidden;
 mod modes;

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use common::planted;
 
 use super::explain::NOT_STARTED;
-use super::{Code, Goal, LocalState, Phase, REMEMBERED, RULES, Reply, Services, Waiter};
+use super::{Code, Goal, LocalState, Phase, REMEMBERED, RULES_1, Reply, Services, Waiter};
 use crate::placement::{self, Host, Rank, Refusal};
 
 /// Reason for stopping a service that was removed from the configuration.
@@ -21,9 +21,12 @@ const MAX_STEPS: usize = 8;
 impl Services {
     pub(super) fn settle(&mut self) {
         let names: Vec<String> = self.services.keys().cloned().collect();
+        // Instances of clones advance first, because their phases decide where other services run.
+        let (instances, others): (Vec<&String>, Vec<&String>) =
+            names.iter().partition(|name| self.policies.clone_of(name).is_some());
         for _ in 0..MAX_STEPS * names.len() {
-            let moved = names.iter().filter(|name| self.advance(name)).count();
-            if moved == 0 {
+            let mut moves = |all: &[&String]| all.iter().filter(|it| self.advance(it)).count() > 0;
+            if !moves(&instances) && !moves(&others) {
                 break;
             }
         }
@@ -143,6 +146,7 @@ impl Services {
             return true;
         }
         let waits = self.lacks(name).is_some() && !planted!(DependIgnored);
+        let waits = waits || self.awaited_instance(name, &judged).is_some();
         if waits || self.awaits_target(name, &judged) {
             return false;
         }
@@ -161,7 +165,7 @@ impl Services {
         if !self.doubts(name, node).is_empty() {
             return false;
         }
-        let moves = self.rules >= RULES;
+        let moves = self.rules >= RULES_1;
         let service = self.services.entry(name.to_owned()).or_default();
         if moves && service.last_owner != Some(node) {
             // Restarts are counted per node.
@@ -181,7 +185,7 @@ impl Services {
         let looks = |(id, verdict): &(u32, Result<Rank, Refusal>)| {
             Some(*id) == target && *verdict == Err(Refusal::Looking)
         };
-        self.rules >= RULES && judged.iter().any(looks)
+        self.rules >= RULES_1 && judged.iter().any(looks)
     }
 
     fn started(&mut self, name: &str) {
@@ -266,13 +270,14 @@ impl Services {
 
     /// Whether the service may still be found running, on a node whose state is unknown.
     fn is_sought(&self, name: &str) -> bool {
-        let Some(service) = self.services.get(name) else { return false };
-        let unknown = |id: &u32| {
-            let off = self.nodes.get(id).is_some_and(|node| node.off.is_some());
-            !off && !service.local_states.contains_key(id)
-        };
-        let idle = service.phase == Phase::Idle;
-        service.phase == Phase::New || idle && self.policies.nodes.keys().any(unknown)
+        self.providers(name).into_iter().any(|(_, service)| {
+            let unknown = |id: &u32| {
+                let off = self.nodes.get(id).is_some_and(|node| node.off.is_some());
+                !off && !service.local_states.contains_key(id)
+            };
+            let idle = service.phase == Phase::Idle;
+            service.phase == Phase::New || idle && self.policies.nodes.keys().any(unknown)
+        })
     }
 
     /// Failback: moves the service to a node that has joined, if its ordered failover domain
@@ -313,15 +318,15 @@ impl Services {
 
     /// A service that this one needs, if it is not running.
     pub(super) fn lacks(&self, name: &str) -> Option<&str> {
-        let runs = |needed: &str| {
-            self.services.get(needed).is_some_and(|needed| needed.phase == Phase::Started)
-        };
-        self.policies.services.get(name)?.needed().find(|needed| !runs(needed))
+        let runs = |needed| self.providers(needed).iter().any(|(_, it)| it.phase == Phase::Started);
+        let mut needed = self.policies.services.get(name)?.needed();
+        self.lacks_instance(name).or_else(|| needed.find(|needed| !runs(needed)))
     }
 
     /// The service with which this one runs, unless that one is running on the node.
     pub(super) fn lacks_on(&self, name: &str, node: u32) -> Option<&str> {
-        let leader = self.policies.services.get(name)?.with.as_deref()?;
+        let leader = self.policies.services.get(name)?.with.as_deref();
+        let leader = leader.filter(|_| self.clone_with(name).is_none())?;
         let runs = |it: &super::Service| it.phase == Phase::Started && it.owner == Some(node);
         let is_there = self.services.get(leader).is_some_and(runs) || planted!(WithIgnored);
         (!is_there).then_some(leader)
@@ -368,7 +373,7 @@ impl Services {
                     !it.looked.contains(&id) || it.local_states.get(&id) == Some(&LocalState::Runs);
                 *other != name && sought && runs && rivals.conflict(other).is_some()
             };
-            let hides = || self.rules >= RULES && self.services.iter().any(|it| hidden(&it));
+            let hides = || self.rules >= RULES_1 && self.services.iter().any(|it| hidden(&it));
             let looking = || hides().then_some(Refusal::Looking);
             Host {
                 id,
@@ -388,7 +393,7 @@ impl Services {
     /// service that waits for another one may start later, or elsewhere.
     fn keeps_place(&self, name: &str) -> bool {
         let is_idle = self.services.get(name).is_some_and(|it| it.phase == Phase::Idle);
-        self.rules < RULES || !is_idle || self.lacks(name).is_none()
+        self.rules < RULES_1 || !is_idle || self.lacks(name).is_none()
     }
 
     /// Why the service cannot start on `node`; `None` if it can.
@@ -410,6 +415,8 @@ impl Services {
             Some(Refusal::Condemned)
         } else if let Some(leader) = self.lacks_on(name, id) {
             Some(Refusal::Elsewhere(leader.to_owned()))
+        } else if let Some(refusal) = self.instance_refusal(name, id) {
+            Some(refusal)
         } else if !service.looked.contains(&id) && !planted!(LookSkipped) {
             Some(Refusal::Looking)
         } else {

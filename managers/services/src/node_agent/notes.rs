@@ -7,7 +7,7 @@ use std::time::Duration;
 use common::planted;
 
 use super::{NodeAgent, START_BACKOFF, Work};
-use crate::machine::{CheckReport, Command, Job, Services};
+use crate::machine::{CheckReport, Command, Job, Services, shorten};
 
 impl NodeAgent {
     /// Reports health checks without a result that the replicated state does not contain yet.
@@ -22,6 +22,8 @@ impl NodeAgent {
             let known = services.services().get(name)?;
             let (service, generation) = (name.clone(), watched(name)?);
             let CheckReport { words, stopped } = report.clone();
+            // The replicated state stores only the end of a long reason.
+            let words = shorten(words);
             let is_known = known.unanswered == words && known.stopped == stopped;
             let command = Command::Unanswered { service, generation, words, stopped, at: 0 };
             (!is_known).then_some(command)

@@ -4,7 +4,7 @@ use std::time::Duration;
 use common::now::Now;
 
 use super::{Action, Input, NodeAgent, Standing};
-use crate::machine::{Job, Outcome, Services};
+use crate::machine::{CheckReport, Job, Outcome, Services};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy, Recovery};
 
 const WWW: &str = "service:www";
@@ -65,6 +65,16 @@ fn running(recovery: Recovery) -> Node {
     assert_eq!(node.ended(Standing::Acting, Outcome::Absent), [Job::Start]);
     assert_eq!(node.ended(Standing::Acting, Outcome::Started), [Job::Watch]);
     node
+}
+
+#[test]
+fn a_long_reason_of_a_check_without_a_result_is_sent_once() {
+    let mut node = running(Recovery::Restart);
+    let report = CheckReport { words: "ä".repeat(400), stopped: false };
+    node.step(Standing::Acting, Input::Unanswered { service: WWW.to_owned(), report });
+    assert_eq!(node.services.services()[WWW].unanswered, "ä".repeat(250));
+    let later = Now { elapsed: Duration::from_secs(60), unix: 60 };
+    assert_eq!(node.node_agent.step(later, &node.services, Standing::Acting, Input::Nothing), []);
 }
 
 /// Otherwise a service with `recovery="disable"` would stay disabled after a loss of quorum.

@@ -9,11 +9,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use resources::delta::Delta;
+use resources::order::Layout;
 use resources::{Checked, Failure, Outcome as Came, Runner, Service};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::journal::Journal;
+use super::promotable::CloneLocks;
 use super::{host_name, old_configurations};
 use crate::machine::{CheckReport, Job, Outcome, Phase};
 
@@ -47,6 +50,7 @@ pub(super) struct Jobs {
     reports: (mpsc::Sender<Report>, mpsc::Receiver<Report>),
     /// Whether the cluster is in maintenance mode: running services are only checked.
     maintenance: Arc<AtomicBool>,
+    clone_locks: CloneLocks,
 }
 
 /// Name of a service, and the result of a check that does not change its state.
@@ -81,6 +85,7 @@ impl Jobs {
             known: BTreeSet::new(),
             reports: mpsc::channel(MAX_REPORTS),
             maintenance: Arc::default(),
+            clone_locks: CloneLocks::default(),
         }
     }
 
@@ -106,15 +111,37 @@ impl Jobs {
         let all = if had.is_empty() { vec![Arc::clone(&service)] } else { had };
         let (runner, journal) = (Arc::clone(&self.runner), self.journal.clone());
         let (reports, maintenance) = (self.reports.0.clone(), Arc::clone(&self.maintenance));
+        let changes = matches!(job, Job::Start | Job::Stop) && !service.root.children.is_empty();
+        let locked = changes.then(|| self.clone_locks.queue(&service));
+        let primaries = self.primaries(&service);
         self.spawn(name, job, async move {
+            let _alone = match locked {
+                Some(locked) => locked.await,
+                None => None,
+            };
             match job {
                 Job::Look => look(&runner, &service, &journal, &reports).await,
                 Job::Start if ran => started(&runner.start(&service.as_it_ran()).await),
                 Job::Start => started(&runner.start(&service).await),
-                Job::Stop => stop(&runner, &all).await,
+                Job::Stop => match demote(&runner, &primaries).await {
+                    Some(words) => Outcome::NotStopped(words),
+                    None => stop(&runner, &all).await,
+                },
                 Job::Watch => watch(&runner, &service, &maintenance, &journal, &reports).await,
             }
         });
+    }
+
+    /// The definitions of the primary that may run on top of an instance. Empty for other services.
+    fn primaries(&self, instance: &Service) -> Vec<Arc<Service>> {
+        if !instance.is_clone() || instance.root.children.is_empty() {
+            return Vec::new();
+        }
+        let (clone, name) = (instance.root.id(), format!("service:{}", instance.root.name));
+        let all = self.had.get(&name).into_iter().flatten().chain(self.services.get(&name));
+        let mut all: Vec<_> = all.filter(|it| it.promotes() == Some(&clone)).cloned().collect();
+        all.dedup();
+        all
     }
 
     /// Time limit for the agents of a service in this phase, on any node.
@@ -263,8 +290,17 @@ impl Jobs {
         self.had(name, &new);
         let (runner, journal) = (Arc::clone(&self.runner), self.journal.clone());
         let (reports, maintenance) = (self.reports.0.clone(), Arc::clone(&self.maintenance));
+        // Instances sort before their primaries, so they restart before the next promotion.
+        let locked = self.clone_locks.queue(&new);
+        let stops = !Delta::between(&Layout::new(&old.root), &Layout::new(&new.root)).is_quiet();
+        let primaries = if stops { self.primaries(&old) } else { Vec::new() };
         self.spawn(name, Job::Watch, async move {
+            let alone = locked.await;
+            if let Some(words) = demote(&runner, &primaries).await {
+                return Outcome::Broken(words);
+            }
             let applied = runner.apply(&old, &new).await;
+            drop(alone);
             journal.log_service(&new.name, &applied.delta.to_string());
             runner.hold_triggers(&new, true).await;
             match broken(&applied.outcome) {
@@ -338,6 +374,19 @@ async fn stop(runner: &Runner, all: &[Arc<Service>]) -> Outcome {
         }
     }
     Outcome::Stopped
+}
+
+/// Stops the primary on this node before its instance stops, and returns the reason of a failure.
+/// The replicated state orders the two, except after a loss of quorum or a change of the clone.
+async fn demote(runner: &Runner, primaries: &[Arc<Service>]) -> Option<String> {
+    for primary in primaries {
+        if !runner.probe(primary).await.is_stopped()
+            && let Some(words) = broken(&runner.stop(primary).await)
+        {
+            return Some(host_name::quote_own(&words));
+        }
+    }
+    None
 }
 
 /// Runs periodic health checks until the service fails. In maintenance mode failures are only

@@ -10,16 +10,26 @@ use fence::plan::Plan as FencePlan;
 use fence::tools::HostPaths;
 use resources::{Folders, Plan, Service, Types};
 
+use crate::clones::ClonePolicy;
 use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy, Recovery};
 
 /// Configuration that the cluster applies.
 pub(super) struct Text {
     pub(super) version: u64,
     pub(super) text: Vec<u8>,
+    /// Id of this node.
+    pub(super) me: u32,
     /// Ids and names of the cluster nodes.
     pub(super) nodes: Vec<(u32, String)>,
     /// Whether two nodes that lose each other both stay quorate (two-node mode).
     pub(super) contest: bool,
+}
+
+impl Text {
+    /// An earlier configuration, of which only the resources of this node matter.
+    pub(super) fn former(text: Vec<u8>, me: &client::Node) -> Self {
+        Self { version: 0, text, me: me.id, nodes: vec![(me.id, me.name.clone())], contest: false }
+    }
 }
 
 /// Parsed configuration.
@@ -56,18 +66,47 @@ impl Settings {
             let resources::Domain { ordered, restricted, nofailback, .. } = *domain;
             (domain.name.to_lowercase(), Domain { ordered, restricted, nofailback, members })
         };
-        let policy = |service: &Service| (service.name.clone(), policy(&service.policy));
+        let is_plain = |service: &&Service| !service.is_clone() && service.promotes().is_none();
         let policies = ClusterPolicy {
             version: text.version,
             contest: text.contest,
             maintenance: modes.maintenance,
             nodes: text.nodes.iter().map(node).collect(),
             domains: plan.domains.iter().map(domain).collect(),
-            services: plan.services.iter().map(policy).collect(),
+            services: plan.services.iter().filter(is_plain).map(named_policy).collect(),
+            clones: clones(&plan),
         };
-        let services = plan.services.into_iter().map(|it| (it.name.clone(), Arc::new(it)));
-        Self { text: text.text, policies, services: services.collect(), warnings }
+        let services = definitions(&plan, &policies, text.me);
+        Self { text: text.text, policies, services, warnings }
     }
+}
+
+fn clones(plan: &Plan) -> BTreeMap<String, ClonePolicy> {
+    let clone = |service: &Service| {
+        let primary = plan.services.iter().find(|it| it.promotes() == Some(&service.name));
+        let (name, instance) = named_policy(service);
+        (name, ClonePolicy { instance, primary: primary.map(named_policy) })
+    };
+    plan.services.iter().filter(|it| it.is_clone()).map(clone).collect()
+}
+
+/// The resources of all services on node `me`. The instances of other nodes have none here: their
+/// probes would find the instance of this node.
+fn definitions(plan: &Plan, policies: &ClusterPolicy, me: u32) -> BTreeMap<String, Arc<Service>> {
+    let definition = |name: String| {
+        let clone = policies.clone_of(&name);
+        let mut service = plan.service(clone.unwrap_or(&name))?.clone();
+        if clone.is_some() && policies.node_of(&name) != Some(me) {
+            service.root.children.clear();
+        }
+        service.name.clone_from(&name);
+        Some((name, Arc::new(service)))
+    };
+    policies.clone().with_instances().services.into_keys().filter_map(definition).collect()
+}
+
+fn named_policy(service: &Service) -> (String, Policy) {
+    (service.name.clone(), policy(&service.policy))
 }
 
 fn policy(policy: &resources::Policy) -> Policy {

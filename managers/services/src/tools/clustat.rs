@@ -11,6 +11,7 @@ use client::{Connection, Status};
 use fence::tools::HostPaths;
 use lexopt::prelude::*;
 
+use super::clones::selects;
 use super::{full_name, show, xml};
 use crate::shell::control::{Answer, Ask, Asker, View};
 
@@ -215,14 +216,16 @@ fn code(options: &Options, sight: &ClusterView) -> u8 {
     }
     let Some(view) = &sight.view else { return UNKNOWN };
     let Some(name) = &options.service else { return 0 };
-    if !view.services.services().contains_key(name) {
-        return UNKNOWN;
-    }
-    let shown = view.condition(name);
-    match shown.state {
-        "starting" | "started" | "stopping" => 0,
-        _ => shown.number,
-    }
+    let code = |name: &String| {
+        let shown = view.condition(name);
+        match shown.state {
+            "starting" | "started" | "stopping" => 0,
+            _ => shown.number,
+        }
+    };
+    // A clone runs if any of its instances does.
+    let all = view.services.services().keys();
+    all.filter(|it| selects(&view.services, Some(name), it)).map(code).min().unwrap_or(UNKNOWN)
 }
 
 /// Prints events of the services as they occur.

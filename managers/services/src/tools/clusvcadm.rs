@@ -7,7 +7,7 @@ use std::time::Duration;
 use fence::tools::HostPaths;
 use lexopt::prelude::*;
 
-use super::full_name;
+use super::{clones, full_name};
 use crate::machine::{Code, Wish};
 use crate::shell::control::{Answer, Ask, Asker, View};
 
@@ -213,6 +213,10 @@ fn execute(
         writeln!(out, "Resource groups {}", if locked { "locked" } else { "unlocked" })?;
         return Ok(0);
     };
+    let instances = clones::recipients(&view.services, service, wish);
+    if !instances.is_empty() {
+        return request_clone(&instances, wish, paths, out, err);
+    }
     let (code, node) = request(&mut manager, service, wish, paths, err)?;
     let (number, text) = code.describe();
     if code == Code::Success && matches!(word, Action::Lock | Action::Unlock) {
@@ -231,6 +235,44 @@ fn execute(
     }
     // Read the state again, since it has changed with the failure.
     explain(&look(&mut manager)?, service, code, err)?;
+    Ok(number.cast_unsigned())
+}
+
+/// Sends a request to the instances of a clone, one after the other, and returns the exit status. A
+/// failed restart ends the command, so that the remaining instances keep running.
+fn request_clone(
+    instances: &[String],
+    wish: Wish,
+    paths: &HostPaths,
+    out: &mut dyn Write,
+    err: &mut dyn Write,
+) -> io::Result<u8> {
+    if matches!(wish, Wish::Relocate { .. } | Wish::Migrate | Wish::Enable { only: true, .. }) {
+        let (number, text) = Code::Invalid.describe();
+        writeln!(out, "{text}")?;
+        writeln!(err, "clusvcadm: a clone has one instance for each node, and none of them moves")?;
+        return Ok(number.cast_unsigned());
+    }
+    let enables = matches!(wish, Wish::Enable { .. });
+    let wish = if enables { Wish::Enable { target: None, only: false } } else { wish };
+    let mut manager = Asker::open(&paths.run_dir)?;
+    let mut failures = Vec::new();
+    for name in instances {
+        let (code, _) = request(&mut manager, name, wish, paths, err)?;
+        // The instance of an absent node is enabled now, and starts when the node returns.
+        let is_due = enables && look(&mut manager)?.services.is_due_later(name);
+        if !matches!(code, Code::Success | Code::Runs) && !is_due {
+            failures.push((name, code));
+            if wish == Wish::Restart {
+                break;
+            }
+        }
+    }
+    let (number, text) = failures.first().map_or(Code::Success, |(_, code)| *code).describe();
+    writeln!(out, "{text}")?;
+    for (name, code) in failures {
+        explain(&look(&mut manager)?, name, code, err)?;
+    }
     Ok(number.cast_unsigned())
 }
 

@@ -6,6 +6,7 @@ use client::{Node, NodeState};
 use jiff::Zoned;
 use serde_json::{Value, json};
 
+use super::clones::selects;
 use super::clustat::{ClusterView, Options};
 use super::{date, node, owner};
 use crate::shell::control::View;
@@ -43,7 +44,7 @@ pub(super) fn table(options: &Options, sight: &ClusterView) -> String {
         text.push_str(if all { "\n" } else { "" });
     }
     if let Some(view) = sight.view.as_ref().filter(|_| options.member.is_none()) {
-        let wanted = |name: &&String| options.service.as_ref().is_none_or(|it| it == *name);
+        let wanted = |name: &&String| selects(&view.services, options.service.as_deref(), name);
         let names: Vec<&String> = view.services.services().keys().filter(wanted).collect();
         match (names.is_empty(), options.long) {
             (true, _) => {}

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use super::clones::selects;
 use super::clustat::{ClusterView, Options};
 use super::show::{is_online, is_standby, manages};
 use super::{date, node};
@@ -47,7 +48,7 @@ pub(super) fn write(options: &Options, sight: &ClusterView) -> String {
         text.push_str("  <groups>\n");
         let services = &view.services;
         for (name, service) in services.services() {
-            if options.service.as_ref().is_some_and(|it| it != name) {
+            if !selects(services, options.service.as_deref(), name) {
                 continue;
             }
             let shown = view.condition(name);

@@ -156,7 +156,7 @@ pub(in crate::cluster) fn packages(conf: &Configuration) -> Vec<&'static str> {
 fn has_services(tree: &Tree) -> bool {
     let clusters = tree.children_named(Handle::ROOT, "cluster");
     let mut managers = clusters.flat_map(|cluster| tree.children_named(cluster, "rm"));
-    let is_service = |it: &Handle| ["service", "vm"].contains(&tree.name(*it));
+    let is_service = |it: &Handle| confdb::resources::TOP_LEVEL.contains(&tree.name(*it));
     managers.any(|rm| tree.children(rm).iter().any(is_service))
 }
 

@@ -39,3 +39,27 @@ fn a_manager_that_still_checks_its_node_is_waited_for() {
     }
     assert!(status.is_settling());
 }
+
+#[test]
+fn an_instance_of_a_clone_does_not_keep_its_node_in_service() {
+    let text = r#"{"services": [{"name": "clone:web@a", "state": "started", "owner": "a"}]}"#;
+    let status: ServiceStatus = serde_json::from_str(text).expect("clustat prints this");
+    assert_eq!(status.stranded("a").len(), 0);
+}
+
+#[test]
+fn a_start_waits_for_services_that_are_on_their_way() {
+    let starting = |state: &str, refuses: &str| {
+        let nodes = serde_json::json!([{"name": "a", "refuses": refuses}]);
+        let status = serde_json::json!({
+            "config_version": 1, "members": [{"name": "a", "rgmanager": true}],
+            "services": [{"name": "s", "state": state, "nodes": nodes}],
+        });
+        let status: ServiceStatus = serde_json::from_value(status).expect("clustat prints this");
+        status.starting(&[&"a".to_owned()]).is_some()
+    };
+    assert!(starting("starting", "") && starting("checking", ""));
+    assert!(starting("stopped", NO_MANAGER) && starting("stopped", STILL_CHECKING));
+    assert!(!starting("started", "") && !starting("stopped", "it is in standby"));
+    assert!(ServiceStatus::default().starting(&[&"a".to_owned()]).is_some());
+}

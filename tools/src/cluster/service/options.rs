@@ -10,6 +10,13 @@ pub(in crate::cluster) enum ServiceCommand {
         name: String,
         #[command(flatten)]
         parts: Parts,
+        /// Run an instance on every node, or on those of --only.
+        #[arg(long)]
+        clone: bool,
+        /// Run the first ocf resource on every node, and promote it on one. All other resources run
+        /// only on that node.
+        #[arg(long)]
+        promotable: bool,
         /// Print the change of cluster.conf without making it.
         #[arg(long)]
         dry_run: bool,
@@ -84,7 +91,8 @@ pub(in crate::cluster) struct Parts {
     /// Name of an existing failover domain.
     #[arg(long, conflicts_with_all = ["prefer", "only"])]
     pub(super) domain: Option<String>,
-    /// Run on the node of this service, and only while that one runs. "" removes this.
+    /// Run on the node of this service or of an instance of this clone, and only while that one
+    /// runs. "" removes this.
     #[arg(long, value_name = "SERVICE")]
     pub(super) with: Option<String>,
     /// Never run on the same node as these services. "" removes this.

@@ -14,12 +14,12 @@ use crate::cluster::finding::list;
 
 const RM: &str = "cluster.rm";
 const DOMAINS: &str = "cluster.rm.failoverdomains";
-const KINDS: [&str; 2] = ["service", "vm"];
+const KINDS: [&str; 3] = confdb::resources::TOP_LEVEL;
 
 /// A service in the configuration.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Service {
-    /// `service`, or `vm` for a virtual machine.
+    /// `service`, `clone`, or `vm` for a virtual machine.
     pub(super) kind: &'static str,
     pub(super) name: String,
 }
@@ -31,6 +31,25 @@ impl Service {
         let typed = typed.and_then(|(kind, name)| Some((known_kind(kind)?, name)));
         let (kind, name) = typed.unwrap_or((KINDS[0], text));
         Self { kind, name: name.to_owned() }
+    }
+
+    /// Like [`Service::parse`], but a name also stands for the clone with that name.
+    pub(super) fn resolve(tree: &Tree, text: &str) -> Self {
+        let service = Self::parse(text);
+        let clone = Self { kind: "clone", name: service.name.clone() };
+        let is_clone = service.kind == "service" && service.find(tree).is_none();
+        if is_clone && clone.find(tree).is_some() { clone } else { service }
+    }
+
+    pub(super) fn is_clone(&self) -> bool {
+        self.kind == "clone"
+    }
+
+    /// The primary of a promotable clone.
+    pub(super) fn primary(&self, tree: &Tree) -> Option<Self> {
+        let promotable = value(tree, self.find(tree).filter(|_| self.is_clone())?, "promotable");
+        let primary = Self { kind: "service", name: self.name.clone() };
+        (parse_bool(&promotable) == Some(true)).then_some(primary)
     }
 
     /// The name that `clustat` and `clusvcadm` use.
@@ -65,7 +84,7 @@ fn known_kind(text: &str) -> Option<&'static str> {
     KINDS.into_iter().find(|kind| *kind == text)
 }
 
-/// All services and virtual machines, in the order of the configuration.
+/// All services, clones and virtual machines, in the order of the configuration.
 pub(super) fn all(tree: &Tree) -> Vec<Handle> {
     let rm: confdb::Path = RM.parse().unwrap_or_default();
     let children = tree.find(&rm).into_iter().flat_map(|rm| tree.children(rm));
@@ -87,6 +106,10 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
     let mut resources = resource::read(parts)?;
     let mut attributes = vec![("name".to_owned(), service.name.clone())];
     if let Some(machine) = resources.iter().position(|it| it.kind == "vm") {
+        if service.is_clone() {
+            let remedy = "add it without --clone and --promotable".to_owned();
+            return Err(("a vm runs on one node".to_owned(), remedy));
+        }
         service.kind = "vm";
         attributes.extend(resources.remove(machine).attributes);
         if !resources.is_empty() {
@@ -100,7 +123,9 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
     if service.name.trim().is_empty() {
         return Err(("the name is empty".to_owned(), "choose another name".to_owned()));
     }
-    if service.find(editor.tree()).is_some() {
+    // A clone and a service cannot have the same name.
+    let named = if service.is_clone() { format!("service:{}", service.name) } else { service.id() };
+    if Service::resolve(editor.tree(), &named).find(editor.tree()).is_some() {
         let remedy =
             format!("choose another name, or change it: cluster service change {}", service.name);
         return Err((format!("there is already a service {}", service.name), remedy));
@@ -112,8 +137,21 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
         attributes.push(("domain".to_owned(), domain));
     }
     let path = editor.add(RM, service.kind, &attributes).map_err(invalid)?;
+    resources.sort_by_key(|it| it.kind != "drbd");
     resources.iter().try_for_each(|it| add_resource(editor, &path, &service, it))?;
     Ok(service)
+}
+
+/// Adds a clone.
+pub(super) fn add_clone(
+    editor: &mut Editor,
+    name: &str,
+    parts: &Parts,
+    promotable: bool,
+) -> Result<Service, Mistake> {
+    let mut parts = parts.clone();
+    parts.attributes.extend(promotable.then(|| "promotable=1".to_owned()));
+    add(editor, &Service { kind: "clone", ..Service::parse(name) }.id(), &parts)
 }
 
 /// Changes a service. `without` are the resources to remove.
@@ -124,7 +162,7 @@ pub(super) fn change(
     also: bool,
     without: &[String],
 ) -> Result<Service, Mistake> {
-    let service = Service::parse(name);
+    let service = Service::resolve(editor.tree(), name);
     let path = |editor: &Editor| -> Result<String, Mistake> {
         let object = service.require(editor.tree())?;
         Ok(editor.tree().path(object).to_string())
@@ -165,7 +203,8 @@ pub(super) fn change(
 pub(super) fn remove(editor: &mut Editor, service: &Service) -> Result<(), Mistake> {
     let tree = editor.tree();
     let object = service.require(tree)?;
-    if let Some(mistake) = constraint_on(tree, service) {
+    let mut named = service.primary(tree).into_iter().chain([service.clone()]);
+    if let Some(mistake) = named.find_map(|it| constraint_on(tree, &it)) {
         return Err(mistake);
     }
     editor.delete(object).map_err(invalid)?;
@@ -202,7 +241,10 @@ fn constraint_on(tree: &Tree, service: &Service) -> Option<Mistake> {
 /// The attributes for `--with` and `--apart-from`. An empty value removes one.
 fn colocation(tree: &Tree, parts: &Parts) -> Result<Vec<(String, String)>, Mistake> {
     let id = |text: &String| {
-        let service = Service::parse(text);
+        let service = Service::resolve(tree, text);
+        if let Some(primary) = service.primary(tree).filter(|_| *text != service.id()) {
+            return Ok(primary.id());
+        }
         let machine = Service { kind: "vm", name: text.clone() };
         if machine.find(tree).is_some() && service.find(tree).is_none() {
             return Ok(machine.id());
@@ -341,7 +383,10 @@ fn add_resource(
             attributes.insert(0, (primary.to_owned(), name));
         }
     }
-    editor.add(service_path, &resource.kind, &attributes).map(drop).map_err(invalid)
+    // As a sibling, the resource would start before DRBD provides its disk.
+    let disk = service.find(tree).and_then(|it| of_kind(tree, it, "drbd").pop());
+    let parent = disk.map_or_else(|| service_path.to_owned(), |it| tree.path(it).to_string());
+    editor.add(&parent, &resource.kind, &attributes).map(drop).map_err(invalid)
 }
 
 /// Refuses a resource that is already used elsewhere than in `own`, such as an address.

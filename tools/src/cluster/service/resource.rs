@@ -11,7 +11,7 @@ use super::options::Parts;
 const OCF: &str = "ocf";
 
 /// Types that cannot be a resource of a service.
-const GROUPS: [&str; 1] = ["service"];
+const GROUPS: [&str; 2] = ["service", "clone"];
 
 /// A resource as requested.
 #[derive(Clone, PartialEq, Eq, Debug)]

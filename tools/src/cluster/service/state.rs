@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use health::Service;
 
+use crate::cluster::finding::list;
 use crate::cluster::live::ServiceStatus;
 use crate::cluster::plan::{STEP_TIMEOUT, shell_quote};
 use crate::cluster::remote::{Remote, RemoteError};
@@ -31,13 +32,18 @@ pub(super) fn states(remote: &Remote, here: &str) -> Result<Vec<Service>, String
     states_from(remote, here, 0)
 }
 
-/// All services; none until the resource managers use this version of the configuration.
-fn states_from(remote: &Remote, here: &str, version: u64) -> Result<Vec<Service>, String> {
+/// The state of the resource manager of a host.
+pub(in crate::cluster) fn status(remote: &Remote, host: &str) -> Result<ServiceStatus, String> {
     let output =
-        remote.run(here, "clustat --json", &[], QUERY_TIMEOUT).map_err(|why| match why {
+        remote.run(host, "clustat --json", &[], QUERY_TIMEOUT).map_err(|why| match why {
             RemoteError::Unreachable(output) | RemoteError::Failed(_, output) => output,
         })?;
-    let status: ServiceStatus = serde_json::from_slice(&output).map_err(|why| why.to_string())?;
+    serde_json::from_slice(&output).map_err(|why| why.to_string())
+}
+
+/// All services; none until the resource managers use this version of the configuration.
+fn states_from(remote: &Remote, here: &str, version: u64) -> Result<Vec<Service>, String> {
+    let status = status(remote, here)?;
     let is_old = status.config_version.is_some_and(|used| used < version);
     let all = status.into_services();
     let all = all.ok_or_else(|| "rgmanager does not run on this node".to_owned())?;
@@ -45,26 +51,44 @@ fn states_from(remote: &Remote, here: &str, version: u64) -> Result<Vec<Service>
 }
 
 /// Waits until a service runs with this version of the configuration. Returns its node, or the
-/// reason why it does not run.
+/// reason why it does not run. A clone has to run on all nodes that are not absent.
 pub(super) fn wait(remote: &Remote, here: &str, id: &str, version: u64) -> Result<String, String> {
     let end = Instant::now() + START_TIMEOUT;
     let mut failures = 0;
     loop {
-        let all = states_from(remote, here, version)?;
-        let found = all.into_iter().find(|service| service.name == id);
-        failures = if found.as_ref().is_some_and(has_failed) { failures + 1 } else { 0 };
-        let summary = match found {
-            Some(Service { state, owner: Some(owner), .. }) if state == "started" => {
-                return Ok(owner);
+        let mut parts = states_from(remote, here, version)?;
+        parts.retain(|service| is_part(service, id));
+        let is_due = |it: &Service| it.wanted || it.state == "stopping";
+        if parts.iter().any(is_due) {
+            parts.retain(is_due);
+        }
+        let missing = parts.iter().find(|it| !it.is_running());
+        failures = if missing.is_some_and(has_failed) { failures + 1 } else { 0 };
+        let summary = match missing {
+            Some(it) if it.name == id => it.summary.clone(),
+            Some(it) => format!("{}: {}", it.name, it.summary),
+            None if parts.is_empty() => "rgmanager has not read the configuration yet".to_owned(),
+            None => {
+                let owners: Vec<&String> = parts.iter().flat_map(|it| &it.owner).collect();
+                return Ok(list(&owners));
             }
-            Some(Service { summary, .. }) => summary,
-            None => "rgmanager has not read the configuration yet".to_owned(),
         };
         if failures > MAX_FAILURES || Instant::now() > end {
             return Err(summary);
         }
         std::thread::park_timeout(INTERVAL);
     }
+}
+
+/// Whether a service has this name, or is an instance of the clone with this name.
+pub(super) fn is_part(service: &Service, id: &str) -> bool {
+    service.clone_name().unwrap_or(&service.name) == id
+}
+
+/// Whether a service waits for an operator, or all instances of a clone do. `None` if it is new.
+pub(super) fn was_idle(all: &[Service], id: &str) -> Option<bool> {
+    let parts = all.iter().filter(|it| is_part(it, id));
+    parts.map(|it| ["disabled", "stopped", "failed"].contains(&it.state.as_str())).min()
 }
 
 /// Stops a service, or starts it again.

@@ -173,3 +173,33 @@ fn services_run_together_or_apart_until_an_empty_name_is_given() {
     }
     remove(&mut editor, &Service::parse("www")).expect("no other service names it");
 }
+
+#[test]
+fn a_clone_is_changed_named_and_removed_by_its_name() {
+    let mut editor = with_service();
+    let agent = Parts { resource: words("ocf:type=test:db"), ..Parts::default() };
+    assert!(add_clone(&mut editor, "www", &agent, false).is_err(), "a service has this name");
+    add_clone(&mut editor, "db", &agent, true).expect("valid");
+    assert!(add(&mut editor, "db", &agent).is_err(), "the primary has this name");
+    let only = Parts { only: words("a"), ..Parts::default() };
+    let clone = change(&mut editor, "db", &only, false, &[]).expect("valid");
+    assert!(editor.text().contains("<clone name=\"db\" promotable=\"1\" domain=\"db\">"));
+    for (name, id) in [("db", "service:db"), ("clone:db", "clone:db")] {
+        let with = Parts { with: Some(name.to_owned()), ..Parts::default() };
+        change(&mut editor, "www", &with, false, &[]).expect("valid");
+        let refused = remove(&mut editor, &clone).expect_err("it is needed");
+        assert_eq!(refused.0, format!("www runs with {id}"));
+    }
+}
+
+#[test]
+fn resources_start_on_top_of_drbd() {
+    let mut editor = editor();
+    let (fs, resource) = (words("/dev/drbd0:/srv"), words("drbd:resource=r0"));
+    add(&mut editor, "data", &Parts { fs, resource, ..Parts::default() }).expect("valid");
+    change(&mut editor, "data", &www(), false, &[]).expect("valid");
+    let inner = editor.find("cluster.rm.service.drbd").into_iter();
+    let inner = inner.flat_map(|drbd| editor.tree().children(drbd));
+    let kinds: Vec<&str> = inner.map(|it| editor.tree().name(*it)).collect();
+    assert_eq!(kinds, ["fs", "ip", "systemd"]);
+}

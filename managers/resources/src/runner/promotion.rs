@@ -1,0 +1,72 @@
+//! Promotes and demotes the instance of a promotable clone (OCF actions `promote` and `demote`).
+//!
+//! Only the action `monitor` proves the role: exit status 8 is promoted, 0 is not promoted, and 7
+//! is stopped. An instance that cannot be demoted is stopped, because another node waits for it.
+
+use super::Runner;
+use super::job::{Answer, JobAction};
+use super::stop::STILL_RUNNING;
+use crate::plan::{Resource, Role};
+
+impl Runner {
+    /// Starts an instance. One that comes up promoted, for example after a crash of its host, is
+    /// demoted: the primary may be on another node by now.
+    pub(super) async fn start_secondary(&self, instance: &Resource) -> Answer {
+        // A running instance keeps its role.
+        if self.observe(instance).await == Answer::Done {
+            return Answer::Done;
+        }
+        let started = self.raise(instance).await;
+        if matches!(started, Answer::Absent(_)) {
+            return started;
+        }
+        let primary = Resource { role: Role::Primary, ..instance.clone() };
+        let demoted = self.demote(&primary, true).await;
+        if demoted != Answer::Done {
+            return demoted;
+        }
+        // Some agents refuse to start an instance whose stored role is the primary.
+        if self.observe(instance).await == Answer::Done { Answer::Done } else { failure(started) }
+    }
+
+    pub(super) async fn promote(&self, primary: &Resource) -> Answer {
+        if self.observe(primary).await == Answer::Done {
+            return Answer::Done;
+        }
+        let answer = match self.job(primary, JobAction::Other("promote")).run().await {
+            Answer::Done if self.observe(primary).await == Answer::Done => return Answer::Done,
+            Answer::Done => Answer::Failed("its monitor does not report the promotion".to_owned()),
+            Answer::Absent(why) => return Answer::Absent(why),
+            failed @ (Answer::Stopped | Answer::Failed(_) | Answer::Unknown(_)) => failed,
+        };
+        // The promotion may be half done, in a way that the monitor does not report.
+        if self.job(primary, JobAction::Other("demote")).run().await != Answer::Done {
+            self.halt(&Resource { role: Role::Instance, ..primary.clone() }, true).await;
+        }
+        answer
+    }
+
+    /// Makes sure that the instance is not promoted. `ran` is whether it may have been promoted.
+    pub(super) async fn demote(&self, primary: &Resource, ran: bool) -> Answer {
+        match self.observe(primary).await {
+            Answer::Stopped => return Answer::Done,
+            Answer::Absent(why) if !ran => return Answer::Absent(why),
+            Answer::Done | Answer::Absent(_) | Answer::Failed(_) | Answer::Unknown(_) => {}
+        }
+        self.job(primary, JobAction::Other("demote")).run().await;
+        if self.observe(primary).await == Answer::Stopped {
+            return Answer::Done;
+        }
+        (self.log)(&format!("{} was not demoted, stopping its instance", primary.id()));
+        let stopped = self.halt(&Resource { role: Role::Instance, ..primary.clone() }, true).await;
+        if stopped == Answer::Done && self.observe(primary).await == Answer::Done {
+            return Answer::Failed(STILL_RUNNING.to_owned());
+        }
+        stopped
+    }
+}
+
+/// The result of a start after which the instance does not run.
+fn failure(started: Answer) -> Answer {
+    if started == Answer::Done { Answer::Stopped } else { started }
+}

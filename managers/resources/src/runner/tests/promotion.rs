@@ -1,0 +1,109 @@
+//! Promotion and demotion, with a fake agent that stores its role in a file.
+
+use super::{Lab, failed};
+use crate::plan::{Plan, Service};
+use crate::runner::Outcome;
+use crate::types::Types;
+
+/// An action fails if there is a file `fail.ACTION`, and does nothing with a file `skip.ACTION`.
+const ROLES: &str = r#"#!/bin/sh
+d=$OCF_RESKEY_dir
+case $1 in
+meta-data) exec echo '<resource-agent name="roles"><parameters><parameter name="dir"/></parameters>
+<actions><action name="promote"/><action name="demote"/></actions></resource-agent>' ;;
+monitor) exit $(cat $d/role || echo 7) ;;
+esac
+echo "$1" >>$d/log
+test "$OCF_RESKEY_CRM_meta_promotable" = true -a ! -e $d/fail.$1 || exit 1
+test -e $d/skip.$1 && exit 0
+case $1 in
+start) if test -e $d/crashed; then echo 8; else echo 0; fi ;;
+demote) echo 0 ;;
+promote) echo 8 ;;
+stop) echo 7 ;;
+esac >$d/role
+"#;
+
+/// The services of a clone. `DIR` in its text is the directory of the agents.
+async fn services(lab: &Lab, clone: &str) -> Vec<Service> {
+    lab.program("ocf/resource.d/test/roles", ROLES);
+    let clone = clone.replace("DIR", &lab.dir.display().to_string());
+    let text = format!("<cluster name=\"c\" config_version=\"1\"><rm>{clone}</rm></cluster>");
+    let tree = confdb::load::xml::load("cluster.conf", text.as_bytes()).tree;
+    let mut types = Types::new();
+    types.learn(&tree, &lab.host.folders).await;
+    Plan::read(&tree, &types).services
+}
+
+/// A running instance, and its primary with one further resource.
+async fn running(lab: &Lab) -> [Service; 2] {
+    let clone = "<clone name=\"db\" promotable=\"1\"><ocf type=\"test:roles\" dir=\"DIR\"/><ocf \
+                 type=\"test:thing\" dir=\"DIR\"/></clone>";
+    let both: [Service; 2] = services(lab, clone).await.try_into().unwrap();
+    assert_eq!(lab.runner.start(&both[0]).await, Outcome::Done);
+    both
+}
+
+#[tokio::test]
+async fn the_primary_promotes_the_instance_and_then_starts_the_other_resources() {
+    let lab = Lab::new("promotion");
+    let [instance, primary] = running(&lab).await;
+    assert_eq!((instance.name.as_str(), primary.name.as_str()), ("clone:db", "service:db"));
+    assert_eq!(primary.promotes(), Some("clone:db"));
+    assert!(lab.runner.probe(&primary).await.is_stopped());
+    assert_eq!(lab.runner.start(&primary).await, Outcome::Done);
+    assert!(lab.runner.probe(&primary).await.is_up && lab.runner.probe(&instance).await.is_up);
+    assert_eq!(lab.runner.start(&instance).await, Outcome::Done, "a repair keeps the role");
+    assert_eq!(lab.runner.stop(&primary).await, Outcome::Done);
+    assert_eq!(lab.log(), ["start", "promote", "start thing", "stop thing", "demote"]);
+    assert!(lab.runner.probe(&instance).await.is_up);
+}
+
+#[tokio::test]
+async fn an_instance_that_is_not_demoted_is_stopped_or_the_stop_fails() {
+    let lab = Lab::new("demotion");
+    let [instance, primary] = running(&lab).await;
+    assert_eq!(lab.runner.start(&primary).await, Outcome::Done);
+    lab.mark("skip.demote");
+    for fault in ["fail.stop", "skip.stop"] {
+        let mark = lab.mark(fault);
+        assert_eq!(failed(&lab.runner.stop(&primary).await).0, "ocf:roles", "{fault}");
+        std::fs::remove_file(mark).unwrap();
+    }
+    assert_eq!(lab.runner.stop(&primary).await, Outcome::Done);
+    assert!(lab.runner.probe(&instance).await.is_stopped());
+}
+
+#[tokio::test]
+async fn a_promotion_that_the_monitor_does_not_confirm_is_undone() {
+    let lab = Lab::new("unconfirmed");
+    let [_, primary] = running(&lab).await;
+    lab.mark("skip.promote");
+    let outcome = lab.runner.start(&primary).await;
+    assert_eq!(failed(&outcome).1, "its monitor does not report the promotion");
+    assert_eq!(lab.log()[..3], ["start", "promote", "demote"]);
+}
+
+#[tokio::test]
+async fn an_instance_that_starts_as_primary_is_demoted() {
+    let lab = Lab::new("crashed-primary");
+    lab.mark("crashed");
+    let [_, primary] = running(&lab).await;
+    assert_eq!(lab.log(), ["start", "demote"]);
+    assert!(lab.runner.probe(&primary).await.is_stopped());
+}
+
+#[tokio::test]
+async fn invalid_clones_do_not_start() {
+    let lab = Lab::new("invalid-clones");
+    for (rest, why) in [
+        ("><ip address=\"10.0.0.1\"/>", "only one node may use it"),
+        ("promotable=\"1\"><ocf type=\"test:thing\" dir=\"DIR\"/>", "lacks the actions promote"),
+        ("promotable=\"1\">", "needs an ocf resource"),
+    ] {
+        let all = services(&lab, &format!("<clone name=\"c\" {rest}</clone>")).await;
+        let outcome = lab.runner.start(&all[0]).await;
+        assert!(failed(&outcome).1.contains(why), "{outcome:?}");
+    }
+    assert_eq!(lab.log(), [""; 0]);
+}

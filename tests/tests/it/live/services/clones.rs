@@ -1,0 +1,296 @@
+//! Clones and promotable clones, with the commands of the manual, on three hosts that boot systemd.
+//!
+//! The hosts have no fence devices, so the test decides when a lost node is proven to be off.
+
+use lab::old_release::former;
+use lab::programs;
+use lab::systemd::Machines;
+use testbed::scratch::Scratch;
+
+use super::super::adopt::with_ssh;
+use super::super::systemd::node;
+use super::units::{PAGE, SERVICE, managed, with_managers};
+
+/// Takes a moment to start, so that a command which does not wait for it returns too early.
+const SLOW: &str = "[Service]\nExecStartPre=/bin/sleep 2\nExecStart=/bin/sleep infinity\n";
+
+/// Prints the role of Debian's agent `Stateful` on a host, and whether the host has the address.
+const ROLE: &str = "cat /run/db* 2>/dev/null || echo none; ip -o addr | grep -o ADDRESS/ || :";
+
+struct Site {
+    hosts: Machines,
+    /// A free address in the subnet of the hosts.
+    address: String,
+}
+
+impl Site {
+    fn ok(&self, line: &str) -> String {
+        self.hosts.run_ok(0, &format!("{line} 2>&1"))
+    }
+
+    /// Runs a command, whose output must end with this line.
+    fn prints(&self, line: &str, last: &str) {
+        let output = self.ok(line);
+        assert_eq!(output.lines().last(), Some(last), "{line}: {output}");
+    }
+
+    /// Adds or removes a node. The final check of the command reports the missing fence devices.
+    fn change_nodes(&self, line: &str) {
+        let ran = self.hosts.run(0, line);
+        assert!(ran.stdout.contains(" nodes checked"), "{line}: {ran:?}");
+    }
+
+    fn refused(&self, line: &str, why: &str) {
+        let ran = self.hosts.run(0, &format!("{line} 2>&1"));
+        assert!(ran.code != Some(0) && ran.stdout.contains(why), "{line}: {ran:?}");
+    }
+
+    /// The hosts on which a unit is active.
+    fn active(&self, unit: &str) -> Vec<usize> {
+        let line = format!("systemctl is-active {unit}");
+        (0..3).filter(|host| self.hosts.run(*host, &line).code == Some(0)).collect()
+    }
+
+    /// The roles on the first hosts: `P` is promoted and has the address, `s` is a secondary, and
+    /// `-` is stopped.
+    fn roles(&self, hosts: usize) -> String {
+        let line = ROLE.replace("ADDRESS", &self.address);
+        let role = |host| match self
+            .hosts
+            .run_ok(host, &line)
+            .split_whitespace()
+            .collect::<Vec<_>>()[..]
+        {
+            ["master", _] => 'P',
+            ["slave"] => 's',
+            ["none"] => '-',
+            _ => '?',
+        };
+        (0..hosts).map(role).collect()
+    }
+
+    /// Waits until this many services with this prefix are started.
+    fn until_started(&self, prefix: &str, count: usize) {
+        self.hosts.until(0, &format!("test $(clustat | grep -c ' {prefix}.* started') = {count}"));
+    }
+
+    /// Requires that `cluster status` reports no problem of an instance.
+    fn no_alarm(&self) {
+        let status = self.hosts.run(0, "cluster status; clustat 2>&1 >/dev/null").stdout;
+        let is_alarm = |line: &str| {
+            let marks = ["CRITICAL", "WARNING", "clustat:"];
+            line.contains("clone:") && marks.iter().any(|mark| line.starts_with(mark))
+        };
+        assert!(status.contains("clone:") && !status.lines().any(is_alarm), "{status}");
+    }
+
+    fn boot(&mut self, host: usize) {
+        self.hosts.boot(host, &[]);
+        let _ = self.hosts.run_ok(host, "systemctl start ssh");
+    }
+}
+
+#[test]
+fn clones_run_on_all_nodes_and_one_instance_is_promoted() {
+    let Some(programs) = programs() else { return };
+    let scratch = Scratch::new("clones").expect("the temporary directory is writable");
+    let Some(mut image) = node(None).and_then(with_managers) else { return };
+    for program in ["cluster", "cman_keygen", "corosync-objctl", "ccs_config_validate", "rg_test"] {
+        image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
+    }
+    image = image.with("/etc/systemd/system/page.service", PAGE, 0o644);
+    image = image.with("/etc/systemd/system/slow.service", SLOW, 0o644);
+    image.managers = true;
+    let Some(hosts) = Machines::new(&with_ssh(image, scratch.path()), 3) else { return };
+    let mut site = Site { hosts, address: String::new() };
+    (0..3).for_each(|host| site.boot(host));
+    let own = site.ok("getent ahostsv4 iscsi2");
+    let own = own.split(' ').next().and_then(|own| own.rsplit_once('.'));
+    site.address = format!("{}.100", own.expect("it has an address").0);
+    site.ok("cluster setup san iscsi1 iscsi2");
+    site.hosts.until(0, "test $(clustat | grep -c rgmanager) = 2");
+
+    plain_clone(&site);
+    service_with_a_clone(&site);
+    promotable_clone(&site);
+    failures_of_the_primary(&mut site);
+    whole_cluster(&site);
+    removal(&site);
+}
+
+fn plain_clone(site: &Site) {
+    let add = "cluster service add web --systemd page --clone";
+    site.refused(&format!("{add} --ip {}/24", site.address), "only one node may use this ip");
+    site.prints(add, "clone:web runs on iscsi1 and iscsi2");
+    assert_eq!(site.active("page"), [0, 1]);
+    site.prints("cluster service list", "web: systemd:page (clone)");
+    site.change_nodes("cluster add iscsi3");
+    site.until_started("clone:web", 3);
+    assert_eq!(site.active("page"), [0, 1, 2]);
+
+    let _ = site.hosts.run_ok(1, "systemctl kill -s KILL page");
+    site.hosts.until(0, "clustat --json | grep '\"restarts\":1'");
+    site.hosts.until(1, "systemctl is-active page");
+    site.refused("clusvcadm -r web", "none of them moves");
+    site.ok("clusvcadm -d web");
+    assert_eq!(site.active("page"), [0; 0]);
+    site.ok("cluster standby iscsi3");
+    site.ok("clusvcadm -e web && clusvcadm -R web && clustat -s web");
+    assert_eq!(site.active("page"), [0, 1]);
+    site.no_alarm();
+    site.ok("cluster unstandby iscsi3");
+    site.until_started("clone:web", 3);
+}
+
+fn service_with_a_clone(site: &Site) {
+    let only = "cluster service change web --only";
+    site.prints(&format!("{only} iscsi3"), "clone:web runs on iscsi3");
+    assert_eq!(site.active("page"), [2]);
+    site.prints("cluster service add app --systemd slow --with web", "service:app runs on iscsi3");
+    site.refused("cluster standby iscsi3", "it needs clone:web, which does not run there");
+    site.prints(&format!("{only} iscsi2,iscsi3"), "clone:web runs on iscsi2 and iscsi3");
+    site.ok("clusvcadm -d clone:web@iscsi3");
+    site.hosts.until(1, "systemctl is-active slow");
+    assert_eq!((site.active("page"), site.active("slow")), (vec![1], vec![1]));
+
+    // The recommended command starts a service whose clone is disabled.
+    site.ok("clusvcadm -d web");
+    let todo = "cluster status | grep -A2 'service:app is not running' | sed -n 's/.*To do: //p'";
+    site.hosts.until(0, &format!("{todo} | grep -x 'clusvcadm -e clone:web'"));
+    site.ok(site.ok(todo).trim());
+    site.until_started("service:app", 1);
+    site.prints(&format!("{only} ''"), "clone:web runs on iscsi1, iscsi2 and iscsi3");
+}
+
+fn promotable_clone(site: &Site) {
+    let add = "cluster service add db --promotable --resource ocf:type=heartbeat:";
+    site.refused(&format!("{add}Dummy"), "lacks the actions promote and demote");
+    site.refused(&format!("{add}pgsql"), "finds its primary through Pacemaker");
+    let options = format!("state=/run/db --ip {}/24 --prefer iscsi3,iscsi2", site.address);
+    let runs = "clone:db runs on iscsi1, iscsi2 and iscsi3; its primary service:db runs on iscsi3";
+    site.prints(&format!("{add}Stateful,{options}"), runs);
+    assert_eq!(site.roles(3), "ssP");
+    site.ok("clusvcadm -r db -m iscsi2");
+    assert_eq!(site.roles(3), "sPs");
+    site.ok("cluster standby iscsi2");
+    site.until_started("service:db", 1);
+    assert_eq!(site.roles(3), "s-P");
+    site.no_alarm();
+    site.ok("cluster unstandby iscsi2");
+    site.until_started("clone:db", 3);
+
+    // A changed parameter restarts the instances, and the primary stays on its node.
+    site.ok("cluster service change db --resource ocf:state=/run/db2");
+    (0..3).for_each(|host| site.hosts.until(host, "test -e /run/db2"));
+    site.hosts.until(2, &format!("grep master /run/db2 && ip -o addr | grep {}/", site.address));
+    assert_eq!(site.roles(3), "ssP");
+}
+
+fn failures_of_the_primary(site: &mut Site) {
+    site.hosts.power_off(2);
+    site.hosts.until(0, "clustat 2>&1 | grep '^clustat: service:db.*fence_tool confirm iscsi3'");
+    assert_eq!(site.roles(2), "ss", "no instance is promoted without a proof");
+    site.no_alarm();
+    site.hosts.until(0, "fence_tool confirm iscsi3");
+    site.until_started("service:db", 1);
+    assert_eq!(site.roles(2), "sP");
+    site.no_alarm();
+    site.boot(2);
+    site.until_started("clone:db", 3);
+    assert_eq!(site.roles(3), "sPs");
+
+    // The process of the primary dies.
+    let _ = site.hosts.run_ok(1, "rm /run/db2");
+    site.hosts.until(2, "grep master /run/db2");
+    site.until_started("service:db", 1);
+    site.until_started("clone:db", 3);
+    assert_eq!(site.roles(3), "ssP");
+
+    // A node without quorum demotes its instance, and stops it.
+    site.hosts.cut(2);
+    site.hosts.until(2, "! test -e /run/db2 && ! systemctl is-active page");
+    assert_eq!(site.roles(3), "ss-");
+    site.hosts.power_off(2);
+    site.hosts.heal(2);
+    site.boot(2);
+    site.until_started("", 8);
+    assert_eq!(site.roles(3).matches('P').count(), 1);
+}
+
+fn whole_cluster(site: &Site) {
+    site.ok("cluster stop --all");
+    assert_eq!(site.roles(3), "---");
+    site.ok("cluster start --all");
+    assert_eq!(site.active("slow").len(), 1, "the command waits for the services");
+    assert_eq!((site.roles(3), site.active("page")), ("ssP".to_owned(), vec![0, 1, 2]));
+    site.ok("cluster stop iscsi3");
+    site.until_started("service:db", 1);
+    assert_eq!(site.roles(3), "sP-");
+    site.no_alarm();
+    site.ok("cluster start iscsi3");
+    site.until_started("", 8);
+}
+
+fn removal(site: &Site) {
+    site.ok("cluster service change db --prefer ''");
+    site.change_nodes("cluster remove iscsi3");
+    site.hosts.until(0, "! clustat | grep iscsi3");
+    assert_eq!((site.roles(3), site.active("page")), ("sP-".to_owned(), vec![0, 1]));
+    site.prints("cluster service remove db", "clone:db is stopped and removed");
+    let refused = site.hosts.run(0, "cluster service remove web 2>&1").stdout;
+    let (_, remedy) = refused.split_once("remove that first: ").expect("app needs the clone");
+    site.ok(remedy.lines().next().unwrap_or_default());
+    site.prints("cluster service remove web", "clone:web is stopped and removed");
+    assert_eq!((site.roles(3), site.active("page")), ("---".to_owned(), vec![]));
+    site.hosts.until(0, "! clustat | grep clone:");
+
+    let output = site.ok("cluster service add web --systemd page --clone autostart=0");
+    let command = output.trim().strip_suffix(" starts it").and_then(|it| it.rsplit_once("; "));
+    site.hosts.until(0, "test $(clustat | grep -c 'clone:web.* disabled') = 2");
+    site.ok(command.expect("it names the command").1);
+    site.ok("cluster service change app depend=clone:web && clusvcadm -d web");
+    site.hosts.until(0, "clustat -l -s app | grep 'Waits For.*clone:web'");
+    site.ok("clusvcadm -e clone:web@iscsi1");
+    site.until_started("", 2);
+}
+
+#[test]
+fn clones_wait_until_all_managers_support_them() {
+    let Some(programs) = programs() else { return };
+    let Some(former) = former().filter(|former| !former.is_first()) else { return };
+    let Some(mut image) = managed(SERVICE) else { return };
+    for program in ["cluster", "rg_test"] {
+        image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
+    }
+    let image = image
+        .copy(&former.programs.join("rgmanager"), "/usr/sbin/rgmanager.old")
+        .copy(&programs.join("rgmanager"), "/usr/sbin/rgmanager.new")
+        .with("/etc/systemd/system/page.service", PAGE, 0o644)
+        .with("/etc/systemd/system/slow.service", SLOW, 0o644);
+    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    (0..2).for_each(|host| hosts.boot(host, &[]));
+    let site = Site { hosts, address: String::new() };
+    let install = |host, release: &str| {
+        let line = format!(
+            "systemctl stop rgmanager && ln -f /usr/sbin/rgmanager.{release} /usr/sbin/rgmanager \
+             && systemctl start rgmanager"
+        );
+        let _ = site.hosts.run_ok(host, &line);
+        site.hosts.until(0, "test $(clustat | grep -c rgmanager) = 2");
+    };
+    site.until_started("service:www", 1);
+    install(1, "old");
+    let add = "cluster service add web --systemd slow --clone";
+    site.refused(add, "iscsi2: its rgmanager does not support clones");
+    install(1, "new");
+    site.prints(add, "clone:web runs on iscsi1 and iscsi2");
+    // The manager of the first node sends the policy.
+    for old in [0, 1] {
+        install(old, "old");
+        site.hosts.until(1 - old, "! systemctl is-active slow && ! clustat | grep clone:");
+        site.hosts.until(1 - old, "grep 'clones do not run until' /var/log/cluster/rgmanager.log");
+        site.until_started("service:www", 1);
+        install(old, "new");
+        site.until_started("", 3);
+    }
+}
