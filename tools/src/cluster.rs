@@ -77,6 +77,9 @@ const NAME: &str = "cluster";
 const CONF: &str = "/etc/cluster/cluster.conf";
 const KEY: &str = "/etc/cluster/key";
 
+/// Remedy on a host that is not a node.
+const NO_CLUSTER: &str = "run this on a node of the cluster, or set one up: cluster setup";
+
 const EXIT_PROBLEM: u8 = 1;
 const EXIT_REFUSED: u8 = 3;
 
@@ -311,6 +314,13 @@ impl Session<'_, '_, '_> {
         if conf.tree.original().is_none() {
             return Ok((here, conf));
         }
+        if !engine::connects_hosts(here.report.corosync_conf.as_deref().unwrap_or_default())
+            && here.report.conf.is_none()
+        {
+            let hostname = nix::unistd::gethostname().unwrap_or_default();
+            let what = "its corosync.conf connects no hosts, like the example that Debian installs";
+            return Err(Finding::problem([hostname.to_string_lossy()], what, NO_CLUSTER));
+        }
         let what = "this cluster is configured in corosync.conf, which this command cannot change";
         Err(Finding::problem([&here.name], what, "use pcs, crm or pvecm"))
     }
@@ -320,16 +330,18 @@ impl Session<'_, '_, '_> {
     fn local_host(&self, more: &[String]) -> Result<(Host, Configuration), Finding> {
         let report = inspect::inspect(&ReportRequest::default(), &Environment::from_env());
         let is_corosync = report.corosync_conf.is_some();
+        let has_file = report.conf.is_some();
         let text = report.corosync_conf.or(report.conf).unwrap_or_default();
         let hostname =
             nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned();
         let conf = configuration(CONF, text.as_bytes()).map_err(|_| {
+            let correct = "correct it; ccs_config_validate lists the errors";
             let (what, remedy) = if is_corosync {
-                let what = "the corosync.conf of this host is invalid".to_owned();
-                (what, "correct it; ccs_config_validate lists the errors")
+                ("the corosync.conf of this host is invalid".to_owned(), correct)
+            } else if has_file {
+                (format!("{CONF} is invalid on this host"), correct)
             } else {
-                let remedy = "run this on a node of the cluster, or set one up: cluster setup";
-                (format!("{CONF} is missing or invalid on this host"), remedy)
+                (format!("{CONF} is missing or unreadable on this host"), NO_CLUSTER)
             };
             Finding::problem([&hostname], what, remedy)
         })?;

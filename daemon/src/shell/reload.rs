@@ -428,7 +428,7 @@ impl Worker {
 /// Why a running node cannot use a version that does not contain it.
 fn removed(name: &str) -> String {
     format!(
-        "{name} is running, and this version does not contain it: run cman_tool leave there first, \
+        "{name} is running, and this version does not contain it: run cluster stop {name} first, \
          or add it again"
     )
 }

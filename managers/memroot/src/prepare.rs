@@ -202,7 +202,8 @@ async fn observe_agent(
     needs: &mut Needs,
 ) -> Result<Agent, Problem> {
     let Some(program) = find(&name) else {
-        let install = "install it, for example: apt install fence-agents";
+        let install = "install it, for example: apt install fence-agents; then: systemctl reload \
+                       cluster-memory-root";
         return Err(Problem::new(format!("the fence agent {name} is not installed"), install));
     };
     needs.named.insert(program);

@@ -28,8 +28,7 @@ const ALERTS: &str = "cluster.alerts";
 const TIMEOUT: u32 = 60;
 
 /// Starts the service, now and after each boot. A host without systemd starts it in its own way.
-const START: &str =
-    "[ ! -d /run/systemd/system ] || systemctl -q enable --now cluster-alerts.service";
+const START: &str = "[ ! -d /run/systemd/system ] || systemctl enable --now cluster-alerts.service";
 
 /// Exit statuses of the check on a node.
 const NOT_INSTALLED: i32 = 8;
@@ -101,7 +100,7 @@ impl Session<'_, '_, '_> {
             Err((what, remedy)) => return self.refuse(&[Finding::problem([here], what, remedy)]),
         };
         if let Err(why) = put(&mut draft.editor, &alert) {
-            let remedy = "ccs_config_validate lists the errors";
+            let remedy = "correct the name of the program or user, or the address";
             return self.refuse(&[Finding::problem([here], why, remedy)]);
         }
         let members = draft.here.members();

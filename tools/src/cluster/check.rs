@@ -47,7 +47,7 @@ pub(super) fn all(
 ) -> Vec<Finding> {
     let configured = node_names(conf);
     let mut report = Report { findings: Vec::new(), show };
-    let (mut hosts, unreached) = collect::reports(remote, nodes, &request(conf));
+    let (mut hosts, unreached) = reports(remote, nodes, conf);
     apply_corosync_conf(&mut hosts, conf);
     let here = hosts.iter().find(|host| Some(&host.name) == remote.own());
     report.add(unreachable_findings(here, unreached));
@@ -66,6 +66,18 @@ pub(super) fn all(
     report.add(safety);
     fence_devices(remote, &mut hosts, conf, &mut report);
     report.findings
+}
+
+/// Collects the reports. If this host has missed the version that names the next key of the
+/// cluster, a second round asks for that key.
+fn reports(remote: &Remote, nodes: &[String], conf: &Configuration) -> (Vec<Host>, Vec<Finding>) {
+    let request = request(conf);
+    let (hosts, unreached) = collect::reports(remote, nodes, &request);
+    let next_key = diagnosis::files::next_key_of_cluster(&hosts);
+    if next_key.is_none() || next_key == request.next_key {
+        return (hosts, unreached);
+    }
+    collect::reports(remote, nodes, &ReportRequest { next_key, ..request })
 }
 
 /// Checks with the information of this host and its daemon only.

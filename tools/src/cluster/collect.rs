@@ -14,7 +14,7 @@ use super::finding::Finding;
 use super::host_report::{FenceCheck, Host, HostReport, ReportRequest};
 use super::inspect::now;
 use super::probe::{ProbePlan, READY, Received};
-use super::remote::{Conversation, Remote, RemoteError, in_parallel, remedy};
+use super::remote::{Conversation, Remote, RemoteError, cause, in_parallel, remedy};
 
 /// Prints the report of a host. Release 0.1.0 has no `cluster` command, so the release of
 /// `clusterd` is printed.
@@ -44,7 +44,7 @@ pub(super) fn reports(
         let before = now();
         let output = remote
             .run(name, REPORT_COMMAND, &request, REPORT_TIMEOUT)
-            .map_err(|why| report_failed(name, why))?;
+            .map_err(|why| report_failed(name, remote.destination(name), why))?;
         let after = now();
         let found: HostReport = serde_json::from_slice(&output).map_err(|why| {
             let remedy = format!("install release {} on it", env!("CARGO_PKG_VERSION"));
@@ -75,13 +75,13 @@ fn clock_offset(clock: i64, before: i64, after: i64) -> i64 {
     }
 }
 
-/// The finding for a host without a report.
-fn report_failed(name: &String, why: RemoteError) -> Finding {
+/// The finding for a host without a report. `ssh` has connected to `destination`.
+fn report_failed(name: &String, destination: &str, why: RemoteError) -> Finding {
     let own = env!("CARGO_PKG_VERSION");
     match why {
         RemoteError::Unreachable(output) => {
-            let last = output.lines().last().unwrap_or_default();
-            Finding::problem([name], format!("ssh failed: {last}"), remedy(name, &output))
+            let what = format!("ssh failed: {}", cause(&output));
+            Finding::problem([name], what, remedy(destination, &output))
         }
         RemoteError::Failed(COMMAND_NOT_FOUND, output) => {
             let release = output.lines().find_map(|line| line.strip_prefix("clusterd "));

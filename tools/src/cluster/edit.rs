@@ -370,7 +370,7 @@ impl Session<'_, '_, '_> {
             return Err(problem(what, &remedy));
         }
         let editor = Editor::new(running.version, &running.text)
-            .map_err(|why| problem(why, "ccs_config_validate lists the errors"))?;
+            .map_err(|why| problem(why, "make this change with a text editor"))?;
         Ok(Draft { here, editor, daemon })
     }
 

@@ -238,10 +238,11 @@ impl Switch<'_> {
             && now.members < self.before.members
             && now.members * 2 <= self.before.members
         {
-            return Err("this node would be quorate without the others, which still use the \
-                        other engine, and services could run twice; switch all nodes together: \
-                        cluster adopt"
-                .to_owned());
+            return Err(format!(
+                "this node would be quorate without the others, which still use the other engine, \
+                 and services could run twice; switch all nodes together: {}",
+                adopt_command(engine)
+            ));
         }
         Ok(now)
     }
@@ -265,6 +266,14 @@ impl Switch<'_> {
         select(&self.files, self.from)?;
         start(&[from])?;
         self.resume()
+    }
+}
+
+/// The command that switches all nodes to this engine.
+const fn adopt_command(to: Engine) -> &'static str {
+    match to {
+        Engine::Clusterd => "cluster adopt",
+        Engine::Corosync => "cluster adopt --back",
     }
 }
 
@@ -327,7 +336,10 @@ impl Session<'_, '_, '_> {
             return self.refuse(&[Finding::problem(
                 [here.to_string_lossy()],
                 "the HA manager of Proxmox VE could reset this host while it is not quorate",
-                "switch all nodes together, which disarms it: cluster adopt [--back]",
+                format!(
+                    "switch all nodes together, which disarms it: {}",
+                    adopt_command(Engine::of(to))
+                ),
             )]);
         }
         let (json, out) = (self.options.json, &mut *self.streams.out);

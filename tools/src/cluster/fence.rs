@@ -112,7 +112,7 @@ impl Session<'_, '_, '_> {
         let before = plan::unfenced(&draft.editor);
         let removed = plan::require(&draft.editor, name).and_then(|_| {
             let editor = &mut draft.editor;
-            let invalid = |why| (why, "ccs_config_validate lists the errors".to_owned());
+            let invalid = |why| (why, "remove the device with a text editor".to_owned());
             plan::release(editor, name, None).map_err(invalid)?;
             let device = plan::require(editor, name)?;
             editor.delete(device).map_err(invalid)

@@ -65,6 +65,8 @@ pub(super) struct HostReport {
     pub(super) alerts: bool,
     /// `None` in reports of older releases.
     pub(super) alerts_installed: Option<bool>,
+    /// `None` in reports of older releases.
+    pub(super) qdiskd_installed: Option<bool>,
     /// Directories of the cluster that are not writable.
     pub(super) unwritable: BTreeMap<String, Unwritable>,
     /// Results of `fence_tool check`, filled in later.
@@ -135,6 +137,9 @@ pub(super) struct Daemon {
     pub(super) quorate: bool,
     /// Votes of the quorum device that are counted.
     pub(super) device_votes: u32,
+    /// No program has registered a quorum device on this node. The votes of the device still count
+    /// while another member has them.
+    pub(super) device_unregistered: bool,
     /// Packets of other clusters, or encrypted with another key, since the daemon started.
     pub(super) foreign_packets: u64,
     /// Conditions that the daemon waits for, as text.

@@ -71,6 +71,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         // Without systemd, nothing shows whether it runs.
         alerts: !systemd || engine::will_run("cluster-alerts.service"),
         alerts_installed: Some(installed("cluster-monitor")),
+        qdiskd_installed: Some(installed("qdiskd")),
         fencing: Vec::new(),
         memory_root: memory_root::problems(),
         engine: request.engine.then(|| engine::report(environment)),
@@ -139,7 +140,9 @@ fn daemon(socket: &Path) -> Option<(Daemon, Option<Vec<u8>>)> {
     let mut daemon = Connection::open_within(socket, NAME, Some(REPLY_TIMEOUT)).ok()?;
     let picture = Picture::take(&mut daemon).ok()?;
     let running = daemon.running().ok().map(|running| running.text.to_vec());
-    Some((state(picture, daemon.welcome().daemon.clone()), running))
+    let device_unregistered = matches!(daemon.device(), Ok(None));
+    let state = state(picture, daemon.welcome().daemon.clone());
+    Some((Daemon { device_unregistered, ..state }, running))
 }
 
 /// The state of a cluster that runs Corosync, as this host sees it.
@@ -162,6 +165,7 @@ fn state(Picture { status, nodes }: Picture, release: String) -> Daemon {
         version: status.config_version,
         quorate: status.quorum.quorate,
         device_votes: status.quorum.device,
+        device_unregistered: false,
         foreign_packets: foreign.map_or(0, |(_, packets)| *packets),
         waits: status.waits,
         paths: tested(&status.ways, &status.links, &nodes)

@@ -18,7 +18,7 @@ pub(super) fn exec(arguments: &[OsString], json: bool) -> io::Error {
     let json = json.then_some("--json");
     let why = Command::new(PROGRAM).args(json).args(arguments).exec();
     let text = if why.kind() == ErrorKind::NotFound {
-        "install the package fenced".to_owned()
+        "it is part of the package fenced: apt install ./fenced_*.deb".to_owned()
     } else {
         format!("cannot start {PROGRAM}: {why}")
     };

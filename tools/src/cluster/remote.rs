@@ -36,6 +36,9 @@ const SSH_OPTIONS: [&str; 10] = [
     "--",
 ];
 
+/// Part of the warning of `ssh` for a host whose key differs from the known one.
+const HOST_KEY_CHANGED: &str = "IDENTIFICATION HAS CHANGED";
+
 /// Printed before the output of a command. Everything before it comes from the login shell.
 const OUTPUT_START: u8 = 0o36;
 
@@ -120,6 +123,11 @@ impl Remote {
         self
     }
 
+    /// The name or address that `ssh` connects to for a host.
+    pub(super) fn destination<'h>(&'h self, host: &'h str) -> &'h str {
+        self.addresses.get(host).map_or(host, String::as_str)
+    }
+
     /// The first of the names that belongs to this host.
     pub(super) fn own(&self) -> Option<&String> {
         self.own.first()
@@ -178,7 +186,7 @@ impl Remote {
         let words = sudo.iter().chain(&bounded).map(|text| shell_quote(text));
         let mut ssh = self.ssh.iter();
         let mut command = Command::new(ssh.next().map_or("ssh", String::as_str));
-        let host = self.addresses.get(host).map_or(host, String::as_str);
+        let host = self.destination(host);
         command.args(ssh).args(SSH_OPTIONS).arg(host).arg(words.collect::<Vec<_>>().join(" "));
         command
     }
@@ -227,10 +235,19 @@ pub(super) fn in_parallel<H: Sync, T: Send>(hosts: &[H], work: impl Fn(&H) -> T 
     })
 }
 
+/// The cause in an error message of `ssh`. Its last line is the same for an unknown host key and
+/// for a changed one.
+pub(super) fn cause(output: &str) -> &str {
+    if output.contains(HOST_KEY_CHANGED) {
+        return "its host key has changed";
+    }
+    output.lines().last().unwrap_or_default()
+}
+
 /// The remedy for an error message of `ssh`.
 pub(super) fn remedy(host: &str, output: &str) -> String {
     let has = |text: &str| output.contains(text);
-    if has("IDENTIFICATION HAS CHANGED") {
+    if has(HOST_KEY_CHANGED) {
         format!("if it is a new machine: ssh-keygen -R {host}; then ssh {host} once")
     } else if has("Host key verification failed") {
         format!("run ssh {host} once and verify the host key")

@@ -136,7 +136,7 @@ fn nodes_and_timeouts_can_change_at_runtime() {
     // A running node cannot be removed.
     edit(&lab, 1, &text(9, 2, 1500));
     let ran = lab.run(1, "cman_tool version -r");
-    let remedy = "iscsi3 is running, and this version does not contain it: run cman_tool leave";
+    let remedy = "iscsi3 is running, and this version does not contain it: run cluster stop";
     assert!(ran.code == Some(1) && ran.stderr.contains(remedy), "{ran:?}");
     let shown = lab.run(0, "cman_tool status | grep -E '^(Expected|Total|Quorum)'").stdout;
     assert_eq!(shown, "Expected votes: 3\nTotal votes: 3\nQuorum: 2  \n");

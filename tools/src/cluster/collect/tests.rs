@@ -4,7 +4,7 @@ use crate::cluster::remote::RemoteError;
 #[test]
 fn unreachable_host_is_reported_with_a_remedy() {
     let told = |why: RemoteError| {
-        let finding = report_failed(&"iscsi3".to_owned(), why);
+        let finding = report_failed(&"iscsi3".to_owned(), "iscsi3", why);
         format!("{}: {}", finding.what, finding.remedy)
     };
     let old = told(RemoteError::Failed(127, "clusterd 0.1.0".to_owned()));

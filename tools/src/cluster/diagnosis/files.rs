@@ -116,11 +116,26 @@ fn corosync_files(hosts: &[Host]) -> Vec<Finding> {
     findings.extend(texts.iter().filter_map(|(text, nodes)| unusable(text, nodes)));
     let digest = |host: &Host| Some(Digest::of(host.report.conf.as_ref()?.as_bytes()));
     let contents = group_by(hosts, |host| digest(host).map(|digest| format!("{digest:?}")));
-    let others = usual_and_others(hosts, &contents).map(|(_, others)| others);
-    findings.extend(others.into_iter().flatten().map(|(_, nodes)| {
+    let Some((usual, others)) = usual_and_others(hosts, &contents) else { return findings };
+    let has_usual = |host: &&Host| contents.get(usual).is_some_and(|it| it.contains(&host.name));
+    let members: Vec<String> = hosts.iter().filter(has_usual).flat_map(Host::members).collect();
+    let running = names_of(hosts, |host| host.report.daemon.is_some());
+    let is_apart =
+        |node: &String| !members.is_empty() && running.contains(node) && !members.contains(node);
+    let finding = |(_, nodes): (&String, &Vec<String>)| {
         let what = "its corosync.conf differs from that of the others";
-        Finding::warning(nodes, what, "on a node with the right file: corosync-cfgtool -R")
-    }));
+        // With another name, port or cipher it ignores their packets, which is no sign of a
+        // firewall.
+        if nodes.iter().all(is_apart) {
+            let remedy = "copy the right file to it, then run systemctl restart corosync there";
+            return Finding::problem(nodes, format!("{what}, and it is not a member"), remedy);
+        }
+        // A reload alone is not sufficient: Corosync copies no file, and `clusterd` takes the one
+        // with the highest version.
+        let remedy = "copy the right file to all nodes, then run corosync-cfgtool -R on one";
+        Finding::warning(nodes, what, remedy)
+    };
+    findings.extend(others.into_iter().map(finding));
     findings
 }
 
@@ -168,9 +183,6 @@ pub(in crate::cluster) fn keys(hosts: &[Host]) -> Vec<Finding> {
     if !none.is_empty() {
         let remedy = match holder {
             Some((holder, _)) => replace_command(holder, &none),
-            None if hosts.iter().any(has_corosync_conf) => {
-                "run corosync-keygen on one node, and copy the file to the others".to_owned()
-            }
             None => new_key(hosts, &path),
         };
         findings.push(Finding::problem(&none, format!("{path} is missing"), remedy));
@@ -220,6 +232,12 @@ fn no_next_key(hosts: &[Host]) -> Option<Finding> {
     Some(Finding::problem(&nodes, what, new_key_command(&path)))
 }
 
+/// Path of the next key in the configuration that takes precedence.
+pub(in crate::cluster) fn next_key_of_cluster(hosts: &[Host]) -> Option<String> {
+    let weighed = hosts.iter().filter_map(|host| Some((host, key_and_weight(host)?.1)));
+    next_key_path(weighed.max_by_key(|(_, weight)| *weight)?.0)
+}
+
 fn next_key_path(host: &Host) -> Option<String> {
     let text = host.report.conf.as_ref()?;
     configuration("", text.as_bytes()).ok()?.cluster.ring.next_key
@@ -232,14 +250,22 @@ fn new_key_command(path: &str) -> String {
 /// The remedy if no node has the key file any more. A running daemon keeps its key, so that a node
 /// that starts with the new one would be alone.
 fn new_key(hosts: &[Host], path: &str) -> String {
-    let running = || hosts.iter().filter(|host| host.report.daemon.is_some());
-    let restart = match running().next() {
+    let is_corosync = hosts.iter().any(has_corosync_conf);
+    let restart = match hosts.iter().find(|host| host.report.daemon.is_some()) {
         None => "",
+        Some(_) if is_corosync => {
+            "; then restart the whole cluster: pcs cluster stop --all && pcs cluster start --all"
+        }
         Some(host) if host.report.systemd => {
             "; then restart the whole cluster: cluster stop --all && cluster start --all"
         }
         Some(_) => "; then run cman_tool leave on all nodes, and cman_tool join on all nodes",
     };
+    if is_corosync {
+        return format!(
+            "run corosync-keygen -k {path} on one node, and copy the file to the others{restart}"
+        );
+    }
     new_key_command(path) + restart
 }
 

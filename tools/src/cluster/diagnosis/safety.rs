@@ -41,26 +41,48 @@ pub(in crate::cluster) fn safety(
             ),
         ));
     }
-    let disk = cluster.quorum_disk.as_ref().map(|disk| disk.votes);
-    let device = voting.device_votes.or(disk).filter(|votes| *votes > 0);
-    let Some(votes) = device else { return findings };
-    let (name, remedy) = if voting.device_votes.is_some() {
-        ("witness", "corosync-qdevice-tool -s shows the reason; systemctl start corosync-qdevice")
-    } else {
-        ("quorum disk", "systemctl start qdiskd; /var/log/cluster/qdiskd.log shows the reason")
-    };
-    let silent = names_of(hosts, |host| {
-        let silent = host.report.daemon.as_ref().is_some_and(|daemon| daemon.device_votes == 0);
-        silent && !has_known_cause(&host.name, causes)
-    });
-    if !silent.is_empty() {
-        findings.push(Finding::problem(
-            &silent,
-            format!("the {name} does not vote ({votes} votes configured)"),
-            remedy,
-        ));
-    }
+    findings.extend(quorum_device(hosts, cluster, causes));
     findings
+}
+
+/// Members without the votes of the witness or the quorum disk.
+fn quorum_device(hosts: &[Host], cluster: &Cluster, causes: &[Finding]) -> Vec<Finding> {
+    let witness = cluster.voting.device_votes;
+    let disk = cluster.quorum_disk.as_ref().map(|disk| disk.votes);
+    let Some(votes) = witness.or(disk).filter(|votes| *votes > 0) else { return Vec::new() };
+    let (name, remedy) = if witness.is_some() {
+        let remedy = "systemctl start corosync-qdevice; if it runs already, corosync-qdevice-tool \
+                      -s shows the reason";
+        ("witness", remedy)
+    } else {
+        let remedy = "systemctl start qdiskd; if it runs already, tail \
+                      /var/log/cluster/qdiskd.log shows the reason";
+        ("quorum disk", remedy)
+    };
+    let mut groups: BTreeMap<(Level, bool), Vec<&String>> = BTreeMap::new();
+    for host in hosts.iter().filter(|host| !has_known_cause(&host.name, causes)) {
+        let level = match &host.report.daemon {
+            Some(daemon) if daemon.device_votes == 0 => Level::Problem,
+            Some(daemon) if daemon.device_unregistered => Level::Warning,
+            Some(_) | None => continue,
+        };
+        let lacks_qdiskd = witness.is_none() && host.report.qdiskd_installed == Some(false);
+        groups.entry((level, lacks_qdiskd)).or_default().push(&host.name);
+    }
+    let finding = |((level, lacks_qdiskd), nodes): ((Level, bool), Vec<&String>)| {
+        let what = match level {
+            Level::Problem => format!("the {name} does not vote ({votes} votes configured)"),
+            Level::Warning => format!("the {name} votes only while another member reaches it"),
+        };
+        let (what, remedy) = if lacks_qdiskd {
+            let install = "apt install ./qdiskd_*.deb; systemctl start qdiskd";
+            (format!("qdiskd is not installed, so {what}"), install)
+        } else {
+            (what, remedy)
+        };
+        Finding { level, ..Finding::problem(nodes, what, remedy) }
+    };
+    groups.into_iter().map(finding).collect()
 }
 
 fn fencing(cluster: &Cluster, tree: &Tree) -> Vec<Finding> {
@@ -126,7 +148,11 @@ fn programs(hosts: &[Host], cluster: &Cluster, tree: &Tree) -> Vec<Finding> {
         if !stopped.is_empty() {
             let name = program.name();
             let what = format!("{name} is not running, so the node {}", program.consequence());
-            let remedy = format!("systemctl start {name}");
+            let remedy = match program {
+                Program::Fenced | Program::Rgmanager => format!("systemctl start {name}"),
+                // Its package does not enable it, so a start would only last until the next boot.
+                Program::Alerts => format!("systemctl enable --now {name}"),
+            };
             findings.push(Finding { level, ..Finding::problem(&stopped, what, remedy) });
         }
     }

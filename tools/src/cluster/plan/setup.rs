@@ -42,7 +42,8 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Pla
         objections.push(Finding::problem(
             [&first.name],
             format!("it has a different {CONF}"),
-            "to change a cluster: cluster add, remove or replace; to set up a new one: --overwrite",
+            "to change a cluster: cluster add, remove or replace; to set up a new one: cluster \
+             stop --all if it runs, then add --overwrite",
         ));
     }
     if !objections.is_empty() {
