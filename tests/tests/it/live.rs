@@ -46,6 +46,7 @@ mod pauses;
 mod quorum_disk;
 mod quorum_loss;
 mod relays;
+mod remedies;
 mod replicas;
 mod services;
 mod shutdown_objections;

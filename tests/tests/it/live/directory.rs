@@ -297,6 +297,12 @@ fn a_node_started_from_its_copy_polls_until_the_directory_responds() {
     let status = lab.run(1, "cman_tool status").stdout;
     assert!(status.contains("Config Version: 6\n"), "{status}");
     assert!(status.contains("the directory has version 5 only, this node used 6"), "{status}");
+    // The log has the command for a newer version.
+    server.set(TOP, "rhcsConfig-version", "7");
+    let command = "cman_tool version -r";
+    lab.logged(1, &format!("has version 7, the cluster runs 6: activate it with {command}"));
+    assert_eq!(lab.run(1, command).code, Some(0), "{}", lab.log(1));
+    lab.wait_for_version(&[0, 1], 7);
 }
 
 #[test]
@@ -310,6 +316,11 @@ fn cman_tool_version_activates_the_version_in_the_directory() {
     let written = lab.run(0, "corosync-objctl -w cluster.rm.log_level=7");
     let why = "corosync-objctl: cluster.rm comes from a directory: change it there";
     assert!(written.code == Some(1) && written.stderr.starts_with(why), "{written:?}");
+    for command in ["alert add /bin/true", "maintenance on", "invite iscsi4"] {
+        let refused = lab.run(0, &format!("cluster {command}"));
+        let is_named = refused.stderr.contains("run cman_tool version -r");
+        assert!(refused.code == Some(3) && is_named, "{command}: {refused:?}");
+    }
     server.set(TOP, "rhcsConfig-version", "6");
     let dry = lab.run(2, "cman_tool version -r --dry-run");
     assert!(dry.stdout.starts_with("configuration version 5 -> 6\n"), "{dry:?}");

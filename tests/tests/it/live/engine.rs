@@ -46,6 +46,10 @@ fn one_command_replaces_corosync_and_another_brings_it_back() {
     assert!(hosts.run_ok(0, "cluster engine").starts_with("corosync: running"));
 
     hosts.write(0, CLUSTER_CONF, LISTING1);
+    // The unit does not start beside Corosync, and its log has the command that switches.
+    let _ = hosts.run(0, "systemctl start clusterd");
+    hosts
+        .until(0, "journalctl -u clusterd | grep 'cluster.conf instead: cluster engine clusterd$'");
     switch(&hosts, "clusterd", "clusterd.service");
     let running = hosts.run_ok(0, PROCESSES);
     let _ = hosts.run_ok(0, INSTALL);

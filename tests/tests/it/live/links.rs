@@ -250,6 +250,12 @@ fn links_can_be_added_moved_and_removed_at_runtime() {
     }
     assert!(watch.is_quiet(Duration::from_secs(1)), "{}", lab.log(0));
     lab.agree(&[0, 1, 2]);
+    let refused = lab.run(0, "cman_tool version -r").stderr;
+    assert!(refused.contains("first: cman_tool links shows"), "{refused}");
+    let (_, force) = refused.split_once("force the change: ").expect("it has a remedy");
+    let ran = lab.run(0, force.lines().next().unwrap_or_default());
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    lab.wait_for_version(&[0], 11);
 }
 
 /// Two interfaces in one subnet, then link-local addresses on both interfaces. With the routing

@@ -89,6 +89,12 @@ fn with_built(image: Image, scratch: &Path, build: &Build<'_>, names: &[&str]) -
     })
 }
 
+/// Copies the current packages to `/root/1` of each host.
+pub(super) fn with_all_packages(image: Image, scratch: &Path) -> Option<Image> {
+    let build = Build { source: Path::new(SOURCE), programs: &programs()?, version: "1" };
+    Some(with_built(image, scratch, &build, &[&ALL[..], &["rgmanager"]].concat()))
+}
+
 /// File of a package.
 fn file_name(name: &str, version: &str) -> String {
     let architecture = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };

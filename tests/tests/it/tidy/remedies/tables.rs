@@ -1,0 +1,212 @@
+//! Texts with commands that no case in `live/remedies` quotes in full.
+
+/// The end of the path of a source file, and a part of a text in it.
+type Row = (&'static str, &'static str);
+
+/// Live tests, with the remedies whose commands they run.
+pub(super) const TESTED: &[(&str, &[Row])] = &[
+    (
+        "every_recommended_command_resolves_its_problem",
+        &[
+            ("diagnosis/files.rs", "chmod 400 {path}"),
+            ("diagnosis/files.rs", "correct the file, and check it with ccs_config_validate"),
+            ("diagnosis/files.rs", "run cman_tool version -r there"),
+            ("diagnosis/files.rs", "cluster replace {node}{options}"),
+            ("diagnosis/files.rs", "; then run cman_tool leave on all nodes"),
+            ("diagnosis/files.rs", "cman_tool -w leave; cman_tool join"),
+            ("diagnosis.rs", "free some space; df -h {first}"),
+            ("diagnosis.rs", "mount -o remount,rw $(findmnt"),
+            ("diagnosis/members.rs", "cman_tool join"),
+            ("diagnosis/members.rs", "cman_tool what-if shows how many nodes"),
+            ("diagnosis/members.rs", "tail /var/log/cluster/clusterd.log"),
+            ("diagnosis/network.rs", "see ss -ulpn"),
+            ("nodes.rs", "find the cause with: cluster check"),
+            ("report/versions.rs", "Raise config_version above {held} on a member"),
+        ],
+    ),
+    (
+        "recommended_commands_of_the_managers_work",
+        &[
+            ("fencing.rs", "on {name}: systemctl restart fenced"),
+            ("fencing.rs", "then test it with: fence_tool check"),
+            ("diagnosis/safety.rs", "repeat fence_tool check on it"),
+            ("diagnosis/safety.rs", "systemctl start {name}"),
+            ("health/src/lib.rs", "cluster start, or find the cause"),
+            ("nodes.rs", "to bring it back: cluster start {}"),
+            ("health/src/modes.rs", "cluster maintenance off"),
+            ("health/src/modes.rs", "cluster unstandby {node}"),
+            ("diagnosis.rs", "restart it: systemctl restart clusterd"),
+            ("diagnosis.rs", "timedatectl set-ntp true"),
+            ("diagnosis/files.rs", "run cman_keygen, copy {KEY} to all nodes"),
+            ("diagnosis/members.rs", "systemctl start cman.target"),
+        ],
+    ),
+    (
+        "all_tools_show_the_same_state_of_a_service_on_a_lost_node",
+        &[("fencing.rs", "fence_tool confirm"), ("health/src/services.rs", "fence_tool confirm ")],
+    ),
+    (
+        "the_cluster_command_sets_up_extends_repairs_and_checks_a_cluster",
+        &[("diagnosis/network.rs", "open its firewall: nft insert rule")],
+    ),
+    (
+        "services_and_fence_devices_are_managed_by_command",
+        &[
+            ("fencing.rs", "cluster fence add NAME"),
+            ("service/plan.rs", "remove that first: cluster service change"),
+        ],
+    ),
+    (
+        "packages_are_installed_upgraded_and_removed",
+        &[
+            ("programs.rs", "apt install ./fenced_*.deb fence-agents;"),
+            ("programs.rs", "./rgmanager_*.deb resource-agents;"),
+            ("collect.rs", "apt install ./clusterd_*.deb ./libcluster1_*.deb"),
+        ],
+    ),
+    (
+        "recommended_commands_work_on_hosts_with_systemd",
+        &[
+            ("diagnosis/members.rs", "journalctl -t clusterd -p warning"),
+            ("report/versions.rs", "Raise config_version above {held} here"),
+        ],
+    ),
+    (
+        "a_lost_node_is_fenced_while_the_disk_hangs",
+        &[
+            ("memroot/src/report.rs", "to turn it on: systemctl enable"),
+            ("prepare.rs", "set CLUSTER_MEMORY_ROOT_SIZE="),
+        ],
+    ),
+    (
+        "eight_hosts_survive_a_network_failure_and_show_all_links",
+        &[("nodes.rs", "all paths: cman_tool links")],
+    ),
+    (
+        "links_can_be_added_moved_and_removed_at_runtime",
+        &[("shell.rs", "To accept the separation")],
+    ),
+    (
+        "links_in_the_same_subnet_use_separate_interfaces",
+        &[("binding.rs", "run on all nodes: sysctl -w")],
+    ),
+    (
+        "a_node_named_by_its_address_follows_its_interface",
+        &[("lookup/hosts.rs", "correct the address on a member")],
+    ),
+    (
+        "different_files_with_the_same_version_keep_nodes_apart",
+        &[("report/versions.rs", "has another config version {held} than")],
+    ),
+    (
+        "adding_a_node_that_would_cost_quorum_needs_force",
+        &[("quorum_check.rs", "and force it: cman_tool version -r -f")],
+    ),
+    (
+        "runtime_votes_persist_until_a_version_changes_votes",
+        &[("translate.rs", "cman_tool sets them anyway with -f")],
+    ),
+    (
+        "a_node_started_from_its_copy_polls_until_the_directory_responds",
+        &[("follower.rs", "activate it with cman_tool version -r")],
+    ),
+    (
+        "cman_tool_version_activates_the_version_in_the_directory",
+        &[
+            ("api/objects.rs", "comes from a directory"),
+            ("edit.rs", "change it there and raise rhcsConfig-version"),
+            ("cluster/modes.rs", "of the directory, raise rhcsConfig-version"),
+            ("invite/plan.rs", "add an rhcsClusternode there"),
+        ],
+    ),
+    (
+        "one_command_replaces_corosync_and_another_brings_it_back",
+        &[("engine.rs", "to use cluster.conf instead: cluster engine clusterd")],
+    ),
+    (
+        "a_cluster_moves_to_clusterd_and_back_while_its_service_keeps_running",
+        &[("engine.rs", "cluster adopt")],
+    ),
+    ("one_command_sends_the_events_of_all_nodes", &[("alert.rs", "scp -p {path}")]),
+    (
+        "an_invited_host_joins_a_cluster_with_a_witness",
+        &[
+            ("invite.rs", "cluster join {address} {token}"),
+            ("invite/join.rs", "copy the command that cluster invite has printed"),
+        ],
+    ),
+    (
+        "invitations_expire_and_half_finished_joins_are_completed_or_undone",
+        &[("invite.rs", "To complete the join"), ("invite/join.rs", "nft insert rule")],
+    ),
+    (
+        "remedies_for_changes_of_the_nodes_work",
+        &[
+            ("invite/join.rs", "on the member, run cluster invite again"),
+            ("invite/join.rs", "wait until it has joined, then run cluster invite"),
+            ("invite/join.rs", "if cman_tool nodes on a member lists"),
+        ],
+    ),
+    (
+        "remedies_for_quorum_devices_the_root_in_memory_and_log_lines_work",
+        &[("options/source.rs", "Set up a cluster first")],
+    ),
+    (
+        "remedies_for_clusters_with_a_corosync_conf_work",
+        &[
+            ("api/objects.rs", "comes from corosync.conf"),
+            ("invite/plan.rs", "pcs cluster node add"),
+        ],
+    ),
+];
+
+/// Remedies whose commands no live test runs in that state, by reason.
+pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
+    (
+        "needs rgmanager of release 0.2",
+        &[
+            ("cluster/modes.rs", "upgrade it first: cluster upgrade"),
+            ("service.rs", "upgrade it: cluster upgrade"),
+        ],
+    ),
+    (
+        "needs two failures within one command",
+        &[("service.rs", "is stopped: clusvcadm -e starts it")],
+    ),
+    (
+        "only programs that use the Rust library receive this text",
+        &[("api/map.rs", "is part of the configuration")],
+    ),
+];
+
+pub(super) const NO_REMEDIES: &[Row] = &[
+    // Sentences that only name a program.
+    ("shell/report.rs", "cman_tool or"),
+    ("invite/join.rs", "copy the address as cluster invite has"),
+    ("invite/join.rs", "another release of cluster invite"),
+    // Steps that the program runs itself.
+    ("adopt.rs", "cluster engine {}"),
+    ("adopt/proxmox.rs", "systemctl st"),
+    ("alert.rs", "[ ! -d /run/systemd/system ]"),
+    ("collect.rs", "fence_tool check --json"),
+    ("drain.rs", "systemctl stop"),
+    ("drain.rs", "systemctl is-active"),
+    ("engine/host.rs", "corosync-quorumtool -s ||"),
+    ("execute.rs", "systemctl start"),
+    ("execute.rs", "journalctl -q"),
+    ("execute.rs", "umask 077"),
+    ("cluster/modes.rs", "corosync-objctl -"),
+    ("plan/change.rs", "cman_tool -t 60"),
+    ("plan/change.rs", "corosync-objctl"),
+    ("plan/join.rs", "cman_tool -t 60"),
+    ("plan/join.rs", "systemctl restart"),
+    ("plan/join.rs", "systemctl start"),
+    ("plan/setup.rs", "cman_keygen"),
+    ("plan/witness.rs", "systemctl"),
+    ("service/state.rs", "clustat --json"),
+    ("service/state.rs", "clusvcadm -"),
+    ("steps.rs", "--no-block reboot"),
+    ("stop.rs", "if systemctl -q"),
+    ("stop.rs", "clusvcadm -d"),
+    ("upgrade.rs", "systemctl start {units}"),
+];
