@@ -98,6 +98,7 @@ fn services_and_fence_devices_are_managed_by_command() {
     alerts(&mut hosts);
     versions(&hosts);
     together_and_apart(&hosts);
+    address_of_a_primary(&hosts);
 
     let text = hosts.fine(1, "cat /etc/cluster/cluster.conf");
     assert!(text.contains("  <!-- ours: ask Anna -->\n\t<fencedevices"), "{text}");
@@ -261,6 +262,21 @@ fn services(hosts: &Hosts) {
         let _ = hosts.fine(host, "! test -e /run/web && ! ip -o addr | grep 192.168.10.101/");
     }
     let _ = hosts.fine(0, &www);
+}
+
+/// The address of a promotable clone moves with its primary. `live::services::clones` tests all
+/// else, on hosts that cannot change their addresses.
+fn address_of_a_primary(hosts: &Hosts) {
+    let add = "cluster service add sql --promotable --resource ocf:type=heartbeat:Stateful";
+    let output = hosts.fine(0, &format!("{add} --ip 192.168.10.102/24"));
+    assert!(output.contains("on node1 and node2; its primary service:sql runs on "), "{output}");
+    let role = "cat /run/resource-agents/Stateful-*; ip -o addr | grep -c 192.168.10.102/ || :";
+    for primary in 0..2 {
+        let _ = hosts.fine(0, &format!("clusvcadm -r sql -m node{}", primary + 1));
+        let roles = [primary, 1 - primary].map(|host| hosts.fine(host, role));
+        assert_eq!(roles, ["master\n1\n", "slave\n0\n"]);
+    }
+    let _ = hosts.fine(0, "cluster service remove sql");
 }
 
 /// Keeps two services on one node, then on different ones.

@@ -14,13 +14,11 @@ use super::units::{PAGE, SERVICE, managed, with_managers};
 /// Takes a moment to start, so that a command which does not wait for it returns too early.
 const SLOW: &str = "[Service]\nExecStartPre=/bin/sleep 2\nExecStart=/bin/sleep infinity\n";
 
-/// Prints the role of Debian's agent `Stateful` on a host, and whether the host has the address.
-const ROLE: &str = "cat /run/db* 2>/dev/null || echo none; ip -o addr | grep -o ADDRESS/ || :";
+/// Prints the role of Debian's agent `Stateful` on a host, and the state of the primary's unit.
+const ROLE: &str = "cat /run/role* 2>/dev/null || echo none; systemctl is-active writer || :";
 
 struct Site {
     hosts: Machines,
-    /// A free address in the subnet of the hosts.
-    address: String,
 }
 
 impl Site {
@@ -51,19 +49,13 @@ impl Site {
         (0..3).filter(|host| self.hosts.run(*host, &line).code == Some(0)).collect()
     }
 
-    /// The roles on the first hosts: `P` is promoted and has the address, `s` is a secondary, and
+    /// The roles on the first hosts: `P` is promoted and runs the unit, `s` is a secondary, and
     /// `-` is stopped.
     fn roles(&self, hosts: usize) -> String {
-        let line = ROLE.replace("ADDRESS", &self.address);
-        let role = |host| match self
-            .hosts
-            .run_ok(host, &line)
-            .split_whitespace()
-            .collect::<Vec<_>>()[..]
-        {
-            ["master", _] => 'P',
-            ["slave"] => 's',
-            ["none"] => '-',
+        let role = |host| match self.hosts.run_ok(host, ROLE).trim() {
+            "master\nactive" => 'P',
+            "slave\ninactive" => 's',
+            "none\ninactive" => '-',
             _ => '?',
         };
         (0..hosts).map(role).collect()
@@ -78,7 +70,7 @@ impl Site {
     fn no_alarm(&self) {
         let status = self.hosts.run(0, "cluster status; clustat 2>&1 >/dev/null").stdout;
         let is_alarm = |line: &str| {
-            let marks = ["CRITICAL", "WARNING", "clustat:"];
+            let marks = ["PROBLEM", "WARNING", "clustat:"];
             line.contains("clone:") && marks.iter().any(|mark| line.starts_with(mark))
         };
         assert!(status.contains("clone:") && !status.lines().any(is_alarm), "{status}");
@@ -95,18 +87,16 @@ fn clones_run_on_all_nodes_and_one_instance_is_promoted() {
     let Some(programs) = programs() else { return };
     let scratch = Scratch::new("clones").expect("the temporary directory is writable");
     let Some(mut image) = node(None).and_then(with_managers) else { return };
-    for program in ["cluster", "cman_keygen", "corosync-objctl", "ccs_config_validate", "rg_test"] {
+    for program in ["cman_keygen", "corosync-objctl", "rg_test"] {
         image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
     }
     image = image.with("/etc/systemd/system/page.service", PAGE, 0o644);
     image = image.with("/etc/systemd/system/slow.service", SLOW, 0o644);
+    image = image.with("/etc/systemd/system/writer.service", PAGE, 0o644);
     image.managers = true;
     let Some(hosts) = Machines::new(&with_ssh(image, scratch.path()), 3) else { return };
-    let mut site = Site { hosts, address: String::new() };
+    let mut site = Site { hosts };
     (0..3).for_each(|host| site.boot(host));
-    let own = site.ok("getent ahostsv4 iscsi2");
-    let own = own.split(' ').next().and_then(|own| own.rsplit_once('.'));
-    site.address = format!("{}.100", own.expect("it has an address").0);
     site.ok("cluster setup san iscsi1 iscsi2");
     site.hosts.until(0, "test $(clustat | grep -c rgmanager) = 2");
 
@@ -120,7 +110,7 @@ fn clones_run_on_all_nodes_and_one_instance_is_promoted() {
 
 fn plain_clone(site: &Site) {
     let add = "cluster service add web --systemd page --clone";
-    site.refused(&format!("{add} --ip {}/24", site.address), "only one node may use this ip");
+    site.refused(&format!("{add} --ip 192.168.10.100/24"), "only one node may use this ip");
     site.prints(add, "clone:web runs on iscsi1 and iscsi2");
     assert_eq!(site.active("page"), [0, 1]);
     site.prints("cluster service list", "web: systemd:page (clone)");
@@ -166,7 +156,7 @@ fn promotable_clone(site: &Site) {
     let add = "cluster service add db --promotable --resource ocf:type=heartbeat:";
     site.refused(&format!("{add}Dummy"), "lacks the actions promote and demote");
     site.refused(&format!("{add}pgsql"), "finds its primary through Pacemaker");
-    let options = format!("state=/run/db --ip {}/24 --prefer iscsi3,iscsi2", site.address);
+    let options = "state=/run/role --systemd writer --prefer iscsi3,iscsi2";
     let runs = "clone:db runs on iscsi1, iscsi2 and iscsi3; its primary service:db runs on iscsi3";
     site.prints(&format!("{add}Stateful,{options}"), runs);
     assert_eq!(site.roles(3), "ssP");
@@ -180,16 +170,20 @@ fn promotable_clone(site: &Site) {
     site.until_started("clone:db", 3);
 
     // A changed parameter restarts the instances, and the primary stays on its node.
-    site.ok("cluster service change db --resource ocf:state=/run/db2");
-    (0..3).for_each(|host| site.hosts.until(host, "test -e /run/db2"));
-    site.hosts.until(2, &format!("grep master /run/db2 && ip -o addr | grep {}/", site.address));
+    site.ok("cluster service change db --resource ocf:state=/run/role2");
+    (0..3).for_each(|host| site.hosts.until(host, "test -e /run/role2"));
+    site.hosts.until(2, "grep master /run/role2 && systemctl is-active writer");
     assert_eq!(site.roles(3), "ssP");
 }
 
 fn failures_of_the_primary(site: &mut Site) {
-    site.hosts.power_off(2);
+    // The node of the primary is lost. Without quorum, it demotes its instance and stops it.
+    site.hosts.cut(2);
     site.hosts.until(0, "clustat 2>&1 | grep '^clustat: service:db.*fence_tool confirm iscsi3'");
-    assert_eq!(site.roles(2), "ss", "no instance is promoted without a proof");
+    site.hosts.until(2, "! test -e /run/role2 && ! systemctl is-active page");
+    assert_eq!(site.roles(3), "ss-", "no instance is promoted without a proof");
+    site.hosts.power_off(2);
+    site.hosts.heal(2);
     site.no_alarm();
     site.hosts.until(0, "fence_tool confirm iscsi3");
     site.until_started("service:db", 1);
@@ -200,21 +194,12 @@ fn failures_of_the_primary(site: &mut Site) {
     assert_eq!(site.roles(3), "sPs");
 
     // The process of the primary dies.
-    let _ = site.hosts.run_ok(1, "rm /run/db2");
-    site.hosts.until(2, "grep master /run/db2");
+    let _ = site.hosts.run_ok(1, "rm /run/role2");
+    site.hosts.until(2, "grep master /run/role2");
+    site.hosts.until(1, "grep slave /run/role2");
     site.until_started("service:db", 1);
     site.until_started("clone:db", 3);
     assert_eq!(site.roles(3), "ssP");
-
-    // A node without quorum demotes its instance, and stops it.
-    site.hosts.cut(2);
-    site.hosts.until(2, "! test -e /run/db2 && ! systemctl is-active page");
-    assert_eq!(site.roles(3), "ss-");
-    site.hosts.power_off(2);
-    site.hosts.heal(2);
-    site.boot(2);
-    site.until_started("", 8);
-    assert_eq!(site.roles(3).matches('P').count(), 1);
 }
 
 fn whole_cluster(site: &Site) {
@@ -258,18 +243,16 @@ fn removal(site: &Site) {
 fn clones_wait_until_all_managers_support_them() {
     let Some(programs) = programs() else { return };
     let Some(former) = former().filter(|former| !former.is_first()) else { return };
-    let Some(mut image) = managed(SERVICE) else { return };
-    for program in ["cluster", "rg_test"] {
-        image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
-    }
+    let Some(image) = managed(SERVICE) else { return };
     let image = image
+        .copy(&programs.join("rg_test"), "/usr/sbin/rg_test")
         .copy(&former.programs.join("rgmanager"), "/usr/sbin/rgmanager.old")
         .copy(&programs.join("rgmanager"), "/usr/sbin/rgmanager.new")
         .with("/etc/systemd/system/page.service", PAGE, 0o644)
         .with("/etc/systemd/system/slow.service", SLOW, 0o644);
     let Some(mut hosts) = Machines::new(&image, 2) else { return };
     (0..2).for_each(|host| hosts.boot(host, &[]));
-    let site = Site { hosts, address: String::new() };
+    let site = Site { hosts };
     let install = |host, release: &str| {
         let line = format!(
             "systemctl stop rgmanager && ln -f /usr/sbin/rgmanager.{release} /usr/sbin/rgmanager \

@@ -31,7 +31,7 @@ fn resources_are_read_in_their_start_order() {
 
 #[test]
 fn every_type_of_the_table_is_accepted() {
-    for kind in resources::types().filter(|kind| kind.name != "service") {
+    for kind in resources::types().filter(|kind| !GROUPS.contains(&kind.name)) {
         let read = any(&format!("{}:name=x", kind.name));
         assert_eq!(read.is_ok(), !matches!(kind.backend, Backend::Unsupported(_)), "{}", kind.name);
     }
