@@ -6,6 +6,9 @@
 //! into blocks at places that its content determines ([FastCDC]), so an insertion changes one
 //! block.
 //!
+//! Transfers give way to the ring: their packets have a low priority, and the data in flight is
+//! bounded.
+//!
 //! [FastCDC]: https://www.usenix.org/conference/atc16/technical-sessions/presentation/xia
 
 mod blocks;
@@ -13,8 +16,10 @@ pub mod client;
 pub mod server;
 
 use std::io::{self, ErrorKind, Read, Write};
+use std::net::TcpStream;
 use std::time::Duration;
 
+use nix::sys::socket::{setsockopt, sockopt};
 use prost::{Message, Oneof};
 use tools::channel::{Keys, MAX_MESSAGE};
 
@@ -25,6 +30,16 @@ pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Size of a part of a file in bytes. Compression can add a little.
 const MAX_PART: usize = MAX_MESSAGE / 2;
+
+/// The DSCP "Lower Effort" (RFC 8622), as the value of the TOS or traffic class field.
+const LOWER_EFFORT: i32 = 1 << 2;
+
+/// `TC_PRIO_BULK`, the last band in the queues of this host (tc-prio(8)). The ring has the first.
+const BULK: i32 = 2;
+
+/// Size of the send buffer in bytes, which the kernel doubles. It bounds the data in flight, and
+/// with that the queue ahead of the token in a switch that ignores priorities (bufferbloat).
+const SEND_BUFFER: usize = 128 << 10;
 
 /// A request to another node.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -114,6 +129,21 @@ struct Block {
     len: u64,
     #[prost(bytes = "vec", tag = "2")]
     digest: Vec<u8>,
+}
+
+/// Sets the timeouts and the priority of a new connection.
+fn configure(stream: &TcpStream) -> io::Result<()> {
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.set_write_timeout(Some(TIMEOUT))?;
+    stream.set_nodelay(true)?;
+    // An IPv6 socket also carries IPv4 connections.
+    setsockopt(stream, sockopt::Ipv4Tos, &LOWER_EFFORT)?;
+    if stream.local_addr()?.is_ipv6() {
+        setsockopt(stream, sockopt::Ipv6TClass, &LOWER_EFFORT)?;
+    }
+    // Comes after `IP_TOS`, which resets the priority.
+    setsockopt(stream, sockopt::Priority, &BULK)?;
+    Ok(setsockopt(stream, sockopt::SndBuf, &SEND_BUFFER)?)
 }
 
 fn send(stream: &mut impl Write, keys: &mut Keys, message: &impl Message) -> io::Result<()> {

@@ -9,7 +9,8 @@ use tools::channel::{self, Keys, Token};
 
 use super::blocks::{self, Sparse};
 use super::{
-    Ask, Block, Differences, Empty, MAX_PART, Part, Reply, Request, TIMEOUT, receive, send,
+    Ask, Block, Differences, Empty, MAX_PART, Part, Reply, Request, TIMEOUT, configure, receive,
+    send,
 };
 use crate::entry::Entry;
 use crate::store::{FetchError, Source};
@@ -39,9 +40,7 @@ impl Peer {
         for address in &report.addresses {
             let connected = address.parse().map_err(io::Error::other).and_then(|address| {
                 let stream = TcpStream::connect_timeout(&SocketAddr::clone(&address), TIMEOUT)?;
-                stream.set_read_timeout(Some(TIMEOUT))?;
-                stream.set_write_timeout(Some(TIMEOUT))?;
-                stream.set_nodelay(true)?;
+                configure(&stream)?;
                 let keys = channel::connect(&stream, &token)?;
                 Ok((stream, keys))
             });

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tools::channel::{self, Keys, Token};
 
 use super::{
-    Ask, Block, MAX_PART, Part, Reply, Request, TIMEOUT, Unreadable, blocks, receive, send,
+    Ask, Block, MAX_PART, Part, Reply, Request, Unreadable, blocks, configure, receive, send,
 };
 use crate::entry::{Entry, as_path};
 use crate::manifest::Manifest;
@@ -63,9 +63,7 @@ pub fn start(listener: TcpListener, token: Token, offers: Offers) {
 }
 
 fn serve(mut stream: &TcpStream, token: &Token, offers: &Offers) -> io::Result<()> {
-    stream.set_read_timeout(Some(TIMEOUT))?;
-    stream.set_write_timeout(Some(TIMEOUT))?;
-    stream.set_nodelay(true)?;
+    configure(stream)?;
     let mut keys = channel::accept(stream, token)?;
     loop {
         let request: Request = receive(&mut stream, &mut keys)?;

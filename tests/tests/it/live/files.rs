@@ -3,6 +3,7 @@
 
 mod etc;
 mod machines;
+mod ring;
 mod speed;
 
 use std::fs;
