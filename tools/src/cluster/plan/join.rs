@@ -2,9 +2,10 @@
 //! start the daemon.
 
 use confdb::cluster::ring::Key;
+use confdb::edit::own_file::{self, Separated};
 use confdb::{Configuration, Path};
 
-use super::{CONF_MODE, HostTask, KEY_MODE, Stages, wait_for_members, witness};
+use super::{Action, CONF_MODE, HostTask, KEY_MODE, Stages, wait_for_members, witness};
 use crate::cluster::CONF;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Daemon, Host, QdeviceState};
@@ -89,6 +90,7 @@ pub(in crate::cluster) fn stages(
             files.push(HostTask::copy(&host.name, &from.name, key, key, KEY_MODE));
         }
         if admission.changes || host.report.conf != from.report.conf {
+            files.extend(own_file_of(&host.name, text));
             files.push(HostTask::copy(&host.name, &from.name, CONF, CONF, CONF_MODE));
         }
     }
@@ -112,6 +114,15 @@ pub(in crate::cluster) fn stages(
     let names: Vec<String> = hosts.iter().map(|host| host.name.clone()).collect();
     stages.push(wait_for_members(&names, all, admission.witness.is_some()));
     stages
+}
+
+/// Writes the element `files` on a host, if the configuration has it in a file of its own. The
+/// daemon does not start without that file.
+fn own_file_of(host: &str, conf: &str) -> Option<HostTask> {
+    let Separated { name, part, .. } = own_file::separate(conf.as_bytes())?;
+    let path = std::path::Path::new(CONF).with_file_name(name).display().to_string();
+    let text = String::from_utf8_lossy(&part).into_owned();
+    Some(HostTask { host: host.to_owned(), action: Action::Write { path, mode: CONF_MODE, text } })
 }
 
 /// Restarts running daemons of hosts that are not members, because they use the old files.

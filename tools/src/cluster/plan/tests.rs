@@ -258,3 +258,12 @@ fn a_witness_replaces_two_node_mode_and_back() {
     let one = nodes(2, 1, &text);
     assert!(refused(remove_witness(&one[0], &one)).contains("iscsi2 is not a member"));
 }
+
+#[test]
+fn a_joining_host_gets_the_file_that_the_configuration_names() {
+    let files = r#"<files file="web.conf"><group name="a"><include path="/srv"/></group></files>"#;
+    let all = nodes(3, 2, &conf(3).replace("</cluster>", &format!("{files}</cluster>")));
+    let steps = done(replace(&all[0], "iscsi3", &blank(3), false));
+    let write = "iscsi3: write /etc/cluster/web.conf, mode 640:".to_owned();
+    assert!(steps.contains(&write), "{steps:?}");
+}
