@@ -21,6 +21,7 @@ use clap::{Args, Parser, Subcommand};
 use common::control::Asker;
 use common::host_paths::HostPaths;
 
+use self::adopt::AdoptOptions;
 use crate::control::{Answer, Ask, Push, Pushed};
 use crate::csync2;
 use crate::entry::display;
@@ -80,14 +81,7 @@ enum Command {
     },
     /// Make this new machine a complete replacement: packages, files and enabled units of the host
     /// whose name it has.
-    Adopt {
-        /// Keep the present files of this machine instead of those that its predecessor had.
-        #[arg(long)]
-        keep: bool,
-        /// Only print what would be done.
-        #[arg(long, short = 'n')]
-        dry_run: bool,
-    },
+    Adopt(AdoptOptions),
     /// Convert a configuration of csync2 to the element files of cluster.conf.
     Import {
         /// Configuration file of csync2.
@@ -156,7 +150,7 @@ impl Session<'_> {
             Command::Push { files, change } => self.push(None, &files, change),
             Command::Accept { node, files, change } => self.push(Some(node), &files, change),
             Command::Restore { file, generation } => self.restore(&full_path(&file)?, generation),
-            Command::Adopt { keep, dry_run } => self.adopt(keep, dry_run),
+            Command::Adopt(options) => self.adopt(options),
             Command::Import { file } => {
                 let read = csync2::read(&file)?;
                 write!(self.out, "{}", csync2::to_xml(&read))?;
@@ -183,7 +177,7 @@ impl Session<'_> {
     ) -> io::Result<u8> {
         let files = files.iter().map(|file| absolute(file)).collect::<io::Result<_>>()?;
         let ChangeOptions { force, dry_run } = change;
-        let answer = self.ask(&Ask::Push(Push { files, from, force, dry_run }))?;
+        let answer = self.ask(&Ask::Push(Push { files, from: from.clone(), force, dry_run }))?;
         if self.json {
             return self.print_json(&answer);
         }
@@ -195,6 +189,7 @@ impl Session<'_> {
                     writeln!(self.out, "  {file}")?;
                 }
                 if let Some(first) = refusal.conflicts.first() {
+                    self.print_conflict(first, &node, from)?;
                     writeln!(self.out, "Compare:               cluster files diff {first} {node}")?;
                     writeln!(
                         self.out,

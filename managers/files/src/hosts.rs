@@ -23,6 +23,9 @@ const DEFAULT: &str = "\
 /// File name of the inventory.
 pub(crate) const INVENTORY: &str = "inventory";
 
+/// File beside the inventory of this host that exists while it adopts the files of its predecessor.
+pub(crate) const ADOPTION: &str = "adoption";
+
 /// Directory of the inventory of this host, in the state directory.
 pub(crate) const OWN: &str = "own";
 

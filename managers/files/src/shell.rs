@@ -50,7 +50,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(10);
 const SCAN_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Directory in `/var/lib/cluster`.
-const DIRECTORY: &str = "files";
+pub(crate) const DIRECTORY: &str = "files";
 
 /// File with the newest agreed version of every group.
 const AGREED: &str = "agreed.json";
@@ -204,7 +204,11 @@ impl Manager {
     }
 
     fn context(&self) -> Context {
+        let groups = self.settings.iter().flat_map(|files| &files.groups);
+        let groups = groups.filter(|group| group.has_node(&self.name)).map(|it| it.name.clone());
+        let has_host = self.settings.as_ref().is_some_and(|files| files.host.is_some());
         Context {
+            configured: groups.chain(has_host.then(|| hosts::group_of(&self.name))).collect(),
             me: self.me,
             names: Arc::clone(&self.names),
             groups: self.own_groups().cloned().collect(),

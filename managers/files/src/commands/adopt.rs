@@ -7,6 +7,7 @@
 mod accounts;
 mod hardware;
 mod packages;
+mod plan;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -14,11 +15,17 @@ use std::process::{Command, Stdio};
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use clap::Args;
 
 use self::accounts::Accounts;
 use self::hardware::Hardware;
+use self::packages::Packages;
+use self::plan::Plan;
 use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session, unexpected};
 use crate::control::{Adopted, Answer, Ask};
+use crate::disk;
+use crate::hosts::{ADOPTION, OWN};
+use crate::shell::DIRECTORY;
 
 /// Files that the installation of packages uses.
 const FIRST: [&str; 7] = [
@@ -34,32 +41,54 @@ const FIRST: [&str; 7] = [
 /// Unit of the manager that starts the services of the cluster. It starts again at the next boot.
 const MANAGER: &str = "rgmanager.service";
 
-/// Packages and enabled units of the replaced host.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-struct Inventory {
-    packages: BTreeSet<String>,
-    units: BTreeSet<String>,
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Args)]
+pub(super) struct AdoptOptions {
+    /// Keep the present files of this machine instead of those that its predecessor had.
+    #[arg(long)]
+    keep: bool,
+    /// Only print what would be done.
+    #[arg(long, short = 'n')]
+    dry_run: bool,
+    /// Print only results, and exit with 0 only if the machine is complete and ready to reboot.
+    #[arg(long)]
+    unattended: bool,
+    /// Exit with 0 even if packages, files, units, disks or network cards are missing.
+    #[arg(long, short)]
+    force: bool,
 }
 
 impl Session<'_> {
-    pub(super) fn adopt(&mut self, keep: bool, dry_run: bool) -> io::Result<u8> {
-        let Some(wanted) = (if keep { Some(Inventory::default()) } else { self.inventory()? })
-        else {
-            return Ok(EXIT_REFUSED);
+    pub(super) fn adopt(&mut self, options: AdoptOptions) -> io::Result<u8> {
+        let AdoptOptions { keep, dry_run, unattended, force } = options;
+        let pending = self.paths.lib_dir.join(DIRECTORY).join(OWN).join(ADOPTION);
+        let interrupted = if keep { None } else { Plan::read(&pending)? };
+        let is_resumed = interrupted.is_some();
+        let plan = match interrupted {
+            None if keep => Some(Plan::default()),
+            None => self.plan()?,
+            plan => plan,
         };
-        let before = enabled();
-        let packages = missing(&wanted.packages, &lines("apt-mark", &["showmanual"]));
-        writeln!(self.out, "Packages: {}", or_none(&packages))?;
-        writeln!(self.out, "Units: {}", or_none(&missing(&wanted.units, &before)))?;
+        let Some(plan) = plan else { return Ok(EXIT_REFUSED) };
+        let packages = Packages::missing(&plan);
+        writeln!(self.out, "Packages: {}", or_none(&packages.manual))?;
+        if !packages.automatic.is_empty() {
+            let count = packages.automatic.len();
+            writeln!(self.out, "Dependencies and recommended packages: {count}")?;
+        }
+        writeln!(self.out, "Units: {}", or_none(&missing(&plan.units, &enabled())))?;
         if dry_run {
             return Ok(0);
         }
+        if !keep {
+            plan.write(&pending)?;
+        }
         let mut is_complete = true;
-        if !packages.is_empty() {
+        // An interrupted run may have left packages unconfigured.
+        if !packages.is_empty() || is_resumed {
             // Would start services as soon as their packages are there, without their files.
             stop(MANAGER);
             let Some(_) = self.adopt_files(keep, &FIRST)? else { return Ok(EXIT_REFUSED) };
-            match packages::install(packages, self.out)? {
+            match packages.install(unattended, self.out)? {
                 Some(unavailable) => is_complete = unavailable.is_empty(),
                 None => return Ok(EXIT_DIFFERENT),
             }
@@ -72,17 +101,24 @@ impl Session<'_> {
             writeln!(self.out, "Not installed: {file}, which was edited on the other nodes")?;
         }
         is_complete &= unavailable.is_empty();
-        hardware.keep(&self.backups()?, self.out)?;
+        let has_hardware = hardware.keep(&self.backups()?, self.out)?;
         if !keep {
-            is_complete &= self.set_units(&wanted.units, &before)?;
+            is_complete &= self.set_units(&plan.units, &plan.enabled_before)?;
         }
-        writeln!(self.out, "Reboot this machine to start with its name, network and services.")?;
-        Ok(if is_complete { 0 } else { EXIT_DIFFERENT })
+        let succeeds = force || is_complete && (has_hardware || !unattended);
+        if succeeds || !unattended {
+            disk::remove(&pending)?;
+        }
+        if !unattended {
+            let text = "Reboot this machine to start with its name, network and services.";
+            writeln!(self.out, "{text}")?;
+        }
+        Ok(if succeeds { 0 } else { EXIT_DIFFERENT })
     }
 
-    /// Packages and units of the replaced host. Prints it if no other node has them, and returns
-    /// `None`.
-    fn inventory(&mut self) -> io::Result<Option<Inventory>> {
+    /// Gets the packages and units of the replaced host. Prints it if no other node has them, and
+    /// returns `None`.
+    fn plan(&mut self) -> io::Result<Option<Plan>> {
         let answer = self.ask(&Ask::Inventory)?;
         if let Answer::Refused(why) = &answer {
             writeln!(self.out, "Nothing was changed: {why}")?;
@@ -90,12 +126,8 @@ impl Session<'_> {
         }
         let Answer::File { content: Some(text), .. } = answer else { return Err(unexpected()) };
         let text = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
-        let text = String::from_utf8_lossy(&text).into_owned();
-        let list = |kind| {
-            let names = text.lines().filter_map(move |it| it.strip_prefix(kind)?.strip_prefix(' '));
-            names.map(str::to_owned).collect()
-        };
-        Ok(Some(Inventory { packages: list("package"), units: list("unit") }))
+        let inventory = Plan::parse(&String::from_utf8_lossy(&text));
+        Ok(Some(Plan { enabled_before: enabled(), ..inventory }))
     }
 
     /// Replaces files of this host, all without `files`. Returns `None` if this was refused, which

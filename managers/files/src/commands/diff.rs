@@ -12,6 +12,9 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session, unexpected};
 use crate::control::{Answer, Ask};
 
+/// Maximum number of lines of the difference that a refused push prints.
+const MAX_CONFLICT_LINES: usize = 40;
+
 /// The file of a node.
 struct Version {
     node: String,
@@ -31,7 +34,7 @@ impl Session<'_> {
         for node in nodes.into_iter().filter(|node| *node != own.node) {
             let Some(other) = self.content(file, Some(node))? else { return Ok(EXIT_REFUSED) };
             if own.content != other.content {
-                self.print_difference(file, [&other, &own])?;
+                self.out.write_all(&difference(file, [&other, &own])?)?;
                 status = EXIT_DIFFERENT;
             }
         }
@@ -39,6 +42,25 @@ impl Session<'_> {
             writeln!(self.out, "{file} is identical.")?;
         }
         Ok(status)
+    }
+
+    /// Prints how a push from `source` would change the file that was edited on `node`. Without a
+    /// `source`, the push comes from this host.
+    pub(super) fn print_conflict(
+        &mut self,
+        file: &str,
+        node: &str,
+        source: Option<String>,
+    ) -> io::Result<()> {
+        let Some(edited) = self.content(file, Some(node.to_owned()))? else { return Ok(()) };
+        let Some(pushed) = self.content(file, source)? else { return Ok(()) };
+        let text = difference(file, [&edited, &pushed])?;
+        let mut lines = text.split_inclusive(|byte| *byte == b'\n');
+        lines.by_ref().take(MAX_CONFLICT_LINES).try_for_each(|line| self.out.write_all(line))?;
+        match lines.count() {
+            0 => Ok(()),
+            more => writeln!(self.out, "and {more} more lines"),
+        }
     }
 
     fn different_nodes(&mut self, file: &str) -> io::Result<Vec<String>> {
@@ -69,24 +91,24 @@ impl Session<'_> {
             | Answer::Follow(_) => Err(unexpected()),
         }
     }
+}
 
-    fn print_difference(&mut self, name: &str, versions: [&Version; 2]) -> io::Result<()> {
-        let files = versions.map(|Version { content, .. }| {
-            let memory = memfd_create("file", MemfdFlags::empty())?;
-            let mut file = File::from(memory);
-            file.write_all(content.as_deref().unwrap_or_default())?;
-            Ok::<File, io::Error>(file)
-        });
-        let [one, other] = files;
-        let (one, other) = (one?, other?);
-        let mut diff = Command::new("diff");
-        for Version { node, .. } in versions {
-            diff.arg("--label").arg(format!("{name} on {node}"));
-        }
-        // The program inherits both.
-        let paths = [&one, &other].map(|file| format!("/dev/fd/{}", file.as_raw_fd()));
-        let output = diff.arg("-u").args(paths).stdin(Stdio::null()).output()?;
-        self.out.write_all(&output.stdout)?;
-        self.out.write_all(&output.stderr)
+/// The output of `diff` for two versions of a file.
+fn difference(name: &str, versions: [&Version; 2]) -> io::Result<Vec<u8>> {
+    let files = versions.map(|Version { content, .. }| {
+        let memory = memfd_create("file", MemfdFlags::empty())?;
+        let mut file = File::from(memory);
+        file.write_all(content.as_deref().unwrap_or_default())?;
+        Ok::<File, io::Error>(file)
+    });
+    let [one, other] = files;
+    let (one, other) = (one?, other?);
+    let mut diff = Command::new("diff");
+    for Version { node, .. } in versions {
+        diff.arg("--label").arg(format!("{name} on {node}"));
     }
+    // The program inherits both.
+    let paths = [&one, &other].map(|file| format!("/dev/fd/{}", file.as_raw_fd()));
+    let output = diff.arg("-u").args(paths).stdin(Stdio::null()).output()?;
+    Ok([output.stdout, output.stderr].concat())
 }

@@ -9,7 +9,7 @@ use agents::Call;
 use tokio::time::Instant;
 
 use crate::disk;
-use crate::hosts::INVENTORY;
+use crate::hosts::{ADOPTION, INVENTORY};
 
 /// Files that change with the packages.
 const PACKAGES: [&str; 2] = ["/var/lib/dpkg/status", "/var/lib/apt/extended_states"];
@@ -23,8 +23,8 @@ const INTERVAL: Duration = Duration::from_secs(600);
 /// State of the inventory.
 #[derive(Debug, Default)]
 pub(super) struct Inventory {
-    /// Modification times when the inventory was made.
-    times: Vec<SystemTime>,
+    /// Modification times when the inventory was made. `None` if it is outdated.
+    times: Option<Vec<SystemTime>>,
     made: Option<Instant>,
 }
 
@@ -32,13 +32,19 @@ impl Inventory {
     /// Lists packages and enabled units if they may have changed. Returns whether this is the first
     /// list of this daemon, or another one than before.
     pub(super) async fn update(&mut self, directory: &Path) -> io::Result<bool> {
-        let times = tokio::task::spawn_blocking(times).await.map_err(io::Error::other)?;
+        let times = Some(tokio::task::spawn_blocking(times).await.map_err(io::Error::other)?);
         if times == self.times && self.made.is_some_and(|made| made.elapsed() < INTERVAL) {
             return Ok(false);
         }
-        let text = list().await;
         let path = directory.join(INVENTORY);
         let is_first = self.made.is_none();
+        // The state of a half-finished machine must not replace the inventory of its predecessor.
+        let is_adopting = || directory.join(ADOPTION).exists() && path.exists();
+        let text = if is_adopting() { None } else { Some(list().await) };
+        let Some(text) = text.filter(|_| !is_adopting()) else {
+            (self.times, self.made) = (None, Some(Instant::now()));
+            return Ok(is_first);
+        };
         let is_new = !fs::read(&path).is_ok_and(|before| before == text.as_bytes());
         if is_new {
             fs::create_dir_all(directory)?;
@@ -63,6 +69,7 @@ async fn list() -> String {
     let mut text = String::new();
     for (kind, program, arguments) in [
         ("package", "apt-mark", &["showmanual"][..]),
+        ("automatic", "apt-mark", &["showauto"]),
         ("unit", "systemctl", &["--root=/", "list-unit-files", "--state=enabled", "--no-legend"]),
     ] {
         let arguments = arguments.iter().map(Into::into).collect();
@@ -75,4 +82,24 @@ async fn list() -> String {
         }
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_inventory_of_the_predecessor_stays_until_the_adoption_has_ended() {
+        let directory = std::env::temp_dir().join(format!("inventory-{}", std::process::id()));
+        fs::create_dir_all(&directory).unwrap();
+        fs::write(directory.join(INVENTORY), "package old\n").unwrap();
+        fs::write(directory.join(ADOPTION), "").unwrap();
+        let is_old = || fs::read(directory.join(INVENTORY)).unwrap() == b"package old\n";
+        let mut inventory = Inventory::default();
+        assert!(inventory.update(&directory).await.unwrap() && is_old());
+        assert!(!inventory.update(&directory).await.unwrap() && is_old());
+        fs::remove_file(directory.join(ADOPTION)).unwrap();
+        assert!(inventory.update(&directory).await.unwrap() && !is_old());
+        fs::remove_dir_all(&directory).unwrap();
+    }
 }

@@ -14,7 +14,6 @@ use tools::channel::Token;
 use super::worker::{Job, Proposal, Proposed};
 use crate::control::{Answer, Push, Pushed};
 use crate::entry::{display, parse};
-use crate::hosts::group_of;
 use crate::table::{Change, Command, Outcome, Replaces, Report, Table, Version};
 use crate::transfer::server::Offers;
 
@@ -53,6 +52,9 @@ pub(super) struct Context {
     pub(super) names: Arc<BTreeMap<u32, String>>,
     /// Groups of this node.
     pub(super) groups: Vec<files::Group>,
+    /// Names of the groups that the configuration gives this node, with that of its own files.
+    /// Right after the start, `groups` does not have them yet.
+    pub(super) configured: Vec<String>,
     pub(super) offers: Offers,
     pub(super) jobs: Sender<Job>,
     pub(super) states: watch::Receiver<State<Table>>,
@@ -113,15 +115,13 @@ impl Context {
     /// Waits until this node has the agreed versions of all its groups. After a start, they are
     /// decided only when all nodes have reported, and a new machine needs time to copy the files.
     pub(super) async fn catch_up(&mut self) -> Result<(), String> {
-        let mut names: Vec<String> = self.groups.iter().map(|group| group.name.clone()).collect();
-        names.push(group_of(&self.name(self.me)));
-        let me = self.me;
+        let (names, me) = (self.configured.clone(), self.me);
         let is_current = |table: &Table| {
             let installed = &table.report(me)?.installed;
             let has_it = |name: &String| {
                 let agreed = table.group(name).map(|group| &group.agreed);
-                let both = installed.get(name).zip(agreed);
-                both.is_none_or(|(own, agreed)| own.has_same_files(agreed))
+                let own = installed.get(name);
+                own.is_some_and(|own| agreed.is_none_or(|agreed| own.has_same_files(agreed)))
             };
             (table.silent().next().is_none() && names.iter().all(has_it)).then_some(())
         };

@@ -122,6 +122,8 @@ fn a_push_reaches_all_nodes_and_no_edit_is_lost() {
     let refused = hosts.lab.run(0, &format!("cluster-files push {file}"));
     assert_eq!(refused.code, Some(3), "{refused:?}");
     assert!(refused.stdout.contains("iscsi2 has refused"), "{refused:?}");
+    let shown = format!("--- {file} on iscsi2\n+++ {file} on iscsi1\n@@ -1 +1 @@\n-yours\n+mine\n");
+    assert!(refused.stdout.contains(&shown), "{refused:?}");
     assert_eq!(hosts.contents("site"), ["mine\n", "yours\n", "one\n"]);
     let diff = hosts.lab.run(0, &format!("cluster-files diff {file}")).stdout;
     assert!(["-yours", "-one", "+mine"].iter().all(|line| diff.contains(line)), "{diff}");
@@ -168,6 +170,34 @@ fn a_push_reaches_all_nodes_and_no_edit_is_lost() {
 }
 
 #[test]
+fn an_edit_appears_in_the_status_the_metrics_and_the_log() {
+    let Some(hosts) = Hosts::start() else { return };
+    hosts.write(0, "site", "one\n");
+    hosts.ok(0, "cluster-files push");
+    let programs = programs().expect("the programs are there");
+    let mut monitor = Command::new(programs.join("cluster-monitor"));
+    hosts.lab.home(1).settle(&mut monitor);
+    let _monitor = hosts.lab.spawn(1, monitor.stdin(Stdio::null()).stderr(Stdio::null()));
+    let until_edited = |count: u32| {
+        let line = format!("clusterd_files_edited{{group=\"web\"}} {count}\n");
+        hosts
+            .until(1, "curl -s -m 5 http://127.0.0.1:9664/metrics", |it| it.stdout.contains(&line));
+    };
+    until_edited(0);
+
+    // Nothing requests a scan, and the next regular one is ten minutes away.
+    hosts.write(1, "site", "edited\n");
+    until_edited(1);
+    hosts.lab.until_logged(1, "cluster-files.log", "site differs from the agreed version");
+    let status = hosts.lab.run(0, "cluster-files status");
+    let row = status.stdout.lines().find(|line| line.contains("/etc/site")).unwrap_or_default();
+    let words: Vec<&str> = row.split_whitespace().skip(1).collect();
+    // The last two are the date and the time of the edit.
+    assert!(matches!(words[..], ["iscsi2", "edited", _, _]), "{status:?}");
+    assert_eq!(status.code, Some(1));
+}
+
+#[test]
 fn a_new_machine_gets_the_files_of_its_predecessor() {
     let Some(mut hosts) = Hosts::start() else { return };
     hosts.write(2, "../own/network", "address 3\n");
@@ -184,7 +214,7 @@ fn a_new_machine_gets_the_files_of_its_predecessor() {
     hosts.write(2, "../own/network", "dhcp\n");
     hosts.write(2, "site", "default\n");
     hosts.launch(2, &programs().expect("the programs are there"));
-    hosts.until(2, "cluster-files adopt", |ran| ran.code == Some(0));
+    hosts.ok(2, "cluster-files adopt");
     assert_eq!(hosts.contents("site"), ["one\n"; 3]);
     assert_eq!(hosts.contents("../own/network")[2], "address 3\n");
     let file = hosts.file(2, "../own/network").display().to_string();

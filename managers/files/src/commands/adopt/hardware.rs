@@ -34,24 +34,29 @@ impl Hardware {
     }
 
     /// Brings back files whose replacement needs hardware that this machine does not have.
-    pub(super) fn keep(&self, backups: &Backups, out: &mut dyn Write) -> io::Result<()> {
+    /// Returns whether the machine has all hardware that its files name afterwards.
+    pub(super) fn keep(&self, backups: &Backups, out: &mut dyn Write) -> io::Result<bool> {
+        let mut has_all = true;
         for path in paths() {
             let Ok(new) = fs::read(&path) else { continue };
             let old = self.0.get(&path);
             let missing = missing(&path, &String::from_utf8_lossy(&new));
-            let Some(first) = missing.first().filter(|_| old != Some(&new)) else { continue };
+            let Some(first) = missing.first() else { continue };
             let name = path.display();
-            if old.is_some() && backups.generations_of(&path).next().is_some() {
+            // A file that the machine did not have arrives before the adoption, when it joins.
+            let is_replaced = old.is_some_and(|old| *old != new);
+            if is_replaced && backups.generations_of(&path).next().is_some() {
                 backups.restore(&path, 1)?;
                 writeln!(out, "{name}: kept that of this machine, which has no {first}")?;
             } else {
+                has_all = false;
                 writeln!(
                     out,
                     "WARNING {name}: this machine has no {first}. Correct it before the reboot"
                 )?;
             }
         }
-        Ok(())
+        Ok(has_all)
     }
 }
 
