@@ -3,8 +3,8 @@
 //! of the cluster, and diagnoses problems. `cluster invite` adds a node without `ssh`.
 //!
 //! Before the first change, all hosts are inspected. If there is a problem, nothing is changed. The
-//! command installs no programs, and replaces the configuration of another cluster only with
-//! `--overwrite`. An interrupted command is completed by running it again.
+//! configuration of another cluster is replaced only with `--overwrite`. Only `upgrade` and
+//! `replace --adopt` install programs. An interrupted command is completed by running it again.
 //!
 //! `--json` prints one object: `steps` (those that ran, or would run with `--dry-run`), `findings`
 //! (each with `level`, `nodes`, `what` and `remedy`) and `failed` (each with `on`, `deed` and
@@ -43,6 +43,7 @@ mod plan;
 mod probe;
 mod reboot;
 mod remote;
+mod replace;
 mod report;
 mod service;
 mod status;
@@ -115,13 +116,7 @@ fn execute(options: &Options, streams: &mut Streams<'_>) -> io::Result<u8> {
         }
         Command::Invitation(command) => session.invitation(command),
         Command::Remove { node, change_options } => session.remove(node, change_options),
-        Command::Replace { node, by, change_options } => {
-            let new = by.as_ref().unwrap_or(node);
-            session.change(std::slice::from_ref(new), change_options, |here, hosts| match hosts {
-                [new, ..] => plan::change::replace(here, node, new, change_options.overwrite),
-                [] => Ok(Stages::new()),
-            })
-        }
+        Command::Replace(options) => session.replace(options),
         Command::Witness(command) => session.witness(command),
         Command::Operate(operation) => session.operate(operation),
         Command::Status => status::run(options.json, session.streams.out),
@@ -195,6 +190,15 @@ struct Planned {
     findings: Vec<Finding>,
 }
 
+/// A planned change of the membership.
+struct PlannedChange {
+    planned: Planned,
+    /// Findings that the user needs before the first step.
+    early: Vec<Finding>,
+    remote: Remote,
+    conf: Configuration,
+}
+
 struct Session<'o, 's, 't> {
     options: &'o Options,
     streams: &'s mut Streams<'t>,
@@ -243,10 +247,24 @@ impl Session<'_, '_, '_> {
         change_options: &ChangeOptions,
         plan: impl Fn(&Host, &[Host]) -> PlanResult,
     ) -> io::Result<u8> {
-        let (here, conf) = match self.editable_host(new) {
-            Ok(here) => here,
+        let PlannedChange { planned, early, remote, conf } = match self.plan_change(new, plan) {
+            Ok(change) => change,
             Err(finding) => return self.refuse(&[finding]),
         };
+        let is_possible = planned.stages.is_ok() && !any_problem(&planned.findings);
+        if is_possible && !change_options.dry_run && !self.options.json {
+            finding::print(&early, self.streams.err)?;
+        }
+        self.apply(&remote, planned, change_options, conf)
+    }
+
+    /// Inspects the hosts for [`Session::change`], and plans its steps.
+    fn plan_change(
+        &self,
+        new: &[String],
+        plan: impl Fn(&Host, &[Host]) -> PlanResult,
+    ) -> Result<PlannedChange, Finding> {
+        let (here, conf) = self.editable_host(new)?;
         let members = here.report.daemon.iter().flat_map(|daemon| &daemon.members);
         let all: BTreeSet<String> = members.chain(new).cloned().collect();
         let all: Vec<String> = all.into_iter().collect();
@@ -275,11 +293,7 @@ impl Session<'_, '_, '_> {
         if self.guest.is_some() {
             early.extend(unchecked);
         }
-        let runs = !change_options.dry_run && planned.is_ok() && !any_problem(&findings);
-        if runs && !self.options.json {
-            finding::print(&early, self.streams.err)?;
-        }
-        self.apply(&remote, Planned { stages: planned, findings }, change_options, conf)
+        Ok(PlannedChange { planned: Planned { stages: planned, findings }, early, remote, conf })
     }
 
     fn remove(&mut self, node: &String, change_options: &ChangeOptions) -> io::Result<u8> {

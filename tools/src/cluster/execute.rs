@@ -6,6 +6,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use super::finding::Finding;
 use super::plan::{Action, HostTask, STEP_TIMEOUT, Stages, lines, shell_quote};
 use super::remote::{Remote, RemoteError, in_parallel};
 
@@ -22,6 +23,15 @@ pub(super) struct FailedStep {
     pub(super) host: String,
     pub(super) action: String,
     pub(super) why: String,
+}
+
+impl FailedStep {
+    /// A step that these problems prevent.
+    pub(super) fn refused(host: &str, action: &str, problems: &[Finding]) -> Self {
+        let texts = problems.iter().map(|it| format!("{} ({})", it.what, it.remedy));
+        let why = texts.collect::<Vec<_>>().join("; ");
+        Self { host: host.to_owned(), action: action.to_owned(), why }
+    }
 }
 
 impl fmt::Display for FailedStep {

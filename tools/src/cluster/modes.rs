@@ -191,20 +191,52 @@ impl Session<'_, '_, '_> {
                         (!moving.is_empty()).then(|| list(&moving))
                     })?;
                 }
-                steps.print(format_args!("{here}: {}", command(&edit)));
-                if !steps.dry_run {
-                    let edits = std::slice::from_ref(&edit);
-                    let version = activate(&mut cluster.daemon, edits).map_err(|why| {
-                        let why = explain(&why, change);
-                        FailedStep { host: here.clone(), action: command(&edit), why }
-                    })?;
-                    steps.print(format_args!("version {version} of cluster.conf is active"));
-                    wait_until_applied(&cluster, change, steps)?;
-                }
+                apply(&mut cluster, change, &edit, steps)?;
             }
             after(&cluster, steps)
         })
     }
+}
+
+/// Activates the edit that makes a change, and waits until the resource managers apply it.
+fn apply(
+    cluster: &mut LiveCluster,
+    change: &Change,
+    edit: &Edit,
+    steps: &mut Steps<'_>,
+) -> StepResult {
+    steps.print(format_args!("{}: {}", cluster.here, command(edit)));
+    if steps.dry_run {
+        return Ok(());
+    }
+    let version = activate(&mut cluster.daemon, std::slice::from_ref(edit)).map_err(|why| {
+        FailedStep { host: cluster.here.clone(), action: command(edit), why: explain(&why, change) }
+    })?;
+    steps.print(format_args!("version {version} of cluster.conf is active"));
+    wait_until_applied(cluster, change, steps)
+}
+
+/// Whether a node is in standby. Fails if this host cannot put it into standby.
+pub(super) fn is_standby(cluster: &mut LiveCluster, name: &str) -> Result<bool, Finding> {
+    let change = Change { mode: Mode::Standby(name.to_owned()), on: true };
+    Ok(change.is_done(&cluster.editable(&change)?))
+}
+
+/// Turns the standby of a node on or off, as a step of another command.
+pub(super) fn set_standby(
+    cluster: &mut LiveCluster,
+    name: &str,
+    on: bool,
+    steps: &mut Steps<'_>,
+) -> StepResult {
+    let change = Change { mode: Mode::Standby(name.to_owned()), on };
+    let conf = cluster.editable(&change);
+    let conf = conf.map_err(|why| FailedStep::refused(name, "changing its standby", &[why]))?;
+    // A dry run has not made its earlier changes.
+    if change.is_done(&conf) && (on || !steps.dry_run) {
+        return Ok(());
+    }
+    apply(cluster, &change, &change.edit(&conf), steps)
 }
 
 /// The nodes whose resource managers support neither modes nor services that run together or apart.
@@ -242,7 +274,7 @@ fn wait_until_applied(cluster: &LiveCluster, change: &Change, steps: &mut Steps<
 
 /// Waits until no service runs on a node in standby, and those that were `moving` away from it have
 /// started elsewhere.
-fn wait_until_moved(
+pub(super) fn wait_until_moved(
     cluster: &LiveCluster,
     name: &str,
     moving: &[String],

@@ -13,6 +13,7 @@ use super::engine::Engine;
 use super::fence::options::FenceCommand;
 use super::invite::Invitation;
 use super::operation::Operation;
+use super::replace::ReplaceOptions;
 use super::report::time;
 use super::service::options::ServiceCommand;
 use super::witness::WitnessCommand;
@@ -89,14 +90,7 @@ pub(super) enum Command {
         change_options: ChangeOptions,
     },
     /// Replace a failed node by a new machine.
-    Replace {
-        /// Name of the failed node.
-        node: String,
-        /// Name of the new machine, if it differs.
-        by: Option<String>,
-        #[command(flatten)]
-        change_options: ChangeOptions,
-    },
+    Replace(ReplaceOptions),
     /// Add a witness to the running cluster, or remove it.
     #[command(subcommand)]
     Witness(WitnessCommand),

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::execute::{FailedStep, write_command};
+use super::execute::{FailedStep, run_stages, write_command};
 use super::operation::StepOptions;
-use super::plan::{Action, HostTask, lines};
+use super::plan::{Action, HostTask, Stages, lines};
 use super::remote::{CONNECTION_LOST, Remote, RemoteError, in_parallel};
 use super::{EXIT_PROBLEM, NAME, Session};
 
@@ -54,8 +54,7 @@ impl Steps<'_> {
 
     /// Runs shell commands in parallel. Returns the first failure.
     pub(super) fn run_all(&mut self, tasks: &[HostTask]) -> StepResult {
-        lines(tasks).iter().for_each(|line| self.print(line));
-        self.run.extend(tasks.iter().map(|task| json!(task)));
+        self.announce(tasks);
         if self.dry_run {
             return Ok(());
         }
@@ -67,13 +66,46 @@ impl Steps<'_> {
         ended.into_iter().collect()
     }
 
+    /// Runs the stages of a plan. Returns the first failure.
+    pub(super) fn run_plan(&mut self, stages: &Stages) -> StepResult {
+        self.run.extend(stages.iter().flatten().map(|task| json!(task)));
+        if self.dry_run {
+            stages.iter().flat_map(|stage| lines(stage)).for_each(|line| self.print(line));
+            return Ok(());
+        }
+        let remote = self.remote.clone();
+        let mut print = |step: &str| self.print(step.lines().next().unwrap_or_default());
+        let failed = run_stages(&remote, stages, &mut print).err();
+        failed.into_iter().flatten().next().map_or(Ok(()), Err)
+    }
+
+    /// Runs a shell command on a host, and prints its output.
+    pub(super) fn run_and_print(&mut self, host: &str, line: &str) -> StepResult {
+        self.announce(&[HostTask::run(host, line)]);
+        if !self.dry_run {
+            self.ask(host, line)?.lines().for_each(|line| self.print(format_args!("  {line}")));
+        }
+        Ok(())
+    }
+
+    /// Runs a shell command that is too long to print, and prints its `purpose` instead.
+    pub(super) fn run_as(&mut self, host: &str, purpose: &str, line: &str) -> StepResult {
+        self.print(format_args!("{host}: {purpose}"));
+        self.run.push(json!(HostTask::run(host, line)));
+        if self.dry_run { Ok(()) } else { self.ask(host, line).map(drop) }
+    }
+
+    /// Prints tasks, and records them for the JSON output.
+    fn announce(&mut self, tasks: &[HostTask]) {
+        lines(tasks).iter().for_each(|line| self.print(line));
+        self.run.extend(tasks.iter().map(|task| json!(task)));
+    }
+
     /// Reboots a host. The connection may end before the command returns, so the caller has to
     /// wait until the node has left.
     pub(super) fn reboot(&mut self, host: &str) -> StepResult {
         let line = "systemctl --no-block reboot";
-        let task = [HostTask::run(host, line)];
-        lines(&task).iter().for_each(|line| self.print(line));
-        self.run.extend(task.iter().map(|task| json!(task)));
+        self.announce(&[HostTask::run(host, line)]);
         if self.dry_run {
             return Ok(());
         }

@@ -15,18 +15,19 @@ use super::steps::{StepResult, Steps};
 use super::{NAME, Session};
 
 /// Packages of the cluster. Those that a node does not have are not installed.
-const PACKAGES: &str = "clusterd libcluster1 fenced rgmanager cluster-monitor";
+pub(super) const PACKAGES: &str =
+    "clusterd libcluster1 fenced rgmanager cluster-monitor cluster-files qdiskd";
 
 /// Keeps configuration files, asks no questions, and waits for other runs of `apt`, such as
 /// automatic upgrades.
-const APT: &str = "DEBIAN_FRONTEND=noninteractive apt-get -q -y -o Dpkg::Options::=--force-confold \
-                   -o DPkg::Lock::Timeout=120";
+pub(super) const APT: &str = "DEBIAN_FRONTEND=noninteractive apt-get -q -y \
+                              -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=120";
 
 /// Directory for package files on the nodes.
-const FOLDER: &str = "/var/cache/cluster-upgrade";
+pub(super) const FOLDER: &str = "/var/cache/cluster-upgrade";
 
 /// Removes that directory.
-const CLEAN: &str = "rm -rf /var/cache/cluster-upgrade";
+pub(super) const CLEAN: &str = "rm -rf /var/cache/cluster-upgrade";
 
 /// Shell command that lists the pending package upgrades, or installs them.
 fn upgrade(files: &[String], simulate: bool) -> String {
@@ -75,7 +76,7 @@ impl Session<'_, '_, '_> {
 }
 
 /// Names and contents of package files.
-fn read(files: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, Finding> {
+pub(super) fn read(files: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, Finding> {
     let one = |path: &PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let is_package = Path::new(&name).extension().is_some_and(|end| end == "deb");
@@ -104,11 +105,12 @@ fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'_>) -> Step
         }
         new.lines().for_each(|line| steps.print(format_args!("{name}: {line}")));
     }
+    let refused = |why: &[Finding]| FailedStep::refused(name, "taking it out of service", why);
     let found = LiveCluster::open().and_then(|cluster| Ok((cluster.node(name)?, cluster)));
-    let (node, mut cluster) = found.map_err(|why| refused(name, &[why]))?;
+    let (node, mut cluster) = found.map_err(|why| refused(&[why]))?;
     let problems = objections(&mut cluster, &node, force);
     if any_problem(&problems) {
-        return Err(refused(name, &problems));
+        return Err(refused(&problems));
     }
     let manages = has_manager(steps, name)?;
     move_services(&cluster, name, steps)?;
@@ -119,12 +121,6 @@ fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'_>) -> Step
     let units = if manages { "cman.target rgmanager" } else { "cman.target" };
     steps.run(&host, &format!("systemctl start {units}"))?;
     wait_for_return(&cluster, name, manages, steps)
-}
-
-fn refused(host: &str, problems: &[Finding]) -> FailedStep {
-    let texts = problems.iter().map(|it| format!("{} ({})", it.what, it.remedy));
-    let (host, action) = (host.to_owned(), "taking it out of service".to_owned());
-    FailedStep { host, action, why: texts.collect::<Vec<_>>().join("; ") }
 }
 
 #[cfg(test)]

@@ -89,10 +89,15 @@ fn with_built(image: Image, scratch: &Path, build: &Build<'_>, names: &[&str]) -
     })
 }
 
-/// Copies the current packages to `/root/1` of each host.
-pub(super) fn with_all_packages(image: Image, scratch: &Path) -> Option<Image> {
+/// Adds these packages of the current programs to each host, in `/root/1`.
+pub(super) fn with_current(image: Image, scratch: &Path, names: &[&str]) -> Option<Image> {
     let build = Build { source: Path::new(SOURCE), programs: &programs()?, version: "1" };
-    Some(with_built(image, scratch, &build, &[&ALL[..], &["rgmanager"]].concat()))
+    Some(with_built(image, scratch, &build, names))
+}
+
+/// The same with the packages of a node that runs services.
+pub(super) fn with_all_packages(image: Image, scratch: &Path) -> Option<Image> {
+    with_current(image, scratch, &[&ALL[..], &["rgmanager"]].concat())
 }
 
 /// File of a package.

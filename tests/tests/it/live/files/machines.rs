@@ -1,6 +1,8 @@
 //! A host of three is lost, and a blank machine becomes its replacement with `cluster replace` and
 //! `cluster files adopt`. The hosts boot systemd, have their own `/etc`, and use the default list.
 
+mod one_command;
+
 use std::path::Path;
 use std::time::Duration;
 

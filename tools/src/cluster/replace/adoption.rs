@@ -1,0 +1,250 @@
+//! `cluster replace --adopt`: turns a blank machine into a complete replacement of a node.
+//!
+//! The node is in standby while the machine gets the packages of the cluster, joins, runs
+//! `cluster-files adopt` and reboots. The machine records the progress, so any member can continue
+//! after a failure.
+
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+
+use client::NodeState;
+
+use super::machine::{self, Machine, Phase};
+use super::packages::Packages;
+use super::{ReplaceOptions, copies, host_keys};
+use crate::cluster::drain::wait_for_return;
+use crate::cluster::execute::FailedStep;
+use crate::cluster::finding::{Finding, Level};
+use crate::cluster::live::LiveCluster;
+use crate::cluster::modes::{is_standby, set_standby, wait_until_moved};
+use crate::cluster::operation::StepOptions;
+use crate::cluster::options::Options;
+use crate::cluster::plan::{Stages, shell_quote};
+use crate::cluster::remote::Remote;
+use crate::cluster::steps::{StepResult, Steps};
+use crate::cluster::{EXIT_PROBLEM, Planned, Session};
+use crate::ldif::Streams;
+
+/// States of a service while a node starts or stops it.
+const MOVING: [&str; 3] = ["starting", "stopping", "recovering"];
+
+/// A replacement that can begin or continue.
+struct Adoption<'a> {
+    options: &'a ReplaceOptions,
+    /// Inspects the hosts, and prints nothing.
+    planner: &'a Session<'a, 'a, 'a>,
+    remote: Remote,
+    cluster: LiveCluster,
+    machine: Machine,
+    packages: Packages,
+    is_member: bool,
+    /// Whether the node was in standby before the first attempt.
+    was_standby: bool,
+}
+
+impl Session<'_, '_, '_> {
+    pub(super) fn replace_and_adopt(&mut self, options: &ReplaceOptions) -> io::Result<u8> {
+        let ssh = format!("{} {}", self.options.ssh, host_keys::KEEP_KEYS);
+        let global = Options { ssh, ..self.options.clone() };
+        let mut silent = Streams { out: &mut io::sink(), err: &mut io::sink() };
+        let planner = Session { options: &global, streams: &mut silent, guest: None };
+        let mut adoption = match Adoption::prepare(options, &planner) {
+            Ok(adoption) => adoption,
+            Err(findings) => return self.refuse(&findings),
+        };
+        let node = &options.node;
+        let hosts = [node.clone(), adoption.cluster.here.clone()];
+        let way_out = format!(
+            "{node} gets no services until it is complete: fix the problem, then run the command \
+             again, which continues here"
+        );
+        let ReplaceOptions { seconds, change_options, .. } = *options;
+        let step_options = StepOptions { dry_run: change_options.dry_run, seconds };
+        let mut session = Session { options: &global, streams: self.streams, guest: None };
+        let mut all_run = true;
+        let status = session.in_steps(&hosts, &step_options, &way_out, |steps| {
+            adoption.run(steps)?;
+            all_run = steps.dry_run || adoption.print_services(steps);
+            Ok(())
+        })?;
+        Ok(if all_run { status } else { EXIT_PROBLEM })
+    }
+}
+
+impl<'a> Adoption<'a> {
+    /// Checks everything that can be checked before the first change.
+    fn prepare(
+        options: &'a ReplaceOptions,
+        planner: &'a Session<'a, 'a, 'a>,
+    ) -> Result<Self, Vec<Finding>> {
+        let adoption = Self::inspect(options, planner).map_err(|finding| vec![finding])?;
+        if adoption.machine.phase() == Phase::Blank && adoption.machine.has("clusterd") {
+            adoption.plan_join()?;
+        }
+        Ok(adoption)
+    }
+
+    fn inspect(
+        options: &'a ReplaceOptions,
+        planner: &'a Session<'a, 'a, 'a>,
+    ) -> Result<Self, Finding> {
+        let node = &options.node;
+        let problem = |what: &str, remedy: &str| Err(Finding::problem([node], what, remedy));
+        if options.by.as_ref().is_some_and(|by| !by.ends_with(".deb")) {
+            let what = "with --adopt the machine gets the name and the files of this node";
+            return problem(what, "give it the same name, or leave out --adopt");
+        }
+        let mut cluster = LiveCluster::open()?;
+        let found = cluster.node(node)?;
+        if found.name != *node {
+            return problem("this is not its full name", &format!("use {}", found.name));
+        } else if *node == cluster.here {
+            return problem("a node cannot replace itself", "run this on another node");
+        } else if !cluster.daemon.status().is_ok_and(|status| status.quorum.quorate) {
+            let what = "this host is not a member of a quorate cluster";
+            let remedy = "run this on a quorate member; cluster check finds the problem";
+            return Err(Finding::problem([&cluster.here], what, remedy));
+        }
+        let is_standby = is_standby(&mut cluster, node)?;
+        if !copies(node).is_dir() {
+            let what = "this host has no copies of its files, which need <host/> in <files>";
+            return problem(what, "run this on a node that has them, or leave out --adopt");
+        }
+        let remote = planner.remote([node, &cluster.here]);
+        let machine = Machine::inspect(&remote, node)?;
+        let is_member = found.state == NodeState::Member;
+        let old_id = fs::read_to_string(copies(node).join("files/etc/machine-id")).ok();
+        if !machine.is_new(old_id.as_deref()) {
+            let what = "it has a cluster.conf, and nothing shows that it is a new machine";
+            return problem(what, "to repair a node that has its files, leave out --adopt");
+        } else if is_member && !machine.has_conf {
+            return problem("it is a member: the old machine is still running", "switch it off");
+        }
+        // The second argument is a package file here.
+        let files = options.by.iter().map(PathBuf::from).chain(options.files.iter().cloned());
+        let inventory = fs::read_to_string(copies(node).join("state/inventory"));
+        let files: Vec<PathBuf> = files.collect();
+        let packages = Packages::select(&inventory.unwrap_or_default(), &machine, &files)?;
+        let was_standby = machine.was_standby.unwrap_or(is_standby);
+        Ok(Self { options, planner, remote, cluster, machine, packages, is_member, was_standby })
+    }
+
+    /// The steps of `cluster replace`, or the problems that prevent them.
+    fn plan_join(&self) -> Result<Stages, Vec<Finding>> {
+        let new = std::slice::from_ref(&self.options.node);
+        let change = self.planner.plan_change(new, |here, hosts| self.options.plan(here, hosts));
+        let Planned { stages, mut findings } = change.map_err(|finding| vec![finding])?.planned;
+        findings.retain(|finding| finding.level == Level::Problem);
+        match stages {
+            Ok(stages) if findings.is_empty() => Ok(stages),
+            Ok(_) => Err(findings),
+            Err(objections) => Err([objections, findings].concat()),
+        }
+    }
+
+    fn run(&mut self, steps: &mut Steps<'_>) -> StepResult {
+        let (node, phase) = (&self.options.node, self.machine.phase());
+        let host = std::slice::from_ref(node);
+        if self.machine.was_standby.is_none() {
+            steps.run(host, &machine::record_begin(self.was_standby))?;
+        }
+        if phase == Phase::Blank {
+            self.keep_services_away(steps)?;
+            host_keys::trust(&self.remote, &self.cluster.here, node, steps)?;
+            self.packages.install(node, steps)?;
+            self.join(steps)?;
+            self.adopt(steps)?;
+        }
+        if phase != Phase::Rebooted {
+            self.reboot(steps)?;
+        }
+        // The node may have been set not to start the cluster at boot.
+        steps.run(host, "systemctl start --no-block cman.target")?;
+        let manages = steps.ask(node, "systemctl is-enabled rgmanager || :")?.trim() == "enabled";
+        wait_for_return(&self.cluster, node, manages, steps)?;
+        if !self.was_standby {
+            set_standby(&mut self.cluster, node, false, steps)?;
+        }
+        steps.wait("no service is starting or stopping", || {
+            let status = self.cluster.services();
+            let moving = status.services().filter(|it| it.owner.is_some());
+            let moving = moving.filter(|it| MOVING.contains(&it.state.as_str()));
+            let moving = moving.map(|it| format!("{} is {}", it.name, it.state));
+            let probing = status.is_settling().then(|| "rgmanager probes the services".to_owned());
+            probing.or_else(|| moving.reduce(|all, next| format!("{all}; {next}")))
+        })?;
+        steps.run(host, &machine::record_end())
+    }
+
+    fn keep_services_away(&mut self, steps: &mut Steps<'_>) -> StepResult {
+        let node = &self.options.node;
+        set_standby(&mut self.cluster, node, true, steps)?;
+        // A machine that has joined without `--adopt` may run some already.
+        if self.is_member && self.cluster.services().on(node).next().is_some() {
+            wait_until_moved(&self.cluster, node, &[], steps)?;
+        }
+        Ok(())
+    }
+
+    fn join(&self, steps: &mut Steps<'_>) -> StepResult {
+        let node = &self.options.node;
+        if steps.dry_run && !self.machine.has("clusterd") {
+            // These steps depend on the report of the machine, which needs the package.
+            steps.print(format_args!("{node}: get the key and the configuration, and join"));
+            return Ok(());
+        }
+        let stages = self.plan_join().map_err(|why| FailedStep::refused(node, "joining", &why))?;
+        steps.run_plan(&stages)
+    }
+
+    fn adopt(&self, steps: &mut Steps<'_>) -> StepResult {
+        let node = &self.options.node;
+        let host = std::slice::from_ref(node);
+        steps.run(host, "systemctl start cluster-files")?;
+        let force = if self.options.force { " --force" } else { "" };
+        let adopted =
+            steps.run_and_print(node, &format!("cluster-files adopt --unattended{force}"));
+        adopted.map_err(|mut failed| {
+            if !self.options.force {
+                let command = format!("cluster replace {} --adopt --force", shell_quote(node));
+                failed.why =
+                    format!("{}\nto continue without missing parts: {command}", failed.why);
+            }
+            failed
+        })?;
+        steps.run(host, &self.machine.record_adoption())
+    }
+
+    /// Reboots the machine. Its boot id proves the reboot, however short the absence is.
+    fn reboot(&self, steps: &mut Steps<'_>) -> StepResult {
+        let node = &self.options.node;
+        steps.reboot(node)?;
+        steps.wait(&format!("{node} has rebooted"), || match Machine::inspect(&self.remote, node) {
+            Ok(machine) if machine.phase() == Phase::Rebooted => None,
+            Ok(_) => Some(format!("{node} is shutting down")),
+            Err(finding) => Some(finding.what),
+        })
+    }
+
+    /// Prints where the services run. Returns `false` if one should run, and does not.
+    fn print_services(&self, steps: &mut Steps<'_>) -> bool {
+        let (node, status) = (&self.options.node, self.cluster.services());
+        steps.print(format_args!("{node} is replaced"));
+        if self.was_standby {
+            let command = format!("cluster unstandby {}", shell_quote(node));
+            steps.print(format_args!("{node} is in standby, as before; to end that: {command}"));
+        }
+        for service in status.services() {
+            let name = &service.name;
+            match service.owner.as_ref().filter(|_| service.is_running()) {
+                Some(owner) => steps.print(format_args!("{name} runs on {owner}")),
+                None => {
+                    steps.print(format_args!("{name} is {}: {}", service.state, service.summary));
+                }
+            }
+        }
+        let is_held_back = self.was_standby || status.maintenance;
+        is_held_back || status.services().all(|it| it.is_running() || !it.wanted)
+    }
+}
