@@ -310,7 +310,8 @@ impl LiveCluster {
         let running = self.daemon.running();
         let running = running.map_err(|why| problem(why.to_string(), "run this as root".into()))?;
         let conf = configuration(CONF, &running.text).map_err(|_| {
-            problem("the cluster has no configuration".into(), "cluster setup writes one".into())
+            let remedy = "run cman_tool leave on all nodes; cluster setup then writes one";
+            problem("the cluster has no configuration".into(), remedy.into())
         })?;
         if conf.tree.original().is_some() {
             let what =
