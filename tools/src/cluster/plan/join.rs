@@ -44,14 +44,19 @@ pub(in crate::cluster) fn objections(hosts: &[&Host], admission: &Admission<'_>)
             admission.from.report.daemon.as_ref().is_some_and(|own| own.cluster != daemon.cluster)
         };
         if let Some(daemon) = host.report.daemon.as_ref().filter(other) {
-            findings.push(Finding::problem(
-                name,
-                format!("it is a running node of cluster {}", daemon.cluster),
-                "leave that cluster first: systemctl stop clusterd",
-            ));
+            findings.push(in_other_cluster(host, daemon));
         }
     }
     findings
+}
+
+/// The problem of a host whose daemon belongs to another cluster.
+pub(super) fn in_other_cluster(host: &Host, daemon: &Daemon) -> Finding {
+    Finding::problem(
+        [&host.name],
+        format!("it is a running node of cluster {}", daemon.cluster),
+        "leave that cluster first: systemctl stop clusterd",
+    )
 }
 
 /// Whether a host has an older version of the same configuration.

@@ -46,6 +46,11 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Pla
              stop --all if it runs, then add --overwrite",
         ));
     }
+    if new_cluster.overwrite && objections.is_empty() {
+        // A running daemon would keep the configuration that is replaced.
+        let runs = |host: &&Host| Some(join::in_other_cluster(host, host.report.daemon.as_ref()?));
+        objections.extend(foreign.iter().filter_map(runs));
+    }
     if !objections.is_empty() {
         return Err(objections);
     }

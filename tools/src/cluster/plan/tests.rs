@@ -107,6 +107,14 @@ fn foreign_configuration_is_replaced_only_with_overwrite() {
 }
 
 #[test]
+fn the_configuration_of_a_running_node_is_not_overwritten() {
+    let asked = NewCluster { overwrite: true, ..new_cluster(2) };
+    let reason = refused(setup(&asked, &nodes(3, 1, &conf(3))[..2]));
+    assert_eq!(reason, "iscsi1: it is a running node of cluster san");
+    assert!(!done(setup(&asked, &nodes(3, 0, &conf(3))[..2])).is_empty());
+}
+
+#[test]
 fn two_nodes_get_wait_for_all_or_a_witness() {
     let alone = conf(2);
     assert!(alone.contains("two_node=\"1\" expected_votes=\"1\" wait_for_all=\"1\""), "{alone}");
