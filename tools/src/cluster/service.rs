@@ -165,8 +165,10 @@ impl Session<'_, '_, '_> {
             Some(code) => {
                 let again =
                     running.iter().rev().try_for_each(|it| state::enable(&remote, &here, it, true));
-                let now =
-                    if again.is_ok() { "runs again" } else { "is stopped: clusvcadm -e starts it" };
+                let now = match again {
+                    Ok(()) => "runs again".to_owned(),
+                    Err(why) => format!("is stopped, and could not be started again: {why}"),
+                };
                 writeln!(self.streams.err, "{NAME}: {id} {now}")?;
                 Ok(code)
             }

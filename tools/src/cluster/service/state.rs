@@ -20,6 +20,8 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// A service that restarts is stopped for a moment. After this many queries it has failed.
 const MAX_FAILURES: u32 = 8;
 
+const NO_MANAGER: &str = "rgmanager does not run on this node";
+
 /// Whether a service needs an operator, or has to wait for its next attempt.
 fn has_failed(service: &Service) -> bool {
     let was_tried = service.last_owner.is_some();
@@ -36,6 +38,8 @@ pub(super) fn states(remote: &Remote, here: &str) -> Result<Vec<Service>, String
 pub(in crate::cluster) fn status(remote: &Remote, host: &str) -> Result<ServiceStatus, String> {
     let output =
         remote.run(host, "clustat --json", &[], QUERY_TIMEOUT).map_err(|why| match why {
+            // Without a manager, `clustat` prints the state of the nodes and fails.
+            RemoteError::Failed(_, output) if output.starts_with('{') => NO_MANAGER.to_owned(),
             RemoteError::Unreachable(output) | RemoteError::Failed(_, output) => output,
         })?;
     serde_json::from_slice(&output).map_err(|why| why.to_string())
@@ -46,7 +50,7 @@ fn states_from(remote: &Remote, here: &str, version: u64) -> Result<Vec<Service>
     let status = status(remote, here)?;
     let is_old = status.config_version.is_some_and(|used| used < version);
     let all = status.into_services();
-    let all = all.ok_or_else(|| "rgmanager does not run on this node".to_owned())?;
+    let all = all.ok_or_else(|| NO_MANAGER.to_owned())?;
     Ok(if is_old { Vec::new() } else { all })
 }
 
