@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use lab::old_release::former;
 use lab::programs;
 use lab::systemd::{Image, Machines};
 use testbed::scratch::Scratch;
@@ -59,12 +60,39 @@ fn upgrade(hosts: &Machines, line: &str, version: &str) {
     let _ = hosts.run_ok(0, "clustat | grep 'service:www .*started'");
 }
 
+/// Commands that need the current `rgmanager` on all nodes.
+const NEW_COMMANDS: [&str; 2] =
+    ["cluster maintenance on", "cluster service add web --systemd other --clone"];
+
+/// Lets the second host run the `rgmanager` of release 0.2. Returns the command that the refusals
+/// of newer features recommend.
+fn remedy_for_an_old_manager(hosts: &Machines) -> String {
+    let downgrade = "systemctl stop rgmanager && ln -f /usr/sbin/rgmanager.old /usr/sbin/rgmanager \
+                     && systemctl start rgmanager";
+    let _ = run(hosts, 1, downgrade);
+    hosts.until(0, "test $(clustat | grep -c rgmanager) = 2");
+    let [first, second] = NEW_COMMANDS.map(|line| {
+        let refusal = hosts.run_ok(0, &format!("! {line} 2>&1"));
+        let remedy = refusal.split_once("upgrade it").and_then(|(_, rest)| rest.split_once(": "));
+        let (_, remedy) = remedy.unwrap_or_else(|| panic!("{line}: {refusal}"));
+        remedy.split([';', '\n']).next().unwrap_or_default().to_owned()
+    });
+    assert_eq!(first, second);
+    first
+}
+
 #[test]
 fn cluster_upgrade_installs_packages_on_one_node_after_the_other() {
     let Some(programs) = programs() else { return };
     let scratch = Scratch::new("cluster-rolling").expect("the temporary directory is writable");
     let place = scratch.path();
-    let mut image = Image::default().with("/etc/systemd/system/page.service", PAGE, 0o644);
+    let unit = |name| format!("/etc/systemd/system/{name}.service");
+    let mut image =
+        Image::default().with(&unit("page"), PAGE, 0o644).with(&unit("other"), PAGE, 0o644);
+    let former = former().filter(|former| !former.is_first());
+    if let Some(former) = &former {
+        image = image.copy(&former.programs.join("rgmanager"), "/usr/sbin/rgmanager.old");
+    }
     for version in ["1", "2", "3"] {
         image = with_built(
             image,
@@ -87,7 +115,11 @@ fn cluster_upgrade_installs_packages_on_one_node_after_the_other() {
     let _ = hosts.run_ok(1, "rm -r /root/2");
     upgrade(&hosts, "cluster upgrade /root/2/*.deb", "2");
     (0..2).for_each(|host| drop(hosts.run_ok(host, REPOSITORY)));
-    upgrade(&hosts, "cluster upgrade", "3");
+    let line = former.map_or("cluster upgrade".to_owned(), |_| remedy_for_an_old_manager(&hosts));
+    upgrade(&hosts, &line, "3");
+    for line in NEW_COMMANDS {
+        let _ = run(&hosts, 0, &format!("{line} && cluster maintenance off"));
+    }
     for host in 0..2 {
         let _ = hosts.run_ok(host, "! journalctl -t clusterd -o cat | grep 'quorum lost'");
     }

@@ -140,6 +140,22 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("invite.rs", "To complete the join"), ("invite/join.rs", "nft insert rule")],
     ),
     (
+        "cluster_upgrade_installs_packages_on_one_node_after_the_other",
+        &[
+            ("cluster/modes.rs", "upgrade it first: cluster upgrade"),
+            ("service.rs", "upgrade it: cluster upgrade"),
+        ],
+    ),
+    (
+        "one_command_turns_a_blank_machine_into_a_replacement",
+        &[
+            ("cluster/replace.rs", "cluster replace {} --adopt"),
+            ("replace/adoption.rs", "cluster replace {} --adopt --force"),
+            ("replace/adoption.rs", "cluster unstandby {}"),
+            ("replace/packages.rs", "cluster replace {} --adopt ./*.deb"),
+        ],
+    ),
+    (
         "remedies_for_changes_of_the_nodes_work",
         &[
             ("invite/join.rs", "on the member, run cluster invite again"),
@@ -161,23 +177,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
 ];
 
 /// Remedies whose commands no live test runs in that state, by reason.
-pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
-    (
-        "needs rgmanager of release 0.2",
-        &[
-            ("cluster/modes.rs", "upgrade it first: cluster upgrade"),
-            ("service.rs", "upgrade it: cluster upgrade"),
-        ],
-    ),
-    (
-        "needs two failures within one command",
-        &[("service.rs", "is stopped: clusvcadm -e starts it")],
-    ),
-    (
-        "only programs that use the Rust library receive this text",
-        &[("api/map.rs", "is part of the configuration")],
-    ),
-];
+pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[(
+    "only programs that use the Rust library receive this text",
+    &[("api/map.rs", "is part of the configuration")],
+)];
 
 pub(super) const NO_REMEDIES: &[Row] = &[
     // Sentences that only name a program.
@@ -203,6 +206,7 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("plan/join.rs", "systemctl start"),
     ("plan/setup.rs", "cman_keygen"),
     ("plan/witness.rs", "systemctl"),
+    ("replace/adoption.rs", "systemctl "),
     ("service/state.rs", "clustat --json"),
     ("service/state.rs", "clusvcadm -"),
     ("steps.rs", "--no-block reboot"),
