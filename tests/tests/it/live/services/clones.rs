@@ -270,7 +270,12 @@ fn clones_wait_until_all_managers_support_them() {
     // The manager of the first node sends the policy.
     for old in [0, 1] {
         install(old, "old");
-        site.hosts.until(1 - old, "! systemctl is-active slow && ! clustat | grep clone:");
+        // The old manager may get its instance before the policy without clones, and fail it.
+        let instance = format!("clone:web@iscsi{}", old + 1);
+        let confirm =
+            format!("clustat 2>&1 | grep 'clusvcadm -d {instance}' && clusvcadm -d {instance}");
+        let stopped = "! systemctl is-active slow && ! clustat | grep clone:";
+        site.hosts.until(1 - old, &format!("{confirm}; {stopped}"));
         site.hosts.until(1 - old, "grep 'clones do not run until' /var/log/cluster/rgmanager.log");
         site.until_started("service:www", 1);
         install(old, "new");
