@@ -99,6 +99,15 @@ impl Journal {
         Ok(Self { file: path.map(open).transpose()?, failures: Vec::new() })
     }
 
+    /// Prints why a run has failed, and keeps the first line for the end. Returns the number of the
+    /// failure.
+    pub fn fail(&mut self, run: &str, why: &str) -> usize {
+        let number = self.failures.len() + 1;
+        eprintln!("bench: failure {number}: {run}: {why}");
+        self.failures.push(format!("{run}: {}", why.lines().next().unwrap_or_default()));
+        number
+    }
+
     /// Prints a measurement as a line and as JSON, and appends the JSON to the file.
     ///
     /// # Errors

@@ -43,6 +43,8 @@ pub enum Engine {
     /// `clusterd` with the same client and the `corosync.conf` of [`Engine::CorosyncAes256`], as
     /// after `cluster adopt`.
     ClusterdAdopted,
+    /// Like [`Engine::ClusterdCpg`], with the daemon and the libraries of an earlier release.
+    ClusterdFormer,
     /// Corosync over knet with AES-256 and SHA-256, the meaning of `secauth: on`.
     CorosyncAes256,
     /// Corosync over knet without encryption.
@@ -59,6 +61,7 @@ impl Engine {
             Self::Clusterd => "clusterd",
             Self::ClusterdCpg => "clusterd-cpg",
             Self::ClusterdAdopted => "clusterd-adopted",
+            Self::ClusterdFormer => "clusterd-former",
             Self::CorosyncAes256 => "corosync-aes256",
             Self::CorosyncPlain => "corosync-plain",
             Self::CorosyncUdpu => "corosync-udpu",
@@ -69,7 +72,9 @@ impl Engine {
     #[must_use]
     pub const fn is_own(self) -> bool {
         match self {
-            Self::Clusterd | Self::ClusterdCpg | Self::ClusterdAdopted => true,
+            Self::Clusterd | Self::ClusterdCpg | Self::ClusterdAdopted | Self::ClusterdFormer => {
+                true
+            }
             Self::CorosyncAes256 | Self::CorosyncPlain | Self::CorosyncUdpu => false,
         }
     }
@@ -77,7 +82,7 @@ impl Engine {
     /// Whether the daemon reads a `corosync.conf`.
     const fn reads_corosync_conf(self) -> bool {
         match self {
-            Self::Clusterd | Self::ClusterdCpg => false,
+            Self::Clusterd | Self::ClusterdCpg | Self::ClusterdFormer => false,
             Self::ClusterdAdopted
             | Self::CorosyncAes256
             | Self::CorosyncPlain
@@ -117,16 +122,17 @@ impl<'a> RaceCluster<'a> {
         let names: Vec<String> = site.names().into_iter().take(nodes).collect();
         for host in 0..names.len() {
             if engine.is_own() {
-                team.own(&names, host)?;
+                team.configure(&names, host)?;
             } else {
-                let daemon = corosync::wait(site, tools, start, host)?;
-                team.daemons.push(daemon);
+                corosync::configure(site, tools, start, host)?;
             }
+            team.daemons.push(team.gated_daemon(host)?);
         }
         Ok(team)
     }
 
-    fn own(&mut self, names: &[String], host: usize) -> Result<(), String> {
+    /// Creates the files of `clusterd` on a host.
+    fn configure(&mut self, names: &[String], host: usize) -> Result<(), String> {
         let name = names.get(host).ok_or("no such host")?;
         let failed = |error: std::io::Error| format!("{name}: {error}");
         let dir = self.site.fresh(name)?;
@@ -137,20 +143,28 @@ impl<'a> RaceCluster<'a> {
         };
         let config = dir.join(file);
         fs::write(&config, text).map_err(failed)?;
-        let home = Home::new(dir, config).map_err(failed)?;
-        let log = File::create(home.log()).map_err(failed)?;
+        self.homes.push(Home::new(dir, config).map_err(failed)?);
+        Ok(())
+    }
+
+    /// Starts a process that becomes the daemon of a host when its gate is opened.
+    fn gated_daemon(&self, host: usize) -> Result<Process, String> {
+        let Some(home) = self.home(host) else { return corosync::wait(self.site, host) };
+        let log = File::create(home.log()).map_err(|error| format!("the log: {error}"))?;
+        let program = match self.tools.former_for(self.start.engine) {
+            Some(directory) => directory.join("clusterd"),
+            None => self.site.clusterd().to_owned(),
+        };
         let mut command = Command::new("sh");
         home.settle(&mut command);
         command
             .args(["-c", GATED, "sh"])
-            .arg(self.site.clusterd())
+            .arg(program)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(log)
             .process_group(0);
-        self.daemons.push(self.site.spawn(host, &mut command)?);
-        self.homes.push(home);
-        Ok(())
+        self.site.spawn(host, &mut command)
     }
 
     fn cluster_conf(&self, names: &[String]) -> String {
@@ -169,7 +183,7 @@ impl<'a> RaceCluster<'a> {
         text
     }
 
-    /// Starts all daemons at the same moment.
+    /// Starts all waiting daemons at the same moment.
     ///
     /// # Errors
     /// A daemon has already ended.
@@ -179,6 +193,17 @@ impl<'a> RaceCluster<'a> {
             gate.write_all(b"go\n").map_err(|error| format!("opening the gate: {error}"))?;
         }
         Ok(())
+    }
+
+    /// Stops the daemon of a host cleanly, and starts it again with the files that it has stored.
+    ///
+    /// # Errors
+    /// There is no such host, or the daemon does not start.
+    pub fn restart(&mut self, host: usize) -> Result<(), String> {
+        self.signal(host, Signal::TERM)?;
+        farewell(vec![self.daemons.remove(host)]);
+        self.daemons.insert(host, self.gated_daemon(host)?);
+        self.go()
     }
 
     /// Parameters of the cluster.
@@ -262,18 +287,24 @@ impl<'a> RaceCluster<'a> {
     /// # Errors
     /// The program does not start.
     pub fn writer(&self, host: usize) -> Result<Process, String> {
-        let ordinary = self.len() > corosync::MAX_REALTIME;
-        let manner = SendMode { ordinary, ..SendMode::default() };
-        let mut command = self.peer(host, manner, &["write".to_owned()])?;
+        let mut command = self.peer(host, self.writer_mode(), &["write".to_owned()])?;
         // Error messages are expected when the daemon is killed.
         command.stderr(Stdio::null());
         self.spawn(host, command)
     }
 
+    /// Programs have real-time priority only if the daemons have it.
+    #[must_use]
+    pub fn writer_mode(&self) -> SendMode {
+        SendMode { ordinary: self.len() > corosync::MAX_REALTIME, ..SendMode::default() }
+    }
+
     /// The C client for the daemon on a host.
     fn peer(&self, host: usize, manner: SendMode, words: &[String]) -> Result<Command, String> {
         if let Some(home) = self.home(host) {
-            let libraries = self.tools.libraries.as_ref().ok_or("no libcpg.so.4 of ours")?;
+            let former = self.tools.former_for(self.start.engine);
+            let libraries = former.or(self.tools.libraries.as_deref());
+            let libraries = libraries.ok_or("no libcpg.so.4 of ours")?;
             let mut command = at(manner)(&self.tools.race);
             home.settle(&mut command);
             command.env("LD_LIBRARY_PATH", libraries);

@@ -161,11 +161,7 @@ fn repeat(
             }
             // The remaining runs are still useful. This one counts as failed.
             Err(why) => {
-                let number = journal.failures.len() + 1;
-                eprintln!("bench: failure {number}: {size} bytes: {why}");
-                let first = why.lines().next().unwrap_or_default();
-                journal.failures.push(format!("{size} bytes: {first}"));
-                record.count("failure", number);
+                record.count("failure", journal.fail(&format!("{size} bytes"), &why));
             }
         }
         record.hundredths("load", load);

@@ -16,6 +16,7 @@ use lab::site::TestHosts;
 pub mod failure;
 pub mod faults;
 pub mod idle;
+pub mod large;
 pub mod limit;
 pub mod links;
 pub mod loss;
@@ -152,12 +153,8 @@ fn record_outcome(
             Some(outcome)
         }
         Err(why) => {
-            let number = journal.failures.len() + 1;
-            let name = start.engine.name();
-            eprintln!("bench: failure {number}: {name}, {load:?}: {why}");
-            let first = why.lines().next().unwrap_or_default();
-            journal.failures.push(format!("{name}, {} nodes, {load:?}: {first}", start.nodes));
-            record.count("failure", number);
+            let run = format!("{}, {} nodes, {load:?}", start.engine.name(), start.nodes);
+            record.count("failure", journal.fail(&run, &why));
             None
         }
     };

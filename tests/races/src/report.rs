@@ -12,6 +12,7 @@ use self::rows::Rows;
 
 mod bars;
 mod faults;
+mod large;
 mod plot;
 mod rows;
 
@@ -28,6 +29,14 @@ const ENGINES: [&str; 5] =
 /// A file cannot be read, or contains an invalid record.
 pub fn faults(records: &[PathBuf]) -> Result<String, String> {
     Ok(faults::table(&read(records)?))
+}
+
+/// Formats the table of large clusters in `docs/speed.md`.
+///
+/// # Errors
+/// The same as for [`faults`].
+pub fn large(records: &[PathBuf]) -> Result<String, String> {
+    Ok(large::table(&read(records)?))
 }
 
 fn read(records: &[PathBuf]) -> Result<Rows, String> {

@@ -68,6 +68,12 @@ enum Part {
         #[arg(required = true)]
         records: Vec<PathBuf>,
     },
+    /// Print the table of large clusters in docs/speed.md
+    Large {
+        /// Files with results
+        #[arg(required = true)]
+        records: Vec<PathBuf>,
+    },
     /// Print the membership and quorum changes of the daemon at this socket
     #[command(hide = true)]
     Watch { socket: PathBuf },
@@ -117,6 +123,8 @@ enum Topic {
     Failure,
     /// Longest time without a write during faults of hosts and of their network
     Faults,
+    /// Rolling restart, steady writes, packet loss and a crash in large clusters
+    Large,
     /// Formation of a cluster
     Formation,
     /// Cost of an idle cluster
@@ -124,7 +132,7 @@ enum Topic {
 }
 
 impl Topic {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Limit,
         Self::Speed,
         Self::Ordinary,
@@ -132,6 +140,7 @@ impl Topic {
         Self::Links,
         Self::Failure,
         Self::Faults,
+        Self::Large,
         Self::Formation,
         Self::Idle,
     ];
@@ -145,6 +154,7 @@ impl Topic {
             Self::Loss | Self::Links => &[3],
             Self::Failure => &[3, 5, 8, 16],
             Self::Faults => &[3, 8, 40],
+            Self::Large => &[8, 24, 40],
             Self::Formation => &[3, 8, 16, 32],
             Self::Idle => &[3, 8, 32, 64],
         }
@@ -205,13 +215,8 @@ fn main() -> ExitCode {
         Some(Part::Report { records, into }) => {
             report::write(records, into).err().into_iter().collect()
         }
-        Some(Part::Faults { records }) => match report::faults(records) {
-            Ok(table) => {
-                print!("{table}");
-                Vec::new()
-            }
-            Err(why) => vec![why],
-        },
+        Some(Part::Faults { records }) => print_table(report::faults(records)),
+        Some(Part::Large { records }) => print_table(report::large(records)),
         Some(Part::Steady { name, times }) => return steady(name, *times),
         Some(Part::Cluster { nodes, json }) => swarm(nodes, json.as_deref()),
         Some(Part::Guard { write }) => guard(*write).err().into_iter().collect(),
@@ -221,6 +226,10 @@ fn main() -> ExitCode {
         eprintln!("bench: {failure}");
     }
     if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn print_table(table: Result<String, String>) -> Vec<String> {
+    table.map(|table| print!("{table}")).err().into_iter().collect()
 }
 
 /// Runs the comparisons. Returns the reasons for missing results.
@@ -260,6 +269,7 @@ fn run(options: &Race) -> Vec<String> {
                 let all = if options.faults.is_empty() { &Fault::ALL[..] } else { &options.faults };
                 race::faults::faults(&plan, all, &mut journal)
             }
+            Topic::Large => race::large::large(&plan, &mut journal),
             Topic::Formation => race::failure::formation(&plan, &mut journal),
             Topic::Idle => race::idle::idle(&plan, &mut journal),
         };

@@ -25,22 +25,32 @@ exec corosync -f >/dev/null";
 /// processor time for anything else on this machine.
 pub(super) const MAX_REALTIME: usize = 16;
 
-/// Prepares a daemon that waits for its start signal.
-pub(super) fn wait(
+/// Creates the files of the daemon on a host.
+pub(super) fn configure(
     site: &TestHosts,
     tools: &Tools,
     start: Start,
     host: usize,
-) -> Result<Process, String> {
-    let dir = site.fresh(&format!("corosync{}", host + 1))?;
-    let prepare = || {
+) -> Result<(), String> {
+    let dir = site.fresh(&directory_name(host))?;
+    let write = || {
         for part in ["etc", "lib"] {
             fs::create_dir_all(dir.join(part))?;
         }
-        fs::write(dir.join("etc/corosync.conf"), configuration(site, tools, start))?;
-        File::create(dir.join("log"))
+        fs::write(dir.join("etc/corosync.conf"), configuration(site, tools, start))
     };
-    let log = prepare().map_err(|error| format!("{}: {error}", dir.display()))?;
+    write().map_err(|error| format!("{}: {error}", dir.display()))
+}
+
+fn directory_name(host: usize) -> String {
+    format!("corosync{}", host + 1)
+}
+
+/// Prepares a daemon that waits for its start signal.
+pub(super) fn wait(site: &TestHosts, host: usize) -> Result<Process, String> {
+    let dir = site.path().join(directory_name(host));
+    let log =
+        File::create(dir.join("log")).map_err(|error| format!("{}: {error}", dir.display()))?;
     let mut command = Command::new("unshare");
     command
         .args(["--mount", "sh", "-ec", CONFINED, "sh"])
@@ -63,6 +73,7 @@ pub(super) fn configuration(site: &TestHosts, tools: &Tools, start: Start) -> St
         Engine::CorosyncAes256
         | Engine::Clusterd
         | Engine::ClusterdCpg
+        | Engine::ClusterdFormer
         | Engine::ClusterdAdopted => {
             "  transport: knet\n  crypto_cipher: aes256\n  crypto_hash: sha256\n"
         }
@@ -95,12 +106,12 @@ pub(super) fn configuration(site: &TestHosts, tools: &Tools, start: Start) -> St
 /// The last log lines of the daemons on the first hosts.
 pub(super) fn last_words(site: &TestHosts, hosts: usize) -> Vec<String> {
     let mut words = Vec::new();
-    for host in 1..=hosts {
-        let output = site.path().join(format!("corosync{host}/log"));
+    for host in 0..hosts {
+        let output = site.path().join(directory_name(host)).join("log");
         let output = fs::read_to_string(output).unwrap_or_default();
         let lines: Vec<&str> = output.lines().collect();
         let last = lines.iter().skip(lines.len().saturating_sub(4));
-        words.extend(last.map(|line| format!("node {host}: {line}")));
+        words.extend(last.map(|line| format!("node {}: {line}", host + 1)));
     }
     words
 }

@@ -23,6 +23,8 @@ pub struct Tools {
     pub key: Option<PathBuf>,
     /// Directory of the project's `libcpg.so.4`.
     pub libraries: Option<PathBuf>,
+    /// Directory with `clusterd` and the C libraries of an earlier release.
+    former: Option<PathBuf>,
 }
 
 impl Tools {
@@ -32,11 +34,15 @@ impl Tools {
     /// The missing programs with their packages.
     pub fn find(site: &TestHosts, engines: &[Engine]) -> Result<Self, String> {
         let corosync = engines.iter().any(|engine| engine.reads_corosync_conf());
-        let own_c = [Engine::ClusterdCpg, Engine::ClusterdAdopted];
+        let own_c = [Engine::ClusterdCpg, Engine::ClusterdAdopted, Engine::ClusterdFormer];
         let own_c = own_c.iter().any(|engine| engines.contains(engine));
         let dir = site.fresh("tools")?;
-        let mut tools =
-            Self { race: dir.join("race"), key: None, libraries: directory("CLUSTER_LIBS") };
+        let (libraries, former) = (directory("CLUSTER_LIBS"), directory("CLUSTER_FORMER"));
+        let mut tools = Self { race: dir.join("race"), key: None, libraries, former };
+        if engines.contains(&Engine::ClusterdFormer) && tools.former.is_none() {
+            let text = "clusterd-former needs CLUSTER_FORMER=$(tests/former --optimized)";
+            return Err(text.to_owned());
+        }
         if own_c && tools.libraries.is_none() {
             let text = "the C client needs CLUSTER_LIBS, the directory of libcpg.so.4";
             return Err(text.to_owned());
@@ -50,6 +56,11 @@ impl Tools {
             tools.key = Some(key(&dir.join("authkey"))?);
         }
         Ok(tools)
+    }
+
+    /// Directory of the earlier release, if the engine is that release.
+    pub(super) fn former_for(&self, engine: Engine) -> Option<&Path> {
+        self.former.as_deref().filter(|_| engine == Engine::ClusterdFormer)
     }
 }
 

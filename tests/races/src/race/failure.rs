@@ -179,12 +179,8 @@ fn note(
             record.hundredths("ms", took.nanos / 10_000).count("rings", took.rings);
         }
         Err(text) => {
-            let number = journal.failures.len() + 1;
-            let name = start.engine.name();
-            eprintln!("bench: failure {number}: {name}, {why}, {} nodes: {text}", start.nodes);
-            let first = text.lines().next().unwrap_or_default();
-            journal.failures.push(format!("{name}, {} nodes, {why}: {first}", start.nodes));
-            record.count("failure", number);
+            let run = format!("{}, {} nodes, {why}", start.engine.name(), start.nodes);
+            record.count("failure", journal.fail(&run, &text));
         }
     }
     record.hundredths("load", meter::load());

@@ -18,29 +18,29 @@ use daemon::load::delays::now_nanos;
 use lab::record::{Journal, Record};
 use lab::site::TestHosts;
 
-mod blocked;
+pub(super) mod blocked;
 
 use self::blocked::blocked;
 
 /// Token timeout in milliseconds: the default of Corosync for three nodes.
-const TOKEN: u32 = 3650;
+pub(super) const TOKEN: u32 = 3650;
 
 /// Maximum time for the formation.
-const FORMATION_TIMEOUT: Duration = Duration::from_secs(120);
+pub(super) const FORMATION_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Time between the formation and the fault. Knet needs ten times longer to declare a new link down
 /// than one that is ten seconds old, and real clusters are older than that.
-const AGE: Duration = Duration::from_secs(14);
+pub(super) const AGE: Duration = Duration::from_secs(14);
 
 /// Writes are still measured for this long after the fault, because the nodes form a common ring
 /// again.
 const AFTERMATH: Duration = Duration::from_secs(10);
 
 /// Maximum time after that until all quorate nodes can write again.
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A node that wrote nothing for this long at the end of a run is still blocked.
-const BLOCKED: Duration = Duration::from_secs(1);
+pub(super) const BLOCKED: Duration = Duration::from_secs(1);
 
 /// A fault of the first or last host, which are neighbours on the ring, or of all.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, clap::ValueEnum)]
@@ -125,39 +125,49 @@ impl Fault {
                 if self == Self::Pair {
                     deafen(site, last, 0)?;
                 }
-                pass(30)?;
+                pass(30);
                 [0, last].into_iter().try_for_each(|host| lose(site, host, "", 0))
             }
             Self::Loss => {
                 (0..=last).try_for_each(|host| lose(site, host, "", 1000))?;
-                pass(15)?;
+                pass(15);
                 (0..=last).try_for_each(|host| lose(site, host, "", 0))
             }
             Self::Flap => (0..3).try_for_each(|_| {
                 site.lan().cut(last).map_err(text)?;
-                pass(5)?;
+                pass(5);
                 site.lan().heal(last).map_err(text)?;
-                pass(5)
+                pass(5);
+                Ok(())
             }),
             Self::Isolation => {
                 site.lan().cut(last).map_err(text)?;
-                pass(30)?;
+                pass(30);
                 site.lan().heal(last).map_err(text)
             }
             Self::Crash => {
-                // The kernel of a crashed host does not answer for the dead daemon.
-                site.lan().cut(last).map_err(text)?;
-                let daemon = team.daemon(last).ok_or("no such host")?;
-                daemon.kill().map_err(|error| error.to_string())?;
-                pass(30)
+                crash(site, team, last)?;
+                pass(30);
+                Ok(())
             }
             Self::Pause => {
                 team.signal(last, Signal::STOP)?;
-                pass(5)?;
+                pass(5);
                 team.signal(last, Signal::CONT)
             }
         }
     }
+}
+
+/// Kills a daemon and cuts its link: the kernel of a crashed host does not answer for it.
+pub(super) fn crash(
+    site: &TestHosts,
+    team: &mut RaceCluster<'_>,
+    host: usize,
+) -> Result<(), String> {
+    site.lan().cut(host).map_err(|error| error.to_string())?;
+    let daemon = team.daemon(host).ok_or("no such host")?;
+    daemon.kill().map(drop).map_err(|error| error.to_string())
 }
 
 /// Drops all datagrams that `host` receives from `other`.
@@ -202,7 +212,7 @@ fn observe(site: &TestHosts, team: &mut RaceCluster<'_>, fault: Fault) -> Result
     let nodes = team.len();
     let mut watchers = Watchers::writing(team)?;
     watchers.wait(nodes, None, 0, FORMATION_TIMEOUT)?;
-    watchers.pass(AGE)?;
+    watchers.pass(AGE);
     let began = now_nanos();
     let hosts = if fault.stops_last_host() { nodes - 1 } else { nodes };
     let before = blocked(watchers.reports(), hosts, 0..began);
@@ -210,14 +220,14 @@ fn observe(site: &TestHosts, team: &mut RaceCluster<'_>, fault: Fault) -> Result
         return Err(format!("no write for {:?} before the fault", before.at_end));
     }
     fault.happen(site, team, &mut watchers)?;
-    watchers.pass(AFTERMATH)?;
+    watchers.pass(AFTERMATH);
     let deadline = Instant::now() + RECOVERY_TIMEOUT;
     loop {
         let result = blocked(watchers.reports(), hosts, began..now_nanos());
         if result.at_end < BLOCKED || Instant::now() > deadline {
             return Ok(u64::try_from(result.longest.as_nanos()).unwrap_or(u64::MAX));
         }
-        watchers.pass(BLOCKED)?;
+        watchers.pass(BLOCKED);
     }
 }
 
@@ -237,11 +247,8 @@ fn note(
             record.hundredths("seconds", nanos / 10_000_000);
         }
         Err(why) => {
-            let number = journal.failures.len() + 1;
-            eprintln!("bench: failure {number}: {name}, {nodes} nodes, {}: {why}", fault.name());
-            let first = why.lines().next().unwrap_or_default();
-            journal.failures.push(format!("{name}, {nodes} nodes, {}: {first}", fault.name()));
-            record.count("failure", number);
+            let run = format!("{name}, {nodes} nodes, {}", fault.name());
+            record.count("failure", journal.fail(&run, &why));
         }
     }
     record.hundredths("load", load);

@@ -1,9 +1,9 @@
 //! Programs that report membership and quorum, one on each host. Reports have time stamps, so those
 //! from before the measured event are ignored.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -40,7 +40,8 @@ pub(super) enum Event {
 
 #[derive(Debug)]
 pub(super) struct Watchers {
-    _processes: Vec<Process>,
+    processes: BTreeMap<usize, Process>,
+    sender: Sender<(usize, String)>,
     lines: Receiver<(usize, String)>,
     words: Vec<Word>,
     reports: Vec<Report>,
@@ -59,40 +60,44 @@ impl Watchers {
 
     fn read(programs: impl Iterator<Item = Result<Process, String>>) -> Result<Self, String> {
         let (sender, lines) = channel();
-        let mut processes = Vec::new();
+        let (processes, words, reports) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let mut watchers = Self { processes, sender, lines, words, reports };
         for (host, process) in programs.enumerate() {
-            let mut process = process?;
-            let pipe = BufReader::new(process.take_stdout().ok_or("the program has no output")?);
-            let sender = sender.clone();
-            // The thread ends when the program closes its output.
-            thread::spawn(move || {
-                for line in pipe.lines().map_while(Result::ok) {
-                    if sender.send((host, line)).is_err() {
-                        return;
-                    }
-                }
-            });
-            processes.push(process);
+            watchers.words.push(Word::default());
+            watchers.follow(host, process?)?;
         }
-        let words = vec![Word::default(); processes.len()];
-        Ok(Self { _processes: processes, lines, words, reports: Vec::new() })
+        Ok(watchers)
     }
 
-    /// Reads reports for this time. Fails if all programs have ended.
-    pub(super) fn pass(&mut self, length: Duration) -> Result<(), String> {
-        let end = Instant::now() + length;
-        loop {
-            let left = end.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                return Ok(());
-            }
-            match self.lines.recv_timeout(left) {
-                Ok((host, line)) => self.take(host, &line),
-                Err(RecvTimeoutError::Timeout) => return Ok(()),
-                Err(RecvTimeoutError::Disconnected) => {
-                    return Err("the programs on all hosts have ended".to_owned());
+    /// Reads the reports of this program for a host.
+    pub(super) fn follow(&mut self, host: usize, mut process: Process) -> Result<(), String> {
+        let pipe = BufReader::new(process.take_stdout().ok_or("the program has no output")?);
+        let sender = self.sender.clone();
+        // The thread ends when the program closes its output.
+        thread::spawn(move || {
+            for line in pipe.lines().map_while(Result::ok) {
+                if sender.send((host, line)).is_err() {
+                    return;
                 }
             }
+        });
+        self.processes.insert(host, process);
+        Ok(())
+    }
+
+    /// Ends the program of a host. The host counts as not quorate from the time `at` on.
+    pub(super) fn stop(&mut self, host: usize, at: u64) {
+        self.processes.remove(&host);
+        self.reports.push(Report { host, at, event: Event::Quorate(false) });
+    }
+
+    /// Reads reports for this time.
+    pub(super) fn pass(&mut self, length: Duration) {
+        let end = Instant::now() + length;
+        while let Some(left) = end.checked_duration_since(Instant::now())
+            && let Ok((host, line)) = self.lines.recv_timeout(left)
+        {
+            self.take(host, &line);
         }
     }
 

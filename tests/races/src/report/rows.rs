@@ -66,6 +66,11 @@ impl Rows {
         self.0.iter().filter(|row| row.contains_key("failure")).count()
     }
 
+    /// Number of failed runs with these fields.
+    pub(super) fn failed_of(&self, bench: &str, key: &Key<'_>) -> usize {
+        self.of(bench, key).filter(|row| row.contains_key("failure")).count()
+    }
+
     /// Minimum and maximum of a field in all records.
     pub(super) fn span(&self, field: &str) -> (f64, f64) {
         let of = || self.0.iter().filter_map(|row| row.get(field)?.number());

@@ -7,10 +7,10 @@ use crate::race::watchers::{Event, Report};
 
 /// Times without a write.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(super) struct Blocked {
-    pub(super) longest: Duration,
+pub(in crate::race) struct Blocked {
+    pub(in crate::race) longest: Duration,
     /// Time since the last write of the node that has waited longest.
-    pub(super) at_end: Duration,
+    pub(in crate::race) at_end: Duration,
 }
 
 /// One node, or the whole cluster.
@@ -26,7 +26,7 @@ struct Writer {
 /// quorum does not.
 ///
 /// `reports` are sorted by time. Those before the `span` only define which nodes are quorate.
-pub(super) fn blocked(reports: &[Report], hosts: usize, span: Range<u64>) -> Blocked {
+pub(in crate::race) fn blocked(reports: &[Report], hosts: usize, span: Range<u64>) -> Blocked {
     let mut nodes = vec![Writer::default(); hosts];
     let mut cluster = Writer { quorate: true, idle: 0 };
     let (mut longest, mut last) = (0, span.start);
