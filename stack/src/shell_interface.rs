@@ -57,6 +57,11 @@ impl Stack {
         self.ring.status().members
     }
 
+    /// Must be called if the shell relays packets between nodes that cannot reach each other.
+    pub const fn expect_relays(&mut self) {
+        self.ring.expect_relays();
+    }
+
     /// Nodes that relay packets for each other.
     #[must_use]
     pub fn relay_peers(&self, now: Instant) -> RelayPeers {

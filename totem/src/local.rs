@@ -33,6 +33,8 @@ pub(crate) struct Local {
     pub(crate) backlog: Backlog,
     /// Largest plain packet that reaches all members, in bytes.
     pub(crate) mtu: usize,
+    /// Whether members relay packets for each other.
+    pub(crate) expects_relays: bool,
     /// Shared memory for new frames.
     pub(crate) frame_buffer: BytesMut,
     pub(crate) assembly: Reassembly,
@@ -119,6 +121,7 @@ impl Local {
             outbox: VecDeque::new(),
             backlog: Backlog::new(&config.limits),
             mtu: config.limits.packet,
+            expects_relays: false,
             frame_buffer: BytesMut::new(),
             assembly: Reassembly::new(MAX_MESSAGE),
             peers: Peers::new(&config.identity, PeerTimeouts::from(&config.timing)),

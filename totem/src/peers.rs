@@ -152,9 +152,14 @@ impl Peers {
         }
         peer.weight = beacon.weight;
         peer.heard = now;
-        peer.hears.clone_from(&beacon.heard);
         peer.invites = false;
-        peer.ring.clone_from(&beacon.members);
+        // Most beacons repeat the previous one.
+        if peer.hears != beacon.heard {
+            peer.hears.clone_from(&beacon.heard);
+        }
+        if peer.ring != beacon.members {
+            peer.ring.clone_from(&beacon.members);
+        }
         peer.ring.insert(from);
     }
 
@@ -304,6 +309,11 @@ impl Peers {
     /// Nodes that are currently reachable.
     pub(crate) fn reachable(&self, now: Instant) -> NodeSet {
         self.reachable_since(now, now - self.timeouts.heard)
+    }
+
+    /// Number of nodes whose multicast has arrived recently.
+    pub(crate) fn recent_count(&self, now: Instant) -> usize {
+        self.known.values().filter(|peer| peer.heard >= now - self.timeouts.heard).count()
     }
 
     /// Nodes whose multicast has arrived recently, and those that they receive or have on their

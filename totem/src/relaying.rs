@@ -6,11 +6,17 @@
 use crate::features::Features;
 use crate::ids::{NodeId, NodeSet};
 use crate::instant::Instant;
-use crate::links::RelayPeers;
+use crate::links::{MAX_RELAY_NODES, RelayPeers};
 use crate::phase::Phase;
 use crate::ring::Ring;
 
 impl Ring {
+    /// Must be called if packets go through [`crate::links`]. The ring then gives relays time to
+    /// connect all nodes before it leaves one out.
+    pub const fn expect_relays(&mut self) {
+        self.local.expects_relays = true;
+    }
+
     /// Nodes that may relay packets for each other: the members, and nodes that are joining.
     #[must_use]
     pub fn relay_peers(&self, now: Instant) -> RelayPeers {
@@ -18,7 +24,9 @@ impl Ring {
         let supports = |node: &NodeId| {
             self.software(*node).map(|software| software.features.contains(Features::RELAY))
         };
-        if members.iter().any(|node| supports(node) == Some(false)) {
+        // The search for hidden nodes grows with the square of the number of nodes.
+        let is_large = members.len().max(self.local.peers.recent_count(now)) > MAX_RELAY_NODES;
+        if is_large || members.iter().any(|node| supports(node) == Some(false)) {
             return RelayPeers::default();
         }
         let (heard, mentioned) = self.local.peers.recent(now);

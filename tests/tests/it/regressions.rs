@@ -87,6 +87,10 @@ const SEEDS: &[(Kind, u64, &str)] = &[
     (Kind::Relays, 1_889, "a node outside of the ring was expected to relay for its members"),
     (Kind::Relays, 831, "a ring was formed while false alarms postponed the path check"),
     (Kind::Relays, 3_245, "a ring was formed during the backoff of the probes to a node"),
+    (Kind::Relays, 4_939, "a flapping path worked during each check, which postponed the next one"),
+    (Kind::Relays, 9_599, "each node waited for two retransmissions before it flooded the token"),
+    (Kind::Relays, 11_090, "a member was left out before relays had connected the joining nodes"),
+    (Kind::Relays, 11_314, "the same"),
     (Kind::Switches, 21, "floods of lost frames overloaded busy hosts"),
 ];
 

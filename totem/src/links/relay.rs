@@ -71,7 +71,7 @@ const MAX_HOPS: u8 = 7;
 /// Clusters with more nodes do not relay. The packets of a path check grow with the square of the
 /// number of nodes. If busy hosts delay them, paths look broken, and the checks and relayed packets
 /// that follow keep the hosts busy.
-const MAX_NODES: usize = 16;
+pub(crate) const MAX_NODES: usize = 16;
 
 /// Number of stored packet ids. Copies of a packet arrive within milliseconds.
 const MAX_SEEN: usize = 4096;

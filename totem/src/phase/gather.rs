@@ -8,6 +8,7 @@
 
 mod agreement;
 mod reachability;
+mod relays;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

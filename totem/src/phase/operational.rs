@@ -33,6 +33,10 @@ use crate::wire::{Beacon, Departure, FRAME_HEADER, Join, MIN_PACKET_LIMIT, Packe
 const SMALL_RING: usize = 10;
 const ADMISSION_DELAY_PER_MEMBER: Duration = Duration::from_millis(25);
 
+/// Every member answers a new node with a beacon, which every node has to process. The answer is
+/// delayed by this time for each member above `SMALL_RING`, so that it serves several new nodes.
+const BEACON_DELAY_PER_MEMBER: Duration = Duration::from_millis(2);
+
 /// An installed ring.
 #[derive(Debug)]
 pub(crate) struct Operational {
@@ -63,11 +67,25 @@ enum HeldToken {
     /// Token of a busy ring. The representative holds it until the minimum rotation time has
     /// passed.
     Resting(Token),
+    /// Token of an idle ring after its holder has sent a message. The message is delivered without
+    /// it, and the rotations that confirm the message would take the processor from the receivers.
+    /// Further work releases the token at once.
+    Lingering(Token),
+}
+
+/// Whether a member may keep the token after its visit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Keep {
+    Never,
+    /// Until there is work, if the ring is idle.
+    IfIdle,
+    /// For a moment, if all waiting messages were sent and none of them needs safe delivery.
+    Briefly,
 }
 
 impl HeldToken {
     const fn token(&self) -> &Token {
-        let (Self::Idle(token) | Self::Resting(token)) = self;
+        let (Self::Idle(token) | Self::Resting(token) | Self::Lingering(token)) = self;
         token
     }
 }
@@ -92,9 +110,7 @@ impl Operational {
         }
         let at = now + local.short_delay();
         local.timers.arm(Timer::Beacon, at);
-        let excess = state.members.len().saturating_sub(SMALL_RING);
-        let admits_from =
-            now + ADMISSION_DELAY_PER_MEMBER * u32::try_from(excess).unwrap_or(u32::MAX);
+        let admits_from = now + ADMISSION_DELAY_PER_MEMBER * excess_members(&state);
         let mut phase = Self {
             state,
             admits_from,
@@ -152,7 +168,7 @@ impl Operational {
         if let Some(cause) = self.check_stall(local, now, &token) {
             // The other members may not receive joins of this node. With the token they detect the
             // stall themselves.
-            self.take_turn(local, now, token, false);
+            self.take_turn(local, now, token, Keep::Never);
             return self.abandon_ring(local, now, cause);
         }
         match self.rest_until(local, now, &token) {
@@ -160,7 +176,7 @@ impl Operational {
                 local.timers.arm(Timer::Hold, at);
                 self.held = Some(HeldToken::Resting(token));
             }
-            None => self.take_turn(local, now, token, true),
+            None => self.take_turn(local, now, token, Keep::IfIdle),
         }
         Phase::Operational(self)
     }
@@ -175,21 +191,27 @@ impl Operational {
         at.filter(|_| token.backlog <= token.sent)
     }
 
-    /// Visits the token, then passes it on. Keeps it if the ring is idle and `may_hold` is set.
-    fn take_turn(&mut self, local: &mut Local, now: Instant, mut token: Token, may_hold: bool) {
+    /// Visits the token, then passes it on. Keeps it if `keep` allows that.
+    fn take_turn(&mut self, local: &mut Local, now: Instant, mut token: Token, keep: Keep) {
         let room = payload_room(local);
         let queued = packing::frames_pending(&local.backlog, room);
+        let mut has_safe = false;
         let post_token = self.state.visit(local, &mut token, queued, |local| {
             let mut draft = packing::fill(&mut local.backlog, &mut local.frame_buffer, room)?;
             draft.safe &= !planted!(local.config.plant, SafeAsAgreed);
+            has_safe |= draft.safe;
             Some(draft)
         });
-        let may_hold = may_hold && self.state.sent_last(&token) && self.state.may_hold();
+        let may_hold =
+            keep == Keep::IfIdle && self.state.sent_last(&token) && self.state.may_hold();
         if self.state.is_alone() {
             self.pass_to_self(local, now, &token);
         } else if may_hold && local.backlog.is_empty_now() {
             local.timers.arm(Timer::Hold, now + self.state.hold(&local.config.timing));
             self.held = Some(HeldToken::Idle(token));
+        } else if keep == Keep::Briefly && !has_safe && local.backlog.is_empty_now() {
+            local.timers.arm(Timer::Hold, now + local.config.timing.retransmit / 2);
+            self.held = Some(HeldToken::Lingering(token));
         } else {
             self.pacing.pass(now);
             self.state.forward(local, now, &token);
@@ -261,7 +283,10 @@ impl Operational {
             return;
         }
         match self.held {
-            Some(HeldToken::Idle(_)) => self.on_hold(local, now),
+            Some(HeldToken::Idle(_)) if self.state.is_idle() => {
+                self.visit_held(local, now, Keep::Briefly);
+            }
+            Some(HeldToken::Idle(_) | HeldToken::Lingering(_)) => self.on_hold(local, now),
             None if self.state.is_idle() && !self.hold_cancel_sent => {
                 self.hold_cancel_sent = true;
                 let cancel = Signal::HoldCancel(self.state.ring);
@@ -274,9 +299,15 @@ impl Operational {
 
     /// Releases a held token, because its time is over or there is work.
     pub(crate) fn on_hold(&mut self, local: &mut Local, now: Instant) {
+        self.visit_held(local, now, Keep::Never);
+    }
+
+    fn visit_held(&mut self, local: &mut Local, now: Instant, keep: Keep) {
         local.timers.disarm(Timer::Hold);
-        if let Some(HeldToken::Idle(token) | HeldToken::Resting(token)) = self.held.take() {
-            self.take_turn(local, now, token, false);
+        if let Some(held) = self.held.take() {
+            let (HeldToken::Idle(token) | HeldToken::Resting(token) | HeldToken::Lingering(token)) =
+                held;
+            self.take_turn(local, now, token, keep);
         }
     }
 
@@ -402,7 +433,8 @@ impl Operational {
             return Gather::enter(local, now, old, Cause::Joining(joining), &better);
         }
         if !self.is_member(from) && !heard.contains(&local.me()) {
-            let at = now + local.short_delay();
+            let crowd = BEACON_DELAY_PER_MEMBER * excess_members(&self.state);
+            let at = now + local.short_delay() + crowd.min(local.config.timing.beacon);
             local.arm_sooner(Timer::Beacon, at);
         } else if local.peers.has_non_members(now, &self.state.members) {
             let at = now + local.config.timing.beacon;
@@ -460,6 +492,11 @@ impl Operational {
         let old = self.leave_ring(local, now, cause);
         Gather::enter(local, now, old, cause, &NodeSet::new())
     }
+}
+
+/// Number of members above `SMALL_RING`.
+fn excess_members(state: &RingState) -> u32 {
+    u32::try_from(state.members.len().saturating_sub(SMALL_RING)).unwrap_or(u32::MAX)
 }
 
 /// Payload size of new frames in bytes. If a frame has to be recovered, it must fit into a frame of

@@ -13,6 +13,8 @@ use crate::ids::Seq;
 use crate::output::{Destination, Event, Message};
 use crate::wire::KIND_TOKEN;
 
+mod latency;
+mod relays;
 mod timeouts;
 
 const DELAY: Duration = Duration::from_micros(100);

@@ -208,8 +208,9 @@ impl Node {
         let Some(links) = &mut self.links else { return Vec::new() };
         links.set_time(local);
         if (links.tick(local) || installed)
-            && let Some(stack) = &self.stack
+            && let Some(stack) = &mut self.stack
         {
+            stack.expect_relays();
             links.set_relay_peers(stack.relay_peers(local));
         }
         let Some(mut post) = self.post(now) else { return Vec::new() };

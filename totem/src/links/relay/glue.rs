@@ -94,6 +94,12 @@ impl Links {
         if !matches!(packet.first(), Some(&(KIND_JOIN | KIND_BEACON))) {
             return;
         }
+        // The lists of nodes matter only to a cluster that relays, and are long in one that does
+        // not.
+        if self.relay.known.is_empty() {
+            self.relay.outdated = true;
+            return;
+        }
         match Packet::decode(packet) {
             Ok(Packet::Join(join)) => {
                 self.relay.note_join(self.now, from);
@@ -128,7 +134,7 @@ impl Links {
             self.relay.pending.note_token(self.now, node, packet);
         }
         if fallback {
-            self.relay.note_fallback(self.now, packet);
+            self.relay.note_fallback(self.now, node, packet);
             if self.relay.repeats.is_repeated(node, packet) {
                 self.doubt(node);
                 self.relay.repeats.forget_copy();

@@ -17,8 +17,11 @@ use crate::seal::OVERHEAD;
 /// The ring replies to a token, or to a request for it, within this time unless packets are lost.
 const OVERDUE: Duration = Duration::from_millis(8);
 
-/// Random losses rarely stop a token for this long.
-const STALLED: Duration = Duration::from_millis(200);
+/// Random losses rarely stop a token for this long after its first retransmission.
+const STALLED: Duration = Duration::from_millis(20);
+
+/// The same in larger clusters, where a rotation on busy hosts takes longer.
+const LARGE_RING_STALLED: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
 pub(super) struct Pending {
@@ -27,6 +30,8 @@ pub(super) struct Pending {
     token: Vec<u8>,
     /// When the token was sent for the first time.
     sent: Instant,
+    /// When the token was retransmitted for the first time.
+    resent: Option<Instant>,
     /// The token has been retransmitted for `STALLED`.
     stalled: bool,
     /// Request for the token of an idle ring, until this node passes the token on.
@@ -40,6 +45,7 @@ impl Pending {
             to: None,
             token: Vec::new(),
             sent: Instant::ORIGIN,
+            resent: None,
             stalled: false,
             hold_cancel: Vec::new(),
             requested: Instant::ORIGIN,
@@ -51,7 +57,7 @@ impl Pending {
         if self.token == packet {
             return;
         }
-        (self.to, self.sent, self.stalled) = (Some(node), now, false);
+        (self.to, self.sent, self.resent, self.stalled) = (Some(node), now, None, false);
         self.hold_cancel.clear();
         self.token.clear();
         self.token.extend_from_slice(packet);
@@ -74,9 +80,12 @@ impl Pending {
         now.since(self.sent) >= OVERDUE && self.token == packet
     }
 
-    /// Whether this is the first retransmission of the last token after `STALLED`.
-    fn begins_stall(&mut self, now: Instant, packet: &[u8]) -> bool {
-        let is_stalled = now.since(self.sent) >= STALLED && self.token == packet;
+    /// Whether this is the first retransmission of the last token after the time `limit`.
+    fn begins_stall(&mut self, now: Instant, packet: &[u8], limit: Duration) -> bool {
+        if self.token != packet || now == self.sent {
+            return false;
+        }
+        let is_stalled = now.since(*self.resent.get_or_insert(now)) >= limit;
         is_stalled && !core::mem::replace(&mut self.stalled, true)
     }
 }
@@ -128,14 +137,18 @@ impl Relay {
     }
 
     /// A packet is sent to the data port of a node. If there are broken paths already, a single
-    /// late token is a reason to check them again. Earlier false alarms do not postpone the check
-    /// of a stalled ring until the token timeout.
-    pub(super) fn note_fallback(&mut self, now: Instant, packet: &[u8]) {
-        if self.pending.begins_stall(now, packet) {
+    /// late token is a reason to check them again. A small cluster also floods it. Earlier false
+    /// alarms do not postpone the check of a stalled ring.
+    pub(super) fn note_fallback(&mut self, now: Instant, node: NodeId, packet: &[u8]) {
+        let limit = if self.is_tiny() { STALLED } else { LARGE_RING_STALLED };
+        if self.pending.begins_stall(now, packet, limit) {
             self.check.reset_backoff(now);
         }
         if !self.broken.is_empty() && self.pending.is_overdue(now, packet) {
             self.check.request_urgently(now);
+            if self.is_tiny() {
+                self.doubt(now, node);
+            }
         }
     }
 }

@@ -56,7 +56,7 @@ impl Relay {
                 }
                 return;
             }
-            Some(&KIND_FRAME) if !self.floods_frames() => {
+            Some(&KIND_FRAME) if !self.is_tiny() => {
                 self.send_routed(&receivers, packet, actions);
                 return;
             }
@@ -94,7 +94,7 @@ impl Relay {
             return;
         }
         self.check.request_urgently(now);
-        if !self.floods_frames() {
+        if !self.is_tiny() {
             let receivers = self.broken.keys().copied().collect();
             self.send_routed(&receivers, frame, actions);
         } else if !self.broken.is_empty() || !self.check.is_postponed(now) {
@@ -102,9 +102,10 @@ impl Relay {
         }
     }
 
-    /// Whether retransmitted frames are flooded. Larger clusters wait for the routes, because a
-    /// flood for each lost frame would overload busy hosts when a network fails.
-    fn floods_frames(&self) -> bool {
+    /// Whether the cluster is so small that retransmitted frames are flooded. Larger ones wait for
+    /// the routes, because a flood for each lost frame would overload busy hosts when a network
+    /// fails.
+    pub(super) fn is_tiny(&self) -> bool {
         self.peers.able.len() < TINY_CLUSTER
     }
 

@@ -215,10 +215,12 @@ fn a_node_that_starts_to_gather_ends_the_backoff() {
 fn a_stalled_token_ends_the_backoff() {
     let (mut relay, token) = (after_false_alarms(), [KIND_TOKEN, 1]);
     relay.pending.note_token(at(2_600), node(2), &token);
-    relay.note_fallback(at(2_700), &token);
-    assert!(relay.due() > Some(at(3_000)), "a few lost copies are no stall");
-    relay.note_fallback(at(2_800), &token);
-    assert_eq!(relay.due(), Some(at(2_800)));
+    for now in [2_600, 2_660, 2_670] {
+        relay.note_fallback(at(now), node(2), &token);
+    }
+    assert!(relay.due() > Some(at(3_000)), "a held token and a few lost copies are no stall");
+    relay.note_fallback(at(2_680), node(2), &token);
+    assert_eq!(relay.due(), Some(at(2_680)));
 }
 
 /// A path may fail just after a node has joined.

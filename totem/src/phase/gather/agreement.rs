@@ -56,9 +56,11 @@ impl Gather {
         }
         if now >= self.settled_at(local) {
             let chosen = self.choose(local, now, &rest);
-            for &node in rest.difference(&chosen) {
-                local.note_evidence(node, Evidence::Unreachable);
-                failed.insert(node);
+            if chosen != rest && !self.awaits_relays(local, now, &rest) {
+                for &node in rest.difference(&chosen) {
+                    local.note_evidence(node, Evidence::Unreachable);
+                    failed.insert(node);
+                }
             }
         }
         self.failed = failed;
@@ -137,7 +139,8 @@ impl Gather {
             self.silence_deadline(local, node).max(falls_silent.unwrap_or(self.entered))
         });
         let fixed = [self.settled_at(local), self.last_resort_at(local)];
-        let fixed = fixed.into_iter().chain(local.disk_deadline());
+        let relays = local.expects_relays.then(|| self.relay_deadline(local));
+        let fixed = fixed.into_iter().chain(relays).chain(local.disk_deadline());
         let next = silent.chain(fixed).filter(|&at| at > now).min();
         next.unwrap_or(now + local.settle_time())
     }
