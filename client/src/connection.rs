@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 use bytes::BytesMut;
 use prost::Message;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::net::sockopt::set_socket_send_buffer_size;
 use rustix::net::{SendAncillaryBuffer, SendFlags, Shutdown, sendmsg, shutdown};
 
 use self::replies::match_reply;
@@ -54,6 +55,10 @@ const MAX_IO_SLICES: usize = 1024;
 
 /// Typical size in bytes of a frame before its last field.
 const HEADER_CAPACITY: usize = 32;
+
+/// Requested size in bytes of the socket's send buffer, so that a client can keep sending for a
+/// rotation of the token. The kernel limits it to `net.core.wmem_max`.
+const SEND_BUFFER: usize = 512 << 10;
 
 /// Size in bytes of one read.
 const READ_SIZE: usize = 64 << 10;
@@ -98,6 +103,8 @@ impl Connection {
     ) -> Result<Self, Error> {
         let stream = UnixStream::connect(socket).map_err(|why| cannot_connect(socket, why))?;
         stream.set_nonblocking(true)?;
+        // The default size works as well.
+        let _ = set_socket_send_buffer_size(&stream, SEND_BUFFER);
         let mut connection = Self {
             stream,
             decoder: Decoder::new(frame::MAX_FRAME),

@@ -12,6 +12,7 @@ pub(crate) mod directory;
 mod directory_updates;
 pub mod disk;
 pub mod event;
+mod heap;
 pub mod logging;
 mod lookup;
 pub mod ready;
@@ -58,10 +59,10 @@ const OWN: SessionId = SessionId(u64::MAX - 1);
 const BATCHES: usize = 4;
 
 /// Longest delay of client requests while the ring waits for the token.
-const MAX_IDLE_WAIT: Duration = Duration::from_micros(500);
+const MAX_IDLE_WAIT: Duration = Duration::from_millis(1);
 
 /// Maximum number of client requests served after each look at the network.
-const REQUESTS: usize = 64;
+const REQUESTS: usize = 256;
 
 /// Time for programs to read the last replies.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -125,6 +126,8 @@ impl End {
 impl Shell {
     /// Runs the node until it ends. Returns the socket for programs if the node starts again.
     pub async fn run(mut self) -> (End, Option<ListeningSocket>) {
+        heap::keep_free_memory();
+        self.stack.expect_relays();
         self.readiness.ready();
         self.sources.directory.set_pace(self.follower.pace());
         let now = self.clock.now();
@@ -149,6 +152,14 @@ impl Shell {
     /// Delays client requests for a moment while messages wait for the token. Each further message
     /// would wake this thread, and none would be sent sooner.
     async fn wait_for_packets(&mut self) {
+        if self.stack.token_delay().is_none() {
+            return;
+        }
+        self.sources.read_requests().await;
+        if self.clients().await >= REQUESTS / 2 {
+            // Further requests may wait in the sockets.
+            return;
+        }
         let Some(span) = self.stack.token_delay() else { return };
         let left = self.sources.alarm.left(self.clock.now()).unwrap_or(MAX_IDLE_WAIT);
         self.sources.wait_for_packets(span.min(left).min(MAX_IDLE_WAIT)).await;
@@ -303,12 +314,19 @@ impl Shell {
         }
     }
 
-    /// Serves client requests that are already waiting.
-    async fn clients(&mut self) {
-        for _ in 0..REQUESTS {
-            let Some(incoming) = self.sources.client().await else { return };
-            self.client(incoming);
+    /// Serves client requests that are already waiting. Returns their number.
+    async fn clients(&mut self) -> usize {
+        let Some(first) = self.sources.client().await else { return 0 };
+        let (now, mut served) = (self.clock.now(), 1);
+        self.request(now, first);
+        while served < REQUESTS
+            && let Some(incoming) = self.sources.client().await
+        {
+            self.request(now, incoming);
+            served += 1;
         }
+        self.drain(now);
+        served
     }
 
     /// Serves programs whose messages waited for room on the ring.
@@ -327,6 +345,12 @@ impl Shell {
 
     fn client(&mut self, incoming: Incoming) {
         let now = self.clock.now();
+        self.request(now, incoming);
+        self.drain(now);
+    }
+
+    /// Serves a request of a client. The caller must call [`Shell::drain`] after the last one.
+    fn request(&mut self, now: Instant, incoming: Incoming) {
         match incoming {
             Incoming::Command { request, command } => {
                 if command.shows_connections() || self.stack.lacks_session(request.session) {
@@ -342,7 +366,8 @@ impl Shell {
             // Delayed multicasts resume like those that waited for the ring.
             Incoming::CaughtUp => {}
         }
-        self.drain(now);
+        // The reply decides whether later requests of this client have to wait.
+        self.execute(now);
     }
 
     fn input(&mut self, now: Instant, input: Input) {
@@ -411,10 +436,24 @@ impl Shell {
         due
     }
 
-    /// Executes all pending effects of the stack, in order.
+    /// Executes all pending effects of the stack, sends the collected frames and sets the alarm.
     fn drain(&mut self, now: Instant) {
-        self.sources.net.begin(now);
         self.rotate(now);
+        loop {
+            let (ring, paths) = (self.execute(now), self.maintain_paths(now));
+            if !self.sources.net.take_judged() {
+                let deadlines = [ring, self.rotation.deadline(), Some(paths)];
+                return self.sources.alarm.set(deadlines.into_iter().flatten().min());
+            }
+            self.sources.net.set_relay_peers(self.stack.relay_peers(now));
+            self.stack.update_links(now, link_reports(&self.sources.net));
+            self.sources.names.doubt(&self.sources.net.silent());
+        }
+    }
+
+    /// Executes all pending effects of the stack, in order. Returns its next deadline.
+    fn execute(&mut self, now: Instant) -> Option<Instant> {
+        self.sources.net.begin(now);
         loop {
             match self.stack.poll() {
                 Effect::Send { to, packet } => self.sources.net.send(to, &packet),
@@ -443,20 +482,7 @@ impl Shell {
                 Effect::Debug(on) => self.logging.set_debug(on),
                 Effect::Admit(admitted) => self.sources.ipc.admit(&admitted),
                 Effect::Exit(exit) => self.end = Some(End::of(exit)),
-                Effect::Wait(deadline) => {
-                    let ways = self.maintain_paths(now);
-                    if self.sources.net.take_judged() {
-                        self.sources.net.set_relay_peers(self.stack.relay_peers(now));
-                        self.stack.update_links(now, link_reports(&self.sources.net));
-                        self.sources.names.doubt(&self.sources.net.silent());
-                        continue;
-                    }
-                    let ring = deadline.map(|deadline| deadline.at);
-                    let keys = self.rotation.deadline();
-                    let earliest = [ring, keys, Some(ways)].into_iter().flatten().min();
-                    self.sources.alarm.set(earliest);
-                    return;
-                }
+                Effect::Wait(deadline) => return deadline.map(|deadline| deadline.at),
             }
         }
     }

@@ -9,6 +9,7 @@ use std::os::unix::net;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rustix::net::sockopt::set_socket_send_buffer_size;
 use rustix::rand::{GetRandomFlags, getrandom};
 use thiserror::Error;
 use tokio::net::{UnixListener, UnixStream};
@@ -26,6 +27,10 @@ const MODE: u32 = 0o666;
 
 /// Retry delay after the system refused to accept a connection.
 const RETRY: Duration = Duration::from_secs(1);
+
+/// Requested size in bytes of the send buffer for a program that may send messages: it holds the
+/// notices of a whole rotation. The kernel limits it to `net.core.wmem_max`.
+const SEND_BUFFER: usize = 512 << 10;
 
 /// Why the socket could not be opened.
 #[derive(Debug, Error)]
@@ -157,6 +162,10 @@ impl Listener {
             }
         };
         debug!(target: "ipc", "session {}: {peer}, permitted: {permitted}", session.0);
+        if permitted {
+            // The default size works as well.
+            let _ = set_socket_send_buffer_size(&stream, SEND_BUFFER);
+        }
         let properties = SessionProperties { session, peer, permitted, key, limits: self.limits };
         let (task, queue) = session::open(stream, properties, events.clone());
         // The arrival is reported before any event of the session. If there is no receiver any

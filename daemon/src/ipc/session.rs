@@ -336,6 +336,12 @@ impl Session {
                 // otherwise.
                 let next = if size < room { room / 2 } else { room * 2 };
                 self.room = if lacks < LARGE { next.clamp(SIP, BATCH) } else { SIP };
+                if size < room {
+                    // The socket is empty. Further reads would follow a busy client message by
+                    // message.
+                    let empty = || Err::<(), _>(io::ErrorKind::WouldBlock.into());
+                    let _ = self.stream.try_io(Interest::READABLE, empty);
+                }
                 Ok(())
             }
             Err(why) if why.kind() == io::ErrorKind::WouldBlock => Ok(()),

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use tokio::task::yield_now;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::alarm::Alarm;
@@ -17,6 +18,10 @@ use super::reload::Reload;
 use super::signals::Signals;
 use crate::ipc::{Incoming, Ipc};
 use crate::net::Net;
+
+/// Turns of the runtime until the client sessions have read their sockets: it polls for readiness
+/// in the first one, and the sessions read in the second.
+const TURNS_TO_READ: usize = 2;
 
 /// Everything that can wake the main loop.
 #[derive(Debug)]
@@ -81,11 +86,16 @@ impl Sources {
         }
     }
 
-    /// Waits for packets only, for at most `span`, unless a client request is already pending. This
-    /// batches requests: a client that sends one message after the other would otherwise wake this
-    /// thread for each. Requests that arrive in the meantime are available afterwards.
+    /// Lets the client sessions read their sockets, unless a request is already pending.
+    pub async fn read_requests(&self) {
+        read_requests(&self.ipc).await;
+    }
+
+    /// Sends pending replies, and waits for packets only, for at most `span`. This batches
+    /// requests: a client that sends one message after the other would otherwise wake this thread
+    /// for each. Requests that arrive in the meantime are available afterwards.
     pub async fn wait_for_packets(&mut self, span: Duration) {
-        wait_for_packets(&self.net, &self.ipc, span).await;
+        wait_for_packets(&self.net, span).await;
     }
 
     /// Returns a client request if one is already pending.
@@ -99,20 +109,20 @@ impl Sources {
 }
 
 /// Implementation of [`Sources::wait_for_packets`].
-async fn wait_for_packets(net: &Net, ipc: &Ipc, span: Duration) {
-    listen(ipc).await;
-    if ipc.is_idle() {
-        net.wait(span);
-        listen(ipc).await;
+async fn wait_for_packets(net: &Net, span: Duration) {
+    yield_now().await;
+    net.wait(span);
+    // A pending request does not show that the sessions have read the later ones.
+    for _ in 0..TURNS_TO_READ {
+        yield_now().await;
     }
 }
 
-/// Lets the client sessions read their sockets. That takes two turns of the runtime: it polls for
-/// readiness in the first one, and the sessions read in the second.
-async fn listen(ipc: &Ipc) {
-    for _ in 0..2 {
+/// Implementation of [`Sources::read_requests`].
+async fn read_requests(ipc: &Ipc) {
+    for _ in 0..TURNS_TO_READ {
         if ipc.is_idle() {
-            tokio::task::yield_now().await;
+            yield_now().await;
         }
     }
 }

@@ -1,4 +1,4 @@
-use std::io::Write;
+use std::io::{Read, Write};
 use std::time::Instant;
 
 use client::proto::{self, request};
@@ -8,6 +8,7 @@ use super::*;
 use crate::ipc::tests::{Dir, Program, command, settings};
 use crate::net::tests::nodes;
 use crate::stack::command::Command;
+use crate::stack::effect::Reply;
 
 /// Timeout that only a failing test reaches.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -49,22 +50,32 @@ async fn a_wait_without_packets_or_requests_lasts_its_full_time() {
     let ([_first, second], ipc) = all(21_485, &dir);
     let span = Duration::from_millis(20);
     let began = Instant::now();
-    wait_for_packets(&second, &ipc, span).await;
+    wait_for_packets(&second, span).await;
     assert!(began.elapsed() >= span, "{:?}", began.elapsed());
     assert!(ipc.is_idle());
 }
 
 #[tokio::test]
-async fn a_pending_request_ends_the_wait() {
+async fn a_reply_is_sent_before_the_wait() {
     let dir = Dir::new();
-    let ([_first, second], mut ipc) = all(21_495, &dir);
+    let ([mut first, second], mut ipc) = all(21_495, &dir);
     let mut program = greet(&dir, &mut ipc).await;
     program.ask(1, status()).await;
-    let began = Instant::now();
-    wait_for_packets(&second, &ipc, TIMEOUT).await;
-    assert!(began.elapsed() < TIMEOUT / 2, "{:?}", began.elapsed());
+    read_requests(&ipc).await;
     assert!(!ipc.is_idle());
-    assert_eq!(command(&mut ipc).await.1, Command::Status);
+    let (request, _) = command(&mut ipc).await;
+    ipc.reply(request, &Reply::Done);
+    let (mut stream, began) = (program.into_stream(), Instant::now());
+    let others = std::thread::spawn(move || {
+        stream.set_nonblocking(false).unwrap();
+        stream.read_exact(&mut [0]).unwrap();
+        first.send(Destination::Everyone, b"the reply is here");
+        first.flush();
+        (stream, first)
+    });
+    wait_for_packets(&second, TIMEOUT).await;
+    assert!(began.elapsed() < TIMEOUT / 2, "{:?}", began.elapsed());
+    drop(others.join().unwrap());
 }
 
 #[tokio::test]
@@ -83,7 +94,7 @@ async fn a_request_during_the_wait_is_read_when_a_packet_ends_it() {
         first.flush();
         (stream, first)
     });
-    wait_for_packets(&second, &ipc, TIMEOUT).await;
+    wait_for_packets(&second, TIMEOUT).await;
     assert!(began.elapsed() < TIMEOUT / 2, "{:?}", began.elapsed());
     assert!(!ipc.is_idle());
     assert_eq!(command(&mut ipc).await.1, Command::Status);
