@@ -30,6 +30,10 @@ pub use self::tools::Tools;
 /// Time that a daemon has to stop before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Maximum size of a cluster with real-time priority. The daemons of a larger one would leave no
+/// processor time for anything else on this machine.
+const MAX_REALTIME: usize = 16;
+
 /// Waits for a line on standard input, then executes its arguments.
 const GATED: &str = "read -r go && exec \"$@\"";
 
@@ -160,6 +164,7 @@ impl<'a> RaceCluster<'a> {
         command
             .args(["-c", GATED, "sh"])
             .arg(program)
+            .args(self.is_large().then_some("--no-realtime"))
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(log)
@@ -253,12 +258,13 @@ impl<'a> RaceCluster<'a> {
     /// # Errors
     /// The program does not start, or the daemon is not ready in time.
     pub fn sender(&self, host: usize, load: &Load) -> Result<Process, String> {
+        let manner = SendMode { ordinary: load.manner.ordinary || self.is_large(), ..load.manner };
         if self.start.engine != Engine::Clusterd {
-            return self.spawn(host, self.peer(host, load.manner, &load.words(host, self.len()))?);
+            return self.spawn(host, self.peer(host, manner, &load.words(host, self.len()))?);
         }
         let home = self.home(host).ok_or("no such host")?;
         watch::reach(&home.socket()).map_err(|why| self.explain(&why.to_string()))?;
-        let mut command = at(load.manner)(self.site.clusterd());
+        let mut command = at(manner)(self.site.clusterd());
         command.args(load.own_words()).arg("--run-dir").arg(home.dir());
         self.spawn(host, command)
     }
@@ -293,10 +299,14 @@ impl<'a> RaceCluster<'a> {
         self.spawn(host, command)
     }
 
+    const fn is_large(&self) -> bool {
+        self.start.nodes > MAX_REALTIME
+    }
+
     /// Programs have real-time priority only if the daemons have it.
     #[must_use]
     pub fn writer_mode(&self) -> SendMode {
-        SendMode { ordinary: self.len() > corosync::MAX_REALTIME, ..SendMode::default() }
+        SendMode { ordinary: self.is_large(), ..SendMode::default() }
     }
 
     /// The C client for the daemon on a host.

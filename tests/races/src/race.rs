@@ -3,7 +3,6 @@
 //! The daemons take turns: each round has one run of every daemon, because the other load of the
 //! machine changes over time.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::engine::{Engine, RaceCluster, Start, Tools};
@@ -40,11 +39,7 @@ pub struct Plan {
     pub mtu: u32,
 }
 
-/// Messages per second of one sender, by daemon and message size. The latency benchmark uses half
-/// of it.
-type Speeds = BTreeMap<(Engine, usize), u64>;
-
-/// Throughput and latency: throughput for each size with one sender and with all, then latency at
+/// Throughput and latency: throughput for each size with one sender and with all, and latency at
 /// 100 messages per second and at half of the maximum rate of one sender.
 ///
 /// # Errors
@@ -54,11 +49,10 @@ pub fn speed(plan: &Plan, journal: &mut Journal) -> Result<(), String> {
         let site = TestHosts::new(nodes, plan.mtu)?;
         let tools = Tools::find(&site, &plan.engines)?;
         for _ in 0..plan.rounds {
-            let mut speeds = Speeds::new();
             for &engine in &plan.engines {
                 let start = Start { engine, nodes, token: None };
-                let ran = stand(&site, &tools, start)
-                    .and_then(|team| speeds_of(plan, &team, &mut speeds, journal));
+                let ran =
+                    stand(&site, &tools, start).and_then(|team| speeds_of(plan, &team, journal));
                 journal.failures.extend(ran.err());
             }
         }
@@ -77,30 +71,23 @@ fn stand<'a>(
     Ok(team)
 }
 
-fn speeds_of(
-    plan: &Plan,
-    team: &RaceCluster<'_>,
-    speeds: &mut Speeds,
-    journal: &mut Journal,
-) -> Result<(), String> {
-    let (Start { engine, nodes, .. }, manner) = (team.start(), SendMode::default());
+fn speeds_of(plan: &Plan, team: &RaceCluster<'_>, journal: &mut Journal) -> Result<(), String> {
+    let (length, manner) = (plan.length, SendMode::default());
+    let mut run = |what, size, rate, senders| {
+        note(what, team, Load { size, rate, senders, length, manner }, plan.mtu, journal)
+    };
+    let latency_size = plan.sizes.iter().copied().find(|&size| size >= 1024);
+    let mut half = None;
+    run("latency", 1024, 100, 1)?;
     for &size in &plan.sizes {
-        for senders in [1, nodes] {
-            let load = Load { size, rate: 0, senders, length: plan.length, manner };
-            if let Some(outcome) = note("throughput", team, load, plan.mtu, journal)?
-                && senders == 1
-            {
-                speeds.insert((engine, size), outcome.messages);
-            }
-        }
+        let outcome = run("throughput", size, 0, 1)?.filter(|_| Some(size) == latency_size);
+        half = outcome.map(|outcome| (outcome.messages / 2).max(1)).or(half);
     }
-    let half = |size| speeds.get(&(engine, size)).map(|speed| (speed / 2).max(1));
-    let size = plan.sizes.iter().copied().find(|&size| size >= 1024).unwrap_or(1024);
-    for rate in [Some(100), half(size)].into_iter().flatten() {
-        let load = Load { size: size.min(1024), rate, senders: 1, length: plan.length, manner };
-        note("latency", team, load, plan.mtu, journal)?;
+    if let Some(rate) = half {
+        run("latency", 1024, rate, 1)?;
     }
-    Ok(())
+    // This comes last, because a large cluster delivers the queued messages for a minute.
+    plan.sizes.iter().try_for_each(|&size| run("throughput", size, 0, team.len()).map(drop))
 }
 
 /// Runs a load and records the result; `None` if it failed, which is recorded too.

@@ -19,9 +19,12 @@ mod rows;
 /// The daemon that all results are compared with.
 const BASE: &str = "corosync-aes256";
 
+/// The last release of `clusterd`.
+const FORMER: &str = "clusterd-former";
+
 /// Order of the daemons in tables.
-const ENGINES: [&str; 5] =
-    ["clusterd-cpg", "clusterd", "corosync-aes256", "corosync-plain", "corosync-udpu"];
+const ENGINES: [&str; 6] =
+    ["clusterd-cpg", "clusterd", FORMER, BASE, "corosync-plain", "corosync-udpu"];
 
 /// Formats the table of faults in `docs/speed.md`.
 ///
@@ -113,7 +116,8 @@ impl Report<'_> {
         self.line(
             "Made by `bench report` from the records of `bench race`; see `docs/speed.md` for \
              how to run both. Hosts are network namespaces on one bridge of one machine. Engines \
-             take turns within a run; figures are medians, of the host where they were worst. \
+             take turns within a run; figures are medians, of the host where they were worst, with \
+             the span of several runs in parentheses. `clusterd-former` is the last release. \
              clusterd always encrypts. The generator of `clusterd` is a program of its client \
              library, that of the others one C program over `libcpg.so.4`.\n",
         );
@@ -142,11 +146,11 @@ impl Report<'_> {
         table += &"---|".repeat(engines.len() + 1);
         table.push('\n');
         for (name, key) in keys {
-            let figures: Vec<Option<f64>> = engines.iter().map(|engine| of(engine, key)).collect();
-            if figures.iter().all(Option::is_none) {
+            if engines.iter().all(|engine| of(engine, key).is_none()) {
                 continue;
             }
-            let cells: Vec<String> = figures.into_iter().map(cell).collect();
+            let cells: Vec<String> =
+                engines.iter().map(|engine| self.spread(engine, key, figure)).collect();
             let ours = ENGINES.into_iter().take(2).find_map(|engine| of(engine, key));
             let ratio = ours.zip(of(BASE, key)).filter(|(_, base)| *base > 0.0);
             let ratio = ratio.map(|(ours, base)| format!("{:.2}", ours / base));
@@ -209,16 +213,22 @@ impl Report<'_> {
              its way.\n",
         );
         let sizes = self.rows.values("ordinary", "size");
-        let mut table =
-            "| MB/s | ours | Corosync, aes256 | ratio |\n|---|---|---|---|\n".to_owned();
+        let figure = Figure::new("ordinary", "megabytes_per_second", 1.0);
+        let mut table = "| MB/s | ours | last release | Corosync, aes256 | ratio to the last \
+                         release | ratio |\n|---|---|---|---|---|---|\n"
+            .to_owned();
         for n in self.rows.values("ordinary", "nodes") {
             for size in &sizes {
                 for (who, senders) in [("one", "1"), ("all", n.as_str())] {
                     let key = bars::key(&[("nodes", &n), ("size", size), ("senders", senders)]);
-                    let [ours, theirs] = [ENGINES[0], BASE].map(|engine| self.spread(engine, &key));
-                    let ratio = bars::ratio(&self.rows, "ordinary", &key, "megabytes_per_second");
-                    let ratio = cell(ratio);
-                    writeln!(table, "| {n} nodes, {size} B, {who} | {ours} | {theirs} | {ratio} |")
+                    let spreads =
+                        [ENGINES[0], FORMER, BASE].map(|it| self.spread(it, &key, &figure));
+                    let of = |engine| self.rows.median(figure.bench, engine, &key, figure.field);
+                    let ratios = [FORMER, BASE].map(|other| {
+                        cell(of(ENGINES[0]).zip(of(other)).map(|(ours, theirs)| ours / theirs))
+                    });
+                    let (spreads, ratios) = (spreads.join(" | "), ratios.join(" | "));
+                    writeln!(table, "| {n} nodes, {size} B, {who} | {spreads} | {ratios} |")
                         .expect("writing to a string cannot fail");
                 }
             }
@@ -226,15 +236,18 @@ impl Report<'_> {
         self.line(&table);
     }
 
-    /// Throughput with normal priority: median, minimum and maximum.
-    fn spread(&self, engine: &str, key: &[(&str, String)]) -> String {
+    /// Median of the runs of a daemon, with minimum and maximum if they differ.
+    fn spread(&self, engine: &str, key: &[(&str, String)], figure: &Figure<'_>) -> String {
+        let Figure { bench, field, unit } = *figure;
         let mut key = key.to_vec();
         key.push(("engine", engine.to_owned()));
-        let median = self.rows.median_of("ordinary", &key, "megabytes_per_second");
-        let Some((least, most)) = self.rows.range("ordinary", &key, "megabytes_per_second") else {
-            return String::new();
-        };
-        format!("{} ({}–{})", cell(median), cell(Some(least)), cell(Some(most)))
+        let median = cell(self.rows.median_of(bench, &key, field).map(|median| median / unit));
+        match self.rows.range(bench, &key, field) {
+            Some((min, max)) if min < max => {
+                format!("{median} ({}–{})", cell(Some(min / unit)), cell(Some(max / unit)))
+            }
+            Some(_) | None => median,
+        }
     }
 
     fn plot_speed(&mut self, nodes: &str, sizes: &[String]) -> Result<(), String> {
@@ -284,6 +297,7 @@ impl Report<'_> {
         ] {
             self.table(head, &keys, &Figure::new("latency", field, MICRO));
         }
+        self.table("processors used", &keys, &Figure::new("latency", "cpus", 1.0));
     }
 
     fn loss(&mut self) {

@@ -11,8 +11,8 @@ use std::collections::BinaryHeap;
 use bytes::Bytes;
 use totem::wire::Packet;
 use totem::{
-    Config, Destination, Event, Identity, Input, Instant, Kind, Limits, NodeId, NodeSet, Output,
-    Ring, RingSeq, Timing,
+    Config, Destination, Event, Guarantee, Identity, Input, Instant, Kind, Lane, Limits, NodeId,
+    NodeSet, Output, Ring, RingSeq, Timing,
 };
 
 use lab::record::{Journal, Record};
@@ -29,6 +29,13 @@ const DISK: Duration = Duration::from_millis(1);
 /// Nodes start within this period, in nanoseconds.
 const START_PERIOD: u64 = 50_000_000;
 
+/// Interval between the starts of nodes that return to a running cluster.
+const RETURN_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Messages of each node in the busy second, and their size in bytes.
+const MESSAGES: u32 = 50;
+const MESSAGE_SIZE: usize = 1024;
+
 /// Maximum virtual time for a membership change.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -41,6 +48,7 @@ type Entry = Reverse<(Instant, u64, usize, usize)>;
 #[derive(Debug)]
 enum EventKind {
     Start,
+    Send,
     Arrive(NodeId, Bytes),
     Alarm(Instant),
     Stored(RingSeq),
@@ -50,6 +58,8 @@ enum EventKind {
 struct Node {
     id: NodeId,
     ring: Option<Ring>,
+    boot: u64,
+    stored: RingSeq,
     free: Instant,
     alarm: Option<Instant>,
     members: NodeSet,
@@ -60,7 +70,11 @@ struct Node {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 struct Traffic {
     packets: u64,
+    /// Packets that the nodes have processed, and messages that they have delivered.
+    received: u64,
+    delivered: u64,
     bytes: u64,
+    beacons: u64,
     joins: u64,
     largest_join: u64,
     commits: u64,
@@ -69,6 +83,8 @@ struct Traffic {
 
 struct Cluster {
     now: Instant,
+    /// Start of the measured period.
+    began: Instant,
     order: u64,
     heap: BinaryHeap<Entry>,
     plans: Vec<Option<EventKind>>,
@@ -77,7 +93,8 @@ struct Cluster {
     sent: Traffic,
 }
 
-/// Forms a cluster, lets it idle, and kills a node, for each of these cluster sizes.
+/// Simulates each of these cluster sizes: formation, an idle and a busy second, the loss of a node,
+/// and the return of a quarter of the nodes.
 ///
 /// # Errors
 /// The cluster does not form, or the results file cannot be written.
@@ -89,24 +106,16 @@ pub fn run(sizes: &[usize], journal: &mut Journal) -> Result<(), String> {
             continue;
         }
         let mut swarm = Cluster::new(count);
-        let all: NodeSet = swarm.nodes.iter().map(|node| node.id).collect();
-        swarm.until(&all)?;
-        swarm.note("form", Duration::ZERO, journal)?;
-        let began = swarm.now;
-        let rotations = |swarm: &Cluster| swarm.ring(0).map_or(0, |ring| ring.stats().tokens);
-        let before = rotations(&swarm);
-        swarm.go(began + Duration::from_secs(1));
-        let turns = rotations(&swarm).saturating_sub(before);
-        swarm.note("idle second", began.since(Instant::default()), journal)?;
-        let began = swarm.now;
-        let victim = swarm.nodes.len() - 1;
-        swarm.nodes[victim].ring = None;
-        let rest: NodeSet = all.iter().take(victim).copied().collect();
-        swarm.until(&rest)?;
-        swarm.note("lose one", began.since(Instant::default()), journal)?;
-        let mut record = Record::new("swarm-turns");
-        record.count("nodes", count).count("turns_per_idle_second", turns);
-        journal.note(&record)?;
+        swarm.until(count)?;
+        journal.note(&swarm.record("form"))?;
+        swarm.go(swarm.now + Duration::from_secs(1));
+        journal.note(&swarm.record("idle second"))?;
+        swarm.send_for_a_second();
+        journal.note(&swarm.record("busy second"))?;
+        swarm.kill_all_except(count - 1)?;
+        journal.note(&swarm.record("lose one"))?;
+        swarm.restart_a_quarter()?;
+        journal.note(&swarm.record("a quarter returns"))?;
     }
     Ok(())
 }
@@ -116,10 +125,12 @@ impl Cluster {
         let node = |index: usize| {
             let id = u32::try_from(index + 1).ok().and_then(NodeId::new).expect("a few nodes");
             let (free, members) = (Instant::default(), NodeSet::new());
-            Node { id, ring: None, free, alarm: None, members, rings: 0 }
+            let stored = RingSeq::new(0);
+            Node { id, ring: None, boot: 0, stored, free, alarm: None, members, rings: 0 }
         };
         let mut swarm = Self {
             now: Instant::default(),
+            began: Instant::default(),
             order: 0,
             heap: BinaryHeap::new(),
             plans: Vec::new(),
@@ -136,8 +147,35 @@ impl Cluster {
         swarm
     }
 
-    fn ring(&self, index: usize) -> Option<&Ring> {
-        self.nodes.get(index)?.ring.as_ref()
+    /// Every node sends at a steady rate, each at other instants.
+    fn send_for_a_second(&mut self) {
+        let (count, second) = (self.nodes.len(), Duration::from_secs(1));
+        let messages = MESSAGES * u32::try_from(count).expect("a few nodes");
+        for (message, node) in (0..messages).zip((0..count).rev().cycle()) {
+            self.plan(self.now + second / messages * message, node, EventKind::Send);
+        }
+        self.go(self.now + second);
+    }
+
+    /// Kills all nodes except the first `count`, and waits for the ring of the others.
+    fn kill_all_except(&mut self, count: usize) -> Result<(), String> {
+        self.nodes.iter_mut().skip(count).for_each(|node| node.ring = None);
+        self.until(count)
+    }
+
+    /// Kills a quarter of the nodes, and starts them one after the other. Only their return is
+    /// measured.
+    fn restart_a_quarter(&mut self) -> Result<(), String> {
+        let count = self.nodes.len();
+        let staying = count - count.div_ceil(4);
+        self.kill_all_except(staying)?;
+        self.go(self.now + Duration::from_secs(5));
+        self.record("down");
+        for (turn, node) in (0..).zip(staying..count) {
+            self.nodes[node].members.clear();
+            self.plan(self.now + RETURN_INTERVAL * turn, node, EventKind::Start);
+        }
+        self.until(count)
     }
 
     fn plan(&mut self, at: Instant, node: usize, what: EventKind) {
@@ -150,16 +188,14 @@ impl Cluster {
         self.heap.push(Reverse((at, self.order, node, place)));
     }
 
-    /// Runs until all of these nodes are on one ring.
-    fn until(&mut self, wanted: &NodeSet) -> Result<(), String> {
+    /// Runs until the first `count` nodes are on one ring.
+    fn until(&mut self, count: usize) -> Result<(), String> {
         let end = self.now + TIMEOUT;
-        let done = |swarm: &Self| {
-            let mut there = swarm.nodes.iter().filter(|node| wanted.contains(&node.id));
-            there.all(|node| node.members == *wanted)
-        };
+        let wanted: NodeSet = self.nodes.iter().take(count).map(|node| node.id).collect();
+        let done = |swarm: &Self| swarm.nodes.iter().take(count).all(|it| it.members == wanted);
         while !done(self) {
             if self.now >= end || !self.step() {
-                return Err(format!("{} nodes do not form one ring", wanted.len()));
+                return Err(format!("{count} nodes do not form one ring"));
             }
         }
         Ok(())
@@ -187,14 +223,27 @@ impl Cluster {
         }
         let input = match what {
             EventKind::Start => {
-                node.ring = Some(start(node.id, at));
+                node.boot += 1;
+                node.ring = Some(node.start(at));
                 None
             }
             _ if !started => return true,
-            EventKind::Arrive(from, bytes) => Some(Input::Packet { from, bytes }),
+            EventKind::Send => {
+                let message = Bytes::from_static(&[0; MESSAGE_SIZE]);
+                let ring = node.ring.as_mut().expect("the node runs");
+                ring.multicast(at, Lane::Data, Guarantee::Agreed, message).expect("there is room");
+                None
+            }
+            EventKind::Arrive(from, bytes) => {
+                self.sent.received += 1;
+                Some(Input::Packet { from, bytes })
+            }
             EventKind::Alarm(due) if node.alarm == Some(due) => Some(Input::Timeout),
             EventKind::Alarm(_) => return true,
-            EventKind::Stored(seq) => Some(Input::Stored(seq)),
+            EventKind::Stored(seq) => {
+                node.stored = seq;
+                Some(Input::Stored(seq))
+            }
             EventKind::Hint(node) => Some(Input::Unreachable(node)),
         };
         node.free = at + HANDLING;
@@ -218,6 +267,7 @@ impl Cluster {
                     node.rings += 1;
                     ring.open_data_lane(now);
                 }
+                Output::Event(Event::Message(_)) => self.sent.delivered += 1,
                 Output::Event(_) => {}
                 Output::Wait(deadline) => {
                     let at = deadline.map(|deadline| deadline.at);
@@ -247,8 +297,8 @@ impl Cluster {
                 self.sent.commits += 1;
                 self.sent.largest_commit = self.sent.largest_commit.max(size);
             }
-            Ok(Packet::Token(_) | Packet::Frame(_) | Packet::Beacon(_) | Packet::Signal(_))
-            | Err(_) => {}
+            Ok(Packet::Beacon(_)) => self.sent.beacons += 1,
+            Ok(Packet::Token(_) | Packet::Frame(_) | Packet::Signal(_)) | Err(_) => {}
         }
         for other in 0..self.nodes.len() {
             let addressed = to.node().map_or(other != index, |node| self.nodes[other].id == node);
@@ -261,13 +311,10 @@ impl Cluster {
         }
     }
 
-    fn note(
-        &mut self,
-        what: &'static str,
-        since: Duration,
-        journal: &mut Journal,
-    ) -> Result<(), String> {
-        let took = self.now.since(Instant::default()).saturating_sub(since);
+    /// Ends the measured period, and starts the next one.
+    fn record(&mut self, what: &'static str) -> Record {
+        let took = self.now.since(std::mem::replace(&mut self.began, self.now));
+        let count = u64::try_from(self.nodes.len()).unwrap_or(u64::MAX);
         let sent = std::mem::take(&mut self.sent);
         let rings = self.nodes.iter_mut().map(|node| std::mem::take(&mut node.rings)).max();
         let mut record = Record::new("swarm");
@@ -278,18 +325,24 @@ impl Cluster {
             .count("rings", rings.unwrap_or(0))
             .count("packets", sent.packets)
             .count("bytes", sent.bytes)
+            .count("received_per_node", sent.received / count)
+            .count("delivered_per_node", sent.delivered / count)
+            .count("beacons", sent.beacons)
             .count("joins", sent.joins)
             .count("largest_join", sent.largest_join)
             .count("commits", sent.commits)
             .count("largest_commit", sent.largest_commit);
-        journal.note(&record)
+        record
     }
 }
 
-fn start(id: NodeId, now: Instant) -> Ring {
-    let identity = Identity { me: id, boot: 1, weight: 1, seed: u64::from(id.get()) };
-    let config = Config::new(identity, Timing::default(), Limits::for_packet(PACKET));
-    Ring::new(config.expect("the defaults fit together"), RingSeq::new(0), now)
+impl Node {
+    fn start(&self, now: Instant) -> Ring {
+        let identity =
+            Identity { me: self.id, boot: self.boot, weight: 1, seed: u64::from(self.id.get()) };
+        let config = Config::new(identity, Timing::default(), Limits::for_packet(PACKET));
+        Ring::new(config.expect("the defaults fit together"), self.stored, now)
+    }
 }
 
 #[cfg(test)]

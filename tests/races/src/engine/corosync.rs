@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 use testbed::process::Process;
 
-use super::{Engine, Start, Tools, path, ready};
+use super::{Engine, MAX_REALTIME, Start, Tools, path, ready};
 use lab::site::TestHosts;
 
 /// Mounts a private copy of the files in the directory `$1`, prints "ready", waits for a line, and
@@ -20,10 +20,6 @@ mount -t tmpfs -o mode=1777 shm /dev/shm
 echo ready
 read -r go
 exec corosync -f >/dev/null";
-
-/// Maximum size of a cluster with real-time priority. The daemons of a larger one would leave no
-/// processor time for anything else on this machine.
-pub(super) const MAX_REALTIME: usize = 16;
 
 /// Creates the files of the daemon on a host.
 pub(super) fn configure(

@@ -44,3 +44,18 @@ fn a_report_contains_tables_and_plots() {
     let plot = fs::read_to_string(into.join("throughput-3.svg")).expect("a plot");
     assert!(plot.starts_with("<svg") && plot.contains("clusterd"), "{plot}");
 }
+
+#[test]
+fn throughput_is_compared_with_the_last_release() {
+    let record = |engine, speed| {
+        let run = r#""bench":"ordinary","nodes":3,"size":64,"senders":1"#;
+        format!("{{{run},\"engine\":\"{engine}\",\"megabytes_per_second\":{speed}}}\n")
+    };
+    let runs = [(ENGINES[0], 9), (ENGINES[0], 12), (ENGINES[0], 8), (FORMER, 6), (BASE, 1)];
+    let rows = Rows::read(&runs.map(|(engine, speed)| record(engine, speed)).concat());
+    let mut report =
+        Report { rows: rows.expect("records"), into: "".as_ref(), text: String::new() };
+    report.ordinary();
+    let row = "| 3 nodes, 64 B, one | 9.00 (8.00–12.00) | 6.00 | 1.00 | 1.50 | 9.00 |";
+    assert!(report.text.contains(row), "{}", report.text);
+}

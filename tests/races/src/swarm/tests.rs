@@ -24,3 +24,23 @@ fn simulated_traffic_is_reproducible() {
     assert_eq!(output(), output());
     assert!(output().joins > 0);
 }
+
+#[test]
+fn packets_of_a_busy_node_grow_only_with_the_messages() {
+    let mut swarm = Cluster::new(32);
+    swarm.until(32).expect("one ring");
+    swarm.record("form");
+    swarm.send_for_a_second();
+    let Traffic { received, delivered, .. } = swarm.sent;
+    assert!(delivered > 32 * 32 * 49, "{delivered} messages delivered");
+    assert!(received < 2 * delivered, "{received} packets for {delivered} messages");
+}
+
+#[test]
+fn one_beacon_of_a_member_answers_several_new_nodes() {
+    let mut swarm = Cluster::new(48);
+    swarm.until(48).expect("one ring");
+    swarm.restart_a_quarter().expect("one ring");
+    let beacons = swarm.sent.beacons;
+    assert!(beacons < 48 * 8, "{beacons} beacons");
+}
