@@ -70,7 +70,7 @@
 //!   for hundreds of rings. A node with a hanging disk leaves the ring if the others can continue
 //!   without it.
 //! - A node may visit a held token several times. A rotation starts only when the token is passed
-//!   on.
+//!   on. After a single message on an idle ring, the token stays for another millisecond.
 #![no_std]
 #![warn(missing_docs)]
 

@@ -88,9 +88,12 @@ const SEEDS: &[(Kind, u64, &str)] = &[
     (Kind::Relays, 831, "a ring was formed while false alarms postponed the path check"),
     (Kind::Relays, 3_245, "a ring was formed during the backoff of the probes to a node"),
     (Kind::Relays, 4_939, "a flapping path worked during each check, which postponed the next one"),
-    (Kind::Relays, 9_599, "each node waited for two retransmissions before it flooded the token"),
+    (Kind::Relays, 9_599, "each outdated route cost the token a retransmission timeout"),
     (Kind::Relays, 11_090, "a member was left out before relays had connected the joining nodes"),
     (Kind::Relays, 11_314, "the same"),
+    (Kind::Relays, 14_827, "a ring that became idle lost its token on a new broken path"),
+    (Kind::Relays, 16_403, "the same during a path check"),
+    (Kind::Relays, 17_513, "the second copy of a token was not relayed after a loss"),
     (Kind::Switches, 21, "floods of lost frames overloaded busy hosts"),
 ];
 

@@ -295,10 +295,11 @@ impl Relay {
         }
     }
 
-    fn greet_all(&self, actions: &mut VecDeque<Action>) {
+    fn greet_all(&mut self, actions: &mut VecDeque<Action>) {
         let hello = envelope::hello(self.check.number());
         let able = self.peers.able.iter();
         actions.extend(able.map(|&node| Action::Forward(node, hello.clone())));
+        self.flood_pending(actions);
     }
 
     /// Sends the nodes whose hello has arrived to all others. If all paths work, one packet for

@@ -215,7 +215,10 @@ impl Node {
         }
         let Some(mut post) = self.post(now) else { return Vec::new() };
         let (mut forwarded, mut relayed) = (Vec::new(), [0; 2]);
+        let mut greets = false;
         while let Some(next) = post.links.poll() {
+            // A path check floods the last token together with its hellos.
+            greets |= matches!(&next, Action::Forward(_, hello) if hello.starts_with(&[8, 2]));
             match next {
                 Action::Path(link, action) => post.act(link, action),
                 Action::Relay { envelopes, packet } => {
@@ -223,7 +226,7 @@ impl Node {
                     // Byte 2 of a header tells whether the packet is flooded. The path check always
                     // floods its lists, which are packets of kind 8.
                     let flooded = envelopes.iter().any(|(_, header)| header[2] == 1);
-                    relayed[usize::from(flooded)] += u64::from(packet[0] != 8);
+                    relayed[usize::from(flooded)] += u64::from(packet[0] != 8 && !greets);
                     for (neighbour, header) in envelopes {
                         post.relay(neighbour, &[header, sealed.clone()].concat());
                     }

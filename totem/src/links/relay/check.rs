@@ -75,6 +75,8 @@ pub(super) struct PathCheck {
     lists: BTreeMap<NodeId, NodeSet>,
     /// The lists of the last complete check.
     graph: BTreeMap<NodeId, NodeSet>,
+    /// When a check last found other paths than the one before.
+    changed: Option<Instant>,
     /// When this node last started a check because of losses, and the interval to the next one.
     last_urgent: Option<Instant>,
     interval: Duration,
@@ -98,6 +100,7 @@ impl PathCheck {
             floods: false,
             lists: BTreeMap::new(),
             graph: BTreeMap::new(),
+            changed: None,
             last_urgent: None,
             interval: MIN_INTERVAL,
             requested: None,
@@ -117,6 +120,12 @@ impl PathCheck {
     /// Whether packets from one node arrived at another one in the last check.
     pub(super) fn is_open(&self, from: NodeId, to: NodeId) -> bool {
         self.graph.get(&to).is_some_and(|receives| receives.contains(&from))
+    }
+
+    /// Whether the paths have changed so recently that the next check has not confirmed them. They
+    /// may have changed again during the check.
+    pub(super) fn is_unconfirmed(&self, now: Instant) -> bool {
+        self.changed.is_some_and(|changed| now.since(changed) < MIN_INTERVAL + DURATION)
     }
 
     /// Whether the node took part in the last check.
@@ -182,7 +191,7 @@ impl PathCheck {
             Stage::Listed => {
                 self.assume_lost_lists();
                 if self.graph != self.lists {
-                    self.interval = MIN_INTERVAL;
+                    (self.interval, self.changed) = (MIN_INTERVAL, Some(now));
                 } else if self.urgent {
                     self.interval = MAX_INTERVAL.min(2 * self.interval);
                 }

@@ -132,6 +132,7 @@ impl Links {
     pub(in crate::links) fn relay_to(&mut self, node: NodeId, packet: &[u8], fallback: bool) {
         if !fallback && matches!(packet.first(), Some(&(KIND_TOKEN | KIND_COMMIT))) {
             self.relay.pending.note_token(self.now, node, packet);
+            self.relay.flood_on_new_paths(self.now, node, packet, &mut self.actions);
         }
         if fallback {
             self.relay.note_fallback(self.now, node, packet);

@@ -1,11 +1,14 @@
 //! The last packets of this node that the ring may be waiting for.
 //!
-//! An idle ring retransmits a lost token only after a while. So a node that finds a broken path
-//! repeats the packets that were lost there, as soon as it has a route.
+//! An idle ring retransmits a lost token only after a while. So a node floods its last token with
+//! the hellos of a path check. If it finds a broken path, it repeats the packets that were lost
+//! there, as soon as it has a route.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
+
+use bytes::Bytes;
 
 use super::envelope::Envelope;
 use super::{MAX_HOPS, Relay};
@@ -105,6 +108,37 @@ impl Relay {
         }
         let header = Envelope { flooded: false, hops: MAX_HOPS, receivers };
         header.encode().len() + OVERHEAD
+    }
+
+    /// Floods the last token and the request for it, because either may have been lost on a path
+    /// that has just failed. Larger clusters wait for the routes.
+    pub(super) fn flood_pending(&mut self, actions: &mut VecDeque<Action>) {
+        if !self.is_tiny() {
+            return;
+        }
+        if let Some(node) = self.pending.to.filter(|node| self.known.contains_key(node)) {
+            let token = Bytes::copy_from_slice(&self.pending.token);
+            self.flood(NodeSet::from([node]), token, actions);
+        }
+        if !self.pending.hold_cancel.is_empty() {
+            let request = Bytes::copy_from_slice(&self.pending.hold_cancel);
+            self.flood(self.peers.able.clone(), request, actions);
+        }
+    }
+
+    /// Floods a token while the routes are new. Each outdated one would cost a retransmission
+    /// timeout.
+    pub(super) fn flood_on_new_paths(
+        &mut self,
+        now: Instant,
+        node: NodeId,
+        token: &[u8],
+        actions: &mut VecDeque<Action>,
+    ) {
+        let is_relayed = !self.broken.is_empty() && self.known.contains_key(&node);
+        if is_relayed && self.is_tiny() && self.check.is_unconfirmed(now) {
+            self.flood(NodeSet::from([node]), Bytes::copy_from_slice(token), actions);
+        }
     }
 
     /// Repeats the packets that were lost on broken paths: the last token, the request for it, and

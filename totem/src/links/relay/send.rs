@@ -13,7 +13,7 @@ use crate::ids::{NodeId, NodeSet};
 use crate::instant::Instant;
 use crate::links::Action;
 use crate::planted;
-use crate::wire::{KIND_FRAME, KIND_JOIN, KIND_RELAY};
+use crate::wire::{KIND_FRAME, KIND_JOIN, KIND_RELAY, KIND_TOKEN};
 
 /// Without a route, packets of one kind for a node are flooded at this interval.
 const FLOOD_INTERVAL: Duration = Duration::from_millis(40);
@@ -77,7 +77,9 @@ impl Relay {
         actions: &mut VecDeque<Action>,
     ) {
         let is_relayed = self.broken.contains_key(&node) || self.doubts.contains_key(&node);
-        if is_relayed && !self.repeats.is_copy(now, node, packet) {
+        // After a loss the ring sends each token twice. A route loses more than a direct path does.
+        let is_redundant = packet.first() == Some(&KIND_TOKEN) && !self.doubts.contains_key(&node);
+        if is_relayed && (!self.repeats.is_copy(now, node, packet) || is_redundant) {
             self.relay(now, &NodeSet::from([node]), packet, actions);
         }
     }
@@ -116,9 +118,7 @@ impl Relay {
         packet: &[u8],
         actions: &mut VecDeque<Action>,
     ) {
-        if planted!(self.plant, TokensNotRelayed)
-            && packet.first() == Some(&crate::wire::KIND_TOKEN)
-        {
+        if planted!(self.plant, TokensNotRelayed) && packet.first() == Some(&KIND_TOKEN) {
             return;
         }
         let doubted = receivers.iter().any(|node| self.doubts.contains_key(node));
