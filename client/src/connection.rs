@@ -56,8 +56,8 @@ const MAX_IO_SLICES: usize = 1024;
 /// Typical size in bytes of a frame before its last field.
 const HEADER_CAPACITY: usize = 32;
 
-/// Requested size in bytes of the socket's send buffer, so that a client can keep sending for a
-/// rotation of the token. The kernel limits it to `net.core.wmem_max`.
+/// Requested size in bytes of the socket's send buffer (`SO_SNDBUF`), so that a client can keep
+/// sending for a rotation of the token. The kernel limits it to `net.core.wmem_max`.
 const SEND_BUFFER: usize = 512 << 10;
 
 /// Size in bytes of one read.

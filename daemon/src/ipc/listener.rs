@@ -28,8 +28,8 @@ const MODE: u32 = 0o666;
 /// Retry delay after the system refused to accept a connection.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Requested size in bytes of the send buffer for a program that may send messages: it holds the
-/// notices of a whole rotation. The kernel limits it to `net.core.wmem_max`.
+/// Requested size in bytes of the send buffer (`SO_SNDBUF`) for a program that may send messages:
+/// it holds the notices of a whole rotation. The kernel limits it to `net.core.wmem_max`.
 const SEND_BUFFER: usize = 512 << 10;
 
 /// Why the socket could not be opened.

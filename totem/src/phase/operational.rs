@@ -68,8 +68,8 @@ enum HeldToken {
     /// passed.
     Resting(Token),
     /// Token of an idle ring after its holder has sent a message. The message is delivered without
-    /// it, and the rotations that confirm the message would take the processor from the receivers.
-    /// Further work releases the token at once.
+    /// it. The rotations that confirm the message would take the processor from the receivers, and
+    /// add to its latency. Further work releases the token at once.
     Lingering(Token),
 }
 
