@@ -85,6 +85,7 @@ const SEEDS: &[(Kind, u64, &str)] = &[
     (Kind::Relays, 2_198, "false alarms after a restart delayed the next path check"),
     (Kind::Relays, 2_280, "a path that failed soon after a join was not relayed"),
     (Kind::Relays, 1_889, "a node outside of the ring was expected to relay for its members"),
+    (Kind::Relays, 290, "tokens were flooded after a periodic check had found an old repair"),
     (Kind::Relays, 831, "a ring was formed while false alarms postponed the path check"),
     (Kind::Relays, 3_245, "a ring was formed during the backoff of the probes to a node"),
     (Kind::Relays, 4_939, "a flapping path worked during each check, which postponed the next one"),

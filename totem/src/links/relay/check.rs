@@ -65,6 +65,8 @@ pub(super) struct PathCheck {
     next_urgent: bool,
     /// This node requested the current check because of losses.
     urgent: bool,
+    /// The current check is a periodic one, and no losses preceded it.
+    periodic: bool,
     /// Nodes whose hello has arrived.
     receives: NodeSet,
     /// Whether the list that was sent last is complete.
@@ -75,7 +77,7 @@ pub(super) struct PathCheck {
     lists: BTreeMap<NodeId, NodeSet>,
     /// The lists of the last complete check.
     graph: BTreeMap<NodeId, NodeSet>,
-    /// When a check last found other paths than the one before.
+    /// When a check after losses last found other paths than the one before.
     changed: Option<Instant>,
     /// When this node last started a check because of losses, and the interval to the next one.
     last_urgent: Option<Instant>,
@@ -95,6 +97,7 @@ impl PathCheck {
             next: None,
             next_urgent: false,
             urgent: false,
+            periodic: false,
             receives: NodeSet::new(),
             listed: true,
             floods: false,
@@ -191,7 +194,9 @@ impl PathCheck {
             Stage::Listed => {
                 self.assume_lost_lists();
                 if self.graph != self.lists {
-                    (self.interval, self.changed) = (MIN_INTERVAL, Some(now));
+                    self.interval = MIN_INTERVAL;
+                    // A change that a periodic check finds may be old, and has cost no packets.
+                    self.changed = (!self.periodic).then_some(now);
                 } else if self.urgent {
                     self.interval = MAX_INTERVAL.min(2 * self.interval);
                 }
@@ -219,8 +224,10 @@ impl PathCheck {
     }
 
     fn start(&mut self, now: Instant, number: u64) {
-        (self.number, self.started, self.next) = (number, Some(now), None);
         self.urgent = core::mem::take(&mut self.next_urgent);
+        // The periodic check of another node may start a moment before that of this one.
+        self.periodic = !self.urgent && self.next.is_some_and(|next| next <= now + DURATION);
+        (self.number, self.started, self.next) = (number, Some(now), None);
         (self.stage, self.due) = (Stage::Greeted, Some(now + SECOND_HELLO));
         (self.receives, self.listed, self.floods) = (NodeSet::new(), true, false);
         self.lists.clear();
