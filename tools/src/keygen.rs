@@ -3,13 +3,21 @@
 //! An existing key is replaced only with `-f`, since nodes may be using it. The file is written
 //! under a temporary name, synced and then renamed, so that no node reads a partial key. The key is
 //! never printed.
+//!
+//! Packets name their key by a number of one byte, and a cluster refuses a next key with the number
+//! of the current one. So the new key avoids the numbers of the keys that this host is configured
+//! with.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use confdb::cluster::ring::Key;
+use totem::seal::{ClusterKey, KeyId};
+
 use crate::getopt::{Grammar, Opt, Scanner};
+use crate::loader::{Environment, LoadedConfig};
 
 const NAME: &str = "cman_keygen";
 
@@ -64,7 +72,9 @@ fn execute(arguments: &[String]) -> Result<String, String> {
         [_, more, ..] => return Err(format!("unexpected argument {more:?}")),
     };
     let name = path.display();
-    write(&path, replace).map_err(|why| {
+    let taken = configured_ids(Environment::from_env().file_in_use());
+    let key = File::open("/dev/urandom").and_then(|random| generate(random, &taken));
+    key.and_then(|key| write(&path, &key, replace)).map_err(|why| {
         if why.kind() == io::ErrorKind::AlreadyExists {
             return format!(
                 "{name} exists, and nodes may be using it. -f replaces it; to change the key of a \
@@ -79,18 +89,47 @@ fn execute(arguments: &[String]) -> Result<String, String> {
     ))
 }
 
-/// Writes a new key to a temporary file, syncs it, and moves it to `path`.
-fn write(path: &Path, replace: bool) -> io::Result<()> {
+/// Numbers of the current and the next key of a configuration. A new host has none.
+fn configured_ids(file: &Path) -> Vec<KeyId> {
+    let Some(cluster) = LoadedConfig::read(file).ok().and_then(|loaded| loaded.cluster) else {
+        return Vec::new();
+    };
+    let id = |key: Key| match key {
+        Key::Name(secret) | Key::Configured(secret) => key_id(&secret),
+        Key::File(path) => key_id(&File::open(path).and_then(read_key).ok()?),
+    };
+    let next = cluster.ring.next_key.map(Key::File);
+    [cluster.ring.key].into_iter().chain(next).filter_map(id).collect()
+}
+
+fn key_id(secret: &[u8]) -> Option<KeyId> {
+    ClusterKey::new(secret).map(|key| key.id())
+}
+
+fn read_key(mut source: impl Read) -> io::Result<[u8; KEY_LENGTH]> {
+    let mut key = [0; KEY_LENGTH];
+    source.read_exact(&mut key).map(|()| key)
+}
+
+/// Reads random keys until one has a number that is not `taken`.
+fn generate(mut random: impl Read, taken: &[KeyId]) -> io::Result<[u8; KEY_LENGTH]> {
+    loop {
+        let key = read_key(&mut random)?;
+        if key_id(&key).is_some_and(|id| !taken.contains(&id)) {
+            return Ok(key);
+        }
+    }
+}
+
+/// Writes a key to a temporary file, syncs it, and moves it to `path`.
+fn write(path: &Path, key: &[u8], replace: bool) -> io::Result<()> {
     let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
     fs::create_dir_all(dir)?;
     let mut new = path.as_os_str().to_owned();
     new.push(format!(".{}", std::process::id()));
     let new = PathBuf::from(new);
-    let mut key = [0; KEY_LENGTH];
-    File::open("/dev/urandom")
-        .and_then(|mut random| io::Read::read_exact(&mut random, &mut key))?;
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o400).open(&new)?;
-    let written = file.write_all(&key).and_then(|()| file.sync_all()).and_then(|()| {
+    let written = file.write_all(key).and_then(|()| file.sync_all()).and_then(|()| {
         // Unlike `rename`, `hard_link` fails if the file exists.
         if replace { fs::rename(&new, path) } else { fs::hard_link(&new, path) }
     });
@@ -132,6 +171,25 @@ mod tests {
         let left = fs::read_dir(path.parent().unwrap()).unwrap().count();
         assert_eq!(left, 1, "nothing else is left");
         assert_eq!(keygen(&["a", "b"]).0, 1);
+    }
+
+    #[test]
+    fn a_new_key_avoids_the_numbers_of_the_configured_keys() {
+        let dir = Scratch::new();
+        let [conf, current, next] =
+            ["cluster.conf", "key", "next"].map(|name| dir.path().join(name));
+        let keys = [1, 2, 3].map(|byte| [byte; KEY_LENGTH]);
+        fs::write(&current, keys[0]).unwrap();
+        fs::write(&next, keys[1]).unwrap();
+        let generated = || generate(keys.as_flattened(), &configured_ids(&conf)).unwrap();
+        assert_eq!(generated(), keys[0], "a host without a configuration takes any key");
+        let text = format!(
+            r#"<cluster name="a" config_version="1">
+            <cman keyfile={current:?} next_keyfile={next:?}/>
+            <clusternodes><clusternode name="node1" nodeid="1"/></clusternodes></cluster>"#
+        );
+        fs::write(&conf, text).unwrap();
+        assert_eq!(generated(), keys[2]);
     }
 
     #[test]

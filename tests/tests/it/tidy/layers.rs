@@ -127,7 +127,7 @@ fn crates_depend_only_on_lower_layers() {
         ("testbed", &[]),
         ("daemon", &["client", "confdb", "quorum", "stack", "testbed", "totem"]),
         ("ldap", &["confdb", "daemon", "testbed"]),
-        ("tools", &["client", "confdb", "health"]),
+        ("tools", &["client", "confdb", "health", "totem"]),
         // The lab and the simulator do not depend on each other, so that a change of one does not
         // rebuild the other.
         ("tests/lab", &["client", "confdb", "testbed"]),
