@@ -15,7 +15,10 @@ use totem::{
     NodeSet, Output, Ring, RingSeq, Timing,
 };
 
+use self::instructions::{counted, end_period};
 use lab::record::{Journal, Record};
+
+pub mod instructions;
 
 /// Latency between two nodes.
 const WIRE: Duration = Duration::from_micros(25);
@@ -41,6 +44,10 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Unencrypted packet size on Ethernet in bytes.
 const PACKET: usize = 1428;
+
+/// Measured periods, in their order.
+const PERIODS: [&str; 6] =
+    ["form", "idle second", "busy second", "lose one", "a quarter is down", "a quarter returns"];
 
 /// An event: time, order of scheduling, node, and index of its description.
 type Entry = Reverse<(Instant, u64, usize, usize)>;
@@ -105,17 +112,20 @@ pub fn run(sizes: &[usize], journal: &mut Journal) -> Result<(), String> {
             journal.failures.push(format!("{count} nodes: a ring takes {most}"));
             continue;
         }
+        let [form, idle, busy, lose_one, down, back] = PERIODS;
         let mut swarm = Cluster::new(count);
         swarm.until(count)?;
-        journal.note(&swarm.record("form"))?;
+        journal.note(&swarm.record(form))?;
         swarm.go(swarm.now + Duration::from_secs(1));
-        journal.note(&swarm.record("idle second"))?;
+        journal.note(&swarm.record(idle))?;
         swarm.send_for_a_second();
-        journal.note(&swarm.record("busy second"))?;
+        journal.note(&swarm.record(busy))?;
         swarm.kill_all_except(count - 1)?;
-        journal.note(&swarm.record("lose one"))?;
-        swarm.restart_a_quarter()?;
-        journal.note(&swarm.record("a quarter returns"))?;
+        journal.note(&swarm.record(lose_one))?;
+        swarm.kill_a_quarter()?;
+        journal.note(&swarm.record(down))?;
+        swarm.restart_the_dead()?;
+        journal.note(&swarm.record(back))?;
     }
     Ok(())
 }
@@ -163,14 +173,18 @@ impl Cluster {
         self.until(count)
     }
 
-    /// Kills a quarter of the nodes, and starts them one after the other. Only their return is
-    /// measured.
-    fn restart_a_quarter(&mut self) -> Result<(), String> {
+    /// Kills a quarter of the nodes, and lets the ring of the others run for five seconds.
+    fn kill_a_quarter(&mut self) -> Result<(), String> {
         let count = self.nodes.len();
-        let staying = count - count.div_ceil(4);
-        self.kill_all_except(staying)?;
+        self.kill_all_except(count - count.div_ceil(4))?;
         self.go(self.now + Duration::from_secs(5));
-        self.record("down");
+        Ok(())
+    }
+
+    /// Starts the killed nodes one after the other, and waits for the ring of all nodes.
+    fn restart_the_dead(&mut self) -> Result<(), String> {
+        let count = self.nodes.len();
+        let staying = self.nodes.iter().filter(|node| node.ring.is_some()).count();
         for (turn, node) in (0..).zip(staying..count) {
             self.nodes[node].members.clear();
             self.plan(self.now + RETURN_INTERVAL * turn, node, EventKind::Start);
@@ -231,7 +245,8 @@ impl Cluster {
             EventKind::Send => {
                 let message = Bytes::from_static(&[0; MESSAGE_SIZE]);
                 let ring = node.ring.as_mut().expect("the node runs");
-                ring.multicast(at, Lane::Data, Guarantee::Agreed, message).expect("there is room");
+                let sent = counted(|| ring.multicast(at, Lane::Data, Guarantee::Agreed, message));
+                sent.expect("there is room");
                 None
             }
             EventKind::Arrive(from, bytes) => {
@@ -249,7 +264,7 @@ impl Cluster {
         node.free = at + HANDLING;
         let free = node.free;
         if let (Some(input), Some(ring)) = (input, &mut node.ring) {
-            ring.handle(at, input).expect("a correct peer");
+            counted(|| ring.handle(at, input)).expect("a correct peer");
         }
         self.drain(index, free);
         true
@@ -259,7 +274,7 @@ impl Cluster {
         loop {
             let node = &mut self.nodes[index];
             let Some(ring) = &mut node.ring else { return };
-            match ring.poll() {
+            match counted(|| ring.poll()) {
                 Output::Send { to, packet } => self.send(index, to, &packet),
                 Output::Store(seq) => self.plan(now + DISK, index, EventKind::Stored(seq)),
                 Output::Event(Event::Configuration(change)) if change.kind == Kind::Regular => {
@@ -313,6 +328,7 @@ impl Cluster {
 
     /// Ends the measured period, and starts the next one.
     fn record(&mut self, what: &'static str) -> Record {
+        end_period();
         let took = self.now.since(std::mem::replace(&mut self.began, self.now));
         let count = u64::try_from(self.nodes.len()).unwrap_or(u64::MAX);
         let sent = std::mem::take(&mut self.sent);

@@ -89,8 +89,11 @@ enum Part {
     /// Simulate large clusters with virtual time, and count packets, bytes and rings
     Cluster {
         /// Numbers of nodes
-        #[arg(default_values_t = [8, 32, 64, 96, 128, 256])]
+        #[arg(default_values_t = [8, 32, 64, 96, 128])]
         nodes: Vec<usize>,
+        /// Count the instructions of each node instead; needs valgrind
+        #[arg(long)]
+        instructions: bool,
         /// Append the results to this file
         #[arg(long, value_name = "FILE")]
         json: Option<PathBuf>,
@@ -218,7 +221,9 @@ fn main() -> ExitCode {
         Some(Part::Faults { records }) => print_table(report::faults(records)),
         Some(Part::Large { records }) => print_table(report::large(records)),
         Some(Part::Steady { name, times }) => return steady(name, *times),
-        Some(Part::Cluster { nodes, json }) => swarm(nodes, json.as_deref()),
+        Some(Part::Cluster { nodes, instructions, json }) => {
+            swarm(nodes, *instructions, json.as_deref())
+        }
         Some(Part::Guard { write }) => guard(*write).err().into_iter().collect(),
         None => measure(&options),
     };
@@ -278,12 +283,13 @@ fn run(options: &Race) -> Vec<String> {
     journal.failures
 }
 
-fn swarm(nodes: &[usize], json: Option<&Path>) -> Vec<String> {
+fn swarm(nodes: &[usize], instructions: bool, json: Option<&Path>) -> Vec<String> {
     let mut journal = match Journal::new(json) {
         Ok(journal) => journal,
         Err(why) => return vec![why],
     };
-    let done = races::swarm::run(nodes, &mut journal);
+    let run = if instructions { races::swarm::instructions::run } else { races::swarm::run };
+    let done = run(nodes, &mut journal);
     journal.failures.extend(done.err());
     journal.failures
 }

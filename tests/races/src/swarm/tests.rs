@@ -40,7 +40,9 @@ fn packets_of_a_busy_node_grow_only_with_the_messages() {
 fn one_beacon_of_a_member_answers_several_new_nodes() {
     let mut swarm = Cluster::new(48);
     swarm.until(48).expect("one ring");
-    swarm.restart_a_quarter().expect("one ring");
+    swarm.kill_a_quarter().expect("one ring");
+    swarm.record("down");
+    swarm.restart_the_dead().expect("one ring");
     let beacons = swarm.sent.beacons;
     assert!(beacons < 48 * 8, "{beacons} beacons");
 }
