@@ -57,8 +57,9 @@ const MAX_IO_SLICES: usize = 1024;
 const HEADER_CAPACITY: usize = 32;
 
 /// Requested size in bytes of the socket's send buffer (`SO_SNDBUF`), so that a client can keep
-/// sending for a rotation of the token. The kernel limits it to `net.core.wmem_max`.
-const SEND_BUFFER: usize = 512 << 10;
+/// sending for a rotation of the token. With more, a busy client never sleeps, and starves others
+/// with the same real-time priority.
+const SEND_BUFFER: usize = 208 << 10;
 
 /// Size in bytes of one read.
 const READ_SIZE: usize = 64 << 10;

@@ -29,8 +29,9 @@ const MODE: u32 = 0o666;
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Requested size in bytes of the send buffer (`SO_SNDBUF`) for a program that may send messages:
-/// it holds the notices of a whole rotation. The kernel limits it to `net.core.wmem_max`.
-const SEND_BUFFER: usize = 512 << 10;
+/// it holds the notices of a whole rotation. With more, a busy program never sleeps, and starves
+/// others with the same real-time priority.
+const SEND_BUFFER: usize = 208 << 10;
 
 /// Why the socket could not be opened.
 #[derive(Debug, Error)]
