@@ -14,6 +14,7 @@ mod bars;
 mod faults;
 mod large;
 mod plot;
+mod releases;
 mod rows;
 
 /// The daemon that all results are compared with.
@@ -62,6 +63,7 @@ pub fn write(records: &[PathBuf], into: &Path) -> Result<(), String> {
     report.head();
     report.text += &bars::table(&report.rows);
     report.ordinary();
+    report.text += &releases::table(&report.rows);
     report.speed()?;
     report.latency();
     report.loss();

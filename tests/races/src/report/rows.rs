@@ -126,6 +126,11 @@ impl Rows {
         self.median_of(bench, &key, field)
     }
 
+    /// A field of each matching run, in the order of the runs; `None` if the run failed.
+    pub(super) fn series(&self, bench: &str, key: &Key<'_>, field: &str) -> Vec<Option<f64>> {
+        self.of(bench, key).map(|row| row.get(field)?.number()).collect()
+    }
+
     /// Minimum and maximum of a field over matching runs.
     pub(super) fn range(&self, bench: &str, key: &Key<'_>, field: &str) -> Option<(f64, f64)> {
         let of = || self.of(bench, key).filter_map(|row| row.get(field)?.number());
