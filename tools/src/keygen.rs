@@ -5,8 +5,8 @@
 //! never printed.
 //!
 //! Packets name their key by a number of one byte, and a cluster refuses a next key with the number
-//! of the current one. So the new key avoids the numbers of the keys that this host is configured
-//! with.
+//! of the current one. That collision would break a key rotation, so the new key avoids the
+//! numbers (key ids) of the keys that this host is configured with.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
