@@ -1,7 +1,12 @@
-//! Resolves many host names in parallel, with a common timeout.
+//! Resolves many host names with a common timeout.
+//!
+//! One thread resolves the names in turn, which takes microseconds each from `/etc/hosts`. If that
+//! is slow, every remaining name gets its own thread, because an unreachable name server delays
+//! each query by its full timeout.
 
 use std::net::IpAddr;
-use std::sync::mpsc::channel;
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -10,34 +15,107 @@ use client::names::addresses;
 use crate::names::Answers;
 use crate::shell::clock::Clock;
 
-/// Addresses of the names. Names that do not resolve, or not within `limit`, are absent. Each name
-/// has its own thread, because an unreachable name server delays every query by its full timeout.
+/// Time for the first thread, before the remaining names are resolved in parallel.
+const SERIAL_TIME: Duration = Duration::from_millis(100);
+
+type Resolve = fn(&str) -> Vec<IpAddr>;
+
+/// Names that no thread has taken yet.
+#[derive(Clone)]
+struct Queue(Arc<Mutex<Vec<String>>>);
+
+/// Addresses of the names. Names that do not resolve, or not within `limit`, are absent.
 pub(in crate::shell) fn look_up(names: Vec<String>, limit: Duration) -> Answers {
+    look_up_with(addresses, names, limit)
+}
+
+fn look_up_with(resolve: Resolve, mut names: Vec<String>, limit: Duration) -> Answers {
+    let literal = |name: &String| Some((name.clone(), vec![name.parse().ok()?]));
+    let mut found: Answers = names.iter().filter_map(literal).collect();
+    names.retain(|name| !found.contains_key(name));
+    let mut waiting = names.len();
+    let queue = Queue(Arc::new(Mutex::new(names)));
     let (sender, answers) = channel();
-    let (mut found, mut waiting) = (Answers::new(), 0_usize);
-    for name in names {
-        if let Ok(address) = name.parse::<IpAddr>() {
-            found.insert(name, vec![address]);
-            continue;
-        }
-        let sender = sender.clone();
-        let work = move || {
-            let addresses = addresses(&name);
-            // Fails if the caller has timed out.
-            let _ = sender.send((name, addresses));
-        };
-        let thread = thread::Builder::new().name("names".to_owned()).stack_size(512 << 10);
-        waiting += usize::from(thread.spawn(work).is_ok());
-    }
     let mut clock = Clock::new();
-    let end = clock.now() + limit;
-    while waiting > 0
-        && let Ok((name, addresses)) = answers.recv_timeout(end.since(clock.now()))
-    {
-        waiting -= 1;
-        if !addresses.is_empty() {
-            found.insert(name, addresses);
+    let began = clock.now();
+    for (threads, until) in [(1, SERIAL_TIME.min(limit)), (usize::MAX, limit)] {
+        queue.start_threads(threads, resolve, &sender);
+        while waiting > 0 {
+            match answers.recv_timeout((began + until).since(clock.now())) {
+                Ok((name, addresses)) => {
+                    waiting -= 1;
+                    if !addresses.is_empty() {
+                        found.insert(name, addresses);
+                    }
+                }
+                Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => break,
+            }
         }
     }
     found
+}
+
+impl Queue {
+    /// Starts up to `max` threads, at most one for each remaining name.
+    fn start_threads(&self, max: usize, resolve: Resolve, answers: &Sender<(String, Vec<IpAddr>)>) {
+        let remaining = self.0.lock().unwrap_or_else(PoisonError::into_inner).len();
+        for _ in 0..remaining.min(max) {
+            let (queue, answers) = (self.clone(), answers.clone());
+            let work = move || {
+                while let Some(name) = queue.pop() {
+                    let addresses = resolve(&name);
+                    if answers.send((name, addresses)).is_err() {
+                        // The caller has timed out.
+                        return;
+                    }
+                }
+            };
+            // If a thread does not start, the others take its names, or the caller times out.
+            let _ =
+                thread::Builder::new().name("names".to_owned()).stack_size(512 << 10).spawn(work);
+        }
+    }
+
+    fn pop(&self) -> Option<String> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).pop()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Barrier;
+
+    use super::*;
+
+    const NAMES: usize = 20;
+
+    fn names() -> Vec<String> {
+        (0..NAMES).map(|number| format!("node{number}")).collect()
+    }
+
+    #[test]
+    fn slow_names_are_resolved_in_parallel() {
+        static ALL_STARTED: Barrier = Barrier::new(NAMES);
+        let resolve = |_: &str| {
+            ALL_STARTED.wait();
+            vec![IpAddr::from([192, 0, 2, 1])]
+        };
+        assert_eq!(look_up_with(resolve, names(), Duration::from_secs(60)).len(), NAMES);
+    }
+
+    #[test]
+    fn a_name_without_an_answer_does_not_block_the_others() {
+        let resolve = |name: &str| match name {
+            "node7" => loop {
+                thread::park();
+            },
+            "node8" => Vec::new(),
+            _ => vec![IpAddr::from([192, 0, 2, 1])],
+        };
+        let names = names().into_iter().chain(["192.0.2.9".to_owned()]).collect();
+        let found = look_up_with(resolve, names, Duration::from_secs(2));
+        assert_eq!(found.len(), NAMES - 1, "{found:?}");
+        assert!(!found.contains_key("node7") && !found.contains_key("node8"));
+        assert_eq!(found["192.0.2.9"], [IpAddr::from([192, 0, 2, 9])]);
+    }
 }
