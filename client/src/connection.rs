@@ -8,6 +8,7 @@
 //! to a limit, until the client takes them.
 
 mod replies;
+mod send_buffer;
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, Read};
@@ -20,11 +21,11 @@ use std::time::{Duration, Instant};
 use bytes::BytesMut;
 use prost::Message;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::net::sockopt::set_socket_send_buffer_size;
 use rustix::net::{SendAncillaryBuffer, SendFlags, Shutdown, sendmsg, shutdown};
 
 use self::replies::match_reply;
 pub(crate) use self::replies::{message, unsolicited_reply, wrong_reply};
+use self::send_buffer::SendBuffer;
 use crate::error::Error;
 use crate::frame::{self, Decoder, Tailed};
 use crate::groups::GroupSession;
@@ -56,11 +57,6 @@ const MAX_IO_SLICES: usize = 1024;
 /// Typical size in bytes of a frame before its last field.
 const HEADER_CAPACITY: usize = 32;
 
-/// Requested size in bytes of the socket's send buffer (`SO_SNDBUF`), so that a client can keep
-/// sending for a rotation of the token. With more, a busy client never sleeps, and starves others
-/// with the same real-time priority.
-const SEND_BUFFER: usize = 208 << 10;
-
 /// Size in bytes of one read.
 const READ_SIZE: usize = 64 << 10;
 
@@ -68,6 +64,7 @@ const READ_SIZE: usize = 64 << 10;
 #[derive(Debug)]
 pub struct Connection {
     stream: UnixStream,
+    send_buffer: SendBuffer,
     decoder: Decoder,
     notices: VecDeque<(usize, proto::notice::What)>,
     notice_bytes: usize,
@@ -104,9 +101,8 @@ impl Connection {
     ) -> Result<Self, Error> {
         let stream = UnixStream::connect(socket).map_err(|why| cannot_connect(socket, why))?;
         stream.set_nonblocking(true)?;
-        // The default size works as well.
-        let _ = set_socket_send_buffer_size(&stream, SEND_BUFFER);
         let mut connection = Self {
+            send_buffer: SendBuffer::new(&stream),
             stream,
             decoder: Decoder::new(frame::MAX_FRAME),
             notices: VecDeque::new(),
@@ -427,6 +423,7 @@ impl Connection {
                     }
                 }
                 Err(rustix::io::Errno::INTR) => {}
+                Err(rustix::io::Errno::AGAIN) if self.send_buffer.grow(&self.stream) => {}
                 Err(rustix::io::Errno::AGAIN) => {
                     let reply_deadline =
                         || self.reply_timeout.map(|timeout| Instant::now() + timeout);
