@@ -1,7 +1,8 @@
 //! Throughput of programs with normal priority that use the C libraries.
 //!
 //! Each daemon is measured with two send modes, and the better result counts: sending until a
-//! message is refused, and a limited number of undelivered messages.
+//! message is refused, and a limited number of undelivered messages. If one mode fails, the failure
+//! is recorded instead.
 
 use super::{Plan, Run, record_outcome, stand};
 use crate::engine::{RaceCluster, Start, Tools};
@@ -46,7 +47,7 @@ fn every_size(plan: &Plan, team: &RaceCluster<'_>, journal: &mut Journal) -> Res
             let load_average = meter::load();
             let ran = loads.map(|load| (load, load.run(team, |_| {})));
             let best = |(_, outcome): &&(Load, Result<Outcome, String>)| {
-                outcome.as_ref().map_or(0, |outcome| outcome.messages)
+                outcome.as_ref().map_or(u64::MAX, |outcome| outcome.messages)
             };
             if let Some((load, outcome)) = ran.iter().max_by_key(best) {
                 let run = Run { start, load: *load, mtu: plan.mtu, load_average };

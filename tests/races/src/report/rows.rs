@@ -142,6 +142,7 @@ impl Rows {
         let mut values: Vec<f64> =
             self.of(bench, key).filter_map(|row| row.get(field)?.number()).collect();
         values.sort_by(f64::total_cmp);
-        values.get(values.len() / 2).copied()
+        let lower = values.get(values.len().checked_sub(1)? / 2)?;
+        Some(lower.midpoint(*values.get(values.len() / 2)?))
     }
 }
