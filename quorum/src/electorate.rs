@@ -5,9 +5,9 @@
 //! count an unconfigured node can both have a majority, and an unconfigured node that joins and
 //! dies raises the quorum of the others.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 
-use totem::NodeId;
+use totem::{NodeId, NodeSet};
 
 use crate::config::Config;
 use crate::rule::Count;
@@ -140,16 +140,16 @@ impl Electorate {
         self.present().map(|(_, voter)| voter.expected).max().unwrap_or(self.expected)
     }
 
-    pub(crate) fn members(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn members(&self) -> NodeSet {
         self.present().map(|(&node, _)| node).collect()
     }
 
-    pub(crate) fn voting_members(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn voting_members(&self) -> NodeSet {
         let voting = self.present().filter(|(_, voter)| voter.votes > Votes::ZERO);
         voting.map(|(&node, _)| node).collect()
     }
 
-    pub(crate) fn configured_voters(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn configured_voters(&self) -> NodeSet {
         let voters = self.voters.iter();
         let counts = |voter: &Voter| voter.configured && voter.votes > Votes::ZERO;
         voters.filter(|(_, voter)| counts(voter)).map(|(&node, _)| node).collect()
@@ -164,7 +164,7 @@ impl Electorate {
     }
 
     /// Removes `nodes` from the members.
-    pub(crate) fn depart(&mut self, nodes: &BTreeSet<NodeId>) {
+    pub(crate) fn depart(&mut self, nodes: &NodeSet) {
         for node in nodes {
             if let Some(voter) = self.voters.get_mut(node) {
                 voter.present = false;
@@ -204,7 +204,7 @@ impl Electorate {
     }
 
     /// Members with a registered witness.
-    pub(crate) fn witnesses(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn witnesses(&self) -> NodeSet {
         self.present().filter(|(_, voter)| voter.is_witness).map(|(&node, _)| node).collect()
     }
 

@@ -11,9 +11,9 @@ mod merge;
 mod verdict;
 pub(crate) mod what_if;
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 
-use totem::{Instant, NodeId};
+use totem::{Instant, NodeId, NodeSet};
 
 use crate::config::Config;
 use crate::device::Device;
@@ -41,11 +41,11 @@ enum Lowering {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Departure {
     /// All of them.
-    pub all: BTreeSet<NodeId>,
+    pub all: NodeSet,
     /// Those that left cleanly.
-    pub left: BTreeSet<NodeId>,
+    pub left: NodeSet,
     /// Those that left with `leave remove`: the others no longer expect their votes.
-    pub removed: BTreeSet<NodeId>,
+    pub removed: NodeSet,
     /// Votes that witnesses have already cast for the remaining members, by the node where the
     /// witness is registered.
     pub witness_votes: BTreeMap<NodeId, Votes>,
@@ -66,7 +66,7 @@ struct Mode {
     follows_quorate: bool,
     /// Members of the last quorate membership of this process, and whether all current members have
     /// the same one.
-    last_quorate: BTreeSet<NodeId>,
+    last_quorate: NodeSet,
     last_quorate_shared: bool,
 }
 
@@ -106,7 +106,7 @@ impl Quorum {
                 same_rules: true,
                 waiting: config.rules.wait_for_all,
                 follows_quorate: false,
-                last_quorate: BTreeSet::new(),
+                last_quorate: NodeSet::new(),
                 last_quorate_shared: false,
             },
             electorate: Electorate::new(config),
@@ -284,10 +284,9 @@ impl Quorum {
     /// the leaving node.
     fn lower_expected(&mut self, gone: &Departure) {
         let Departure { all, left, removed, .. } = gone;
-        let removed = all.intersection(removed).copied().collect::<BTreeSet<NodeId>>();
+        let removed = all.intersection(removed).copied().collect::<NodeSet>();
         let downscale = self.config.rules.allow_downscale && self.mode.same_rules;
-        let left: BTreeSet<NodeId> =
-            all.intersection(left).filter(|_| downscale).copied().collect();
+        let left: NodeSet = all.intersection(left).filter(|_| downscale).copied().collect();
         let unexpected = &removed | &left;
         if unexpected.is_empty() {
             return;

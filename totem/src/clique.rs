@@ -7,7 +7,8 @@
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
+use crate::node_set::NodeSet;
 use crate::wire::MAX_MEMBERS;
 
 /// Decides which of two unconnected nodes stays.
@@ -98,34 +99,13 @@ fn prune(own: &[Candidate], worst: impl Fn(i64, i64) -> (i64, i64)) -> NodeSet {
 pub(crate) struct NodeBits(Vec<u64>);
 
 impl NodeBits {
-    /// Sets the bits of the nodes that are in `set`. `nodes` must be sorted.
-    pub(crate) fn of(nodes: &[NodeId], set: &NodeSet) -> Self {
+    /// Sets the bits of the `nodes` that are in `set`.
+    pub(crate) fn of(nodes: &NodeSet, set: &NodeSet) -> Self {
         let mut words = alloc::vec![0_u64; nodes.len().div_ceil(64)];
-        let mut rest = set.iter().peekable();
-        for (place, node) in nodes.iter().enumerate() {
-            while rest.next_if(|other| *other < node).is_some() {}
-            if rest.peek() == Some(&node) {
-                words[place / 64] |= 1 << (place % 64);
-            }
+        for (place, (_, shared)) in nodes.marked(set).enumerate() {
+            words[place / 64] |= u64::from(shared) << (place % 64);
         }
         Self(words)
-    }
-
-    /// An empty set for `count` nodes.
-    pub(crate) fn empty(count: usize) -> Self {
-        Self(alloc::vec![0; count.div_ceil(64)])
-    }
-
-    /// Adds the node at this index.
-    pub(crate) fn add(&mut self, place: usize) {
-        if let Some(word) = self.0.get_mut(place / 64) {
-            *word |= 1 << (place % 64);
-        }
-    }
-
-    /// Whether all members of `others` are in this set. Both must use the same list of nodes.
-    pub(crate) fn covers(&self, others: &Self) -> bool {
-        self.0.iter().zip(&others.0).all(|(own, other)| other & !own == 0)
     }
 
     /// Whether the node at this index is in the set.

@@ -7,7 +7,8 @@ use alloc::collections::BTreeMap;
 use core::fmt;
 use core::time::Duration;
 
-use crate::ids::{NodeId, NodeSet, RingId};
+use crate::ids::{NodeId, RingId};
+use crate::node_set::NodeSet;
 
 /// Kind of a configuration. Each membership change delivers both (Moser et al., ICDCS 1994).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,7 +3,6 @@
 //! Sequence numbers of frames wrap around and are compared as serial numbers (RFC 1982). Ring
 //! sequences have 64 bits and only grow.
 
-use alloc::collections::BTreeSet;
 use core::fmt;
 use core::time::Duration;
 
@@ -36,9 +35,6 @@ impl fmt::Debug for NodeId {
         write!(f, "n{}", self.0)
     }
 }
-
-/// Nodes in ascending order of their ids, which is also their order on the ring.
-pub type NodeSet = BTreeSet<NodeId>;
 
 /// Ring generation: grows by [`RingSeq::STEP`] with every new ring, and is kept across restarts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

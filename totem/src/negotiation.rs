@@ -9,8 +9,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::features::{Features, Software};
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
+use crate::node_set::NodeSet;
 
 /// Maximum number of stored nodes. Only nodes with the cluster key are stored, and the one heard
 /// longest ago is replaced.

@@ -30,8 +30,9 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use self::mtu::PathMtu;
 use self::peer::{COPIES_PROVE_LOSS, Peer};
-use crate::ids::{NodeId, NodeSet, Seq};
+use crate::ids::{NodeId, Seq};
 use crate::instant::Instant;
+use crate::node_set::NodeSet;
 use crate::wire::{
     KIND_BEACON, KIND_COMMIT, KIND_FRAME, KIND_JOIN, KIND_PATH, KIND_SIGNAL, KIND_TOKEN, Packet,
     Signal,

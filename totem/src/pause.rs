@@ -18,8 +18,9 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use core::time::Duration;
 
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
+use crate::node_set::NodeSet;
 
 const QUERY_MARK: u8 = 0xa7;
 const REPORT_MARK: u8 = 0xa8;

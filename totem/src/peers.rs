@@ -10,8 +10,9 @@ use core::time::Duration;
 
 use crate::clique::{NodeBits, Preference, choose, weight};
 use crate::config::Identity;
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
+use crate::node_set::NodeSet;
 use crate::wire::{Beacon, Join};
 
 /// Maximum number of stored nodes. Only nodes with the cluster key are stored, and the one heard
@@ -126,16 +127,11 @@ impl Peers {
         peer.serial = join.serial;
         peer.weight = join.weight;
         peer.heard = now;
-        // Most joins repeat the previous one, and copying sets is expensive.
-        if peer.hears != join.heard {
-            peer.hears.clone_from(&join.heard);
-        }
+        peer.hears.clone_from(&join.heard);
         // If the proposal includes this node, it is an invitation.
         peer.invites = join.candidates.contains(&me) && !join.failed.contains(&me);
-        if !join.candidates.difference(&join.failed).eq(&peer.ring) {
-            peer.ring = join.proposed();
-            peer.ring.insert(from);
-        }
+        peer.ring = join.proposed();
+        peer.ring.insert(from);
         true
     }
 
@@ -153,13 +149,8 @@ impl Peers {
         peer.weight = beacon.weight;
         peer.heard = now;
         peer.invites = false;
-        // Most beacons repeat the previous one.
-        if peer.hears != beacon.heard {
-            peer.hears.clone_from(&beacon.heard);
-        }
-        if peer.ring != beacon.members {
-            peer.ring.clone_from(&beacon.members);
-        }
+        peer.hears.clone_from(&beacon.heard);
+        peer.ring.clone_from(&beacon.members);
         peer.ring.insert(from);
     }
 
@@ -349,7 +340,7 @@ impl Peers {
             return None;
         }
         let preference = |node| self.preference(node, ring);
-        let candidates: Vec<NodeId> = ring.union(&joining).copied().collect();
+        let candidates = ring | &joining;
         let facts = self.facts(&candidates, &reachable);
         let members = NodeBits::of(&candidates, ring);
         let linked = |a: usize, b: usize| {
@@ -358,7 +349,7 @@ impl Peers {
                 || mutual(|facts| &facts.hears)
                 || mutual(|facts| &facts.ring)
         };
-        let chosen = choose(&candidates, preference, linked);
+        let chosen = choose(candidates.as_slice(), preference, linked);
         let value = |nodes: &NodeSet| (weight(nodes, preference), nodes.len());
         let gains = |node: &NodeId| {
             self.known.get(node).is_some_and(|peer| {
@@ -382,7 +373,7 @@ impl Peers {
 
     /// Reachability and ring of each candidate. Two candidates are linked if each reports the other
     /// as reachable, or if both are on the same ring.
-    fn facts(&self, candidates: &[NodeId], reachable: &NodeSet) -> Vec<Facts> {
+    fn facts(&self, candidates: &NodeSet, reachable: &NodeSet) -> Vec<Facts> {
         let none = NodeSet::new();
         let facts = |node: &NodeId| {
             let peer = self.known.get(node);

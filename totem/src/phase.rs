@@ -21,9 +21,10 @@ use operational::Operational;
 use recovery::Recovery;
 
 use crate::configuration::{Cause, Evidence};
-use crate::ids::{NodeId, NodeSet, RingId, RingSeq, Seq};
+use crate::ids::{NodeId, RingId, RingSeq, Seq};
 use crate::instant::Instant;
 use crate::local::Local;
+use crate::node_set::NodeSet;
 use crate::planted;
 use crate::timers::Timer;
 use crate::window::{Stored, Window};

@@ -4,9 +4,10 @@
 //! reach only some of the members.
 
 use crate::features::Features;
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::links::{MAX_RELAY_NODES, RelayPeers};
+use crate::node_set::NodeSet;
 use crate::phase::Phase;
 use crate::ring::Ring;
 

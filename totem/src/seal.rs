@@ -36,7 +36,8 @@ use core::time::Duration;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use thiserror::Error;
 
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
+use crate::node_set::NodeSet;
 use crate::planted;
 use crate::planted::Plant;
 use crate::wire;

@@ -23,7 +23,8 @@ pub use signal::{Beacon, Signal};
 pub use token::Token;
 
 use crate::error::PacketError;
-use crate::ids::{NodeId, NodeSet, RingId, RingSeq, Seq};
+use crate::ids::{NodeId, RingId, RingSeq, Seq};
+use crate::node_set::NodeSet;
 
 /// Version of the packet format, sent in the clear header.
 pub const VERSION: u8 = 1;
@@ -259,8 +260,7 @@ impl<'a> Reader<'a> {
             }
             nodes.push(node);
         }
-        // Building the set from sorted elements is faster than inserting them.
-        Ok(nodes.into_iter().collect())
+        Ok(nodes.into())
     }
 
     /// Reads ranges in ascending order with gaps between them.

@@ -171,7 +171,7 @@ pub(super) fn status() -> Status {
             departure: None,
         },
         generation: 8,
-        ring_members: BTreeSet::from([me]),
+        ring_members: totem::NodeSet::from([me]),
         phase: "operational",
         synchronized: true,
         members: 1,

@@ -17,7 +17,7 @@ fn absent_nodes_do_not_count() {
     assert_eq!(electorate.count(), Count { members: 1, total: 3, highest_expected: 4 });
     electorate.enter(node(3), Votes::new(9));
     assert_eq!(electorate.count(), Count { members: 1, total: 3, highest_expected: 9 });
-    electorate.depart(&BTreeSet::from([node(3)]));
+    electorate.depart(&NodeSet::from([node(3)]));
     assert_eq!(electorate.count(), Count { members: 1, total: 3, highest_expected: 4 });
 }
 
@@ -28,7 +28,7 @@ fn an_unconfigured_node_has_no_vote_and_is_forgotten_when_it_leaves() {
     let voter = electorate.voter(node(9));
     assert_eq!((voter.votes, voter.expected), (Votes::ZERO, Votes::new(2)));
     assert!(voter.present && !voter.configured);
-    electorate.depart(&BTreeSet::from([node(9)]));
+    electorate.depart(&NodeSet::from([node(9)]));
     assert_eq!(electorate.known(node(9)), None);
     assert_eq!(electorate.voter(node(9)).votes, Votes::ZERO);
 }
@@ -55,7 +55,7 @@ fn the_electorate_is_complete_when_all_voters_are_members() {
 fn an_absent_node_keeps_its_last_expected_votes() {
     let mut electorate = electorate();
     electorate.enter(node(2), Votes::new(7));
-    electorate.depart(&BTreeSet::from([node(2)]));
+    electorate.depart(&NodeSet::from([node(2)]));
     assert_eq!(electorate.voter(node(2)).expected, Votes::new(7));
     assert!(!electorate.voter(node(2)).present);
 }

@@ -8,9 +8,7 @@
 //! This cannot make a second partition quorate. The nodes on the ring have a majority of the new
 //! votes, so the other nodes are not quorate by them. The delay ends with the ring.
 
-use alloc::collections::BTreeSet;
-
-use totem::NodeId;
+use totem::NodeSet;
 
 use super::Quorum;
 use crate::config::Config;
@@ -21,7 +19,7 @@ pub(super) struct Deferred {
     /// The new configuration; `None` on a node that replays the change and already uses it.
     config: Option<Config>,
     /// Nodes on the ring that can join with it.
-    waiting: BTreeSet<NodeId>,
+    waiting: NodeSet,
 }
 
 impl Quorum {
@@ -30,7 +28,7 @@ impl Quorum {
     ///
     /// # Panics
     /// As [`Quorum::reconfigure`].
-    pub fn reconfigure_with(&mut self, config: &Config, waiting: &BTreeSet<NodeId>) {
+    pub fn reconfigure_with(&mut self, config: &Config, waiting: &NodeSet) {
         self.deferred = None;
         if self.needs(config, waiting) {
             let (config, waiting) = (Some(config.clone()), waiting.clone());
@@ -42,7 +40,7 @@ impl Quorum {
 
     /// Replays [`Quorum::reconfigure_with`] on a node that already uses the new configuration:
     /// discards vote settings that operators changed at runtime.
-    pub fn replay_reconfiguration(&mut self, waiting: &BTreeSet<NodeId>) {
+    pub fn replay_reconfiguration(&mut self, waiting: &NodeSet) {
         self.deferred = None;
         if self.needs(&self.config, waiting) {
             self.deferred = Some(Deferred { config: None, waiting: waiting.clone() });
@@ -54,7 +52,7 @@ impl Quorum {
     /// Applies deferred settings, whether the waiting nodes have joined or not.
     pub fn end_deferral(&mut self) {
         if let Some(deferred) = self.deferred.take() {
-            self.apply(deferred, &BTreeSet::new());
+            self.apply(deferred, &NodeSet::new());
         }
     }
 
@@ -66,7 +64,7 @@ impl Quorum {
         }
     }
 
-    fn apply(&mut self, deferred: Deferred, waiting: &BTreeSet<NodeId>) {
+    fn apply(&mut self, deferred: Deferred, waiting: &NodeSet) {
         match deferred.config {
             Some(config) => self.reconfigure_with(&config, waiting),
             None => self.replay_reconfiguration(waiting),
@@ -83,7 +81,7 @@ impl Quorum {
     /// A copy where these nodes are members as well, to predict the effect of a configuration
     /// that lets them join.
     #[must_use]
-    pub fn with_members(&self, nodes: &BTreeSet<NodeId>) -> Self {
+    pub fn with_members(&self, nodes: &NodeSet) -> Self {
         let mut copy = self.clone();
         for &node in nodes.iter().filter(|node| !self.electorate.voter(**node).present) {
             copy.electorate.enter(node, copy.config.expected);
@@ -93,7 +91,7 @@ impl Quorum {
 
     /// Whether the members are quorate, and stay so under this configuration only together with the
     /// waiting nodes.
-    fn needs(&self, config: &Config, waiting: &BTreeSet<NodeId>) -> bool {
+    fn needs(&self, config: &Config, waiting: &NodeSet) -> bool {
         self.verdict.quorate
             && !self.what_if_configured(config).quorate
             && self.with_members(waiting).what_if_configured(config).quorate

@@ -4,10 +4,10 @@
 //! device, so that members of one ring can disagree about quorum. Here a device counts for all
 //! members as soon as one of them announces it.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use core::time::Duration;
 
-use totem::{Instant, NodeId};
+use totem::{Instant, NodeId, NodeSet};
 
 use super::{Departure, Lowering, Output, Quorum};
 use crate::device::RegisteredDevice;
@@ -110,12 +110,12 @@ impl Quorum {
     /// Members whose witness must vote before this node applies the departure `gone`. Empty unless
     /// the vote decides whether the remaining members are quorate.
     #[must_use]
-    pub fn awaited_witnesses(&self, now: Instant, gone: &Departure) -> BTreeSet<NodeId> {
+    pub fn awaited_witnesses(&self, now: Instant, gone: &Departure) -> NodeSet {
         let witnesses = self.electorate.witnesses();
-        let witnesses: BTreeSet<NodeId> = witnesses.difference(&gone.all).copied().collect();
+        let witnesses: NodeSet = witnesses.difference(&gone.all).copied().collect();
         let waits_for_witness = !planted!(self.config, WitnessNotAwaited);
         if !self.verdict.quorate || witnesses.is_empty() || !waits_for_witness {
-            return BTreeSet::new();
+            return NodeSet::new();
         }
         let votes = witnesses.iter().map(|&node| (node, self.electorate.voter(node).device));
         let quorate = |witness_votes: BTreeMap<NodeId, Votes>| {
@@ -124,7 +124,7 @@ impl Quorum {
             copy.verdict.quorate
         };
         let vote_decides = quorate(votes.collect()) && !quorate(BTreeMap::new());
-        if vote_decides { witnesses } else { BTreeSet::new() }
+        if vote_decides { witnesses } else { NodeSet::new() }
     }
 
     /// Whether the vote of a witness counts, on any member.

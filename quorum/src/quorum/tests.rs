@@ -19,7 +19,7 @@ fn node(id: u32) -> NodeId {
     NodeId::new(id).expect("not zero")
 }
 
-fn nodes(ids: &[u32]) -> BTreeSet<NodeId> {
+fn nodes(ids: &[u32]) -> NodeSet {
     ids.iter().copied().map(node).collect()
 }
 

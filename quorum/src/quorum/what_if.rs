@@ -3,10 +3,10 @@
 //! The copy uses the same rules as the running counter, which stays unchanged. Timers such as the
 //! `last_man_standing` window do not expire in a simulation.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use totem::{Instant, NodeId};
+use totem::{Instant, NodeId, NodeSet};
 
 use super::{Departure, Quorum, Verdict};
 use crate::config::Config;
@@ -18,11 +18,11 @@ use crate::votes::Votes;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum WhatIfStep {
     /// These nodes fail at the same moment.
-    Fail(BTreeSet<NodeId>),
+    Fail(NodeSet),
     /// These nodes leave cleanly.
-    Leave(BTreeSet<NodeId>),
+    Leave(NodeSet),
     /// These nodes join, with the configuration of this node.
-    Join(BTreeSet<NodeId>),
+    Join(NodeSet),
     /// An operator sets the votes of a node.
     Votes {
         /// The node whose votes change.
@@ -103,15 +103,15 @@ impl Quorum {
     }
 
     /// The vote counter of the remaining members after these nodes failed.
-    fn after_failure(&self, failed: &BTreeSet<NodeId>) -> Self {
+    fn after_failure(&self, failed: &NodeSet) -> Self {
         let mut copy = self.clone();
-        copy.remove_members(failed, BTreeSet::new());
+        copy.remove_members(failed, NodeSet::new());
         copy
     }
 
     /// Removes members, assuming that there is no other partition. A witness therefore votes for
     /// the remaining members.
-    fn remove_members(&mut self, gone: &BTreeSet<NodeId>, left: BTreeSet<NodeId>) {
+    fn remove_members(&mut self, gone: &NodeSet, left: NodeSet) {
         let witnesses = self.electorate.witnesses();
         let witnesses = witnesses.difference(gone);
         let witness_votes =
@@ -124,7 +124,7 @@ impl Quorum {
         match step {
             WhatIfStep::Fail(nodes) => {
                 self.check_present(nodes)?;
-                self.remove_members(nodes, BTreeSet::new());
+                self.remove_members(nodes, NodeSet::new());
             }
             WhatIfStep::Leave(nodes) => {
                 self.check_present(nodes)?;
@@ -145,7 +145,7 @@ impl Quorum {
         Ok(())
     }
 
-    fn try_join(&mut self, nodes: &BTreeSet<NodeId>) -> Result<(), Refused> {
+    fn try_join(&mut self, nodes: &NodeSet) -> Result<(), Refused> {
         let mut states: BTreeMap<NodeId, State> = BTreeMap::new();
         for &node in nodes {
             let known = self.electorate.known(node).ok_or(Refused::Unknown(node))?;
@@ -161,7 +161,7 @@ impl Quorum {
         Ok(())
     }
 
-    fn check_present(&self, nodes: &BTreeSet<NodeId>) -> Result<(), Refused> {
+    fn check_present(&self, nodes: &NodeSet) -> Result<(), Refused> {
         for &node in nodes {
             let known = self.electorate.known(node).ok_or(Refused::Unknown(node))?;
             if !known.present {

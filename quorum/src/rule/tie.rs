@@ -6,10 +6,9 @@
 //! members took part in that membership and that none has forgotten it by a restart. Otherwise a
 //! later quorate membership may exist on the other side, won with the tie-breaker.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use totem::NodeId;
+use totem::{NodeId, NodeSet};
 
 /// How the tie-breaker node is selected.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,9 +25,9 @@ pub enum TieBreaker {
 /// `last_quorate` is the last quorate membership, if all members took part in it.
 pub(crate) fn is_on_this_side(
     tie_breaker: &TieBreaker,
-    voters: &BTreeSet<NodeId>,
-    members: &BTreeSet<NodeId>,
-    last_quorate: Option<&BTreeSet<NodeId>>,
+    voters: &NodeSet,
+    members: &NodeSet,
+    last_quorate: Option<&NodeSet>,
 ) -> bool {
     let node = match tie_breaker {
         TieBreaker::Lowest => voters.first(),

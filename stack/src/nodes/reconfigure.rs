@@ -4,8 +4,6 @@
 //! in CMAN, because its messages continue to arrive. The addresses of a node on the ring come from
 //! its own hello message. The configuration only adds those of new links, and removes links.
 
-use std::collections::BTreeSet;
-
 use totem::{NodeId, NodeSet};
 
 use super::super::command::NodeEntry;
@@ -32,7 +30,7 @@ impl Nodes {
                 entry.addresses.extend(addresses.iter().skip(links));
             }
         }
-        let listed: BTreeSet<NodeId> = entries.iter().map(|entry| entry.id).collect();
+        let listed: NodeSet = entries.iter().map(|entry| entry.id).collect();
         self.obsolete.retain(|id| !listed.contains(id));
         for (&id, entry) in &mut self.entries {
             if entry.configured && !listed.contains(&id) {

@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use totem::{Instant, NodeId};
+use totem::{Instant, NodeId, NodeSet};
 
 use super::super::api::ports::{BarrierChange, MAX_BARRIERS, PortRefused};
 use super::super::command::{RequestId, SessionId};
@@ -39,7 +39,7 @@ pub(crate) struct Barriers {
 struct Arrivals {
     /// Number of nodes that must arrive; 0 for all members.
     nodes: u32,
-    here: BTreeSet<NodeId>,
+    here: NodeSet,
 }
 
 /// Local state of a barrier.
@@ -279,7 +279,7 @@ impl Barriers {
         if places.count() >= MAX_BARRIERS {
             return Err(MessageError::TooMany { what: "barriers", most: MAX_BARRIERS });
         }
-        let new = || Arrivals { nodes, here: BTreeSet::new() };
+        let new = || Arrivals { nodes, here: NodeSet::new() };
         let arrivals = self.arrivals.entry(name.clone()).or_insert_with(new);
         if arrivals.nodes == nodes {
             arrivals.here.insert(from);
@@ -348,7 +348,7 @@ impl Barriers {
     }
 
     /// Passes all barriers where enough nodes have arrived.
-    pub(crate) fn pass(&mut self, members: &BTreeSet<NodeId>, outbox: &mut Outbox) {
+    pub(crate) fn pass(&mut self, members: &NodeSet, outbox: &mut Outbox) {
         let complete = |arrivals: &Arrivals| match usize::try_from(arrivals.nodes) {
             Ok(0) => !members.is_empty() && members.is_subset(&arrivals.here),
             Ok(nodes) => arrivals.here.len() >= nodes,

@@ -105,7 +105,7 @@ fn a_packet_lists_no_more_nodes_than_a_peer_decodes() {
 
 #[test]
 fn bits_correspond_to_the_nodes_in_the_set() {
-    let all: Vec<NodeId> = (1..=130).map(|id| node(2 * id)).collect();
+    let all: NodeSet = (1..=130).map(|id| node(2 * id)).collect();
     let places = NodeBits::of(&all, &nodes(&[1, 2, 3, 130, 260, 300]));
     let named: Vec<usize> = (0..200).filter(|&place| places.has(place)).collect();
     assert_eq!(named, [0, 64, 129]);

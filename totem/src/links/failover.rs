@@ -8,8 +8,9 @@ use alloc::vec::Vec;
 use super::cover::{Reach, choose};
 use super::damping::Damping;
 use super::{Action, CALM_FACTOR, Links, SETTLED};
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
+use crate::node_set::NodeSet;
 use crate::paths::Paths;
 
 impl Links {

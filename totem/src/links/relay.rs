@@ -32,8 +32,9 @@ use self::envelope::Envelope;
 use self::pending::Pending;
 use self::repeats::Repeats;
 use super::Action;
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
+use crate::node_set::NodeSet;
 use crate::planted;
 use crate::planted::Plant;
 

@@ -8,9 +8,10 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use crate::configuration::{Cause, Evidence};
-use crate::ids::{NodeId, NodeSet, RingId, RingSeq, Seq};
+use crate::ids::{NodeId, RingId, RingSeq, Seq};
 use crate::instant::Instant;
 use crate::local::{JoinSets, Local};
+use crate::node_set::NodeSet;
 use crate::phase::gather::Gather;
 use crate::phase::recovery::Recovery;
 use crate::phase::ring_state::RingState;

@@ -12,14 +12,14 @@ mod relays;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::clique::{NodeBits, nameable};
+use crate::clique::nameable;
 use crate::configuration::{Cause, Evidence};
-use crate::ids::{NodeId, NodeSet, RingSeq};
+use crate::ids::{NodeId, RingSeq};
 use crate::instant::Instant;
 use crate::local::{JoinSets, Local, Transition};
+use crate::node_set::NodeSet;
 use crate::output::Event;
 use crate::pause::ClockReading;
 use crate::phase::commit::{Commit, confirm};
@@ -50,8 +50,6 @@ pub(crate) struct Gather {
     disk_blocked: bool,
     /// Pause grace for silent members of the old ring.
     grace: Option<Duration>,
-    /// Candidates in ascending order, as indices for `NodeBits`.
-    order: Vec<NodeId>,
     /// Latest join of each candidate.
     joins: BTreeMap<NodeId, LastJoin>,
     entered: Instant,
@@ -81,22 +79,15 @@ struct LastJoin {
     /// Time of arrival.
     at: Instant,
     join: Join,
-    /// Candidates that the sender proposes, and those that it receives packets from.
-    proposed: NodeBits,
-    heard: NodeBits,
+    /// Members that the sender proposes.
+    proposed: NodeSet,
     /// Number of further joins with the same reachability.
     repeated: u32,
-    /// The sender proposes a node that exceeds the maximum number of members.
-    over_limit: bool,
 }
 
 impl LastJoin {
-    fn new(at: Instant, join: Join, order: &[NodeId], candidates: &NodeSet) -> Self {
-        let proposes = join.proposed();
-        let proposed = NodeBits::of(order, &proposes);
-        let heard = NodeBits::of(order, &join.heard);
-        let over_limit = !proposes.is_subset(candidates);
-        Self { at, join, proposed, heard, repeated: 0, over_limit }
+    fn new(at: Instant, join: Join) -> Self {
+        Self { at, proposed: join.proposed(), join, repeated: 0 }
     }
 
     /// Whether `join` repeats the same sets.
@@ -141,7 +132,6 @@ impl Gather {
             alone: false,
             disk_blocked: cause == Cause::Disk,
             grace,
-            order: Vec::new(),
             joins: BTreeMap::new(),
             entered: now,
             last_addition: now,
@@ -154,7 +144,6 @@ impl Gather {
             repeated: 0,
             stale: false,
         };
-        phase.index_candidates();
         if in_doubt {
             local.reprobe_all(now);
         }
@@ -180,15 +169,6 @@ impl Gather {
     /// Members of the old ring.
     pub(crate) const fn old_members(&self) -> &NodeSet {
         &self.old.members
-    }
-
-    /// Updates the indices after the candidates have changed.
-    fn index_candidates(&mut self) {
-        self.order = self.candidates.iter().copied().collect();
-        for last in core::mem::take(&mut self.joins) {
-            let (node, LastJoin { at, join, .. }) = last;
-            self.joins.insert(node, LastJoin::new(at, join, &self.order, &self.candidates));
-        }
     }
 
     fn proposed(&self) -> NodeSet {
@@ -290,21 +270,22 @@ impl Gather {
         }
         let before = self.candidates.len();
         let room = local.config.limits.members;
-        for &node in core::iter::once(&from).chain(&join.candidates) {
+        for node in core::iter::once(from).chain(&join.candidates - &self.candidates) {
             if self.candidates.len() < room {
                 self.candidates.insert(node);
             }
         }
         if self.candidates.len() > before {
             (self.last_addition, self.settled_early) = (now, None);
-            self.index_candidates();
+            // The others have yet to receive the new candidates.
+            self.joins.values_mut().for_each(|last| last.repeated = 0);
         } else if self.starts_gathering(from, &join) && now >= self.settled_at(local) {
             // The sender and the other nodes need time to receive each other's joins.
             (self.last_addition, self.settled_early) = (now, None);
         }
         if self.candidates.contains(&from) {
             self.last_change = now;
-            let mut last = LastJoin::new(now, join, &self.order, &self.candidates);
+            let mut last = LastJoin::new(now, join);
             if let Some(before) = self.joins.get(&from) {
                 last.inherit(before);
             }

@@ -12,9 +12,10 @@ use core::time::Duration;
 
 use crate::clique::{nameable, weight};
 use crate::configuration::{Cause, Evidence};
-use crate::ids::{NodeId, NodeSet, RingId, RingSeq};
+use crate::ids::{NodeId, RingId, RingSeq};
 use crate::instant::Instant;
 use crate::local::Local;
+use crate::node_set::NodeSet;
 use crate::output::Destination;
 use crate::pacing::Pacing;
 use crate::packing;

@@ -14,9 +14,10 @@ use core::time::Duration;
 
 use crate::configuration::Cause;
 use crate::features::Features;
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::local::Local;
+use crate::node_set::NodeSet;
 use crate::pause::PauseEvent;
 use crate::phase::Phase;
 use crate::phase::operational::Operational;

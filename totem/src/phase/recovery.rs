@@ -13,9 +13,10 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use crate::configuration::{Cause, Change, Configuration, Evidence, Kind};
-use crate::ids::{NodeId, NodeSet, RingId, Seq};
+use crate::ids::{NodeId, RingId, Seq};
 use crate::instant::Instant;
 use crate::local::Local;
+use crate::node_set::NodeSet;
 use crate::output::{Destination, Event};
 use crate::phase::commit::{confirm, ids, transitional, why_gather};
 use crate::phase::gather::Gather;

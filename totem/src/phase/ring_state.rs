@@ -13,9 +13,10 @@ use bytes::Bytes;
 
 use crate::config::Timing;
 use crate::flow::{Contribution, Demand, Load, allowance};
-use crate::ids::{NodeId, NodeSet, RingId, Seq};
+use crate::ids::{NodeId, RingId, Seq};
 use crate::instant::Instant;
 use crate::local::Local;
+use crate::node_set::NodeSet;
 use crate::output::Destination;
 use crate::planted;
 use crate::planted::Plant;
@@ -98,10 +99,11 @@ fn hold_after(rotations: u32, timing: &Timing) -> Duration {
 impl RingState {
     pub(crate) fn new(local: &Local, ring: RingId, members: NodeSet, first: Seq) -> Self {
         let me = local.me();
-        let after_me = members.range(me..).nth(1).or(members.first());
+        let rank = members.rank(me);
+        let after_me = members.iter().nth(rank + 1).or(members.first());
         let successor = *after_me.expect("this node is a member");
         let round = u64::try_from(members.len()).unwrap_or(u64::MAX);
-        let before_me = u64::try_from(members.range(..me).count()).unwrap_or(u64::MAX);
+        let before_me = u64::try_from(rank).unwrap_or(u64::MAX);
         let limits = &local.config.limits;
         Self {
             round,
@@ -160,7 +162,8 @@ impl RingState {
     }
 
     pub(crate) fn predecessor(&self, me: NodeId) -> NodeId {
-        let before_me = self.members.range(..me).next_back().or(self.members.last());
+        let before_me =
+            self.members.iter().take(self.members.rank(me)).next_back().or(self.members.last());
         *before_me.expect("this node is a member")
     }
 

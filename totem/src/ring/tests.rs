@@ -41,7 +41,7 @@ struct Net {
     /// Directed links that lose multicast packets.
     unheard: BTreeSet<(NodeId, NodeId)>,
     delivered: BTreeMap<NodeId, Vec<String>>,
-    left: BTreeSet<NodeId>,
+    left: NodeSet,
     refusals: bool,
     /// Time and destination of the tokens that node 1 sent.
     tokens: Vec<(Instant, Destination)>,
@@ -185,7 +185,7 @@ impl Net {
         let began = self.now;
         while self.now.since(began) < bound {
             self.run(Duration::from_millis(1));
-            let here: BTreeSet<NodeId> =
+            let here: NodeSet =
                 self.rings.keys().copied().filter(|id| !self.left.contains(id)).collect();
             if here.iter().all(|id| self.rings[id].status().members == here) {
                 return self.now.since(began);

@@ -16,8 +16,9 @@ use super::{
     Arrival, ClusterKey, KeyChange, KeyError, Keyring, Opened, Opener, Refusals, SealError, Sealer,
     Unsealable,
 };
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
+use crate::node_set::NodeSet;
 use crate::planted::Plant;
 use crate::wire::{Packet, Signal};
 

@@ -9,8 +9,9 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::time::Duration;
 
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
+use crate::node_set::NodeSet;
 
 /// A node that is not a member loses its id after this time without a packet. A node that first
 /// appears at an unexpected address waits for the same time, in case another host is at the

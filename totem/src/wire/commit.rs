@@ -21,7 +21,8 @@ use bytes::BufMut;
 
 use super::{MAX_MEMBERS, MAX_RANGES, Range, Reader, Writer};
 use crate::error::PacketError;
-use crate::ids::{NodeId, NodeSet, RingId, Seq};
+use crate::ids::{NodeId, RingId, Seq};
+use crate::node_set::NodeSet;
 
 /// See Totem §4.3. The ranges of received frames are an addition: they allow the recovery of each
 /// message with a single copy.

@@ -19,7 +19,8 @@ use bytes::BufMut;
 use super::{MAX_MEMBERS, Reader, Writer};
 use crate::configuration::Evidence;
 use crate::error::PacketError;
-use crate::ids::{NodeId, NodeSet, RingSeq};
+use crate::ids::{NodeId, RingSeq};
+use crate::node_set::NodeSet;
 
 /// See Totem §4.2. `heard` and `departures` are additions to the paper.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -13,7 +13,8 @@ use bytes::BufMut;
 
 use super::{Reader, Writer};
 use crate::error::PacketError;
-use crate::ids::{NodeSet, RingId};
+use crate::ids::RingId;
+use crate::node_set::NodeSet;
 
 /// Announcement of an operational ring (merge detect in Totem). It contains the sender's row of the
 /// reachability matrix, so that only fully connected nodes join.

@@ -23,7 +23,7 @@ prop_compose! {
     }
 }
 prop_compose! {
-    fn any_nodes()(nodes in btree_set(any_node(), 0..20)) -> NodeSet { nodes }
+    fn any_nodes()(nodes in btree_set(any_node(), 0..20)) -> NodeSet { nodes.into_iter().collect() }
 }
 prop_compose! {
     /// Sorted ranges with gaps, from any start, including the wraparound.

@@ -1,6 +1,7 @@
 //! Simulated clusters with repeated network partitions.
 
 use super::*;
+use alloc::collections::BTreeSet;
 
 const WINDOW: core::time::Duration = core::time::Duration::from_secs(10);
 
@@ -40,11 +41,11 @@ impl Cluster {
     }
 
     /// Changes the partitions, and exchanges states in each of them.
-    pub(super) fn divide(&mut self, parts: &[u8], leaving: &BTreeSet<NodeId>) {
+    pub(super) fn divide(&mut self, parts: &[u8], leaving: &NodeSet) {
         for me in self.all() {
             let left =
                 |other: &usize| self.parts[*other] == self.parts[me] && parts[*other] != parts[me];
-            let gone: BTreeSet<NodeId> = self.all().filter(left).map(id).collect();
+            let gone: NodeSet = self.all().filter(left).map(id).collect();
             let left = gone.intersection(leaving).copied().collect();
             let gone = Departure { all: gone, left, ..Departure::default() };
             if !gone.all.is_empty() {
@@ -65,9 +66,9 @@ impl Cluster {
     pub(super) fn restart(&mut self, at: usize) {
         let mut parts = self.parts.clone();
         parts[at] = u8::try_from(100 + at).expect("a small number");
-        self.divide(&parts, &BTreeSet::new());
+        self.divide(&parts, &NodeSet::new());
         self.counters[at] = Quorum::new(&self.configs[at]);
-        self.divide(&parts, &BTreeSet::new());
+        self.divide(&parts, &NodeSet::new());
     }
 
     /// Shuts a node down cleanly and restarts it in a partition of its own.
@@ -76,7 +77,7 @@ impl Cluster {
         parts[at] = u8::try_from(100 + at).expect("a small number");
         self.divide(&parts, &[id(at)].into());
         self.counters[at] = Quorum::new(&self.configs[at]);
-        self.divide(&parts, &BTreeSet::new());
+        self.divide(&parts, &NodeSet::new());
     }
 
     /// Lets all timers expire, and delivers the resulting messages within each partition.
@@ -129,7 +130,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
 fn happens(cluster: &mut Cluster, event: &Event) {
     let count = cluster.counters.len();
     match event {
-        Event::Divide(parts) => cluster.divide(&parts[..count], &BTreeSet::new()),
+        Event::Divide(parts) => cluster.divide(&parts[..count], &NodeSet::new()),
         Event::Restart(at) => cluster.restart(at % count),
         Event::Leave(at) => cluster.leave(at % count),
         Event::Wait => cluster.wait(),
@@ -162,7 +163,7 @@ proptest! {
             prop_assert!(cluster.quorate_parts().len() <= 1, "{:?}", cluster.parts);
             prop_assert_eq!(cluster.disagreement(), None);
         }
-        cluster.divide(&std::vec![0; votes.len()], &BTreeSet::new());
+        cluster.divide(&std::vec![0; votes.len()], &NodeSet::new());
         let total: u64 = votes.iter().copied().map(u64::from).sum();
         prop_assert_eq!(cluster.quorate_parts().len(), usize::from(total > 0));
     }
@@ -179,7 +180,7 @@ proptest! {
             prop_assert!(cluster.quorate_parts().len() <= 1, "{:?}", cluster.parts);
             prop_assert_eq!(cluster.disagreement(), None);
         }
-        cluster.divide(&std::vec![0; nodes], &BTreeSet::new());
+        cluster.divide(&std::vec![0; nodes], &NodeSet::new());
         prop_assert_eq!(cluster.quorate_parts().len(), 1);
     }
 

@@ -69,7 +69,7 @@ fn a_loss_waits_for_the_witness_only_if_its_vote_decides() {
     let mut quorum = with_device();
     quorum.poll_device(NOW, true).expect("registered");
     deliver(&mut quorum, 1);
-    let nobody = BTreeSet::new();
+    let nobody = NodeSet::new();
     assert_eq!(
         quorum.awaited_witnesses(NOW, &gone(&[2])),
         nobody,

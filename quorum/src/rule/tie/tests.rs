@@ -2,7 +2,7 @@ use std::vec::Vec;
 
 use super::*;
 
-fn set(bits: u32) -> BTreeSet<NodeId> {
+fn set(bits: u32) -> NodeSet {
     (1..=6).filter(|id| bits >> (id - 1) & 1 == 1).filter_map(NodeId::new).collect()
 }
 

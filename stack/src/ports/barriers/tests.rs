@@ -75,7 +75,7 @@ impl Model {
         Self { nodes: (1..=NODES).map(Node::new).collect(), orders: BTreeMap::new() }
     }
 
-    fn group(&self, group: u8) -> BTreeSet<NodeId> {
+    fn group(&self, group: u8) -> NodeSet {
         self.nodes.iter().filter(|node| node.group == group).map(|node| node.id).collect()
     }
 
@@ -129,8 +129,7 @@ impl Model {
     /// Changes the partitions, after all messages in the old ones were delivered.
     fn regroup(&mut self, groups: &[u8]) {
         self.catch_up();
-        let before: Vec<BTreeSet<NodeId>> =
-            self.nodes.iter().map(|node| self.group(node.group)).collect();
+        let before: Vec<NodeSet> = self.nodes.iter().map(|node| self.group(node.group)).collect();
         for (node, group) in self.nodes.iter_mut().zip(groups) {
             node.group = *group;
             node.seen = 0;

@@ -2,14 +2,14 @@
 //!
 //! All loops have a limit, because forged state may keep a ring busy forever.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 use totem::wire::Packet;
 use totem::{
     Config, Destination, Event, Guarantee, Identity, Input, Instant, Kind, Lane, Limits, NodeId,
-    Output, Ring, RingSeq, Seq, Timing,
+    NodeSet, Output, Ring, RingSeq, Seq, Timing,
 };
 
 use super::choices::Choices;
@@ -59,8 +59,8 @@ struct Play {
     /// The last genuine packet of each kind, as templates for forged ones.
     seen: BTreeMap<u8, Packet>,
     /// Nodes whose packets are dropped.
-    cut: BTreeSet<NodeId>,
-    left: BTreeSet<NodeId>,
+    cut: NodeSet,
+    left: NodeSet,
 }
 
 impl Play {
@@ -75,8 +75,8 @@ impl Play {
             due: BTreeMap::new(),
             order: 0,
             seen: BTreeMap::new(),
-            cut: BTreeSet::new(),
-            left: BTreeSet::new(),
+            cut: NodeSet::new(),
+            left: NodeSet::new(),
         };
         for id in (1..=count).filter_map(NodeId::new) {
             let identity = Identity { me: id, boot: 1, weight: 1, seed: u64::from(id.get()) };

@@ -9,8 +9,9 @@
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
+use crate::node_set::NodeSet;
 
 /// Hellos are sent twice, because one may be lost.
 const SECOND_HELLO: Duration = Duration::from_millis(8);

@@ -11,7 +11,8 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
+use crate::node_set::NodeSet;
 use crate::seal;
 use crate::wire::{KIND_RELAY, MAX_MEMBERS};
 

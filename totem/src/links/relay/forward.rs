@@ -7,9 +7,10 @@ use bytes::Bytes;
 use super::check::Greeting;
 use super::envelope::{self, Envelope};
 use super::{MAX_ARRIVED, MAX_HOPS, MAX_SEEN, Relay, route};
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::links::Action;
+use crate::node_set::NodeSet;
 use crate::planted;
 use crate::seal::packet_id;
 

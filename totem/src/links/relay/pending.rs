@@ -12,9 +12,10 @@ use bytes::Bytes;
 
 use super::envelope::Envelope;
 use super::{MAX_HOPS, Relay};
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::links::Action;
+use crate::node_set::NodeSet;
 use crate::seal::OVERHEAD;
 
 /// The ring replies to a token, or to a request for it, within this time unless packets are lost.

@@ -4,8 +4,9 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
+use crate::node_set::NodeSet;
 use crate::wire::{KIND_COMMIT, KIND_SIGNAL, KIND_TOKEN, Signal};
 
 /// Length of kind, ring and sequence number at the beginning of a frame.

@@ -2,7 +2,8 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
+use crate::node_set::NodeSet;
 
 /// Returns the neighbour on a shortest route from `me` to each of `targets`, and the targets behind
 /// each neighbour. Only nodes in `relays` forward packets. `is_cut(a, b)` tells that packets from

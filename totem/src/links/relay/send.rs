@@ -9,9 +9,10 @@ use bytes::Bytes;
 
 use super::envelope::Envelope;
 use super::{MAX_HOPS, Relay};
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::links::Action;
+use crate::node_set::NodeSet;
 use crate::planted;
 use crate::wire::{KIND_FRAME, KIND_JOIN, KIND_RELAY, KIND_TOKEN};
 
@@ -178,7 +179,8 @@ impl Relay {
         let small = able.len() < if is_list { SMALL_CLUSTER } else { TINY_CLUSTER };
         // Different receivers use different neighbours.
         let start = receivers.first().copied().unwrap_or(self.me);
-        let neighbours = able.range(start..).chain(able.range(..start));
+        let (before, after) = able.as_slice().split_at(able.rank(start));
+        let neighbours = after.iter().chain(before);
         let only = receivers.first().copied().filter(|_| receivers.len() == 1);
         let neighbours = neighbours.filter(|node| Some(**node) != only);
         let hops = if small { MAX_HOPS } else { 1 };

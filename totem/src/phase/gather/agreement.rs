@@ -5,11 +5,11 @@
 //! after each change, and only proofs and the last resort are kept.
 
 use super::{Gather, LastJoin};
-use crate::clique::NodeBits;
 use crate::configuration::{Cause, Evidence};
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::local::Local;
+use crate::node_set::NodeSet;
 use crate::planted;
 
 /// If no candidate has sent anything new for this many settle times, and there is still no
@@ -20,8 +20,8 @@ const LAST_RESORT: u32 = 6;
 const LAST_RESORT_IN_FLUX: u32 = 40;
 
 impl LastJoin {
-    fn has_agreed(&self, proposed: &NodeBits) -> bool {
-        !self.over_limit && self.proposed == *proposed && self.heard.covers(proposed)
+    fn has_agreed(&self, proposed: &NodeSet) -> bool {
+        self.proposed == *proposed && self.join.heard.is_superset(proposed)
     }
 }
 
@@ -69,17 +69,15 @@ impl Gather {
 
     /// Whether all proposed nodes propose the same set and receive packets from each other.
     pub(super) fn agrees(&self, local: &Local, now: Instant, proposed: &NodeSet) -> bool {
-        let places = NodeBits::of(&self.order, proposed);
         let mut others = proposed.iter().filter(|&&node| node != local.me());
-        others.all(|node| self.joins.get(node).is_some_and(|last| last.has_agreed(&places)))
+        others.all(|node| self.joins.get(node).is_some_and(|last| last.has_agreed(proposed)))
             && local.peers.reachable_since(now, self.entered).is_superset(proposed)
     }
 
     /// Whether the last join of this node excludes all other nodes.
     fn goes_alone(&self, node: NodeId, me: NodeId) -> bool {
-        self.joins.get(&node).is_some_and(|LastJoin { join, .. }| {
-            join.failed.contains(&me)
-                && join.candidates.difference(&join.failed).eq(core::iter::once(&node))
+        self.joins.get(&node).is_some_and(|last| {
+            last.proposed.as_slice() == [node] && last.join.failed.contains(&me)
         })
     }
 

@@ -10,9 +10,10 @@ use core::time::Duration;
 
 use super::{Gather, LastJoin};
 use crate::clique::{NodeBits, choose};
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::local::{JoinSets, Local};
+use crate::node_set::NodeSet;
 use crate::wire::Join;
 
 /// After this many identical joins, the `heard` set of a node is final: every other node has sent
@@ -96,9 +97,9 @@ impl Gather {
     /// Whether all proposed nodes receive packets from each other.
     fn is_fully_connected(&self, local: &Local, now: Instant) -> bool {
         let proposed = self.proposed();
-        let places = NodeBits::of(&self.order, &proposed);
+        let hears_all = |last: &LastJoin| last.join.heard.is_superset(&proposed);
         let mut others = proposed.iter().filter(|&&node| node != local.me());
-        others.all(|node| self.joins.get(node).is_some_and(|last| last.heard.covers(&places)))
+        others.all(|node| self.joins.get(node).is_some_and(hears_all))
             && local.peers.reachable_since(now, self.entered).is_superset(&proposed)
     }
 
@@ -122,33 +123,30 @@ impl Gather {
         let me = local.me();
         let mut reachable = local.peers.reachable_since(now, self.entered);
         reachable.retain(|&node| node == me || !self.is_mute(local, now, node));
-        let reachable = NodeBits::of(&self.order, &reachable);
         let hears = |node| match self.joins.get(node) {
             _ if *node == me => Some(&reachable),
-            last => last.map(|last| &last.heard),
+            last => last.map(|last| &last.join.heard),
         };
-        let places: Vec<usize> =
-            (0..self.order.len()).filter(|&at| candidates.contains(&self.order[at])).collect();
-        let rows: Vec<Option<&NodeBits>> =
-            places.iter().map(|&at| hears(&self.order[at])).collect();
-        let mut running = NodeBits::empty(self.order.len());
-        for (&place, hears) in places.iter().zip(&rows) {
-            let heard = || rows.iter().flatten().any(|hears| hears.has(place));
-            if hears.is_some() || heard() || self.is_mute(local, now, self.order[place]) {
-                running.add(place);
-            }
-        }
-        if rows.iter().flatten().all(|hears| hears.covers(&running)) {
+        let rows: Vec<Option<&NodeSet>> = candidates.iter().map(hears).collect();
+        let mut running = candidates.clone();
+        running.retain(|node| {
+            let heard = || rows.iter().flatten().any(|hears| hears.contains(node));
+            *node == me
+                || self.joins.contains_key(node)
+                || heard()
+                || self.is_mute(local, now, *node)
+        });
+        if rows.iter().flatten().all(|hears| hears.is_superset(&running)) {
             return candidates.clone();
         }
-        let hears = |a: usize, b: usize| rows[a].is_none_or(|hears| hears.has(places[b]));
-        let linked = |a: usize, b: usize| {
-            let waited_for = |at: usize| !running.has(places[at]);
-            waited_for(a) || waited_for(b) || hears(a, b) && hears(b, a)
-        };
+        let bits = |set| NodeBits::of(candidates, set);
+        let rows: Vec<Option<NodeBits>> = rows.into_iter().map(|row| row.map(bits)).collect();
+        let running = bits(&running);
+        let hears = |a: usize, b: usize| rows[a].as_ref().is_none_or(|hears| hears.has(b));
+        let linked =
+            |a: usize, b: usize| !running.has(a) || !running.has(b) || hears(a, b) && hears(b, a);
         let preference = |node| local.peers.preference(node, &self.old.members);
-        let candidates: Vec<NodeId> = candidates.iter().copied().collect();
-        let chosen = choose(&candidates, preference, linked);
+        let chosen = choose(candidates.as_slice(), preference, linked);
         if chosen.contains(&me) { chosen } else { NodeSet::from([me]) }
     }
 

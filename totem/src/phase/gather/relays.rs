@@ -6,10 +6,11 @@
 
 use super::Gather;
 use crate::features::Features;
-use crate::ids::{NodeId, NodeSet};
+use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::links::MAX_RELAY_NODES;
 use crate::local::Local;
+use crate::node_set::NodeSet;
 
 /// Number of settle times after the last new candidate until relays are no longer waited for.
 const RELAY_WAIT: u32 = 3;
@@ -52,8 +53,8 @@ impl Gather {
 /// Whether a chain of edges leads from `start` to each of the `nodes`.
 fn reaches_all(start: NodeId, nodes: &NodeSet, has_edge: impl Fn(NodeId, NodeId) -> bool) -> bool {
     let mut reached = NodeSet::from([start]);
-    while let Some(&next) =
-        nodes.difference(&reached).find(|&&to| reached.iter().any(|&from| has_edge(from, to)))
+    while let Some(next) =
+        (nodes - &reached).into_iter().find(|&to| reached.iter().any(|&from| has_edge(from, to)))
     {
         reached.insert(next);
     }
