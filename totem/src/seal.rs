@@ -23,6 +23,8 @@
 //! The cluster key can be changed at runtime ([`Keyring`]). The counter continues across such a
 //! change, so one replay window per sender is enough, and returning to an old key repeats no nonce.
 //!
+//! Packets of an epoch that the sender has just left are accepted for another second, each once.
+//!
 //! The replay window has one limit: a node that has just started has no stored counters, and
 //! accepts recorded packets until the next packet of their sender. These are genuine packets of an
 //! old ring, which the protocol drops by their ring id and sequence number.
@@ -60,6 +62,7 @@ mod error;
 mod header;
 mod id_owner;
 mod keys;
+mod recent;
 mod replay;
 mod sender;
 
@@ -338,16 +341,15 @@ impl<C: Cipher> Opener<C> {
                 return Err(answer.unwrap_or(replayed));
             }
             known.decrypt(&header, &mut packet, arrival, derive)?;
+        } else if let Some(known) = known.as_mut().filter(|it| it.is_late(&header, arrival.now)) {
+            decrypt(&derive(), &header, &mut packet)?;
+            known.recent.mark(arrival.now, header.boot, header.counter);
         } else {
-            let renewed = |known: &Sender<C>| epoch::is_renewal(known.boot, header.boot);
-            let taken = known.as_ref().is_some_and(|known| {
-                !renewed(known) && self.id_owners.holds(from, &known.last, &arrival)
-            });
-            if let Some(known) = known.filter(|known| header.boot < known.boot && !taken) {
-                if renewed(known)
-                    && self.redundant
-                    && arrival.now.since(known.last.now) < MAX_LINK_SKEW
-                {
+            let renewed = known.as_ref().is_some_and(|it| epoch::is_renewal(it.boot, header.boot));
+            let holds = |known: &Sender<C>| self.id_owners.holds(from, &known.last, &arrival);
+            let taken = !renewed && known.as_ref().is_some_and(|known| holds(known));
+            if let Some(known) = known.as_mut().filter(|known| header.boot < known.boot && !taken) {
+                if renewed && self.redundant && arrival.now.since(known.last.now) < MAX_LINK_SKEW {
                     return Err(SealError::RedundantCopy { sender: from });
                 }
                 let old =
@@ -359,10 +361,12 @@ impl<C: Cipher> Opener<C> {
             }
             let cipher = derive();
             decrypt(&cipher, &header, &mut packet)?;
-            if taken {
-                return Err(SealError::IdTaken { sender: from });
+            let sender = Sender::new(cipher, &header, arrival);
+            match known {
+                _ if taken => return Err(SealError::IdTaken { sender: from }),
+                Some(known) if renewed => known.renew(sender),
+                Some(_) | None => self.remember(from, sender)?,
             }
-            self.remember(from, Sender::new(cipher, &header, arrival))?;
         }
         packet.truncate(packet.len() - TAG);
         packet.advance(header::LEN);
@@ -389,7 +393,7 @@ impl<C: Cipher> Opener<C> {
         }
     }
 
-    /// Stores a new sender, or a newer epoch of a stored one.
+    /// Stores a new sender, or a later start of a stored one.
     fn remember(&mut self, from: NodeId, sender: Sender<C>) -> Result<(), SealError> {
         if !self.senders.contains_key(&from) {
             if self.senders.len() >= MAX_SENDERS {

@@ -17,8 +17,8 @@ use super::receive_statistics::LogBackoff;
 use super::{Net, PathEvent};
 
 /// Idle time after which the epoch of the packet keys is renewed ([`totem::seal::epoch`]). By then
-/// the peers have read all packets of the old epoch. They would reject the remaining ones after the
-/// first packet of the new epoch.
+/// the peers have usually read all packets of the old epoch. Releases 0.1.0 and 0.2.0 reject the
+/// remaining ones after the first packet of the new epoch.
 const EPOCH_IDLE_TIME: Duration = Duration::from_millis(20);
 
 /// Minimum interval between two restarts of the protocol state. A faulty node could request them

@@ -9,6 +9,7 @@ use super::cipher::Cipher;
 use super::epoch::{self, EpochSignal, OwnEpochs};
 use super::header::{self, Header};
 use super::id_owner::Arrival;
+use super::recent::RecentEpochs;
 use super::replay::Window;
 use super::{KeyId, SealError, TAG, decrypt};
 use crate::ids::NodeId;
@@ -25,6 +26,7 @@ pub(super) struct Sender<C> {
     /// One cipher per key that the sender has used.
     pub(super) ciphers: Vec<(KeyId, C)>,
     pub(super) window: Window,
+    pub(super) recent: RecentEpochs,
     /// Highest counter received, and the key of that packet.
     pub(super) newest: (u64, KeyId),
     /// Arrival of the last accepted packet.
@@ -42,11 +44,24 @@ impl<C: Cipher> Sender<C> {
             boot: header.boot,
             ciphers: [(header.key, cipher)].into(),
             window: Window::starting_at(header.counter),
+            recent: RecentEpochs::default(),
             newest: (header.counter, header.key),
             last,
             challenge: None,
             next_challenge: Instant::ORIGIN,
         }
+    }
+
+    /// Continues with a later epoch of the same start.
+    pub(super) fn renew(&mut self, later: Self) {
+        let Self { boot, window, recent, .. } = core::mem::replace(self, later);
+        self.recent = recent;
+        self.recent.push(self.last.now, boot, window);
+    }
+
+    /// Whether a packet is new, and was only overtaken by one with a later epoch.
+    pub(super) fn is_late(&self, header: &Header, now: Instant) -> bool {
+        header.boot < self.boot && self.recent.is_fresh(now, header.boot, header.counter)
     }
 
     /// Decrypts a packet of this epoch and marks its counter as received. The cipher of a new key

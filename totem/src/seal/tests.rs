@@ -176,15 +176,15 @@ fn a_forged_counter_does_not_move_the_window() {
 
 #[test]
 fn a_new_boot_epoch_invalidates_the_previous_epoch() {
-    let (mut before, mut after) = (sealer(2, 5), sealer(2, 6));
+    let (mut before, mut after) = (sealer(2, 5 << 32), sealer(2, 6 << 32));
     let mut opener = opener();
     opener.open(seal(&mut before, b"x")).expect("authentic");
     let mut forged = seal(&mut after, b"x");
     forged[30] ^= 1;
     assert_eq!(opener.open(forged), Err(SealError::Forged { sender: 2 }));
     opener.open(seal(&mut before, b"x")).expect("a forged boot ends nothing");
-    assert_eq!(opener.open(seal(&mut after, b"x")).expect("authentic").boot, 6);
-    let old = SealError::OldBoot { sender: node(2), boot: 5, newest: 6 };
+    assert_eq!(opener.open(seal(&mut after, b"x")).expect("authentic").boot, 6 << 32);
+    let old = SealError::OldBoot { sender: node(2), boot: 5 << 32, newest: 6 << 32 };
     assert_eq!(opener.open(seal(&mut before, b"x")), Err(old));
     opener.open(seal(&mut after, b"x")).expect("authentic");
 }

@@ -151,6 +151,57 @@ fn receivers_accept_epoch_renewals() {
     }
 }
 
+/// Packets of `epochs` renewals, two of each, in the order in which they were sent.
+fn renewed_packets(epochs: u8) -> Vec<BytesMut> {
+    let mut node = start(2, BOOT);
+    let two = |round| {
+        node.renew([round; epoch::RENEWAL]);
+        [sealed(&mut node, b"x"), sealed(&mut node, b"y")]
+    };
+    (0..epochs).flat_map(two).collect()
+}
+
+#[test]
+fn packets_that_a_later_epoch_has_overtaken_are_accepted_once() {
+    let (mut listener, packets) = (start(1, BOOT), renewed_packets(4));
+    for at in [0, 7, 4, 1, 3, 2, 6, 5] {
+        listener.open(packets[at].clone()).expect("it is new");
+    }
+    assert!(packets.into_iter().all(|packet| listener.open(packet).is_err()));
+}
+
+#[test]
+fn earlier_epochs_expire_after_a_second() {
+    let (mut listener, packets) = (start(1, BOOT), renewed_packets(3));
+    let mut open = |at: usize, millis| {
+        let now = Instant::ORIGIN + core::time::Duration::from_millis(millis);
+        listener.open_at(packets[at].clone(), Arrival { now, source: None })
+    };
+    for (at, millis) in [(0, 0), (4, 5000), (2, 5999)] {
+        open(at, millis).expect("it is new and recent");
+    }
+    for at in [1, 3] {
+        assert!(matches!(open(at, 6000), Err(SealError::OldBoot { .. })));
+    }
+}
+
+proptest::proptest! {
+    /// There are more epochs than a receiver stores.
+    #[test]
+    fn no_order_of_epochs_lets_a_packet_pass_twice(
+        order in proptest::collection::vec((0..60_usize, 0..40_u64), 0..200),
+    ) {
+        let (mut listener, packets) = (start(1, BOOT), renewed_packets(30));
+        let (mut now, mut passed) = (Instant::ORIGIN, [false; 60]);
+        for (at, millis) in order {
+            now = now + core::time::Duration::from_millis(millis);
+            if listener.open_at(packets[at].clone(), Arrival { now, source: None }).is_ok() {
+                proptest::prop_assert!(!core::mem::replace(&mut passed[at], true), "packet {at}");
+            }
+        }
+    }
+}
+
 /// The delay of a redundant link can exceed the pause.
 #[test]
 fn a_late_copy_with_the_previous_epoch_is_redundant() {

@@ -202,7 +202,7 @@ proptest! {
         let keys = three();
         let mut opener = first_opener();
         let (mut current, mut second): (usize, Option<(bool, usize)>) = (0, None);
-        let mut sealers = BTreeMap::from([(5, first_sealer(5)), (6, first_sealer(6))]);
+        let mut sealers = BTreeMap::from([(5, first_sealer(5 << 32)), (6, first_sealer(6 << 32))]);
         let (mut newest, mut last) = (0, None);
         for step in steps {
             match step {
