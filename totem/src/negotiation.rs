@@ -40,6 +40,8 @@ struct PeerEntry {
     /// Number of probes since the start.
     total_probes: u32,
     next_probe: Instant,
+    /// This node has answered a probe of the peer.
+    answered: bool,
 }
 
 /// Negotiation state of all other nodes.
@@ -68,6 +70,7 @@ impl Negotiation {
             probes: 0,
             total_probes: 0,
             next_probe: now,
+            answered: false,
         };
         let known = self.0.entry(node).or_insert(new);
         if known.boot < boot {
@@ -100,6 +103,18 @@ impl Negotiation {
         if let Some(known) = self.0.get_mut(&node).filter(is_far) {
             (known.probes, known.next_probe) = (0, now);
         }
+    }
+
+    /// Whether a probe of this node is answered at both of its ports, because a firewall may close
+    /// one. In a large cluster the first answer uses one port, since all nodes probe each other.
+    pub(crate) fn answers_at_both_ports(&mut self, node: NodeId) -> bool {
+        let known = self.0.get_mut(&node);
+        known.is_none_or(|known| core::mem::replace(&mut known.answered, true)) || !self.is_large()
+    }
+
+    /// Whether more nodes than `SMALL_CLUSTER` are known.
+    pub(crate) fn is_large(&self) -> bool {
+        self.excess_nodes() > 0
     }
 
     /// Restarts the negotiation with all nodes.

@@ -19,6 +19,7 @@ mod fallback;
 mod fragments;
 mod mtu;
 mod peer;
+mod postpone;
 mod quality;
 mod route;
 
@@ -30,6 +31,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use self::mtu::PathMtu;
 use self::peer::{COPIES_PROVE_LOSS, Peer};
+use self::postpone::Postponement;
 use crate::ids::{NodeId, Seq};
 use crate::instant::Instant;
 use crate::node_set::NodeSet;
@@ -172,6 +174,7 @@ pub struct Paths {
     /// Earliest start of the next round.
     earliest_round: Instant,
     probe_early: bool,
+    postponement: Postponement,
     /// Ring and sequence number of the last new frame of this node.
     last_frame: ([u8; 12], Seq),
     actions: VecDeque<Action>,
@@ -197,6 +200,7 @@ impl Paths {
             next_round: Instant::ORIGIN,
             earliest_round: Instant::ORIGIN,
             probe_early: false,
+            postponement: Postponement::new(),
             last_frame: ([0; 12], Seq::new(0)),
             actions: VecDeque::new(),
             restricted: false,
@@ -268,6 +272,9 @@ impl Paths {
             },
             _ => {}
         }
+        if kind == KIND_JOIN && port == Port::Data {
+            self.note_join(now);
+        }
         self.accepts_from(from, source, &packet).then_some(packet)
     }
 
@@ -318,13 +325,14 @@ impl Paths {
     }
 
     /// Must be called before a unicast packet is sent to the data port. If it is a token, the copy
-    /// for the token port may have been lost, and the ports are probed.
+    /// for the token port may have been lost, and the ports are probed. A large cluster leaves this
+    /// to the next regular round: its tokens are often only late, and rounds would delay them more.
     pub fn note_fallback(&mut self, node: NodeId, packet: &[u8]) {
         if let (Some(peer), Some(&(KIND_TOKEN | KIND_COMMIT))) =
             (self.peers.get_mut(&node), packet.first())
         {
             peer.fallback.unconfirmed = true;
-            self.probe_early = true;
+            self.probe_early |= self.excess_nodes() == 0;
         }
     }
 
@@ -366,7 +374,7 @@ impl Paths {
     /// Sends the next probes or evaluates the answers, if it is time. Returns whether a round has
     /// ended.
     pub fn tick(&mut self, now: Instant) -> bool {
-        if now < self.due() {
+        if now < self.due() || self.postpones_round(now) {
             return false;
         }
         if self.tries > 0
@@ -379,9 +387,14 @@ impl Paths {
             self.begin_round();
         }
         self.tries += 1;
-        (self.probed_at, self.next_round) =
-            (now, now + REPLY_TIMEOUT + REPLY_TIMEOUT_PER_NODE * self.excess_nodes());
-        if !self.peers.values().all(|peer| peer.got_multicast) {
+        (self.probed_at, self.next_round) = (now, now + self.reply_timeout());
+        // All nodes answer each multicast probe. In a large cluster it is not repeated for a node
+        // that is down. Such a node gets unicast probes, and is included again when it answers.
+        let skips_silent = self.tries > 1 && self.excess_nodes() > 0;
+        let is_missing = |peer: &Peer| {
+            !(peer.got_multicast || skips_silent && peer.quiet_rounds >= SILENT_ROUNDS)
+        };
+        if self.peers.values().any(is_missing) {
             let packet = Packet::Signal(Signal::Probe(self.multicast_nonce)).encode();
             self.actions.push_back(Action::ProbeAll(packet));
         }
@@ -417,6 +430,10 @@ impl Paths {
             }
         }
         false
+    }
+
+    fn reply_timeout(&self) -> Duration {
+        REPLY_TIMEOUT + REPLY_TIMEOUT_PER_NODE * self.excess_nodes()
     }
 
     fn excess_nodes(&self) -> u32 {

@@ -19,7 +19,7 @@ use crate::instant::Instant;
 use crate::invariants::Invariants;
 use crate::local::Local;
 use crate::node_set::NodeSet;
-use crate::output::{Guarantee, Lane, Output};
+use crate::output::{Destination, Guarantee, Lane, Output};
 use crate::pause::{ClockReading, PauseEvent, PauseReport};
 use crate::phase::gather::Gather;
 use crate::phase::{OldRing, Phase, PhaseEvent};
@@ -191,9 +191,14 @@ impl Ring {
             self.local.negotiation.record(from, software);
             self.local.negotiation.on_probed(now, from);
         }
-        if !matches!(self.phase, Some(Phase::Left(_))) {
-            let nonce = announced.map_or(nonce, |_| Software::OWN.answer_nonce());
-            self.local.send_signal(from, Signal::Answer(nonce));
+        if matches!(self.phase, Some(Phase::Left(_))) {
+            return;
+        }
+        let answer = Signal::Answer(announced.map_or(nonce, |_| Software::OWN.answer_nonce()));
+        if announced.is_none() || self.local.negotiation.answers_at_both_ports(from) {
+            self.local.send_signal(from, answer);
+        } else {
+            self.local.send(Destination::Node(from), &Packet::Signal(answer));
         }
     }
 

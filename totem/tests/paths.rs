@@ -2,11 +2,12 @@
 //! remain stable.
 //!
 //! Calls [`Ring`] and [`Paths`] as the daemon does, in simulated time. Each directed path may lose
-//! multicast, or packets above a certain size, from the start or from a later time on. Small
-//! unicast packets always pass.
+//! multicast, or packets above a certain size, from the start or from a later time on. In large
+//! clusters it may also close the token port. Small unicast packets to the data port always pass.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
+use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,6 +18,7 @@ use totem::{
 };
 
 const MAX_PACKET: usize = 1428;
+const MAX_LISTED_FAULTS: usize = 20;
 const LATENCY: Duration = Duration::from_micros(100);
 
 /// Xorshift generator (Marsaglia 2003), so that all runs are the same.
@@ -32,13 +34,17 @@ impl Dice {
 }
 
 /// Packets that pass from one node to another.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Debug)]
 struct Path {
     for_everyone: bool,
+    token_port: bool,
     largest: usize,
 }
 
-const OPEN: Path = Path { for_everyone: true, largest: MAX_PACKET };
+const OPEN: Path = Path { for_everyone: true, token_port: true, largest: MAX_PACKET };
+
+/// Faults by sender and receiver.
+type Faults = BTreeMap<(usize, usize), Path>;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum SimEvent {
@@ -60,7 +66,7 @@ struct World {
     order: u64,
     heap: BinaryHeap<Reverse<(Instant, u64, SimEvent)>>,
     nodes: Vec<Node>,
-    paths: BTreeMap<(usize, usize), Path>,
+    paths: Faults,
 }
 
 fn id(index: usize) -> NodeId {
@@ -72,11 +78,11 @@ fn index(id: NodeId) -> usize {
 }
 
 impl World {
-    fn new(count: usize, seed: u64, paths: BTreeMap<(usize, usize), Path>) -> Self {
+    fn new(count: usize, seed: u64, token: Duration, paths: Faults) -> Self {
         let all: NodeSet = (0..count).map(id).collect();
         let node = |index: usize| {
             let identity = Identity { me: id(index), boot: 1, weight: 1, seed };
-            let timing = Timing { token: Duration::from_secs(1), ..Timing::default() };
+            let timing = Timing { token, ..Timing::default() };
             let config = Config::new(identity, timing, Limits::for_packet(MAX_PACKET));
             let ring = Ring::new(config.expect("it works"), RingSeq::new(0), Instant::ORIGIN);
             let mut paths = Paths::new(id(index), seed ^ u64::from(id(index).get()), MAX_PACKET);
@@ -95,10 +101,12 @@ impl World {
         self.heap.push(Reverse((at, self.order, what)));
     }
 
-    fn carry(&mut self, from: usize, to: usize, for_everyone: bool, packet: &Bytes) {
+    /// Sends a packet to this port by unicast, or without a port by multicast.
+    fn carry(&mut self, from: usize, to: usize, port: Option<Port>, packet: &Bytes) {
         let path = self.paths.get(&(from, to)).copied().unwrap_or(OPEN);
-        if packet.len() <= path.largest && (path.for_everyone || !for_everyone) {
-            let packet = packet.clone();
+        let is_open = port.map_or(path.for_everyone, |port| port == Port::Data || path.token_port);
+        if packet.len() <= path.largest && is_open {
+            let (packet, for_everyone) = (packet.clone(), port.is_none());
             let arrival = SimEvent::Arrive { to, from, for_everyone, packet };
             self.schedule(self.now + LATENCY, arrival);
         }
@@ -106,13 +114,14 @@ impl World {
 
     fn send_all(&mut self, from: usize, packet: &Bytes) {
         for to in (0..self.nodes.len()).filter(|&to| to != from) {
-            self.carry(from, to, true, packet);
+            self.carry(from, to, None, packet);
         }
     }
 
-    fn fragment(&mut self, from: usize, to: NodeId, packet: &Bytes) {
+    fn fragment(&mut self, from: usize, to: NodeId, port: Option<Port>, packet: &Bytes) {
+        let port = port.unwrap_or_else(|| self.nodes[from].paths.port(to));
         for part in self.nodes[from].paths.fragment(to, packet) {
-            self.carry(from, index(to), false, &part);
+            self.carry(from, index(to), Some(port), &part);
         }
     }
 
@@ -125,14 +134,16 @@ impl World {
                     self.nodes[at].paths.note_multicast(&packet);
                     self.send_all(at, &packet);
                     for to in self.nodes[at].paths.copies(packet.len()) {
-                        self.fragment(at, to, &packet);
+                        self.fragment(at, to, None, &packet);
                     }
                 }
                 Output::Send { to: Destination::Node(to), packet } => {
-                    self.fragment(at, to, &packet);
+                    self.fragment(at, to, None, &packet);
                 }
-                // Not needed, because the token port is never closed here.
-                Output::Send { to: Destination::Fallback(_), .. } => {}
+                Output::Send { to: Destination::Fallback(to), packet } => {
+                    self.nodes[at].paths.note_fallback(to, &packet);
+                    self.fragment(at, to, Some(Port::Data), &packet);
+                }
                 Output::Store(seq) => {
                     let stored = SimEvent::Stored { node: at, seq };
                     self.schedule(now + Duration::from_millis(1), stored);
@@ -157,7 +168,7 @@ impl World {
             match step {
                 Action::ProbeAll(packet) => self.send_all(at, &packet),
                 Action::Probe(to, port, packet) => {
-                    self.carry(at, index(to), port == Port::Data, &packet);
+                    self.carry(at, index(to), Some(port), &packet);
                 }
                 Action::ProbeAt(..) | Action::Moved(..) => panic!("nobody moves"),
                 Action::Report(..) => {}
@@ -216,35 +227,55 @@ impl World {
 }
 
 /// Random faults for all pairs of nodes.
-fn faults(dice: &mut Dice, count: usize) -> BTreeMap<(usize, usize), Path> {
+fn faults(dice: &mut Dice, count: usize) -> Faults {
     let mut paths = BTreeMap::new();
     for from in 0..count {
         for to in (0..count).filter(|&to| to != from) {
             let largest = if dice.below(4) == 0 { 500 + dice.below(900) } else { MAX_PACKET };
-            let path = Path { for_everyone: dice.below(3) > 0, largest };
+            let path = Path { for_everyone: dice.below(3) > 0, largest, ..OPEN };
             paths.insert((from, to), path);
         }
     }
     paths
 }
 
+/// One fault, on all paths or on those to a few nodes.
+fn fault_of_hosts(dice: &mut Dice, count: usize) -> Faults {
+    let path = match dice.below(3) {
+        0 => Path { for_everyone: false, ..OPEN },
+        1 => Path { token_port: false, ..OPEN },
+        _ => Path { largest: 500 + dice.below(900), ..OPEN },
+    };
+    let hosts = [1, 3, count][dice.below(3)];
+    let first = dice.below(count);
+    let receivers = (first..first + hosts).map(|to| to % count);
+    receivers.flat_map(|to| (0..count).map(move |from| ((from, to), path))).collect()
+}
+
+/// A kind of random worlds.
+struct Worlds {
+    nodes: Range<usize>,
+    faults: fn(&mut Dice, usize) -> Faults,
+    token: Duration,
+    /// Time to form a ring of all nodes.
+    formation: Duration,
+}
+
 /// Runs the world of a seed. Returns a description of the first failure.
-fn judge(seed: u64) -> Result<(), String> {
+fn judge(worlds: &Worlds, seed: u64) -> Result<(), String> {
     let mut dice = Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    let count = 2 + dice.below(4);
+    let count = worlds.nodes.start + dice.below(worlds.nodes.len());
     let late = dice.below(2) == 0;
-    let faults = faults(&mut dice, count);
+    let faults = (worlds.faults)(&mut dice, count);
     let first = if late { BTreeMap::new() } else { faults.clone() };
-    let mut world = World::new(count, seed, first);
-    world.run(Duration::from_secs(8));
+    let mut world = World::new(count, seed, worlds.token, first);
+    world.run(worlds.formation);
     let wrong = |what: &str, found: String| {
         let faults: String = faults
             .iter()
-            .filter(|(_, path)| !path.for_everyone || path.largest < MAX_PACKET)
-            .map(|((from, to), path)| {
-                let some = if path.for_everyone { "" } else { " unicast" };
-                format!(" {}>{}{some} {}", id(*from), id(*to), path.largest)
-            })
+            .filter(|(_, path)| **path != OPEN)
+            .take(MAX_LISTED_FAULTS)
+            .map(|((from, to), path)| format!(" {}>{} {path:?}", id(*from), id(*to)))
             .collect();
         Err(format!("seed {seed}, {count} nodes, late {late}: {what}: {found};{faults}\n"))
     };
@@ -278,6 +309,17 @@ fn judge(seed: u64) -> Result<(), String> {
 
 #[test]
 fn small_unicast_packets_are_enough_for_a_stable_ring() {
-    let wrong: String = (1..=150).filter_map(|seed| judge(seed).err()).collect();
+    let (token, formation) = (Duration::from_secs(1), Duration::from_secs(8));
+    let worlds = Worlds { nodes: 2..6, faults, token, formation };
+    let wrong: String = (1..=150).filter_map(|seed| judge(&worlds, seed).err()).collect();
+    assert!(wrong.is_empty(), "{wrong}");
+}
+
+/// These clusters postpone their probe rounds, and send fewer probes and answers.
+#[test]
+fn large_clusters_survive_the_same_faults_and_closed_token_ports() {
+    let (token, formation) = (Duration::from_secs(10), Duration::from_secs(15));
+    let worlds = Worlds { nodes: 18..24, faults: fault_of_hosts, token, formation };
+    let wrong: String = (1..=24).filter_map(|seed| judge(&worlds, seed).err()).collect();
     assert!(wrong.is_empty(), "{wrong}");
 }

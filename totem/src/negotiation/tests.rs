@@ -30,6 +30,17 @@ fn a_node_is_probed_until_it_answers_and_after_its_restart() {
 }
 
 #[test]
+fn only_the_first_answer_in_a_large_cluster_uses_one_port() {
+    for (nodes, expected) in [(16, [true, true]), (17, [false, true])] {
+        let mut known = Negotiation::default();
+        for id in 1..=nodes {
+            known.on_heard(at(0), node(id), 1, false);
+        }
+        assert_eq!([(); 2].map(|()| known.answers_at_both_ports(node(1))), expected);
+    }
+}
+
+#[test]
 fn common_features_are_limited_by_an_old_node() {
     let mut known = Negotiation::default();
     for (id, software) in [(2, Software::OWN), (3, Software::FIRST)] {

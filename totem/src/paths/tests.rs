@@ -10,6 +10,8 @@ use super::address_change::AddressChange;
 use super::fragments::Fragments;
 use super::*;
 
+mod large;
+
 fn node(id: u32) -> NodeId {
     NodeId::new(id).expect("tests use positive ids")
 }

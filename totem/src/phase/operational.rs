@@ -34,6 +34,10 @@ use crate::wire::{Beacon, Departure, FRAME_HEADER, Join, MIN_PACKET_LIMIT, Packe
 const SMALL_RING: usize = 10;
 const ADMISSION_DELAY_PER_MEMBER: Duration = Duration::from_millis(25);
 
+/// The search for a better ring compares all pairs of nodes. After each search, a large cluster
+/// waits for this time per excess node, and does not search again for every join.
+const SEARCH_DELAY_PER_NODE: Duration = Duration::from_millis(1);
+
 /// Every member answers a new node with a beacon, which every node has to process. The answer is
 /// delayed by this time for each member above `SMALL_RING`, so that it serves several new nodes.
 const BEACON_DELAY_PER_MEMBER: Duration = Duration::from_millis(2);
@@ -416,7 +420,7 @@ impl Operational {
     /// Handles news from or about a non-member. Leaves this ring if a better one can be formed.
     /// Otherwise sends a beacon, so that both sides learn the reachability.
     fn consider_merge(
-        self: Box<Self>,
+        mut self: Box<Self>,
         local: &mut Local,
         now: Instant,
         from: NodeId,
@@ -426,6 +430,7 @@ impl Operational {
         let better = if now < self.admits_from {
             None
         } else {
+            self.admits_from = now + SEARCH_DELAY_PER_NODE * local.negotiation.excess_nodes();
             local.peers.better_ring(now, &self.state.members)
         };
         if let Some(better) = better {

@@ -65,8 +65,12 @@ impl Gather {
     }
 
     /// Probes candidates that sent no join recently: they may be silent, or only their multicast is
-    /// lost.
+    /// lost. In a large cluster, the first joins of new candidates get time to arrive: each probe
+    /// costs six packets, and all nodes would probe all others.
     pub(super) fn probe_silent(&self, local: &mut Local, now: Instant) {
+        if local.negotiation.is_large() && now < self.last_addition + local.join_interval() {
+            return;
+        }
         let (me, recently) = (local.me(), now - local.settle_time());
         for &node in self.candidates.iter().filter(|&&node| node != me) {
             let silent = self.joins.get(&node).is_none_or(|last| last.at < recently);
