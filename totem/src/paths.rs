@@ -7,7 +7,8 @@
 //! change a path, and answers are authenticated. The ring does not notice any of this.
 //!
 //! A round starts every few seconds, or immediately after a retransmission. Faults are reported to
-//! the operator only when further rounds confirm them.
+//! the operator only when further rounds confirm them. Large clusters start fewer rounds, to avoid
+//! a congestion collapse (`postpone.rs`).
 //!
 //! Probes are ordinary [`Signal`] packets, which every release answers. Padded probes and fragments
 //! are packets of kind 7. They are sent only to nodes that have recently shown support for it by a
