@@ -177,7 +177,12 @@ fn link_failover_takes_milliseconds() {
     let Some(mut lab) = Lab::new(&setup) else { return };
     lab.start_all();
     let lab = &lab;
-    let plug = |broken: bool| lab.plug(1, 0, !broken);
+    // A shorter failure is not reported, so the plug stays out until the log shows it.
+    let plug = |broken: bool| {
+        lab.plug(1, 0, !broken);
+        let event = if broken { "failed (192.168.10.11 to 192.168.10.12)" } else { "works again" };
+        lab.logged(0, &format!("link 0 to node 2 (iscsi2) {event}"));
+    };
     let filter = |rule: &'static str| {
         move |broken: bool| match broken {
             true => drop_there(lab, 2, rule),
@@ -195,8 +200,6 @@ fn link_failover_takes_milliseconds() {
             ("the other network dies", &|broken| (0..3).for_each(|at| lab.plug(at, 1, !broken))),
         ],
     );
-    lab.logged(0, "link 0 to node 2 (iscsi2) failed (192.168.10.11 to 192.168.10.12)");
-    lab.logged(0, "link 0 to node 2 (iscsi2) works again");
 }
 
 #[test]
