@@ -3,8 +3,14 @@
 //! A name server that does not answer blocks these calls for seconds, so threads with deadlines
 //! must not call them.
 
+mod parallel;
+
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr, ToSocketAddrs};
+use std::time::Duration;
+
+/// With the defaults of resolv.conf(5), a query to three dead name servers fails after 30 s.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Splits a link-local IPv6 address with a zone, such as `fe80::1%eth1` (RFC 4007, §11), into
 /// address and interface.
@@ -33,18 +39,16 @@ pub fn addresses(name: &str) -> Vec<IpAddr> {
     found
 }
 
-/// Resolves many names, without those that fail. All lookups run in parallel, so that a dead name
-/// server costs its timeout only once.
+/// Resolves many names as [`look_up_within`] does, with a timeout of two minutes.
 pub fn look_up<'a>(names: impl Iterator<Item = &'a str>) -> BTreeMap<String, Vec<IpAddr>> {
-    std::thread::scope(|scope| {
-        let lookups: Vec<_> =
-            names.map(|name| (name, scope.spawn(move || addresses(name)))).collect();
-        let answered = lookups.into_iter().filter_map(|(name, thread)| {
-            let addresses = thread.join().unwrap_or_default();
-            (!addresses.is_empty()).then(|| (name.to_owned(), addresses))
-        });
-        answered.collect()
-    })
+    look_up_within(names.map(str::to_owned).collect(), DEFAULT_TIMEOUT)
+}
+
+/// Resolves many names. Names that do not resolve, or not within `timeout`, are absent from the
+/// result. Slow lookups run in parallel, so that a dead name server costs its timeout only once.
+#[must_use]
+pub fn look_up_within(names: Vec<String>, timeout: Duration) -> BTreeMap<String, Vec<IpAddr>> {
+    parallel::look_up_with(addresses, names, timeout)
 }
 
 #[cfg(test)]

@@ -6,13 +6,13 @@
 //! stored address ([`Known`]) are not looked up, except to warn about the next start.
 
 pub(in crate::shell) mod hosts;
-pub(in crate::shell) mod resolver;
 mod review;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use client::names::look_up_within;
 use tokio::sync::mpsc;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 use totem::NodeId;
@@ -283,7 +283,7 @@ impl Lookup {
         }
         let sender = self.sender.clone();
         let work = move || {
-            let answers = resolver::look_up(names.into_iter().collect(), limit);
+            let answers = look_up_within(names.into_iter().collect(), limit);
             // Fails only when the shell is gone.
             let _ = sender.blocking_send(answers);
         };

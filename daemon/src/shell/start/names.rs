@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use client::names::look_up_within;
 use confdb::Cluster;
 use confdb::cluster::local::{Host, Interface, LocalError, LocalNode};
 use nix::ifaddrs::getifaddrs;
 
 use crate::names::{Answers, Known};
 use crate::net::errors::socket_address;
-use crate::shell::lookup::resolver::look_up;
 
 /// Timeouts for name resolution: at startup, and in a running node. Names that take longer are
 /// resolved later.
@@ -25,10 +25,10 @@ const RUNTIME_TIMEOUT: Duration = Duration::from_secs(7);
 /// addresses of the family that it uses.
 pub(super) fn resolve(cluster: &Cluster, known: Option<&Known>) -> Answers {
     let names = cluster.names().into_iter().map(str::to_owned);
-    let Some(known) = known else { return look_up(names.collect(), STARTUP_TIMEOUT) };
+    let Some(known) = known else { return look_up_within(names.collect(), STARTUP_TIMEOUT) };
     let (old, new): (Vec<String>, Vec<String>) =
         names.partition(|name| known.names.contains_key(name));
-    let mut resolved = look_up(new, RUNTIME_TIMEOUT);
+    let mut resolved = look_up_within(new, RUNTIME_TIMEOUT);
     let own = known.own().map(|own| own.is_ipv4());
     for addresses in resolved.values_mut() {
         addresses.sort_by_key(|address| Some(address.is_ipv4()) != own);

@@ -4,16 +4,12 @@
 //! is slow, every remaining name gets its own thread, because an unreachable name server delays
 //! each query by its full timeout.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
-use std::time::Duration;
-
-use client::names::addresses;
-
-use crate::names::Answers;
-use crate::shell::clock::Clock;
+use std::time::{Duration, Instant};
 
 /// Time for the first thread, before the remaining names are resolved in parallel.
 const SERIAL_TIME: Duration = Duration::from_millis(100);
@@ -24,24 +20,23 @@ type Resolve = fn(&str) -> Vec<IpAddr>;
 #[derive(Clone)]
 struct Queue(Arc<Mutex<Vec<String>>>);
 
-/// Addresses of the names. Names that do not resolve, or not within `limit`, are absent.
-pub(in crate::shell) fn look_up(names: Vec<String>, limit: Duration) -> Answers {
-    look_up_with(addresses, names, limit)
-}
-
-fn look_up_with(resolve: Resolve, mut names: Vec<String>, limit: Duration) -> Answers {
+/// Addresses of the names that `resolve` finds within `limit`.
+pub(super) fn look_up_with(
+    resolve: Resolve,
+    mut names: Vec<String>,
+    limit: Duration,
+) -> BTreeMap<String, Vec<IpAddr>> {
     let literal = |name: &String| Some((name.clone(), vec![name.parse().ok()?]));
-    let mut found: Answers = names.iter().filter_map(literal).collect();
+    let mut found: BTreeMap<_, _> = names.iter().filter_map(literal).collect();
     names.retain(|name| !found.contains_key(name));
     let mut waiting = names.len();
     let queue = Queue(Arc::new(Mutex::new(names)));
     let (sender, answers) = channel();
-    let mut clock = Clock::new();
-    let began = clock.now();
+    let began = Instant::now();
     for (threads, until) in [(1, SERIAL_TIME.min(limit)), (usize::MAX, limit)] {
         queue.start_threads(threads, resolve, &sender);
         while waiting > 0 {
-            match answers.recv_timeout((began + until).since(clock.now())) {
+            match answers.recv_timeout(until.saturating_sub(began.elapsed())) {
                 Ok((name, addresses)) => {
                     waiting -= 1;
                     if !addresses.is_empty() {
