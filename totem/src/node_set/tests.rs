@@ -3,7 +3,6 @@ use alloc::format;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::*;
 
@@ -17,8 +16,6 @@ fn sets() -> impl Strategy<Value = (NodeSet, BTreeSet<NodeId>)> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
     #[test]
     fn operations_on_two_sets_agree_with_a_tree((a, x) in sets(), (b, y) in sets()) {
         prop_assert!((&a - &b).iter().eq(&(&x - &y)));
