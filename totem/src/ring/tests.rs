@@ -13,6 +13,7 @@ use crate::ids::Seq;
 use crate::output::{Destination, Event, Message};
 use crate::wire::KIND_TOKEN;
 
+mod large;
 mod latency;
 mod relays;
 mod timeouts;
