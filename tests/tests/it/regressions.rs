@@ -96,6 +96,7 @@ const SEEDS: &[(Kind, u64, &str)] = &[
     (Kind::Relays, 16_403, "the same during a path check"),
     (Kind::Relays, 17_513, "the second copy of a token was not relayed after a loss"),
     (Kind::Switches, 21, "floods of lost frames overloaded busy hosts"),
+    (Kind::Moving, 100_973, "two nodes that had both moved ignored lookups after a failed trial"),
 ];
 
 #[test]

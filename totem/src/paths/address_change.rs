@@ -12,7 +12,7 @@ use super::{Action, NONCE_MARK, NONCE_MASK, Paths};
 use crate::ids::NodeId;
 use crate::wire::{Packet, Signal};
 
-/// Rounds until the same address is tried again.
+/// Rounds until the same source address is tried again.
 const BACKOFF_ROUNDS: u32 = 10;
 
 /// A possible new address of a node.
@@ -46,10 +46,10 @@ impl AddressChange {
     }
 
     /// Whether `at` should be tried instead. A resolved address never replaces the source address
-    /// of a packet.
+    /// of a packet. It is tried again after each lookup, since the node may not have listened there
+    /// yet. Lookups have their own backoff.
     pub(super) fn is_replaced_by(&self, at: IpAddr, guessed: bool) -> bool {
-        let proven = self.guessed && !guessed;
-        if self.to == at { proven && !self.is_undecided() } else { self.guessed || !guessed }
+        if self.to == at { self.guessed && !self.is_undecided() } else { self.guessed || !guessed }
     }
 
     pub(super) const fn to(&self) -> IpAddr {

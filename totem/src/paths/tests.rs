@@ -424,12 +424,27 @@ fn two_nodes_that_have_moved_answer_the_source_of_a_probe() {
 }
 
 #[test]
+fn a_resolved_address_is_tried_again_after_each_lookup() {
+    let mut net = Net::new(2, 0);
+    net.run(Duration::from_secs(10));
+    // The name has changed before the node listens at its new address.
+    (net.at[1], net.path) = (home(9), Box::new(|_, _, _, _| false));
+    net.of(1).note_resolved_address(node(2), home(9));
+    net.run(Duration::from_secs(3));
+    // Node 1 has moved too, so the probes of node 2 do not reach it.
+    (net.at[0], net.path) = (home(8), Box::new(|_, _, port, _| port == Port::Token));
+    net.of(1).note_resolved_address(node(2), home(9));
+    net.run(Duration::from_secs(2));
+    assert_eq!(net.known[1], home(9));
+}
+
+#[test]
 fn a_source_address_is_tried_after_a_failed_resolved_address() {
     let mut guess = AddressChange::new(home(9), 1, 2, true);
     assert!(!guess.is_replaced_by(home(9), false), "it is being tried");
     guess.probes = PROBES_PER_ROUND;
     assert_eq!(guess.end_round(PROBES_PER_ROUND), None);
-    assert!(guess.is_replaced_by(home(9), false) && !guess.is_replaced_by(home(9), true));
+    assert!(guess.is_replaced_by(home(9), false));
     let seen = AddressChange::new(home(9), 1, 2, false);
     assert!(!seen.is_replaced_by(home(8), true) && seen.is_replaced_by(home(8), false));
 }
