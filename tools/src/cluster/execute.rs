@@ -4,19 +4,10 @@
 //! Files are written atomically.
 
 use std::fmt;
-use std::time::Duration;
 
 use super::finding::Finding;
 use super::plan::{Action, HostTask, STEP_TIMEOUT, Stages, lines, shell_quote};
 use super::remote::{Remote, RemoteError, in_parallel};
-
-/// Message of `corosync-objctl` if the membership changes during a change of the configuration.
-/// This can happen shortly after a node has left.
-const INTERRUPTED: &str = "nothing was changed: try again";
-
-/// Attempts after such an interruption, and the delay before each.
-const RETRIES: u32 = 5;
-const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct FailedStep {
@@ -68,24 +59,11 @@ pub(super) fn run_stages(
     Ok(())
 }
 
-/// Runs the command again while changes of the membership interrupt it.
-fn with_retries<T>(mut work: impl FnMut() -> Result<T, RemoteError>) -> Result<T, RemoteError> {
-    for _ in 0..RETRIES {
-        match work() {
-            Err(RemoteError::Failed(_, output)) if output.contains(INTERRUPTED) => {
-                std::thread::park_timeout(RETRY_DELAY);
-            }
-            done => return done,
-        }
-    }
-    work()
-}
-
 fn run_step(remote: &Remote, step: &HostTask) -> Result<(), FailedStep> {
     let HostTask { host, action } = step;
     let run = |host: &str, line: &str, input: &[u8]| remote.run(host, line, input, STEP_TIMEOUT);
     let done = match action {
-        Action::Run(line) => with_retries(|| run(host, line, &[])).map(drop),
+        Action::Run(line) => run(host, line, &[]).map(drop),
         Action::Write { path, mode, text } => {
             run(host, &write_command(path, *mode, text.len()), text.as_bytes()).map(drop)
         }

@@ -71,6 +71,23 @@ fn a_change_reaches_five_nodes_within_a_second_and_keeps_the_old_file() {
 }
 
 #[test]
+fn a_change_that_the_loss_of_a_node_interrupts_is_repeated() {
+    let Some(mut lab) = Lab::new(&Setup::new(&text(1, 3, 1000), 3)) else { return };
+    lab.start_all();
+    edit(&lab, 0, &text(2, 3, 1000));
+    let commands = [(2, "cman_tool version -r"), (3, "corosync-objctl -w totem.token=1100")];
+    for (version, command) in commands {
+        // The change waits for this node until the token times out.
+        lab.cut(2);
+        let ran = lab.run(0, command);
+        assert_eq!(ran.code, Some(0), "{command}: {ran:?}\n{}", lab.log(0));
+        lab.heal(2);
+        lab.wait_for_version(&[0, 1, 2], version);
+        lab.agree(&[0, 1, 2]);
+    }
+}
+
+#[test]
 fn a_returning_node_gets_the_current_version_before_it_joins() {
     let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
     lab.start_all();

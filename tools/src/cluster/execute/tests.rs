@@ -49,14 +49,3 @@ fn failed_stage_ends_the_plan() {
     let [FailedStep { why, .. }] = &failed[..] else { panic!("{failed:?}") };
     assert!(why == "no" && !mark.exists(), "{failed:?}");
 }
-
-#[test]
-fn change_interrupted_by_a_membership_change_is_retried() {
-    let (dir, (name, remote)) = (Scratch::new(), here());
-    let tried = dir.path().join("tried").display().to_string();
-    let text =
-        "members or votes changed before all nodes had accepted; nothing was changed: try again";
-    let line = format!("test -e {tried} || {{ touch {tried}; echo '{text}' >&2; exit 1; }}");
-    run_stages(&remote, &vec![vec![HostTask::run(&name, line)]], &mut |_| {})
-        .expect("it works then");
-}
