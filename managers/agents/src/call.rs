@@ -181,6 +181,8 @@ async fn attended(call: &Call, [out, err]: [Stdio; 2], outputs: [&mut Output; 2]
     if call.bare {
         command.env_clear();
     }
+    // The socket of `sd_notify(3)` is for this process. Systemd warns about messages from others.
+    command.env_remove("NOTIFY_SOCKET");
     if call.children != Children::End {
         // A service must not block unmounting the initial working directory of this process.
         command.current_dir("/");
