@@ -6,7 +6,7 @@
 use std::fs;
 use std::io;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use agents::{Call, Outcome, reason, run};
 
@@ -15,6 +15,10 @@ use super::{Host, trigger};
 
 /// Timeout for queries to systemd.
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Timeout for the journal to store pending messages. The wait delays the failover of a service
+/// that does not start.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Number of log lines that are searched for the cause of a failed start.
 const LOG_LINES: usize = 20;
@@ -57,14 +61,16 @@ async fn start(host: &Host, name: &str, limit: Duration) -> Answer {
         return Answer::Failed(format!("{name} cannot be prepared: {why}"));
     }
     trigger::release(host, name).await;
+    let started = SystemTime::now();
     let outcome = systemctl(host, &["start", "--", name], limit).await;
     if !outcome.is_success() {
-        return Answer::Failed(logged_cause(host, name).await.unwrap_or_else(|| outcome.reason()));
+        let cause = logged_cause(host, name, started).await;
+        return Answer::Failed(cause.unwrap_or_else(|| outcome.reason()));
     }
     match state(host, name).await {
         Answer::Stopped => {
-            let cause =
-                logged_cause(host, name).await.map_or(String::new(), |it| format!(": {it}"));
+            let cause = logged_cause(host, name, started).await;
+            let cause = cause.map_or(String::new(), |it| format!(": {it}"));
             Answer::Failed(format!("{name} ended as soon as it was started{cause}"))
         }
         // Systemd has reported a successful start, and the query gives no reason to doubt it.
@@ -75,18 +81,28 @@ async fn start(host: &Host, name: &str, limit: Duration) -> Answer {
 
 /// Cause of a failed start in the log of the unit. `systemctl` only reports that there was an
 /// error.
-async fn logged_cause(host: &Host, name: &str) -> Option<String> {
-    let arguments = ["show", "-P", "InvocationID", "--", name];
-    let id = systemctl(host, &arguments, QUERY_TIMEOUT).await.stdout.text();
+async fn logged_cause(host: &Host, name: &str, started: SystemTime) -> Option<String> {
+    // The name may be an alias.
+    let id = systemctl(host, &["show", "-P", "Id", "--", name], QUERY_TIMEOUT).await.stdout.text();
     let id = Some(id.trim()).filter(|id| !id.is_empty())?;
+    // The journal of a busy host reads the last lines after the unit has failed. They get no
+    // invocation id then, so they are selected by their time.
+    journalctl(host, &["--sync"], SYNC_TIMEOUT).await;
+    let since = format!("--since=@{:.6}", started.duration_since(UNIX_EPOCH).ok()?.as_secs_f64());
     // Only messages of the unit's own processes have this field.
-    let own = format!("_SYSTEMD_INVOCATION_ID={id}");
-    let arguments =
-        ["--quiet", "--no-pager", "--output=cat", &format!("--lines={LOG_LINES}"), &own];
+    let own = format!("_SYSTEMD_UNIT={id}");
+    // Without `--reverse`, `--lines` would select the first lines after `--since`.
+    let lines = format!("--lines={LOG_LINES}");
+    let arguments = ["--quiet", "--no-pager", "--output=cat", "--reverse", &lines, &since, &own];
+    let logged = journalctl(host, &arguments, QUERY_TIMEOUT).await;
+    let text = logged.stdout.text();
+    let cause = reason(&text.lines().rev().collect::<Vec<_>>().join("\n"));
+    (logged.is_success() && !cause.is_empty()).then_some(cause)
+}
+
+async fn journalctl(host: &Host, arguments: &[&str], limit: Duration) -> Outcome {
     let arguments = arguments.iter().map(Into::into).collect();
-    let journalctl = host.systemctl.with_file_name("journalctl");
-    let logged = run(&Call { arguments, limit: QUERY_TIMEOUT, ..Call::new(journalctl) }).await;
-    Some(reason(&logged.stdout.text())).filter(|cause| logged.is_success() && !cause.is_empty())
+    run(&Call { arguments, limit, ..Call::new(host.systemctl.with_file_name("journalctl")) }).await
 }
 
 async fn stop(host: &Host, name: &str, limit: Duration) -> Answer {

@@ -10,7 +10,7 @@ use crate::runner::Outcome;
 const SYSTEMCTL: &str = r#"#!/bin/sh
 cd DIR; mkdir -p on wants; word=$1; [ $1 = show ] || [ "$2" = --quiet ] || echo "$*" >> log
 while [ "$1" != -- ]; do
-    case $1 in TriggeredBy|Triggers|WantedBy|Requires|InvocationID) word=$1;; esac
+    case $1 in TriggeredBy|Triggers|WantedBy|Requires|Id) word=$1;; esac
     [ $# = 0 ] && exit; shift
 done
 shift
@@ -22,7 +22,7 @@ stop) [ -e stuck-$unit ] && exit 1
     [ -e sloppy ] && { rm -f on/$unit; echo 'Job canceled.' >&2; exit 1; }; rm -f on/$unit;;
 TriggeredBy) [ ! -e silent ] || exit 1; cat $unit.triggers 2>/dev/null || :;;
 Triggers) cat $unit.starts 2>/dev/null || :;;
-InvocationID) echo a1;;
+Id) echo $unit;;
 Requires) echo "system.slice systemd-fsck@dev-sdx.service";;
 WantedBy) [ ! -e wants/$unit ] || echo multi-user.target;;
 is-enabled) [ -e wants/$unit ] || exit 1;;
@@ -53,7 +53,7 @@ async fn systemd_does_not_restart_a_unit_managed_by_the_cluster() {
     assert!(!drop_in.exists());
     lab.mark("broken");
     assert_eq!(failed(&lab.runner.start(&service).await).1, "Job for nginx.service failed.");
-    let journal = "#!/bin/sh\n[ \"$5\" = _SYSTEMD_INVOCATION_ID=a1 ] || exit 1\n\
+    let journal = "#!/bin/sh\n[ \"$7\" = _SYSTEMD_UNIT=nginx.service ] || exit 1\n\
                    echo 'nginx: [emerg] bind() to 0.0.0.0:80 failed (98: Address already in use)'";
     lab.program("journalctl", journal);
     let outcome = lab.runner.start(&service).await;

@@ -16,11 +16,19 @@ pub(super) const PAGE: &str = "[Service]\nExecStart=/bin/sleep infinity\n";
 pub(super) const SERVICE: &str = "<rm><service name=\"www\"><systemd unit=\"page.service\"><action \
                        name=\"status\" depth=\"*\" interval=\"1\"/></systemd></service></rm>";
 
-/// Makes every start of the unit fail.
+/// Makes every start of the unit fail. As on a busy host, the journal reads the error message only
+/// after the unit has failed.
 const BREAK: &str = r#"mkdir -p /etc/systemd/system/page.service.d
 cat >/etc/systemd/system/page.service.d/broken.conf <<'E'
+[Unit]
+OnFailure=resume-journal.service
 [Service]
+ExecStartPre=systemctl kill --signal=STOP systemd-journald
 ExecStartPre=/bin/sh -c "echo 'port 80 is in use' >&2; exit 1"
+E
+cat >/etc/systemd/system/resume-journal.service <<'E'
+[Service]
+ExecStart=systemctl kill --signal=CONT systemd-journald
 E
 systemctl daemon-reload"#;
 
@@ -88,6 +96,8 @@ fn a_systemd_unit_survives_manager_crashes_and_fails_over() {
     let restarted = hosts.run(owner, "clusvcadm -R www");
     assert_ne!(restarted.code, Some(0), "{restarted:?}");
     hosts.until(owner, "clustat -l | grep 'port 80 is in use'");
+    let journal = hosts.run_ok(owner, "journalctl --no-pager -u rgmanager");
+    assert!(!journal.contains("Got notification message"), "only the manager notifies: {journal}");
     // The recommended command starts it when the cause has been removed.
     let todo = "cluster status | grep -A2 'service:www is not running' | sed -n 's/.*To do: //p'";
     hosts.until(owner, &format!("{todo} | grep clusvcadm"));
