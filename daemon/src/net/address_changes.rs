@@ -95,6 +95,9 @@ impl Net {
         let (from, nodes) = (before.own(), link.config.addresses.nodes());
         info!(subsystem = "TOTEM", link = at, "this node has moved from {from} to {own}");
         self.choice.set_nodes(at, &nodes);
+        if let Some(paths) = self.choice.paths_mut(at) {
+            paths.note_own_move();
+        }
         self.use_link(at);
         self.update_expected_addresses();
         self.binding.forget();

@@ -97,6 +97,8 @@ const SEEDS: &[(Kind, u64, &str)] = &[
     (Kind::Relays, 17_513, "the second copy of a token was not relayed after a loss"),
     (Kind::Switches, 21, "floods of lost frames overloaded busy hosts"),
     (Kind::Moving, 100_973, "two nodes that had both moved ignored lookups after a failed trial"),
+    (Kind::Moving, 102_690, "a node without an address gave up the new address of another one"),
+    (Kind::Moving, 103_099, "the same"),
 ];
 
 #[test]

@@ -4,6 +4,7 @@
 //! address is used only if the node answers an unpredictable probe there, and no longer answers at
 //! the old one.
 
+use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use bytes::Bytes;
@@ -105,6 +106,16 @@ impl Paths {
     /// Called when the name of a silent node resolves to another address.
     pub fn note_resolved_address(&mut self, node: NodeId, at: IpAddr) {
         self.try_address(node, at, true);
+    }
+
+    /// Called when this node has moved to another address. The possible addresses of other nodes
+    /// are tried again, since this node could send no probes while it had no address.
+    pub fn note_own_move(&mut self) {
+        let trials = self.peers.iter_mut();
+        let trials = trials.filter_map(|(&node, peer)| Some((node, peer.address_change.take()?)));
+        for (node, trial) in trials.collect::<Vec<_>>() {
+            self.try_address(node, trial.to, trial.guessed);
+        }
     }
 
     fn try_address(&mut self, node: NodeId, at: IpAddr, guessed: bool) {

@@ -138,6 +138,9 @@ impl Node {
             let Some(own) = tried().find(|address| Some(*address) == at) else { return false };
             site.addresses = site.addresses.come_to(own);
             site.away = false;
+            if let Some(paths) = self.links.as_mut().and_then(|links| links.paths_mut(0)) {
+                paths.note_own_move();
+            }
         } else {
             let Some(to) = tried().next() else { return false };
             if site.addresses.of(node).is_some() {
