@@ -271,9 +271,7 @@ fn joined(text: &str) -> String {
 #[test]
 fn quoted_log_lines_exist_in_the_source() {
     let mut files = Vec::new();
-    for part in
-        ["confdb", "client", "daemon", "health", "managers", "quorum", "stack", "tools", "totem"]
-    {
+    for part in ["confdb", "client", "daemon", "managers", "quorum", "tools", "totem"] {
         walk(&root().join(part), &mut files);
     }
     let code: String = files.iter().map(|path| joined(&read(path))).collect();

@@ -14,12 +14,12 @@ const CRATES: [&str; 15] = [
     "quorum",
     "confdb",
     "client",
-    "health",
-    "capi",
-    "stack",
-    "testbed",
+    "managers/health",
+    "client/capi",
+    "daemon/stack",
+    "tests/testbed",
     "daemon",
-    "ldap",
+    "daemon/ldap",
     "tools",
     "tests",
     "tests/lab",
@@ -39,8 +39,8 @@ const MANAGERS: [&str; 12] = [
     "managers/qdisk",
     "managers/resources",
     "managers/services",
-    "managers/top",
-    "managers/world",
+    "tools/top",
+    "tests/world",
 ];
 
 /// A source file with its path relative to the workspace.

@@ -74,11 +74,16 @@ fn manager(lab: &Lab) -> String {
     compiled(lab, "manager")
 }
 
-/// Compiles a program from `capi/tests/c` and installs the libraries next to it. Returns the shell
+/// Compiles a program from `client/capi/tests/c` and installs the libraries next to it. Returns the shell
 /// command that runs it.
 pub(super) fn compiled(lab: &Lab, name: &str) -> String {
     let programs = lab::programs().expect("live tests are enabled");
-    compiled_with(&programs, &Path::new(env!("CARGO_MANIFEST_DIR")).join("../capi"), lab, name)
+    compiled_with(
+        &programs,
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("../client/capi"),
+        lab,
+        name,
+    )
 }
 
 /// The same with libraries from `programs`, and with headers and sources from `capi`.

@@ -206,7 +206,7 @@ fn recommended_packages_can_be_installed(hosts: &Machines, host: usize) {
 }
 
 fn is_every_package_known(hosts: &Machines, host: usize) {
-    let sources = ["tools/src", "daemon/src", "health/src", "ldap/src", "managers"];
+    let sources = ["tools/src", "daemon/src", "daemon/ldap/src", "managers"];
     let sources = sources.map(|dir| Path::new(SOURCE).join(dir));
     let mut grep = Command::new("grep");
     grep.args(["-rhoE", "--include=*.rs", r#"apt install( [-./_*a-z0-9]*[a-z0-9])+"#])

@@ -48,7 +48,7 @@ fn the_stack_does_no_io_and_does_not_use_the_client_protocol() {
         "socket2",
         "client::",
     ];
-    nothing(&naming(&sources(), "stack/src/", &words), "the stack is pure");
+    nothing(&naming(&sources(), "daemon/stack/src/", &words), "the stack is pure");
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn only_capi_contains_unsafe_code() {
     let word = ["unsafe {", "unsafe fn", "unsafe impl", "unsafe extern"];
     let found: Vec<String> = sources
         .iter()
-        .filter(|source| !source.path.starts_with("capi/src"))
+        .filter(|source| !source.path.starts_with("client/capi/src"))
         .filter(|source| !source.path.starts_with("tests/tests/it/tidy"))
         .flat_map(|source| source.naming(&word))
         .collect();
@@ -120,13 +120,13 @@ fn crates_depend_only_on_lower_layers() {
         ("totem", &[]),
         ("confdb", &[]),
         ("client", &[]),
-        ("health", &["client"]),
-        ("capi", &["client", "confdb"]),
+        ("managers/health", &["client"]),
+        ("client/capi", &["client", "confdb"]),
         ("quorum", &["totem"]),
-        ("stack", &["confdb", "quorum", "totem"]),
-        ("testbed", &[]),
+        ("daemon/stack", &["confdb", "quorum", "totem"]),
+        ("tests/testbed", &[]),
         ("daemon", &["client", "confdb", "quorum", "stack", "testbed", "totem"]),
-        ("ldap", &["confdb", "daemon", "testbed"]),
+        ("daemon/ldap", &["confdb", "daemon", "testbed"]),
         ("tools", &["client", "confdb", "health", "totem"]),
         // The lab and the simulator do not depend on each other, so that a change of one does not
         // rebuild the other.

@@ -14,11 +14,11 @@ use super::{nothing, root, sources, walk};
 /// Source files with remedies.
 const FILES: [&str; 7] = [
     "daemon/src/",
-    "health/src/",
+    "managers/health/src/",
     "managers/memroot/src/prepare.rs",
     "managers/memroot/src/report.rs",
     "quorum/src/",
-    "stack/src/",
+    "daemon/stack/src/",
     "tools/src/cluster",
 ];
 

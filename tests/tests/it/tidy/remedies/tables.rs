@@ -31,10 +31,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
             ("fencing.rs", "then test it with: fence_tool check"),
             ("diagnosis/safety.rs", "repeat fence_tool check on it"),
             ("diagnosis/safety.rs", "systemctl start {name}"),
-            ("health/src/lib.rs", "cluster start, or find the cause"),
+            ("managers/health/src/lib.rs", "cluster start, or find the cause"),
             ("nodes.rs", "to bring it back: cluster start {}"),
-            ("health/src/modes.rs", "cluster maintenance off"),
-            ("health/src/modes.rs", "cluster unstandby {node}"),
+            ("managers/health/src/modes.rs", "cluster maintenance off"),
+            ("managers/health/src/modes.rs", "cluster unstandby {node}"),
             ("diagnosis.rs", "restart it: systemctl restart clusterd"),
             ("diagnosis.rs", "timedatectl set-ntp true"),
             ("diagnosis/files.rs", "run cman_keygen, copy {KEY} to all nodes"),
@@ -43,7 +43,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "all_tools_show_the_same_state_of_a_service_on_a_lost_node",
-        &[("fencing.rs", "fence_tool confirm"), ("health/src/services.rs", "fence_tool confirm ")],
+        &[
+            ("fencing.rs", "fence_tool confirm"),
+            ("managers/health/src/services.rs", "fence_tool confirm "),
+        ],
     ),
     (
         "the_cluster_command_sets_up_extends_repairs_and_checks_a_cluster",

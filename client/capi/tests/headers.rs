@@ -1,4 +1,4 @@
-//! Programs compile with the headers of `capi/include`, which define the same layout as the
+//! Programs compile with the headers of `client/capi/include`, which define the same layout as the
 //! original ones, and link with the shared object under the original names.
 
 use std::path::{Path, PathBuf};
