@@ -9,13 +9,14 @@ mod language;
 mod layers;
 mod remedies;
 
-const CRATES: [&str; 15] = [
+const CRATES: &[&str] = &[
     "totem",
     "quorum",
     "confdb",
     "client",
     "managers/health",
     "client/capi",
+    "client/text",
     "daemon/stack",
     "tests/testbed",
     "daemon",
@@ -28,7 +29,7 @@ const CRATES: [&str; 15] = [
 ];
 
 /// Crates above the others, which must not refer to them.
-const MANAGERS: [&str; 12] = [
+const MANAGERS: &[&str] = &[
     "managers/agents",
     "managers/common",
     "managers/failover",
@@ -70,7 +71,7 @@ fn walk(folder: &Path, found: &mut Vec<PathBuf>) {
 fn sources() -> Vec<Source> {
     let root = root();
     let mut files = Vec::new();
-    for name in CRATES.iter().chain(&MANAGERS) {
+    for name in CRATES.iter().chain(MANAGERS) {
         for part in ["src", "tests", "benches", "examples", "fuzz/fuzz_targets"] {
             walk(&root.join(name).join(part), &mut files);
         }
@@ -112,7 +113,7 @@ fn nothing(found: &[String], rule: &str) {
 #[test]
 fn every_crate_has_source_files() {
     let sources = sources();
-    for name in CRATES.iter().chain(&MANAGERS) {
+    for name in CRATES.iter().chain(MANAGERS) {
         let prefix = format!("{name}/");
         assert!(sources.iter().any(|source| source.path.starts_with(&prefix)), "{name} is empty");
     }

@@ -116,10 +116,11 @@ fn dependencies(name: &str) -> Vec<String> {
 
 #[test]
 fn crates_depend_only_on_lower_layers() {
-    let allowed: [(&str, &[&str]); 15] = [
+    let allowed: &[(&str, &[&str])] = &[
         ("totem", &[]),
         ("confdb", &[]),
         ("client", &[]),
+        ("client/text", &[]),
         ("managers/health", &["client"]),
         ("client/capi", &["client", "confdb"]),
         ("quorum", &["totem"]),
@@ -138,7 +139,8 @@ fn crates_depend_only_on_lower_layers() {
     for (name, below) in allowed {
         let strangers: Vec<String> = dependencies(name)
             .into_iter()
-            .filter(|dependency| !below.contains(&dependency.as_str()))
+            // `text` depends on nothing, and every crate may use it.
+            .filter(|dependency| dependency != "text" && !below.contains(&dependency.as_str()))
             .collect();
         nothing(&strangers, &format!("{name} may not depend on these"));
     }
