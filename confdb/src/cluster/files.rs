@@ -1,12 +1,16 @@
 //! Groups of files that are identical on all their nodes (`<files>`), for `cluster-files`. The
 //! meaning of the patterns is that of csync2.
 
+mod policy;
+
 use super::Cluster;
 use super::reader::Reader;
 use super::schema::files::{DEFAULT_BACKUPS, DEFAULT_GENERATIONS, DEFAULT_PORT};
 use crate::edit::own_file::is_file_name;
 use crate::error::Fault;
 use crate::tree::Handle;
+
+pub use self::policy::{Conflicts, Policies, Policy};
 
 /// Maximum number of backups of each file.
 const MAX_GENERATIONS: u32 = 1000;
@@ -122,6 +126,7 @@ pub(super) fn read(reader: &mut Reader<'_>, files: Handle, cluster: &Cluster) ->
     }
     check_prefixes(reader, files, &settings);
     check_own_file(reader, files);
+    policy::check(reader, files, &settings, cluster);
     settings
 }
 
@@ -193,10 +198,13 @@ fn patterns(reader: &mut Reader<'_>, object: Handle) -> Vec<Pattern> {
 
 fn action(reader: &mut Reader<'_>, object: Handle) -> Option<Action> {
     let command = required(reader, object, "command")?;
-    let patterns = reader.text(Some(object), "path").unwrap_or_default();
+    let words = reader.text(Some(object), "path").unwrap_or_default();
+    let mut patterns: Vec<String> = words.split_whitespace().map(str::to_owned).collect();
+    let children: Vec<Handle> = reader.tree().children_named(object, "include").collect();
+    patterns.extend(children.into_iter().filter_map(|child| required(reader, child, "path")));
     Some(Action {
         command,
-        patterns: patterns.split_whitespace().map(str::to_owned).collect(),
+        patterns,
         local: reader.boolean(Some(object), "local").unwrap_or(false),
     })
 }
@@ -209,8 +217,8 @@ fn check_own_file(reader: &mut Reader<'_>, files: Handle) {
         reader.error(Some(files), Some("file"), Fault::value(&name, expected));
     } else if reader.tree().children(files).is_empty() {
         let text = format!(
-            "{name} was not read: it has to be beside cluster.conf on the node where cman_tool \
-             version -r runs"
+            "{name} was not read: it is missing, empty or damaged. It has to be beside \
+             cluster.conf on the node where cman_tool version -r runs; copy it from another node"
         );
         reader.warning(Some(files), None, Fault::new(text));
     }
@@ -240,9 +248,8 @@ mod tests {
         let nodes = r#"<clusternodes><clusternode name="one" nodeid="1"/></clusternodes>"#;
         let text = format!(r#"<cluster name="c" config_version="1">{nodes}{files}</cluster>"#);
         let read = Cluster::read(&parse("cluster.conf", text.as_bytes()).tree);
-        let first =
-            |problems: Vec<_>| problems.first().map_or_else(String::new, ToString::to_string);
-        read.map_err(first).map(|reading| reading.cluster.files.expect("there is an element"))
+        let all = |problems: Vec<_>| problems.iter().map(ToString::to_string).collect();
+        read.map_err(all).map(|reading| reading.cluster.files.expect("there is an element"))
     }
 
     #[test]
@@ -252,7 +259,9 @@ mod tests {
                  <prefix name="home" path="/home"/>
                  <group name="web" nodes="one">
                    <include path="%home%/bob"/> <exclude path="*~"/> <include path="/etc/hosts"/>
-                   <run command="true" path="/etc/* %home%/*" local="yes"/>
+                   <run command="true" path="/etc/* %home%/*" local="yes">
+                     <include path="/my dir"/>
+                   </run>
                  </group>
                </files>"#,
         );
@@ -260,7 +269,7 @@ mod tests {
         let group = files.groups.first().unwrap();
         let paths: Vec<_> = group.patterns.iter().map(|it| (&it.path[..], it.include)).collect();
         assert_eq!(paths, [("%home%/bob", true), ("*~", false), ("/etc/hosts", true)]);
-        assert_eq!(group.actions.first().unwrap().patterns, ["/etc/*", "%home%/*"]);
+        assert_eq!(group.actions.first().unwrap().patterns, ["/etc/*", "%home%/*", "/my dir"]);
         assert_eq!((files.port, files.backup_generations, files.monitor), (7000, 0, true));
         assert!(group.has_node("one") && !group.has_node("two"));
     }
@@ -270,6 +279,9 @@ mod tests {
         for (files, expected) in [
             (r#"<files backup-directory="x"/>"#, "absolute path"),
             (r#"<files><group name="a" nodes="two"><include path="/a"/></group></files>"#, "two"),
+            (r#"<files><group name="a" receive_only="two"/></files>"#, "a node of the group"),
+            (r#"<files><group name="a" conflicts="newest"/></files>"#, "younger"),
+            (r#"<files monitor="no"><group name="a" auto_push="yes"/></files>"#, "monitor"),
             (r#"<files><prefix path="/a"/></files>"#, "name is missing"),
             (r#"<files file="/etc/files.conf"/>"#, "beside cluster.conf"),
             (r#"<files><group name="a/b"><include path="/a"/></group></files>"#, "without slashes"),

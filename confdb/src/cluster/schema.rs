@@ -21,7 +21,7 @@ use self::attributes::{
 };
 pub use self::attributes::{Applies, Attribute, Values};
 use self::cman::CMAN;
-use self::files::{EXCLUDE, FILES, GROUP, INCLUDE, PREFIX, RUN};
+use self::files::{EXCLUDE, FILES, GROUP, INCLUDE, PREFIX, RUN, RUN_INCLUDE};
 use self::quorum_disk::{HEURISTIC, QUORUMD};
 use self::resources::RM;
 use super::reader::Reader;
@@ -181,7 +181,7 @@ const ROOT: ElementSchema = documented(
                     &[
                         documented("include", INCLUDE, &[]),
                         documented("exclude", EXCLUDE, &[]),
-                        documented("run", RUN, &[]),
+                        documented("run", RUN, &[documented("include", RUN_INCLUDE, &[])]),
                     ],
                 ),
             ],

@@ -4,6 +4,7 @@ use super::attributes::{Attribute, key};
 
 pub(in crate::cluster) const DEFAULT_BACKUPS: &str = "/var/backups/cluster-files";
 pub(in crate::cluster) const DEFAULT_GENERATIONS: u32 = 3;
+pub(in crate::cluster) const DEFAULT_HISTORY: u32 = 256;
 pub(in crate::cluster) const DEFAULT_PORT: u16 = 5405;
 
 pub(in crate::cluster) const FILES: &[Attribute] = &[
@@ -18,6 +19,7 @@ pub(in crate::cluster) const FILES: &[Attribute] = &[
     key("backup_generations", "", "the same as backup-generations, for LDAP directories"),
     key("port", "1 to 65535 (5405)", "TCP port of the transfers between nodes"),
     key("monitor", "yes or no (yes)", "report changed files within seconds"),
+    key("history_size", "0 to 1000000 (256)", "space for the history of each group, in MiB"),
 ];
 
 pub(in crate::cluster) const PREFIX: &[Attribute] = &[
@@ -29,6 +31,14 @@ pub(in crate::cluster) const PREFIX: &[Attribute] = &[
 pub(in crate::cluster) const GROUP: &[Attribute] = &[
     key("name", "text", "unique name of the group; required"),
     key("nodes", "names (all nodes)", "nodes on which the files are identical"),
+    key("receive_only", "names", "nodes of the group that never distribute their files"),
+    key(
+        "conflicts",
+        "stop, first, younger, older, bigger, smaller, left or right (stop)",
+        "which of two edits of a file a push keeps",
+    ),
+    key("auto_push", "yes or no (no)", "distribute edits without a command"),
+    key("host_files", "yes or no (no)", "also distribute files that identify a host"),
 ];
 
 pub(in crate::cluster) const INCLUDE: &[Attribute] =
@@ -42,3 +52,6 @@ pub(in crate::cluster) const RUN: &[Attribute] = &[
     key("path", "patterns (all files)", "files that cause the command to run"),
     key("local", "yes or no (no)", "also run it on the node that distributes the files"),
 ];
+
+pub(in crate::cluster) const RUN_INCLUDE: &[Attribute] =
+    &[key("path", "pattern", "one more pattern of the command, which may have blanks; required")];

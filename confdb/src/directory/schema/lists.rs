@@ -140,7 +140,7 @@ pub(super) const ATTRIBUTES: &str = "\
     groupd_compat nodir uid gid realtime next_keyfile wait_for_all auto_tie_breaker \
     last_man_standing last_man_standing_window allow_downscale ldap_watch ldap_watch_interval \
     pause_grace standby maintenance nodes command local monitor backup_directory \
-    backup_generations url";
+    backup_generations url history_size receive_only conflicts auto_push host_files";
 
 pub(super) const CLASSES: &[Class] = &[
     class("cluster", 1, "config_version name", &[]),
@@ -156,7 +156,7 @@ pub(super) const CLASSES: &[Class] = &[
     class("gfs_controld", 13, "", &[PLOCKS]),
     class("lockspace", 14, "name", &["nodir"]),
     class("master", 15, "name", &["weight"]),
-    class("group", 16, "", &["groupd_compat nodes"]),
+    class("group", 16, "", &["groupd_compat nodes receive_only conflicts auto_push host_files"]),
     class("fence_xvmd", 18, "", &[FENCE_XVMD]),
     class("logging", 19, "", &[LOGGING]),
     class("rm", 21, "", &[RM]),
@@ -196,7 +196,7 @@ pub(super) const CLASSES: &[Class] = &[
     own_class("altmulticast", &[MULTICAST]),
     own_class("uidgid", &["uid gid"]),
     own_class("ocf", &["type", RESOURCE]),
-    own_class("files", &["port backup_directory backup_generations monitor file"]),
+    own_class("files", &["port backup_directory backup_generations monitor file history_size"]),
     own_class("prefix", &["host path"]),
     own_class("host", &[]),
     own_class("include", &["path"]),
