@@ -228,6 +228,8 @@ fn check_own_file(reader: &mut Reader<'_>, files: Handle) {
 fn check_prefixes(reader: &mut Reader<'_>, files: Handle, settings: &Files) {
     for group in &settings.groups {
         for Pattern { path, .. } in &group.patterns {
+            // The marker for the syntax of csync2 needs no definition.
+            let path = path.strip_prefix("%csync2%").unwrap_or(path);
             let name = path.strip_prefix('%').and_then(|rest| rest.split_once('%'));
             let Some((name, _)) = name.filter(|(name, _)| *name != "host") else { continue };
             if settings.prefixes.iter().all(|prefix| prefix.name != name) {

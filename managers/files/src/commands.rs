@@ -152,8 +152,10 @@ impl Session<'_> {
             Command::Restore { file, generation } => self.restore(&full_path(&file)?, generation),
             Command::Adopt(options) => self.adopt(options),
             Command::Import { file } => {
-                let read = csync2::read(&file)?;
-                write!(self.out, "{}", csync2::to_xml(&read))?;
+                let import = csync2::import(&file)?;
+                write!(self.out, "{}", import.xml)?;
+                // The output is usually redirected to a file.
+                import.notes.iter().for_each(|note| eprintln!("cluster-files: {note}"));
                 Ok(0)
             }
             Command::Serve => Ok(0),

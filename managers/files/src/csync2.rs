@@ -1,19 +1,41 @@
 //! Converts a configuration of csync2 to the element `files` of `cluster.conf`.
 //!
-//! Keys, certificates and the database have no counterpart: the cluster has its own. Statements
-//! with another effect here are reported as comments in the result.
+//! The result selects the same files as `csync2 -x`, or the import fails and names the line. Keys,
+//! certificates and the database have no counterpart: the cluster has its own. Statements with
+//! another effect here are reported as comments in the result.
 
+mod parser;
+mod patterns;
+mod tokens;
+
+use std::collections::BTreeSet;
 use std::fmt::Write;
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::Path;
 
-use confdb::cluster::files::{Action, Group, Pattern, Prefix};
+use confdb::cluster::files::{Action, Conflicts, Group, Pattern, Prefix};
+use text::printable;
 
-/// Maximum depth of `config` statements, as in csync2.
-const MAX_DEPTH: u32 = 10;
+use self::parser::Source;
+use self::tokens::Token;
+use crate::rules::Rules;
 
-/// Maximum size of each file in bytes.
-const MAX_SIZE: u64 = 1 << 20;
+/// Maximum number of backups of each file in `cluster.conf`.
+const MAX_GENERATIONS: u32 = 1000;
+
+/// Maximum number of commands of an action. Each one gets a copy of its patterns.
+const MAX_COMMANDS: usize = 32;
+
+/// Paths that must differ between nodes, and why. The import warns of groups that include them.
+const LOCAL_PATHS: [(&str, &str); 3] = [
+    (
+        "/etc/hostname /etc/machine-id /var/lib/dbus/machine-id /etc/ssh/ssh_host_ed25519_key \
+         /etc/iscsi/initiatorname.iscsi /etc/fstab /etc/network/interfaces",
+        "these files belong to one host",
+    ),
+    ("/run /proc /sys /dev", "these directories hold the state of a running host"),
+    ("/etc/cluster /var/lib/cluster /var/log/cluster", "the cluster keeps its own state there"),
+];
 
 /// A configuration of csync2.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -26,276 +48,204 @@ pub struct Configuration {
     pub notes: Vec<String>,
 }
 
-/// Reads a configuration with all files that it includes.
+/// The result of [`import`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Import {
+    /// The element `files` of `cluster.conf`, with the notes as comments.
+    pub xml: String,
+    /// Statements with another effect here, and warnings. Each is one printable line.
+    pub notes: Vec<String>,
+}
+
+/// Attributes of a group that [`Configuration`] cannot hold: `receive_only` and `conflicts`.
+type Policy = Vec<(&'static str, String)>;
+
+/// Converts a configuration with all files that it includes, at most 1 MiB together.
 ///
 /// # Errors
-/// A file cannot be read, or is no configuration of csync2. The text names the line.
+/// A file cannot be read, is no configuration of csync2, or has no exact translation. The text
+/// names the line.
+pub fn import(path: &Path) -> io::Result<Import> {
+    let (configuration, policies) = translate(path)?;
+    let notes = configuration.notes.iter().map(|note| printable(note).into_owned()).collect();
+    Ok(Import { xml: write_xml(&configuration, &policies), notes })
+}
+
+/// Like [`import`], but hosts that only receive and `auto` are lost. Notes name them.
+///
+/// # Errors
+/// Those of [`import`].
 pub fn read(path: &Path) -> io::Result<Configuration> {
-    let mut reader = Reader::default();
-    reader.load(path, 0)?;
-    reader.parse()?;
-    Ok(reader.configuration)
-}
-
-/// A word or one of `{`, `}`, `;` and `:`.
-#[derive(Clone, PartialEq, Eq, Debug)]
-struct Token {
-    text: String,
-    is_quoted: bool,
-    /// File and line, for errors.
-    place: String,
-}
-
-impl Token {
-    fn is(&self, text: &str) -> bool {
-        !self.is_quoted && self.text == text
+    let (mut configuration, policies) = translate(path)?;
+    for (group, policy) in configuration.groups.iter().zip(policies) {
+        let note = |(name, value)| format!("group {} needs {name}={value:?}", group.name);
+        configuration.notes.extend(policy.into_iter().map(note));
     }
+    Ok(configuration)
 }
 
-#[derive(Debug, Default)]
-struct Reader {
-    tokens: std::collections::VecDeque<Token>,
-    configuration: Configuration,
+fn translate(path: &Path) -> io::Result<(Configuration, Vec<Policy>)> {
+    let source = parser::parse(tokens::read(path)?)?;
+    if source.groups.is_empty() {
+        return Err(tokens::invalid(&format!("{}: there is no group to import", path.display())));
+    }
+    let mut result = Configuration {
+        prefixes: prefixes(&source)?,
+        notes: source.notes.clone(),
+        ..Configuration::default()
+    };
+    let mut names = BTreeSet::new();
+    for (group, patterns) in source.groups.iter().zip(patterns::translate(&source)?) {
+        let name = trimmed(&group.name)?;
+        if name.contains(['/', ':']) || name.starts_with('.') || !names.insert(name) {
+            let what = "rename this group: its name must be unique, without /, : and a leading dot";
+            return Err(group.name.error(what));
+        }
+        let nodes = nodes(group)?;
+        let actions = actions(&source, group)?;
+        let translated = Group { name: name.to_owned(), nodes, patterns, actions };
+        result.backups(group)?;
+        result.warn_of_local_paths(&translated);
+        result.groups.push(translated);
+    }
+    let mut seen = BTreeSet::new();
+    result.notes.retain(|note| seen.insert(note.clone()));
+    Ok((result, source.groups.iter().map(policy).collect::<io::Result<_>>()?))
 }
 
-impl Reader {
-    fn load(&mut self, path: &Path, depth: u32) -> io::Result<()> {
-        let name = path.display();
-        let error =
-            |text: String| io::Error::new(ErrorKind::InvalidData, format!("{name}: {text}"));
-        if depth > MAX_DEPTH {
-            return Err(error("config statements are nested too deeply".to_owned()));
+fn nodes(group: &parser::Group) -> io::Result<Vec<String>> {
+    if group.hosts.is_empty() {
+        // Without nodes, a group applies to all of them.
+        return Err(group.name.error("csync2 ignores a group without a host; remove it"));
+    }
+    let name = |(host, _): &(Token, bool)| match host.text.contains(char::is_whitespace) {
+        true => Err(host.error("the name of a host contains a blank")),
+        false => Ok(host.text.clone()),
+    };
+    group.hosts.iter().map(name).collect()
+}
+
+fn policy(group: &parser::Group) -> io::Result<Policy> {
+    let receivers = group.hosts.iter().filter(|(_, only_receives)| *only_receives);
+    let receivers: Vec<&str> = receivers.map(|(host, _)| &host.text[..]).collect();
+    let mut policy = Policy::new();
+    policy.extend((!receivers.is_empty()).then(|| ("receive_only", receivers.join(" "))));
+    if let Some(method) = group.auto.as_ref().filter(|method| method.text != "none") {
+        let is_method = |(word, it): &(&str, _)| *word == method.text && *it != Conflicts::Stop;
+        if !Conflicts::WORDS.iter().any(is_method) {
+            return Err(method.error(&format!("auto has no method {:?}", method.text)));
         }
-        let len = std::fs::metadata(path).map_err(|why| error(why.to_string()))?.len();
-        if len > MAX_SIZE {
-            return Err(error(format!("{len} bytes are too many for a configuration")));
+        policy.push(("conflicts", method.text.clone()));
+    }
+    Ok(policy)
+}
+
+impl Configuration {
+    /// Takes over the settings for backups, which apply to all groups here.
+    fn backups(&mut self, group: &parser::Group) -> io::Result<()> {
+        if let Some(path) = group.backup_directory.as_ref().filter(|it| !it.text.starts_with('/')) {
+            return Err(path.error("backup-directory needs an absolute path"));
         }
-        let bytes = std::fs::read(path).map_err(|why| error(why.to_string()))?;
-        let text = String::from_utf8_lossy(&bytes);
-        let text = text.trim_start_matches('\u{feff}');
-        let mut tokens = tokens(text, &name.to_string()).into_iter();
-        while let Some(token) = tokens.next() {
-            if token.is("config") {
-                let file = tokens.next().ok_or_else(|| error("config needs a file".to_owned()))?;
-                let file = path.parent().unwrap_or(Path::new("/")).join(file.text);
-                self.load(&file, depth + 1)?;
-                // Skip the semicolon.
-                tokens.next();
-            } else {
-                self.tokens.push_back(token);
+        let is_count = |it: &Token| it.text.parse().is_ok_and(|it: u32| it <= MAX_GENERATIONS);
+        if let Some(count) = group.backup_generations.as_ref().filter(|it| !is_count(it)) {
+            let what = format!("backup-generations needs a number up to {MAX_GENERATIONS}");
+            return Err(count.error(&what));
+        }
+        for (setting, token) in [
+            (&mut self.backup_directory, &group.backup_directory),
+            (&mut self.backup_generations, &group.backup_generations),
+        ] {
+            let Some(token @ Token { text, .. }) = token else { continue };
+            if setting.replace(text.clone()).is_some_and(|before| before != *text) {
+                self.notes.push(format!("{}: {text} applies to all groups", token.place()));
             }
         }
         Ok(())
     }
 
-    fn parse(&mut self) -> io::Result<()> {
-        while let Some(token) = self.tokens.pop_front() {
-            match &token.text[..] {
-                "group" => self.group()?,
-                "prefix" => self.prefix(&token)?,
-                ";" => {}
-                other => {
-                    let ignored = ["nossl", "database", "ignore", "tempdir", "lock-timeout"];
-                    let words = self.statement();
-                    if !ignored.contains(&other) {
-                        return Err(unexpected(&token));
-                    }
-                    if other == "ignore" {
-                        let text = format!(
-                            "ignore {}: owners and permissions are always equal",
-                            words.join(" ")
-                        );
-                        self.note(&text);
-                    }
-                }
+    fn warn_of_local_paths(&mut self, group: &Group) {
+        // Only prefixes differ between nodes.
+        let count = if self.prefixes.is_empty() { 1 } else { 128 };
+        let nodes = group.nodes.iter().take(count);
+        let rules: Vec<Rules> = nodes.map(|node| Rules::new(group, &self.prefixes, node)).collect();
+        for (paths, why) in LOCAL_PATHS {
+            let is_included = |path: &&str| rules.iter().any(|it| it.includes(path.as_bytes()));
+            let included: Vec<&str> = paths.split(' ').filter(is_included).collect();
+            if !included.is_empty() {
+                let (name, paths) = (&group.name, included.join(", "));
+                self.notes
+                    .push(format!("warning: group {name} includes {paths}; exclude them: {why}"));
             }
         }
-        Ok(())
-    }
-
-    fn note(&mut self, text: &str) {
-        if self.configuration.notes.iter().all(|note| note != text) {
-            self.configuration.notes.push(text.to_owned());
-        }
-    }
-
-    /// The words up to the next semicolon.
-    fn statement(&mut self) -> Vec<String> {
-        let mut words = Vec::new();
-        while let Some(token) = self.tokens.pop_front().filter(|token| !token.is(";")) {
-            words.push(token.text);
-        }
-        words
-    }
-
-    /// Reads the name of a block, if it has one, and its opening brace.
-    fn open(&mut self) -> io::Result<Option<String>> {
-        let mut name = None;
-        loop {
-            match self.tokens.pop_front() {
-                Some(token) if token.is("{") => return Ok(name),
-                Some(token) if name.is_none() && !token.is(";") => name = Some(token.text),
-                Some(token) => return Err(unexpected(&token)),
-                None => {
-                    return Err(io::Error::new(ErrorKind::UnexpectedEof, "the file ends early"));
-                }
-            }
-        }
-    }
-
-    /// The next token of a block; `None` at its end.
-    fn next(&mut self) -> io::Result<Option<Token>> {
-        let token = self.tokens.pop_front();
-        let token =
-            token.ok_or_else(|| io::Error::new(ErrorKind::UnexpectedEof, "} is missing"))?;
-        Ok(Some(token).filter(|token| !token.is("}")))
-    }
-
-    fn group(&mut self) -> io::Result<()> {
-        let name = self.open()?;
-        let number = self.configuration.groups.len() + 1;
-        let mut group =
-            Group { name: name.unwrap_or(format!("group{number}")), ..Group::default() };
-        while let Some(token) = self.next()? {
-            match &token.text[..] {
-                "host" => self.hosts(&mut group),
-                "include" | "exclude" => {
-                    let include = token.text == "include";
-                    let paths = self.statement().into_iter();
-                    group
-                        .patterns
-                        .extend(paths.map(|path| Pattern { path: pattern(&path), include }));
-                }
-                "action" => group.actions.push(self.action()?),
-                "backup-directory" => self.configuration.backup_directory = self.statement().pop(),
-                "backup-generations" => {
-                    self.configuration.backup_generations = self.statement().pop();
-                }
-                "auto" => {
-                    let method = self.statement().concat();
-                    if method != "none" {
-                        let text =
-                            format!("auto {method}: conflicts are never resolved automatically");
-                        self.note(&text);
-                    }
-                }
-                "key" | ";" => drop(if token.is(";") { Vec::new() } else { self.statement() }),
-                "compare" => {
-                    let paths = self.statement().join(" ");
-                    self.note(&format!("compare {paths}: files are compared without it"));
-                }
-                _ => return Err(unexpected(&token)),
-            }
-        }
-        self.configuration.groups.push(group);
-        Ok(())
-    }
-
-    fn hosts(&mut self, group: &mut Group) {
-        for host in self.statement() {
-            if host.starts_with('(') {
-                self.note(&format!("host {host}: every node of a group can distribute files"));
-            }
-            let host = host.trim_matches(['(', ')']);
-            // The part after @ is an interface, and nodes use their addresses in the cluster.
-            let name = host.split('@').next().unwrap_or(host);
-            if !name.is_empty() {
-                group.nodes.push(name.to_owned());
-            }
-        }
-    }
-
-    fn action(&mut self) -> io::Result<Action> {
-        self.open()?;
-        let mut action = Action { command: String::new(), patterns: Vec::new(), local: false };
-        while let Some(token) = self.next()? {
-            match &token.text[..] {
-                "pattern" => action.patterns.extend(self.statement().iter().map(|it| pattern(it))),
-                "exec" => {
-                    let command = self.statement().join(" ");
-                    let separator = if action.command.is_empty() { "" } else { "; " };
-                    action.command = [&action.command, separator, &command].concat();
-                }
-                "do-local" => action.local = true,
-                "do-local-only" => {
-                    action.local = true;
-                    self.note("do-local-only: the command runs on the other nodes too");
-                }
-                "logfile" => {
-                    self.statement();
-                    self.note("logfile: failures are in /var/log/cluster/cluster-files.log");
-                }
-                ";" => {}
-                _ => return Err(unexpected(&token)),
-            }
-        }
-        Ok(action)
-    }
-
-    fn prefix(&mut self, token: &Token) -> io::Result<()> {
-        let name = self.open()?.ok_or_else(|| unexpected(token))?;
-        while let Some(token) = self.next()? {
-            if !token.is("on") {
-                return Err(unexpected(&token));
-            }
-            let words = self.statement().concat();
-            let (host, path) = words.split_once(':').ok_or_else(|| unexpected(&token))?;
-            let (name, host, path) = (name.clone(), host.to_owned(), path.to_owned());
-            self.configuration.prefixes.push(Prefix { name, host, path });
-        }
-        Ok(())
     }
 }
 
-fn unexpected(token: &Token) -> io::Error {
-    let text = format!("{}: {:?} is unknown here", token.place, token.text);
-    io::Error::new(ErrorKind::InvalidData, text)
+/// The text of a token, if `cluster.conf` keeps it: its reader removes blanks around values.
+fn trimmed(token: &Token) -> io::Result<&str> {
+    let text = token.text.trim_end_matches('/');
+    if text.trim() != text {
+        return Err(token.error("the text begins or ends with a blank; in a pattern, write [ ]"));
+    }
+    Ok(&token.text)
 }
 
-/// In csync2, `**` makes all stars match slashes, and braces have no meaning.
-fn pattern(text: &str) -> String {
-    let text = text.replace('{', "\\{").replace('}', "\\}");
-    let Some((before, after)) = text.split_once("**") else { return text };
-    let after = after.trim_start_matches('/');
-    let directory = if before.ends_with('/') { "" } else { "*/" };
-    if after.is_empty() { format!("{before}*") } else { format!("{before}{directory}**/*{after}") }
-}
-
-fn tokens(text: &str, source: &str) -> Vec<Token> {
-    let mut tokens = Vec::new();
-    for (number, line) in text.lines().enumerate() {
-        let place = format!("{source}, line {}", number + 1);
-        let mut rest = line.trim_start();
-        while let Some(first) = rest.chars().next().filter(|first| *first != '#') {
-            let (text, after) = match first {
-                '"' => {
-                    let rest = rest.get(1..).unwrap_or_default();
-                    rest.split_once('"').unwrap_or((rest, ""))
-                }
-                ';' => rest.split_at(1),
-                // Braces begin and end a block only if they stand alone.
-                _ => {
-                    let is_end = |it: char| it.is_whitespace() || ";#\"".contains(it);
-                    rest.split_at(rest.find(is_end).unwrap_or(rest.len()))
-                }
-            };
-            let (text, is_quoted) = (text.to_owned(), first == '"');
-            tokens.push(Token { text, is_quoted, place: place.clone() });
-            rest = after.trim_start();
+fn prefixes(source: &Source) -> io::Result<Vec<Prefix>> {
+    let (mut prefixes, mut names) = (Vec::new(), BTreeSet::from(["host", "csync2"]));
+    for prefix in &source.prefixes {
+        let name = trimmed(&prefix.name)?;
+        if name.contains(['%', '/', '*', '?', '[', '\\']) || !names.insert(name) {
+            let what = "rename this prefix: it needs a plain, unique name, not host or csync2";
+            return Err(prefix.name.error(what));
+        }
+        for (host, path) in &prefix.paths {
+            let has_class = ["[:", "[.", "[="].iter().any(|start| host.text.contains(start));
+            if has_class || host.text.contains(['{', '\\']) || host.text.starts_with('!') {
+                return Err(host.error("a pattern for hosts may only use *, ? and ranges"));
+            }
+            if !path.text.starts_with('/') || path.text.contains("%host%") {
+                return Err(path.error("a prefix needs an absolute path without %host%"));
+            }
+            let (host, path) = (trimmed(host)?.to_owned(), trimmed(path)?.to_owned());
+            prefixes.push(Prefix { name: name.to_owned(), host, path });
         }
     }
-    tokens
+    Ok(prefixes)
+}
+
+/// One action for each command: csync2 gives each a shell of its own.
+fn actions(source: &Source, group: &parser::Group) -> io::Result<Vec<Action>> {
+    let mut actions = Vec::new();
+    for action in &group.actions {
+        if let Some(command) = action.commands.get(MAX_COMMANDS) {
+            return Err(command.error(&format!("an action has at most {MAX_COMMANDS} commands")));
+        }
+        let patterns = action.patterns.iter().map(|it| patterns::translate_action(source, it));
+        let patterns = patterns.collect::<io::Result<Vec<_>>>()?;
+        let commands = action.commands.iter().map(|it| it.text.trim()).filter(|it| !it.is_empty());
+        actions.extend(commands.map(|command| Action {
+            command: command.to_owned(),
+            patterns: patterns.clone(),
+            local: action.local,
+        }));
+    }
+    Ok(actions)
 }
 
 /// The element `files` of `cluster.conf`.
 #[must_use]
 pub fn to_xml(configuration: &Configuration) -> String {
+    write_xml(configuration, &[])
+}
+
+fn write_xml(configuration: &Configuration, policies: &[Policy]) -> String {
     let Configuration { groups, prefixes, backup_directory, backup_generations, notes } =
         configuration;
     let mut text = String::new();
     for note in notes {
         // Two hyphens would end the comment.
-        let _ = writeln!(text, "<!-- {} -->", note.replace("--", "- -"));
+        let note = printable(note).replace("--", "- -").replace("--", "- -");
+        let _ = writeln!(text, "<!-- {note} -->");
     }
     text.push_str("<files");
     attribute(&mut text, "backup-directory", backup_directory.as_deref());
@@ -304,24 +254,39 @@ pub fn to_xml(configuration: &Configuration) -> String {
     for Prefix { name, host, path } in prefixes {
         element(&mut text, "  <prefix", &[("name", name), ("host", host), ("path", path)]);
     }
-    for Group { name, nodes, patterns, actions } in groups {
+    for (index, Group { name, nodes, patterns, actions }) in groups.iter().enumerate() {
         text.push_str("  <group");
         attribute(&mut text, "name", Some(name));
         attribute(&mut text, "nodes", Some(&nodes.join(" ")));
+        for (name, value) in policies.get(index).into_iter().flatten() {
+            attribute(&mut text, name, Some(value));
+        }
         text.push_str(">\n");
         for Pattern { path, include } in patterns {
             let name = if *include { "    <include" } else { "    <exclude" };
             element(&mut text, name, &[("path", path)]);
         }
-        for Action { command, patterns, local } in actions {
-            let (patterns, local) = (patterns.join(" "), if *local { "yes" } else { "no" });
-            let attributes = [("command", &command[..]), ("path", &patterns), ("local", local)];
-            element(&mut text, "    <run", &attributes);
-        }
+        actions.iter().for_each(|action| write_action(&mut text, action));
         text.push_str("  </group>\n");
     }
     text.push_str("</files>\n");
     text
+}
+
+fn write_action(text: &mut String, Action { command, patterns, local }: &Action) {
+    let local = if *local { "yes" } else { "no" };
+    // Blanks separate the patterns in the attribute.
+    if !patterns.iter().any(|pattern| pattern.contains(char::is_whitespace)) {
+        let attributes =
+            [("command", &command[..]), ("path", &patterns.join(" ")), ("local", local)];
+        return element(text, "    <run", &attributes);
+    }
+    text.push_str("    <run");
+    attribute(text, "command", Some(command));
+    attribute(text, "local", Some(local));
+    text.push_str(">\n");
+    patterns.iter().for_each(|path| element(text, "      <include", &[("path", path)]));
+    text.push_str("    </run>\n");
 }
 
 fn element(text: &mut String, begin: &str, attributes: &[(&str, &str)]) {
@@ -333,9 +298,13 @@ fn element(text: &mut String, begin: &str, attributes: &[(&str, &str)]) {
 fn attribute(text: &mut String, name: &str, value: Option<&str>) {
     if let Some(value) = value.filter(|value| !value.is_empty()) {
         let escaped = value.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;");
+        // XML reads these as blanks.
+        let escaped = escaped.replace('\n', "&#10;").replace('\r', "&#13;").replace('\t', "&#9;");
         let _ = write!(text, " {name}=\"{escaped}\"");
     }
 }
 
+#[cfg(test)]
+mod oracle;
 #[cfg(test)]
 mod tests;

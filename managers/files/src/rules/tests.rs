@@ -86,3 +86,27 @@ fn a_prefix_has_another_path_on_each_host() {
     assert_eq!(rules.prefixes().to_common(b"/homes/bob"), b"/homes/bob");
     assert_eq!(rules.prefixes().to_local(b"%other%/bob"), b"%other%/bob");
 }
+
+/// These patterns have another meaning in csync2. An upgrade must not distribute more files.
+#[test]
+fn patterns_without_the_marker_keep_the_meaning_of_earlier_releases() {
+    for (patterns, path) in [
+        (["+/srv", "-/srv/{a,b}"], "/srv/a"),
+        (["+/srv", "-/srv/**/tmp"], "/srv/tmp"),
+        (["+/srv/**.conf", "-x"], "/srv/a/b.conf"),
+        (["+/root/.ssh/config", "-.*"], "/root/.ssh/config"),
+    ] {
+        assert!(!rules(&patterns).includes(path.as_bytes()), "{patterns:?}");
+    }
+    assert!(rules(&["+%csync2%/root/.ssh/config", "-.*"]).includes(b"/root/.ssh/config"));
+    let prefix = Prefix { name: "csync2".into(), host: "*".into(), path: "/srv".into() };
+    let patterns = vec![Pattern { path: "%csync2%/etc".into(), include: true }];
+    let rules = Rules::new(&Group { patterns, ..Group::default() }, &[prefix], "host");
+    assert!(rules.includes(b"/srv/etc") && !rules.includes(b"/etc"));
+}
+
+#[test]
+fn many_stars_take_little_time() {
+    let rules = rules(&[&format!("+%csync2%/{}b", "**a".repeat(200))]);
+    assert!(!rules.includes(format!("/{}", "a".repeat(2000)).as_bytes()));
+}
