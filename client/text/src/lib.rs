@@ -1,4 +1,4 @@
-//! Shell quoting and escaping of control characters, for all programs.
+//! Shell quoting, escaping of control characters, and size limits of input, for all programs.
 //!
 //! Names of files, services and locks, and the output of agents, come from users. Operators read
 //! them on a terminal, and paste the commands that we print into a root shell.
@@ -8,7 +8,11 @@
 //! assert_eq!(text::printable("done\r\x1b[2J"), r"done\r\x1b[2J");
 //! ```
 
+mod input;
+
 use std::borrow::Cow;
+
+pub use self::input::{Limited, read_file, too_large};
 
 /// Quotes `word` so that a shell reads it as exactly one argument. Ordinary names stay unchanged.
 ///
