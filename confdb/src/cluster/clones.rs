@@ -12,18 +12,18 @@ pub(super) fn check(reader: &mut Reader<'_>, clone: Handle, object: Handle, from
     let tree = reader.tree();
     let kind = tree.name(object);
     let value = |name: &str| Some(tree.key(from, name)?.value.to_string().trim().to_owned());
-    let promoted = tree.children_named(clone, "ocf").next();
+    let promoted = || tree.children_named(clone, "ocf").next();
     let fault = if !is_enabled(tree, clone, "promotable") {
         is_single_node(kind, value).then(|| {
             Fault::new(format!("only one node may use this {kind}, and a clone runs on several"))
                 .expected("a separate service for it, which runs with the clone")
         })
-    } else if object == clone && promoted.is_none() {
+    } else if object == clone && promoted().is_none() {
         let fault = Fault::new("a promotable clone has no agent to promote");
         Some(fault.expected("an ocf resource; the type drbd needs no clone"))
     } else {
         let agent =
-            value("type").filter(|agent| promoted == Some(object) && needs_pacemaker(agent));
+            value("type").filter(|agent| needs_pacemaker(agent) && promoted() == Some(object));
         agent.map(|agent| {
             Fault::new(format!("{agent} finds its primary through Pacemaker, and fails without it"))
                 .expected("an agent that does not need Pacemaker; for DRBD, the type drbd")

@@ -217,8 +217,9 @@ fn check_own_file(reader: &mut Reader<'_>, files: Handle) {
         reader.error(Some(files), Some("file"), Fault::value(&name, expected));
     } else if reader.tree().children(files).is_empty() {
         let text = format!(
-            "{name} was not read: it is missing, empty or damaged. It has to be beside \
-             cluster.conf on the node where cman_tool version -r runs; copy it from another node"
+            "{name} was not read: it is missing, empty or damaged, and ccs_config_validate names \
+             the cause. Put an intact copy beside cluster.conf, such as that of another node; a \
+             node that was started without it needs a restart"
         );
         reader.warning(Some(files), None, Fault::new(text));
     }

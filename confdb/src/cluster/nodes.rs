@@ -13,6 +13,8 @@ use super::ring::{Transport, multicast_address, port};
 use crate::error::{Fault, quoted};
 use crate::tree::Handle;
 
+/// Maximum number of nodes, which is the size of the largest ring.
+pub const MAX_NODES: usize = 128;
 /// Maximum length of a node name in bytes.
 pub const MAX_NODE_NAME_LEN: usize = 254;
 /// Maximum number of votes of a node.
@@ -80,6 +82,10 @@ pub(super) fn read(reader: &mut Reader<'_>, cluster: Handle) -> Vec<ClusterNode>
     if objects.is_empty() {
         let fault = Fault::new("there is no element clusternode, so there are no nodes");
         reader.error(Some(section), None, fault.expected("clusternode"));
+    }
+    if let Some(excess) = objects.get(MAX_NODES) {
+        let what = format!("there are {} nodes, at most {MAX_NODES} are allowed", objects.len());
+        reader.error(Some(*excess), None, Fault::new(what));
     }
     // Invalid nodes still count, so that they do not cause misleading errors about missing nodes.
     let nodes: Vec<Option<ClusterNode>> =

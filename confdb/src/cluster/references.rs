@@ -45,6 +45,7 @@ pub(super) fn check(reader: &mut Reader<'_>, cluster: Handle) {
 fn fence_devices(reader: &mut Reader<'_>, cluster: Handle) -> BTreeSet<String> {
     let mut lines: BTreeMap<String, Option<u32>> = BTreeMap::new();
     for device in descendants(reader.tree(), cluster, &["fencedevices", "fencedevice"]) {
+        single_lines(reader, device);
         // Any agent is accepted, but one must be configured.
         let _ = required(reader, device, "agent", "the name of a fence agent");
         let Some(name) = required(reader, device, "name", "a unique name") else { continue };
@@ -62,10 +63,23 @@ fn fence_devices(reader: &mut Reader<'_>, cluster: Handle) -> BTreeSet<String> {
 }
 
 fn fence_device(reader: &mut Reader<'_>, device: Handle, known: &BTreeSet<String>) {
+    single_lines(reader, device);
     let Some(name) = required(reader, device, "name", "the name of a fencedevice") else { return };
     if !known.contains(&name) && name != watchdog::DEVICE {
         let fault = unknown_name(&name, "a fencedevice", known);
         reader.error(Some(device), Some("name"), fault);
+    }
+}
+
+/// A fence agent reads one parameter per line, so it would get only the first line of a value. A
+/// node still starts with such a value. The message does not quote it, since it may be a password.
+fn single_lines(reader: &mut Reader<'_>, device: Handle) {
+    for key in reader.tree().keys(device) {
+        if key.value.to_string().trim().contains(['\n', '\r']) {
+            let fault =
+                Fault::new("the value has a line break, and the agent would get only a part");
+            reader.violation(device, Some(&key.name), fault.expected("a value of one line"));
+        }
     }
 }
 

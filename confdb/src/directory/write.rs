@@ -156,6 +156,10 @@ impl Writer<'_> {
     }
 
     fn note(&mut self, severity: Severity, object: Handle, key: Option<&Key>, fault: Fault) {
+        // A path needs a search among the siblings, so it is computed only if it will be shown.
+        if !self.problems.has_room(severity) {
+            return self.problems.add(severity, Location::default(), fault);
+        }
         let path = self.tree.path(object);
         let (position, path) = match key {
             Some(key) => (key.position, path.join(&key.name, None)),

@@ -13,6 +13,7 @@ use core::fmt::Display;
 
 use super::{Document, escaped};
 use crate::error::{Problem, Severity};
+use crate::load::encoding;
 use crate::load::normalize::normalize;
 use crate::tree::Handle;
 
@@ -162,7 +163,8 @@ pub fn locate(text: &[u8], source: &str, problems: &mut [Problem]) {
 /// The element `files` of a valid `cluster.conf`.
 fn find(text: &[u8]) -> Option<(Document, Handle)> {
     // Most configurations do not have it, and need not be parsed once more.
-    if !text.windows(ELEMENT.len()).any(|part| part == ELEMENT.as_bytes()) {
+    let is_wide = encoding::detect(text).is_some_and(|(it, _)| !it.is_ascii_compatible());
+    if !is_wide && !text.windows(ELEMENT.len()).any(|part| part == ELEMENT.as_bytes()) {
         return None;
     }
     let document = Document::parse("", text).ok()?;

@@ -51,6 +51,7 @@ pub struct Reader {
     /// The previous line, which a continuation line may extend, and the number of its first line.
     whole: Option<(u32, Vec<u8>)>,
     kept: usize,
+    overflowed: bool,
 }
 
 impl Reader {
@@ -69,6 +70,7 @@ impl Reader {
             number: 1,
             whole: None,
             kept: 0,
+            overflowed: false,
         }
     }
 
@@ -83,6 +85,18 @@ impl Reader {
         }
     }
 
+    /// Whether the size limit is exceeded. [`Reader::finish`] then fails, whatever follows.
+    #[must_use]
+    pub fn is_too_large(&self) -> bool {
+        self.overflowed || self.room() <= self.line.len()
+    }
+
+    /// Bytes that the current line may have.
+    fn room(&self) -> usize {
+        let continued = self.whole.as_ref().filter(|(_, whole)| !whole.starts_with(b"#"));
+        MAX_BYTES.saturating_sub(self.kept + continued.map_or(0, |(_, whole)| whole.len()))
+    }
+
     /// Returns the extracted entries.
     ///
     /// # Errors
@@ -92,8 +106,12 @@ impl Reader {
             self.begin(&start);
         }
         self.decode(&[], true);
-        self.end_of_line();
-        self.end_of_record();
+        if !self.overflowed && self.is_too_large() {
+            self.overflow(self.number);
+        } else {
+            self.end_of_line();
+            self.end_of_record();
+        }
         if self.problems.has_errors() { Err(self.problems.finish()) } else { Ok(self.entries) }
     }
 
@@ -167,10 +185,7 @@ impl Reader {
         let Some((number, line)) = line.filter(|(_, line)| !line.starts_with(b"#")) else { return };
         self.kept += line.len();
         if self.kept >= MAX_BYTES {
-            let what = format!("the configuration has more than {MAX_BYTES} bytes");
-            self.error(number, Fault::new(what));
-            (self.kept, self.record) = (0, Record::Other);
-            return;
+            return self.overflow(number);
         }
         let Ok(line) = core::str::from_utf8(&line) else {
             let what = "not UTF-8; other bytes must be written in base64";
@@ -180,6 +195,12 @@ impl Reader {
             Ok((name, value)) => self.attribute(number, name, value),
             Err(fault) => self.error(number, fault),
         }
+    }
+
+    fn overflow(&mut self, number: u32) {
+        let what = format!("the configuration has more than {MAX_BYTES} bytes");
+        self.error(number, Fault::new(what));
+        (self.kept, self.record, self.overflowed) = (0, Record::Other, true);
     }
 
     fn attribute(&mut self, number: u32, name: &str, value: Vec<u8>) {

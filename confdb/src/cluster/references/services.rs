@@ -36,6 +36,7 @@ type Services = BTreeMap<String, Service>;
 pub(super) fn check(reader: &mut Reader<'_>, rm: Handle, services: &[Handle]) {
     let tree = reader.tree();
     let text = |object: Handle, key: &str| reader.text(Some(object), key).unwrap_or_default();
+    let domains = allowed_nodes(tree, rm);
     let mut all = Services::new();
     for &object in services {
         let named =
@@ -45,7 +46,7 @@ pub(super) fn check(reader: &mut Reader<'_>, rm: Handle, services: &[Handle]) {
             object,
             needed: needed.collect(),
             apart_from: service_names(&text(object, "apart_from")).collect(),
-            nodes: allowed_nodes(tree, rm, &text(object, "domain")),
+            nodes: domains.get(&text(object, "domain").to_ascii_lowercase()).cloned().flatten(),
         };
         let name = text(object, "name");
         if name.is_empty() {
@@ -92,16 +93,19 @@ fn check_clones(reader: &mut Reader<'_>, services: &Services) {
     }
 }
 
-/// Nodes of a restricted failover domain.
-fn allowed_nodes(tree: &Tree, rm: Handle, domain: &str) -> Option<BTreeSet<String>> {
-    let value = |object, key: &str| tree.key(object, key).map(|key| key.value.to_string());
+/// Nodes of each failover domain, by its name in lower case; `None` if it is not restricted. The
+/// first domain with a name counts.
+fn allowed_nodes(tree: &Tree, rm: Handle) -> BTreeMap<String, Option<BTreeSet<String>>> {
+    let name = |object| tree.key(object, "name").map(|key| key.value.to_string());
     let sections = tree.children_named(rm, "failoverdomains");
-    let mut domains = sections.flat_map(|section| tree.children_named(section, "failoverdomain"));
-    let is_named =
-        |it: &Handle| value(*it, "name").is_some_and(|it| it.eq_ignore_ascii_case(domain));
-    let domain = domains.find(is_named).filter(|it| is_enabled(tree, *it, "restricted"))?;
-    let nodes = tree.children_named(domain, "failoverdomainnode");
-    Some(nodes.filter_map(|node| value(node, "name")).collect())
+    let mut domains = BTreeMap::new();
+    for domain in sections.flat_map(|section| tree.children_named(section, "failoverdomain")) {
+        let Some(key) = name(domain) else { continue };
+        let nodes = tree.children_named(domain, "failoverdomainnode").filter_map(name);
+        let nodes = is_enabled(tree, domain, "restricted").then(|| nodes.collect());
+        domains.entry(key.to_ascii_lowercase()).or_insert(nodes);
+    }
+    domains
 }
 
 fn check_names(reader: &mut Reader<'_>, services: &Services) {

@@ -174,3 +174,13 @@ fn many_references_are_checked_quickly() {
     assert!(usable);
     assert_eq!(lines.last().map(String::as_str), Some(": 3746 more warnings are not shown"));
 }
+
+#[test]
+fn a_fence_parameter_with_a_line_break_is_a_violation() {
+    let device = r#"<fencedevice name="a" agent="fence_apc" passwd="S3cret&#10;more"/>"#;
+    let text = text(&format!("<fencedevices>{device}</fencedevices>"));
+    let warnings = configuration("f", text.as_bytes()).unwrap().warnings;
+    let found = warnings.iter().find(|it| it.path.ends_with("fencedevice.passwd")).unwrap();
+    assert_eq!(found.severity, crate::Severity::Schema);
+    assert!(!found.what.contains("S3cret"), "{found}");
+}

@@ -93,3 +93,12 @@ fn only_files_beside_the_configuration_can_be_named() {
         moved.replace("file=\"files.conf\" port=\"7000\"", "port=\"7000\" file=\"files.conf\"");
     assert_eq!(separate(moved.as_bytes()), None);
 }
+
+#[test]
+fn both_files_may_be_in_utf16() {
+    let wide = |text: &str| -> Vec<u8> {
+        "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect()
+    };
+    assert_eq!(reference(&wide(CONF)).unwrap(), "files.conf");
+    assert_eq!(include(&wide(CONF), "files.conf", &wide(PART)).unwrap(), included(PART));
+}
