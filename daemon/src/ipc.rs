@@ -17,6 +17,7 @@ pub mod connection_limits;
 pub mod credentials;
 pub mod flow;
 pub mod listener;
+mod log_limit;
 mod naming;
 mod notice_frame;
 mod notice_routes;
@@ -32,13 +33,14 @@ use client::frame;
 use client::proto::{self, Reason, reply};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
-use tracing::{debug, info, warn};
+use tracing::{debug, warn};
 
 use self::credentials::Policy;
 use self::flow::delayed::{DelayedRequest, DelayedRequests, Outcome};
 use self::flow::send_queue::{Overrun, SendQueue};
 use self::flow::watermarks::Load;
 use self::listener::{ListenError, Listener, ListeningSocket};
+use self::log_limit::log_limited;
 use self::notice_frame::NoticeFrame;
 use self::notice_routes::NoticeRoutes;
 use self::session::Key;
@@ -159,6 +161,8 @@ pub struct Ipc {
     most: usize,
     /// Number of sessions that have ended.
     closed: u64,
+    /// Whether the cluster has no secret key.
+    has_no_key: bool,
 }
 
 impl Ipc {
@@ -191,6 +195,7 @@ impl Ipc {
             context,
             most: limits.frame,
             closed: 0,
+            has_no_key: false,
         })
     }
 
@@ -234,7 +239,15 @@ impl Ipc {
             }
         }
         let sessions = if matches!(reply, Reply::Status(_)) { self.sessions() } else { 0 };
-        self.answer(to, translate::reply(reply, &self.context, sessions));
+        let mut what = translate::reply(reply, &self.context, sessions);
+        if let (reply::What::Status(status), true) = (&mut what, self.has_no_key) {
+            status.counters.push(proto::Counter {
+                name: "no_key".to_owned(),
+                value: 1,
+                meaning: "Present while the cluster has no secret key".to_owned(),
+            });
+        }
+        self.answer(to, what);
     }
 
     /// Sends a notice to a session. Does nothing if the session has ended.
@@ -311,6 +324,11 @@ impl Ipc {
     /// Sets the shell's part of the node status. Call this before a reply that contains it.
     pub fn set_status(&mut self, status: ShellStatus) {
         self.context.shell = status;
+    }
+
+    /// Sets whether the node status reports a cluster without a secret key.
+    pub(crate) const fn set_no_key(&mut self, has_no_key: bool) {
+        self.has_no_key = has_no_key;
     }
 
     /// Sets the values that do not come from the configuration that all nodes share.
@@ -439,7 +457,7 @@ impl Ipc {
         match self.routes.listen(request.session, key) {
             Ok(()) => self.answer(request, reply::What::Done(proto::Done {})),
             Err(text) => {
-                info!(target: "ipc", "session {} cannot get notices: {text}", request.session.0);
+                log_limited!(info, "session {} cannot get notices: {text}", request.session.0);
                 self.answer(request, translate::refused(Reason::Invalid, text));
                 // Frames that are already queued are still sent.
                 self.sessions.remove(&request.session);
@@ -460,7 +478,7 @@ impl Ipc {
 
     /// Disconnects a session whose queue is full, and its other half.
     fn cut(&mut self, session: SessionId, why: &Overrun) {
-        warn!(target: "ipc", "session {} disconnected: {why}", session.0);
+        log_limited!(warn, "session {} disconnected: {why}", session.0);
         for half in [Some(session), self.routes.other(session)].into_iter().flatten() {
             if let Some(queue) = self.sessions.remove(&half) {
                 queue.cut(Some(why.to_string()));

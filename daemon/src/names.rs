@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use totem::NodeId;
+use totem::{NodeId, NodeSet};
 
 use crate::net::address::Addresses;
 
@@ -71,6 +71,13 @@ impl SuspectedMoves {
         self.0.retain(|spot, _| silent.contains(spot));
         for spot in silent {
             self.0.entry(*spot).or_insert(Pause { left: 1, next: 1 });
+        }
+    }
+
+    /// Restarts the backoff of these nodes.
+    pub(crate) fn hurry(&mut self, nodes: &NodeSet) {
+        for (_, pause) in self.0.iter_mut().filter(|((_, node), _)| nodes.contains(node)) {
+            *pause = Pause { left: 1, next: 1 };
         }
     }
 

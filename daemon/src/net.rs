@@ -14,6 +14,7 @@
 
 pub mod address;
 mod address_changes;
+mod admission;
 mod batch;
 mod binding;
 mod broadcast;
@@ -53,6 +54,7 @@ use totem::{Instant, NodeId, NodeSet};
 use tracing::info;
 
 use self::address::Addresses;
+use self::admission::Admission;
 use self::batch::Burst;
 use self::binding::Binding;
 use self::cipher::Quick;
@@ -147,6 +149,7 @@ pub struct Net {
     /// Socket that the last read has emptied, if the reactor has not run since.
     emptied: Option<(usize, Which)>,
     identity: Identity,
+    admission: Admission,
     netlink: Option<AsyncFd<Netlink>>,
     interfaces_changed: bool,
     binding: Binding,
@@ -196,6 +199,7 @@ impl Net {
             inward: Receiving::default(),
             emptied: None,
             identity: Identity::default(),
+            admission: Admission::default(),
             netlink: path_discovery::netlink(),
             interfaces_changed: false,
             binding: Binding::default(),
@@ -252,6 +256,7 @@ impl Net {
     /// Sets the members of the current ring.
     pub fn set_members(&mut self, members: &NodeSet) {
         self.seal.set_members(members);
+        self.admission.set_members(members);
     }
 
     /// Encryption keys of the cluster.
@@ -399,6 +404,9 @@ impl Net {
             let size = bytes.len();
             let known = self.seal.keys().current().id();
             let arrival = seal::Arrival { now, source: source.map(|source| source.ip()) };
+            if !self.admits(now, &bytes, arrival.source) {
+                continue;
+            }
             let opened = self.seal.open_at(bytes, arrival);
             self.note_key(known);
             match opened {
@@ -406,6 +414,7 @@ impl Net {
                     let (from, source) = (opened.from, source.map(|source| source.ip()));
                     let (link, port) = self.port;
                     self.locate(link, from, source);
+                    self.admission.accept(now, from, &opened.bytes);
                     let origin = PacketOrigin { from, source, port };
                     if let Some(bytes) = self.choice.receive(now, link, origin, opened.bytes) {
                         return Some(Arrival::Packet { from, bytes });

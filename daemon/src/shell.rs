@@ -198,6 +198,9 @@ impl Shell {
     /// Handles the result of a job on a text of the configuration.
     fn reloaded(&mut self, done: Done) {
         let now = self.clock.now();
+        if let Done::Tried(_, Ok(new)) | Done::Staged(_, Ok(new)) = &done {
+            self.sources.net.expect_nodes(&new.settings.nodes);
+        }
         match done {
             Done::Fetched(request, fetched) => self.stack.fetched(now, request, fetched),
             Done::Tried(request, evaluation) => {
@@ -286,6 +289,7 @@ impl Shell {
         }
         settings.further.1.iter().for_each(|why| warn!(target: "TOTEM", "{why}"));
         net.follow(further, staying);
+        net.forget_expected_nodes();
         net.set_priorities(settings.link_priorities);
         if let Err(why) = net.apply_configured_keys(&keys.current, keys.next) {
             error!(target: "TOTEM", "keeping the old key: {why}");
@@ -448,6 +452,7 @@ impl Shell {
             self.sources.net.set_relay_peers(self.stack.relay_peers(now));
             self.stack.update_links(now, link_reports(&self.sources.net));
             self.sources.names.doubt(&self.sources.net.silent());
+            self.sources.names.hurry(&self.sources.net.take_refused_nodes());
         }
     }
 
@@ -506,7 +511,8 @@ impl Shell {
     /// The shell's part of the node status, as far as this reply contains it.
     fn status(&mut self, reply: &Reply) -> ShellStatus {
         self.follow_wall_clock();
-        let net = &self.sources.net;
+        let (now, net) = (self.clock.now(), &self.sources.net);
+        self.sources.ipc.set_no_key(net.has_no_key());
         let network = if matches!(reply, Reply::Status(_) | Reply::Links { .. }) {
             NetworkStatus {
                 paths: net.path_states().collect(),
@@ -520,8 +526,8 @@ impl Shell {
         ShellStatus {
             at_origin: self.wall,
             copy: self.follower.copy().map(str::to_owned),
-            foreign: net.refused().foreign(),
-            waits: self.waits(),
+            foreign: net.refused().foreign() + net.refused_by_address(),
+            waits: self.waits().into_iter().chain(net.refused_hosts(now)).collect(),
             offline: net.is_offline(),
             network,
         }

@@ -51,6 +51,7 @@ use sender::Sender;
 
 pub use duplex::Seal;
 pub use error::{Refusals, SealError};
+pub use header::Claim;
 pub(crate) use header::packet_id;
 pub use id_owner::Arrival;
 pub use keys::{ClusterKey, KeyChange, KeyError, KeyId, Keyring};

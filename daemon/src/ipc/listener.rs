@@ -14,10 +14,11 @@ use rustix::rand::{GetRandomFlags, getrandom};
 use thiserror::Error;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{mpsc, watch};
-use tracing::{debug, warn};
+use tracing::debug;
 
 use super::connection_limits::ConnectionLimits;
 use super::credentials::{Peer, Policy};
+use super::log_limit::log_limited;
 use super::session::{self, Key, SessionProperties};
 use super::{Event, Limits};
 use crate::stack::command::SessionId;
@@ -128,7 +129,7 @@ impl Listener {
                 Err(why) => {
                     // Most likely out of file descriptors. Accepting again at once would spin, and
                     // no event reports a free descriptor.
-                    warn!(target: "ipc", "cannot accept on {}: {why}", self.path.display());
+                    log_limited!(warn, "cannot accept on {}: {why}", self.path.display());
                     tokio::time::sleep(RETRY).await;
                 }
             }
@@ -145,20 +146,20 @@ impl Listener {
         let peer = match Peer::of(&stream) {
             Ok(peer) => peer,
             Err(why) => {
-                warn!(target: "ipc", "a program without credentials was refused: {why}");
+                log_limited!(warn, "a program without credentials was refused: {why}");
                 return false;
             }
         };
         let permitted = self.policy.borrow().permits(&peer);
         let Some(permits) = self.connections.take(permitted) else {
-            warn!(target: "ipc", "{peer} refused: {} sessions already", self.limits.sessions);
+            log_limited!(warn, "{peer} refused: {} sessions already", self.limits.sessions);
             session::reject_client(&stream, self.limits.sessions);
             return false;
         };
         let key = match key() {
             Ok(key) => key,
             Err(why) => {
-                warn!(target: "ipc", "{peer} refused: cannot get random bytes: {why}");
+                log_limited!(warn, "{peer} refused: cannot get random bytes: {why}");
                 return false;
             }
         };

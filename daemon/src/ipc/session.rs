@@ -15,7 +15,7 @@ use tokio::io::Interest;
 use tokio::net::UnixStream;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant as Moment;
-use tracing::{debug, info};
+use tracing::debug;
 
 use super::credentials::Peer;
 use super::flow::delayed::DelayedRequest;
@@ -24,6 +24,7 @@ use super::flow::send_queue::{self, Item, SendQueue, SendQueueReceiver};
 use super::flow::statistics::Statistics;
 use super::flow::stopped_reader::ReaderState;
 use super::flow::write_buffer::WriteBuffer;
+use super::log_limit::log_limited;
 use super::translate::{self, ClientRequest, InvalidRequest};
 use super::{Event, Incoming, Limits};
 use crate::stack::command::{RequestId, SessionId};
@@ -162,7 +163,7 @@ impl Session {
             }
             End::Hostile(why) => {
                 let peer = self.properties.peer;
-                info!(target: "ipc", "session {} ({peer}): {why}: disconnected", session.0);
+                log_limited!(info, "session {} ({peer}): {why}: disconnected", session.0);
                 // The error reply is at the end of the write buffer.
                 let _ = self.write();
             }

@@ -44,6 +44,7 @@ impl Net {
     /// Processes the result of a DNS lookup for a node in [`Net::silent`]. Returns the new address
     /// of this node if it has moved there.
     pub fn named(&mut self, at: usize, node: NodeId, found: &[IpAddr]) -> Option<IpAddr> {
+        self.admission.resolved(at, node, found);
         let addresses = &self.links.get(at)?.config.addresses;
         let tried = || candidates(addresses, node, found);
         if node == addresses.me() {

@@ -151,7 +151,7 @@ impl Net {
         }
     }
 
-    fn report_problem(
+    pub(super) fn report_problem(
         &mut self,
         now: Instant,
         node: NodeId,

@@ -216,12 +216,14 @@ fn invalid_settings_are_refused_with_their_value() {
 #[test]
 fn more_nodes_than_the_ring_limit_are_refused() {
     let nodes: String =
-        (1..=129).map(|id| format!("<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"/>")).collect();
+        (1..=128).map(|id| format!("<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"/>")).collect();
     let text = format!(
         "<cluster name=\"big\" config_version=\"1\"><clusternodes>{nodes}</clusternodes></cluster>"
     );
-    let refused =
-        settings(&cluster(&text), &iscsi1("192.168.10.11"), &resolved(), &Overrides::default());
+    let mut cluster = cluster(&text);
+    assert_eq!(cluster.nodes.len(), confdb::cluster::nodes::MAX_NODES);
+    cluster.nodes.push(cluster.nodes[1].clone());
+    let refused = settings(&cluster, &iscsi1("192.168.10.11"), &resolved(), &Overrides::default());
     let refused = refused.unwrap_err().to_string();
     assert_eq!(refused, "129 nodes are configured, a ring has at most 128");
 }

@@ -229,6 +229,7 @@ impl Logging {
 /// Prints to standard error why the daemon could not start. The journal adds the program name
 /// itself and receives the line with error priority.
 pub fn print_startup_error(line: &str) {
+    let line = text::printable_lines(line);
     if terminal::is_journal() {
         eprintln!("<{}>{line}", syslog::severity(Level::ERROR));
     } else {
@@ -249,8 +250,8 @@ impl<S: Subscriber> Layer<S> for Collector {
         let subsystem = text.subsystem.unwrap_or_else(|| subsystem(metadata).to_owned());
         let mut line = text.message;
         line.push_str(&text.fields);
-        let record =
-            Record { at: clock::wall(), level: *metadata.level(), subsystem, text: one_line(line) };
+        let text = text::printable(&line).into_owned();
+        let record = Record { at: clock::wall(), level: *metadata.level(), subsystem, text };
         self.0.send(LogCommand::Write(record));
     }
 }
@@ -305,12 +306,6 @@ impl Visit for Text {
             self.add(field, format_args!("{value}"));
         }
     }
-}
-
-/// Replaces newlines and other control characters except tabs.
-fn one_line(text: String) -> String {
-    let harmful = |c: char| c.is_control() && c != '\t';
-    if text.chars().any(harmful) { text.replace(harmful, "?") } else { text }
 }
 
 /// Maps a `tracing` level to the priority that the configuration uses.

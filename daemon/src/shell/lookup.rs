@@ -186,6 +186,11 @@ impl Lookup {
         }
     }
 
+    /// Ends the backoff of these nodes, because their packets come from unknown addresses.
+    pub(in crate::shell) fn hurry(&mut self, nodes: &totem::NodeSet) {
+        self.suspects.hurry(nodes);
+    }
+
     fn name(&self, link: usize, node: NodeId) -> Option<&str> {
         match link.checked_sub(1) {
             Some(further) => self.links.get(further)?.get(&node).map(String::as_str),

@@ -455,6 +455,7 @@ fn open(
     let system = |what| move |why: std::io::Error| StartError::System(what, why.to_string());
     let seal = keys.seal(settings.cluster.id.into(), me, boot)?;
     let mut net = Net::open(addresses, settings.network.transport, seal, settings.limits.packet)?;
+    net.set_cluster(&settings.cluster.name, settings.cluster.id, options.no_config);
     net.follow(further, &NodeSet::new());
     net.set_priorities(settings.link_priorities);
     let mut clock = Clock::new();

@@ -64,6 +64,26 @@ impl Header {
     }
 }
 
+/// Origin of an encrypted packet according to its clear header. It is not authenticated.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Claim {
+    /// Id of the cluster.
+    pub cluster: u32,
+    /// Id of the sender.
+    pub sender: NodeId,
+    /// Number of the key.
+    pub key: KeyId,
+}
+
+impl Claim {
+    /// Reads the header of a packet. Returns `None` for a packet that no node accepts.
+    #[must_use]
+    pub fn of(sealed: &[u8]) -> Option<Self> {
+        let Header { key, cluster, sender, .. } = Header::decode(sealed).ok()?;
+        Some(Self { cluster, sender: NodeId::new(sender)?, key })
+    }
+}
+
 /// The claimed sender of an encrypted packet, and bytes that differ for each packet: sender, epoch
 /// and counter.
 pub(crate) fn packet_id(sealed: &[u8]) -> Option<(NodeId, [u8; 20])> {

@@ -108,7 +108,12 @@ fn priorities_apply_to_each_destination_and_subsystem() {
 
 #[test]
 fn control_characters_in_an_event_are_replaced() {
-    assert_eq!(one_line("a\nb\r\x1b[2Jc\td".to_owned()), "a?b??[2Jc\td");
+    let scratch = scratch();
+    let (logging, queue, _) = log(plan(scratch.path()));
+    let subscriber = tracing_subscriber::registry().with(Collector(logging));
+    tracing::subscriber::with_default(subscriber, || tracing::error!("a\nb\x1b[2J\u{202e}"));
+    let Ok(LogCommand::Write(record)) = queue.try_recv() else { panic!("nothing was logged") };
+    assert_eq!(record.text, r"a\nb\x1b[2J\u{202e}");
 }
 
 #[test]

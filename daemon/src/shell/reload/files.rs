@@ -20,7 +20,7 @@
 //! is kept with the other persistent state of the node, and only its owner can read it.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
@@ -164,7 +164,8 @@ impl ConfigFile {
     fn create(&self, path: &Path) -> io::Result<File> {
         let mut how = OpenOptions::new();
         how.write(true).create(true).truncate(true);
-        if self.private {
+        // A user who opens the file before it gets its final mode could read it later.
+        if self.private || self.path.exists() {
             how.mode(PRIVATE);
         }
         how.open(path)
@@ -242,6 +243,15 @@ impl ConfigFile {
         found
     }
 
+    /// File of the newest version that was in use before.
+    pub(in crate::shell) fn newest_kept(&self) -> Option<PathBuf> {
+        let kept = self.beside().into_iter().filter_map(|(name, kind)| match kind {
+            Kind::Old(version) => Some((rank(version), name)),
+            Kind::New(_) => None,
+        });
+        kept.max().map(|(_, name)| name)
+    }
+
     /// Removes the oldest versions beyond the limits, and staged texts up to this version.
     fn clean(&self, version: u64) {
         let mut old: Vec<((u64, u64), PathBuf)> = Vec::new();
@@ -314,12 +324,8 @@ enum Kind {
     Old(u64),
 }
 
-/// Reads a file, up to one byte more than the maximum size of a text.
 fn bounded(path: &Path) -> io::Result<Vec<u8>> {
-    let most = u64::try_from(MAX_TEXT_LEN).unwrap_or(u64::MAX);
-    let mut content = Vec::new();
-    File::open(path)?.take(most + 1).read_to_end(&mut content)?;
-    Ok(content)
+    text::read_file(path, MAX_TEXT_LEN)
 }
 
 /// Inserts the element `files` into a `cluster.conf` that names another file for it.

@@ -5,6 +5,9 @@
 //! the others have already used it, and the directory is out of date. The use of a copy is always
 //! reported.
 
+use std::path::Path;
+
+use confdb::Severity;
 use confdb::replica::MAX_TEXT_LEN;
 
 use super::{CONFIGURATION, StartError, files, unconfigured};
@@ -46,13 +49,33 @@ impl Found {
                 let size = confdb::load::normalize::normalize(&text).len();
                 if size > MAX_TEXT_LEN {
                     let size = u64::try_from(size).unwrap_or(u64::MAX);
-                    return Err(StartError::read(CONFIGURATION, path)(files::too_large(size)));
+                    let why = text::too_large(size, MAX_TEXT_LEN);
+                    return Err(StartError::read(CONFIGURATION, path)(why));
                 }
+                refuse_damaged(path, &text)?;
                 Ok(plain(path.display().to_string(), text))
             }
             Loader::Directory => choose(directory::ask(options), &ConfigFile::of(options)),
         }
     }
+}
+
+/// Refuses an empty or truncated file if this node has kept an earlier version to start from.
+fn refuse_damaged(path: &Path, text: &[u8]) -> Result<(), StartError> {
+    let source = path.display().to_string();
+    let loaded = confdb::load::parse(&source, text);
+    let earlier = (!loaded.well_formed).then(|| ConfigFile::new(path).newest_kept()).flatten();
+    let (Some(earlier), mut problems) = (earlier, loaded.problems) else { return Ok(()) };
+    if let Some(last) = problems.iter_mut().rfind(|problem| problem.severity == Severity::Error) {
+        last.what = format!(
+            "{}. To start from the previous version, and get the current one from the members: \
+             cp {} {}",
+            last.what,
+            text::quote(&earlier.to_string_lossy()),
+            text::quote(&source),
+        );
+    }
+    Err(StartError::Configuration(problems))
 }
 
 /// Chooses between the text of the directory and the copy of this node.

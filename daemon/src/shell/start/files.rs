@@ -1,14 +1,16 @@
 //! Reads the configuration and key files at startup, and takes the lock that prevents a second
 //! daemon on this host. Reads are limited in size. The content of a key never appears in a message.
 
-use std::fs::{File, OpenOptions};
-use std::io::{self, Read, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::fs::{self, File, OpenOptions};
+use std::io::{Read, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use confdb::replica::MAX_TEXT_LEN;
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
+use nix::sys::signal::kill;
+use nix::unistd::Pid;
 use totem::seal::ClusterKey;
 
 use super::StartError;
@@ -20,21 +22,7 @@ const KEY: usize = 128;
 
 /// Reads a configuration file. It may be as large as a configuration that nodes can distribute.
 pub(super) fn read(what: &'static str, path: &Path) -> Result<Vec<u8>, StartError> {
-    bounded(path).map_err(StartError::read(what, path))
-}
-
-fn bounded(path: &Path) -> io::Result<Vec<u8>> {
-    let most = u64::try_from(MAX_TEXT_LEN).unwrap_or(u64::MAX);
-    let file = File::open(path)?;
-    let size = file.metadata()?.len();
-    let mut content = Vec::new();
-    let read = file.take(most + 1).read_to_end(&mut content)?;
-    if read > MAX_TEXT_LEN { Err(too_large(size)) } else { Ok(content) }
-}
-
-/// The error for a configuration of `size` bytes, which is over the limit.
-pub(super) fn too_large(size: u64) -> io::Error {
-    io::Error::other(format!("it has {size} bytes, at most {MAX_TEXT_LEN} are allowed"))
+    text::read_file(path, MAX_TEXT_LEN).map_err(StartError::read(what, path))
 }
 
 /// Returns the secret that the packet keys are derived from.
@@ -81,12 +69,16 @@ impl Lock {
             let path = path.clone();
             move |source| StartError::Disk(DiskError::Io { what, path, source })
         };
+        if is_abandoned_and_public(&path) {
+            fs::remove_file(&path).map_err(fail("remove"))?;
+        }
         // The file is truncated only after it is locked, because it may contain the process id of
-        // the current owner.
+        // the current owner. Every user who can open it can also lock it.
         let file = OpenOptions::new()
             .create(true)
             .truncate(false)
             .write(true)
+            .mode(0o600)
             .open(&path)
             .map_err(fail("open"))?;
         let mut lock = match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
@@ -98,6 +90,18 @@ impl Lock {
         writeln!(lock, "{}", std::process::id()).map_err(fail("write"))?;
         Ok(Self { _file: lock })
     }
+}
+
+/// Whether this is the lock file of a daemon up to release 0.3.0 that has ended. Another user may
+/// have it open and locked, so it has to be replaced: a new mode would not close that descriptor.
+fn is_abandoned_and_public(path: &Path) -> bool {
+    let is_public = path.metadata().is_ok_and(|file| file.permissions().mode() & 0o077 != 0);
+    let owner = fs::read_to_string(path).ok().and_then(|text| text.trim().parse().ok());
+    let has_ended = owner.is_none_or(|pid| kill(Pid::from_raw(pid), None) == Err(Errno::ESRCH));
+    let is_free = || {
+        File::open(path).is_ok_and(|it| Flock::lock(it, FlockArg::LockExclusiveNonblock).is_ok())
+    };
+    is_public && (has_ended || is_free())
 }
 
 #[cfg(test)]

@@ -143,7 +143,7 @@ fn an_unusable_file_is_refused_by_name() {
     let (_scratch, file) = config_file(5);
     fs::write(file.path(), vec![b' '; MAX_TEXT_LEN + 1]).expect("writable");
     let error = file.read().expect_err("too large");
-    assert!(error.contains("cluster.conf is larger than 1048576 bytes"), "{error}");
+    assert!(error.contains("cluster.conf: it has 1048577 bytes, at most 1048576"), "{error}");
     fs::remove_file(file.path()).expect("writable");
     let error = file.read().expect_err("no file");
     assert!(error.starts_with("cannot read the configuration"), "{error}");

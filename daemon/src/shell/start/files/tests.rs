@@ -53,3 +53,19 @@ fn a_missing_file_is_named() {
     let start = "cannot read the configuration /nowhere/cluster.conf: No such file";
     assert!(text.starts_with(start), "{text}");
 }
+
+#[test]
+fn another_user_cannot_hold_the_lock() {
+    let scratch = Scratch::new("public-lock");
+    let path = scratch.0.join("clusterd.lock");
+    // The file of an older daemon that has ended, locked by a process that could open it.
+    fs::write(&path, format!("{}\n", i32::MAX)).unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
+    let _other = Flock::lock(File::open(&path).unwrap(), FlockArg::LockExclusive).unwrap();
+    let _lock = Lock::take(&scratch.0).unwrap();
+    assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+
+    // An older daemon that still runs keeps its lock.
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
+    assert!(matches!(Lock::take(&scratch.0), Err(StartError::Running(_))));
+}
