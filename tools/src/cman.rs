@@ -109,7 +109,7 @@ impl Environment {
         Self {
             socket: path("CLUSTER_SOCKET"),
             run_dir: path("CLUSTER_RUN_DIR"),
-            config: path("CLUSTER_CONF"),
+            config: crate::loader::Defaults::read().config_file(),
             loader: text("CONFIG_LOADER").or_else(chain),
             clusterd: path("CLUSTERD"),
             program_dir,

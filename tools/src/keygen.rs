@@ -78,7 +78,7 @@ fn execute(arguments: &[String]) -> Result<String, String> {
         if why.kind() == io::ErrorKind::AlreadyExists {
             return format!(
                 "{name} exists, and nodes may be using it. -f replaces it; to change the key of a \
-                 running cluster, use next_keyfile"
+                 running cluster, use cluster key rotate"
             );
         }
         format!("cannot write {name}: {why}")

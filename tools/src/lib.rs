@@ -23,4 +23,5 @@ mod pages;
 mod retry;
 #[cfg(test)]
 mod scratch;
+pub mod terminal;
 pub mod validate;

@@ -11,12 +11,13 @@
 //! Problems of the configuration are returned with their lines; the caller decides whether they are
 //! fatal. Only [`LoadedConfig::running`] needs a daemon.
 
+mod defaults;
+pub(crate) mod exposure;
 mod host;
 mod networks;
 
 use std::ffi::OsString;
-use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -25,8 +26,10 @@ use confdb::cluster::local::LocalError;
 use confdb::edit::own_file;
 use confdb::load;
 use confdb::load::text::MAX_TEXT_LEN;
+use confdb::replica::version;
 use confdb::{Cluster, Handle, Problem, Severity, Tree};
 
+pub(crate) use self::defaults::Defaults;
 pub(crate) use self::host::{HostFacts, interfaces};
 
 pub(crate) const DEFAULT_FILE: &str = "/etc/cluster/cluster.conf";
@@ -65,19 +68,24 @@ pub struct Environment {
 }
 
 impl Environment {
-    /// Reads the environment of this process. An empty variable counts as not set.
+    /// Reads the environment of this process. An empty variable counts as not set. Paths and the
+    /// node name default to the values in `/etc/default/cman`, which the daemon uses.
     #[must_use]
     pub fn from_env() -> Self {
         let get = |name| std::env::var_os(name).filter(|value: &OsString| !value.is_empty());
         let text = |name| get(name).map(|value| value.to_string_lossy().into_owned());
         let daemon = crate::cman::Environment::from_env();
-        let file = get("CLUSTER_CONF").or_else(|| get("COROSYNC_CLUSTER_CONFIG_FILE"));
+        let defaults = Defaults::read();
+        let corosync_file = get("COROSYNC_MAIN_CONFIG_FILE")
+            .or_else(|| defaults.get("COROSYNC_MAIN_CONFIG_FILE").map(OsString::from));
+        let is_corosync = |loader: &String| COROSYNC_LOADERS.contains(&loader.as_str());
         Self {
-            file: file.map(PathBuf::from),
-            corosync_file: get("COROSYNC_MAIN_CONFIG_FILE").map(PathBuf::from),
+            file: defaults.config_file(),
+            corosync_file: corosync_file.map(PathBuf::from),
             loaders: text("COROSYNC_DEFAULT_CONFIG_IFACE"),
-            loader: text("CONFIG_LOADER"),
-            node_name: text("CMAN_NODENAME"),
+            loader: text("CONFIG_LOADER").or(defaults.get("CONFIG_LOADER").filter(is_corosync)),
+            node_name: text("CMAN_NODENAME")
+                .or_else(|| defaults.setting("--node-name", &["CMAN_NODENAME", "NODENAME"])),
             clusterd: daemon.daemon(),
             socket: daemon.socket(),
             facts: None,
@@ -160,7 +168,15 @@ impl LoadedConfig {
     pub(crate) fn read(path: &Path) -> Result<Self, LoadError> {
         let text = read_file(path).map_err(|error| LoadError::File(file_error(path, &error)))?;
         let text = complete(path, text)?;
-        Self::parse(&path.display().to_string(), &text)
+        Self::parse(&path.display().to_string(), &text).map_err(|mut error| {
+            if let (LoadError::Markup(problems), Some(kept)) = (&mut error, newest_kept(path))
+                && let Some(last) = problems.last_mut()
+            {
+                let kept = text::quote(&kept.to_string_lossy()).into_owned();
+                last.what = format!("{}. The previous version is in {kept}", last.what);
+            }
+            error
+        })
     }
 
     fn parse(name: &str, text: &[u8]) -> Result<Self, LoadError> {
@@ -261,6 +277,17 @@ impl LoadedConfig {
     }
 }
 
+/// The newest of the earlier versions that the daemon keeps beside a configuration.
+pub(crate) fn newest_kept(path: &Path) -> Option<PathBuf> {
+    let path = path.canonicalize().ok()?;
+    let prefix = format!("{}.", path.file_name()?.to_str()?);
+    let kept = path.parent()?.read_dir().ok()?.flatten().filter_map(|entry| {
+        let number = version::parse(entry.file_name().to_str()?.strip_prefix(&prefix)?)?;
+        Some((version::rank(number), entry.path()))
+    });
+    kept.max().map(|(_, path)| path)
+}
+
 /// The configuration in an LDAP directory. `clusterd directory` selects the server by environment
 /// variables.
 fn directory(program: &Path) -> Result<Vec<u8>, LoadError> {
@@ -276,10 +303,7 @@ fn directory(program: &Path) -> Result<Vec<u8>, LoadError> {
 
 /// Reads a file up to the maximum length of a configuration.
 pub(crate) fn read_file(path: &Path) -> io::Result<Vec<u8>> {
-    let most = u64::try_from(MAX_TEXT_LEN).unwrap_or(u64::MAX).saturating_add(1);
-    let mut text = Vec::new();
-    File::open(path)?.take(most).read_to_end(&mut text)?;
-    Ok(text)
+    text::read_file(path, MAX_TEXT_LEN)
 }
 
 /// Reads a `cluster.conf` with the element `files`, which can be in a file of its own. Without that

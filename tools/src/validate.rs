@@ -27,7 +27,7 @@ use serde_json::json;
 use self::options::{Input, Options, Parsed};
 use self::temporary::Temporary;
 pub use crate::loader::Environment;
-use crate::loader::{LOADERS, LoadError, LoadedConfig, problem_line};
+use crate::loader::{LOADERS, LoadError, LoadedConfig, exposure, problem_line};
 
 const NAME: &str = "ccs_config_validate";
 
@@ -109,10 +109,12 @@ fn validate(
         (_, Some(loaders)) => LoadedConfig::load(path, loaders, environment),
         (_, None) => LoadedConfig::read(path),
     };
-    let source = match loaded {
+    let mut source = match loaded {
         Ok(source) => source,
         Err(unable) => return print_load_error(options, &unable, terminal),
     };
+    let is_file = source.tree.source() == path.to_string_lossy();
+    source.problems.extend(exposure::warnings(&source, is_file.then_some(path)));
     let copied = matches!(options.from, Input::Copy(_)).then_some(path);
     if let Err(why) = store(&source, copied, &mut temporary) {
         terminal.print_error(why);

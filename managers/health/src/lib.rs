@@ -8,12 +8,14 @@
 //! | module | problems of |
 //! |---|---|
 //! | [`nodes`] | quorum, nodes, links and configuration, from the cluster daemon |
+//! | [`access`] | a missing key, and non-members in the ring |
 //! | [`fencing`] | the fence domain |
 //! | [`programs`] | members without `fenced` or `rgmanager` |
 //! | [`modes`] | modes that an operator has turned on |
 //! | [`services`] | services |
 //! | [`times`] | when nodes and quorum were lost, and the text of a duration |
 
+pub mod access;
 pub mod fencing;
 pub mod modes;
 pub mod nodes;
@@ -134,7 +136,7 @@ pub enum Kind {
     ProgramMissing,
     /// No LDAP server replies, so the node uses an old copy of the configuration.
     OldConfiguration,
-    /// This node waits for a condition that no other kind describes.
+    /// A condition that no other kind describes, such as one that this node waits for.
     Waiting,
     /// An operator has turned the maintenance mode on: services are checked, and not recovered.
     Maintenance,
@@ -149,7 +151,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Severity of all problems of this kind.
+    /// Severity of the problems of this kind. Only the lack of a key is less serious than its kind.
     #[must_use]
     pub const fn severity(self) -> Severity {
         match self {
@@ -236,6 +238,7 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
         list.push((Kind::DaemonDown, found));
     } else if let Some(picture) = facts.picture {
         list.extend(nodes::problems(picture, &times));
+        list.extend(access::problems(picture));
     }
     let missing = |name: &str| times.of_node(name);
     for node in facts.fencing.unwrap_or_default() {
@@ -253,7 +256,7 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
         .map(|(_, found)| found.name.clone())
         .collect();
     list.retain(|(kind, found)| *kind != Kind::NodeMissing || !fenced.contains(&found.name));
-    merge(list)
+    merge(list).into_iter().chain(facts.picture.and_then(access::no_key)).collect()
 }
 
 /// Replaces Unicode characters that control the text direction (bidi). In the name of a node or

@@ -72,6 +72,9 @@ fn quorum(picture: &Picture, times: &Times, remedy: Option<String>) -> Option<(K
         return None;
     }
     let command = remedy.map(|it| format!("only if no missing node is running: {it}"));
+    // Other nodes may be running while this one cannot join them.
+    let is_held_up = !picture.status.waits.is_empty();
+    let command = if is_held_up { Some(CHECK.to_owned()) } else { command };
     let found = Found {
         predicate: "no quorum here, so no service runs here".to_owned(),
         why: format!(

@@ -1,13 +1,12 @@
 //! `confdb2ldif`: see [`tools::ldif`].
 
-use std::io;
 use std::process::ExitCode;
 
 use tools::ldif::{Streams, to_ldif};
+use tools::terminal::{self, Output};
 
 fn main() -> ExitCode {
-    let mut out = io::BufWriter::new(io::stdout().lock());
-    let mut err = io::stderr().lock();
-    let arguments = std::env::args_os().collect();
-    ExitCode::from(to_ldif(arguments, &mut Streams { out: &mut out, err: &mut err }))
+    terminal::run(Output::Data, |_, out, err| {
+        to_ldif(std::env::args_os().collect(), &mut Streams { out, err })
+    })
 }

@@ -1,13 +1,12 @@
 //! `ldap2confdb`: see [`tools::ldif`].
 
-use std::io;
 use std::process::ExitCode;
 
 use tools::ldif::{Streams, from_ldif};
+use tools::terminal::{self, Output};
 
 fn main() -> ExitCode {
-    let mut out = io::BufWriter::new(io::stdout().lock());
-    let mut err = io::stderr().lock();
-    let arguments = std::env::args_os().collect();
-    ExitCode::from(from_ldif(arguments, &mut Streams { out: &mut out, err: &mut err }))
+    terminal::run(Output::Data, |_, out, err| {
+        from_ldif(std::env::args_os().collect(), &mut Streams { out, err })
+    })
 }

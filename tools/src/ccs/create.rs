@@ -2,6 +2,7 @@
 //! replaced.
 
 use confdb::cluster::identity::check_cluster_name;
+use confdb::cluster::nodes::MAX_NODES;
 use confdb::edit::escaped;
 use serde_json::json;
 
@@ -9,9 +10,6 @@ use super::options::Command;
 use super::skeleton::Skeleton;
 use super::store::Store;
 use super::{Context, Failure};
-
-/// Maximum number of nodes; `cman_tool` accepts node ids up to this one.
-const MAX_NODES: u32 = 4096;
 
 pub(super) fn run(context: &mut Context<'_>) -> Result<(), Failure> {
     let options = context.options;
@@ -25,8 +23,10 @@ pub(super) fn run(context: &mut Context<'_>) -> Result<(), Failure> {
         Some(text) => text
             .parse()
             .ok()
-            .filter(|nodes| *nodes <= MAX_NODES)
-            .ok_or_else(|| Failure::line(format_args!("{text} is not a number of nodes")))?,
+            .filter(|nodes| usize::try_from(*nodes).is_ok_and(|nodes| nodes <= MAX_NODES))
+            .ok_or_else(|| {
+                Failure::line(format_args!("{text} is not a number of nodes up to {MAX_NODES}"))
+            })?,
     };
     if two_node && nodes != 2 {
         let why = format!("-2 requires 2 nodes, not {nodes}");

@@ -1,13 +1,14 @@
 //! Reads `cluster.conf`, and replaces it atomically.
 //!
 //! A new text is written to a temporary file, synced and renamed. The previous file is kept with
-//! the suffix `.old`. Mode and owner do not change. A lock on the directory serializes concurrent
-//! edits, so that none is lost.
+//! the suffix `.old`. Mode and owner do not change. A lock file serializes concurrent edits, so
+//! that none is lost. Only its owner can open it, so no other user can block an edit.
 
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use confdb::edit::Document;
 use confdb::edit::own_file::{self, Separated};
@@ -19,12 +20,39 @@ use crate::loader::{file_error, problem_line, read_file};
 /// Mode of a new file. It may contain passwords.
 const MODE: u32 = 0o640;
 
-/// The file to write, with a lock on its directory.
+/// The file to write, with the lock of its directory.
 #[derive(Debug)]
 pub(crate) struct Store {
     path: PathBuf,
-    /// The open directory; closing it releases the lock.
-    lock: File,
+    lock: Arc<DirectoryLock>,
+}
+
+/// A lock file that exists while it is held.
+#[derive(Debug)]
+struct DirectoryLock {
+    path: PathBuf,
+    _file: File,
+}
+
+impl DirectoryLock {
+    fn wait(dir: &Path) -> io::Result<Self> {
+        let path = dir.join(".edit.lock");
+        loop {
+            let mut options = OpenOptions::new();
+            let file = options.write(true).create(true).mode(0o600).open(&path)?;
+            flock(&file, FlockOperation::LockExclusive)?;
+            // The previous holder has removed the file that this process waited for.
+            if file.metadata()?.nlink() > 0 {
+                return Ok(Self { path, _file: file });
+            }
+        }
+    }
+}
+
+impl Drop for DirectoryLock {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.path);
+    }
 }
 
 impl Store {
@@ -32,9 +60,8 @@ impl Store {
     pub(crate) fn lock(path: &Path) -> Result<Self, Failure> {
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         let dir = directory(&path);
-        let fail = |why: io::Error| Failure::line(format_args!("{}: {why}", dir.display()));
-        let lock = File::open(&dir).map_err(fail)?;
-        flock(&lock, FlockOperation::LockExclusive).map_err(|why| fail(why.into()))?;
+        let fail = |why| Failure::line(format_args!("cannot write {}: {why}", path.display()));
+        let lock = Arc::new(DirectoryLock::wait(&dir).map_err(fail)?);
         Ok(Self { path, lock })
     }
 
@@ -59,9 +86,7 @@ impl Store {
         let Some(Separated { conf, name, part }) = own_file::separate(text.as_bytes()) else {
             return self.write(text);
         };
-        let fail = |why: io::Error| Failure::line(format_args!("cannot write {name}: {why}"));
-        let lock = self.lock.try_clone().map_err(fail)?;
-        let other = Self { path: self.path.with_file_name(&name), lock };
+        let other = Self { path: self.path.with_file_name(&name), lock: Arc::clone(&self.lock) };
         other.write(&String::from_utf8_lossy(&part))?;
         self.write(&String::from_utf8_lossy(&conf))
     }

@@ -8,6 +8,7 @@ use std::io::{self, Write};
 
 use client::picture::{is_there, several};
 use client::{Connection, Error, Link};
+use health::access::{is_no_key, no_key_warning};
 use health::nodes::has_failed;
 use health::{Facts, FencedNode, Headline, Kind, Problem, Service, Severity, Times, duration};
 use jiff::Timestamp;
@@ -65,7 +66,9 @@ fn object(view: &Result<ClusterView, Error>, problems: &[Problem]) -> Value {
 fn text(view: Option<&ClusterView>, problems: &[Problem], zone: &TimeZone, now: i64) -> String {
     let facts = view.map(ClusterView::facts).unwrap_or_default();
     let headline = health::headline(&facts, problems);
-    let (mut lines, mut more) = (Vec::new(), problems.iter().peekable());
+    // A missing key is always shown with its remedy, however many other problems there are.
+    let (no_key, problems): (Vec<_>, Vec<_>) = problems.iter().partition(|it| is_no_key(it));
+    let (mut lines, mut more) = (Vec::new(), problems.into_iter().peekable());
     match more.next_if(|_| headline.severity != Severity::Good) {
         Some(first) => lines.extend(problem_lines(first, now).into_iter().map(|line| line.text)),
         None => lines.push(format!("{:<7} {}", headline.severity.word(), headline.text)),
@@ -82,6 +85,7 @@ fn text(view: Option<&ClusterView>, problems: &[Problem], zone: &TimeZone, now: 
         let hidden = if hidden > 0 { format!("{hidden} more. ") } else { String::new() };
         lines.push(format!("        {hidden}All remedies: cman_tool top --once"));
     }
+    lines.extend(no_key.iter().map(|it| format!("{:<7} {}", it.severity.word(), no_key_warning())));
     if let Some(view) = view {
         let (times, status) = (Times::of(&facts), &view.picture.status);
         let cluster = format!("{}, as {} sees it", status.cluster, status.me.name);

@@ -11,14 +11,17 @@
 //! | `fencing` | nodes that could not be fenced |
 //! | `standby` | nodes that may not run services |
 //! | `maintenance` | `true` in maintenance mode: services are only checked |
+//! | `non_members` | ids of hosts that are in the ring without being members |
+//! | `warning` | the cluster has no key |
 
 pub(super) mod condition;
 mod ring;
 
 use std::fmt::Write as _;
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 
 use client::{Connection, NodeState, Origin, Status};
+use health::access;
 use serde_json::{Value, json};
 
 use self::condition::Condition;
@@ -41,7 +44,10 @@ pub(super) fn run(
     if options.ring {
         return ring::run(&status, options.json, out);
     }
-    let condition = Condition::of(&status, &daemon.nodes()?);
+    let nodes = daemon.nodes()?;
+    let condition = Condition::of(&status, &nodes);
+    let non_members = access::non_members(&status, &nodes);
+    let warning = access::has_no_key(&status).then(access::no_key_warning);
     let fencing = managers::warnings(daemon);
     let modes = managers::modes(daemon);
     if options.json {
@@ -59,6 +65,12 @@ pub(super) fn run(
         if modes.maintenance {
             object["maintenance"] = Value::from(true);
         }
+        if !non_members.is_empty() {
+            object["non_members"] = Value::from(non_members);
+        }
+        if let Some(warning) = warning {
+            object["warning"] = Value::from(warning);
+        }
         print_json(out, &object)?;
     } else {
         out.write_all(text(&status).as_bytes())?;
@@ -67,6 +79,13 @@ pub(super) fn run(
         fencing.iter().try_for_each(|warning| writeln!(out, "Fencing: {warning}"))?;
         let lines = managers::mode_lines(&modes);
         lines.into_iter().try_for_each(|(name, value)| writeln!(out, "{name}{value}"))?;
+        if !non_members.is_empty() {
+            writeln!(out, "Non-members in the ring: {}", spaced(&non_members))?;
+        }
+        // Scripts get the output of CMAN from a healthy cluster, with or without a key.
+        if let Some(warning) = warning.filter(|_| std::io::stdout().is_terminal()) {
+            writeln!(out, "Warning: {warning}")?;
+        }
     }
     Ok(())
 }

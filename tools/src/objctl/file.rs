@@ -10,11 +10,8 @@ const MAX_FILE_SIZE: usize = 16 << 20;
 
 pub(super) fn read(path: &Path) -> Result<Vec<(String, String)>, Failure> {
     let name = path.display();
-    let bytes = std::fs::read(path).map_err(|why| Failure(format!("{NAME}: {name}: {why}")))?;
-    if bytes.len() > MAX_FILE_SIZE {
-        let text = format!("too large: {} bytes, at most {MAX_FILE_SIZE} are allowed", bytes.len());
-        return Err(Failure(format!("{NAME}: {name}: {text}")));
-    }
+    let bytes = text::read_file(path, MAX_FILE_SIZE)
+        .map_err(|why| Failure(format!("{NAME}: {name}: {why}")))?;
     let text = String::from_utf8(bytes)
         .map_err(|why| Failure(format!("{NAME}: {name}: not UTF-8: {why}")))?;
     parse(&text).map_err(|(line, why)| Failure(format!("{NAME}: {name}:{line}: {why}")))

@@ -1,6 +1,6 @@
 use super::*;
 use crate::cman::tests::fake::{FakeCluster, FakeDaemon};
-use crate::scratch::{LISTING1, Output, Scratch, environment, run_tool};
+use crate::scratch::{LISTING1, Output, Scratch, environment, run_tool, without_exposure};
 
 mod reference;
 
@@ -11,7 +11,7 @@ fn output(out: &str, err: &str, code: u8) -> Output {
 #[track_caller]
 fn validate_text(text: &str, line: &str) -> Output {
     let scratch = Scratch::with(text);
-    run_tool(run, &environment(&scratch), line)
+    without_exposure(run_tool(run, &environment(&scratch), line))
 }
 
 const VALID: &str = "Configuration validates\n";
@@ -172,7 +172,7 @@ fn running(text: Option<&str>, line: &str) -> Output {
     world.text = text.map(str::to_owned);
     let daemon = FakeDaemon::start(world);
     let environment = Environment { socket: daemon.socket().to_owned(), ..environment(&scratch) };
-    run_tool(run, &environment, line)
+    without_exposure(run_tool(run, &environment, line))
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! it also works without quorum.
 
 use std::ffi::OsString;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use client::{Connection, Status};
@@ -202,6 +202,10 @@ fn once(
         write!(out, "{}", show::table(options, sight))?;
         for hint in show::hints(sight).iter().filter(|_| !options.long) {
             writeln!(err, "clustat: {hint}")?;
+        }
+        // Scripts get the output of rgmanager from a healthy cluster, with or without a key.
+        if health::access::has_no_key(&sight.status) && io::stderr().is_terminal() {
+            writeln!(err, "clustat: {}", health::access::no_key_warning())?;
         }
     }
     Ok(code(options, sight))
