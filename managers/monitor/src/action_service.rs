@@ -5,6 +5,8 @@
 //! a socket in the run directory of the cluster daemon. Every local user may connect to it, as to
 //! the web server, and needs the password there, too.
 
+mod socket;
+
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,6 +21,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
+pub use self::socket::ActionSocket;
 use crate::action::Action;
 use crate::operators::{ActionResult, Operators, Record};
 use crate::password::{self, HashedPassword, MAX_LENGTH};
@@ -32,6 +35,9 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Time for the check of a password, which is slow on purpose and may have to wait for others.
 const LOG_IN_TIMEOUT: Duration = Duration::from_secs(12);
+
+/// Maximum length of the name of a client, bytes. It is logged with each wrong password.
+const MAX_CLIENT_LEN: usize = 100;
 
 /// Maximum size of a reply, bytes.
 const MAX_REPLY: u64 = 4 << 20;
@@ -155,7 +161,8 @@ impl ActionService {
         self.operators.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts to listen in `run_dir`.
+    /// Starts to listen in `run_dir`. All callers share one limit of wrong passwords; with an
+    /// [`ActionSocket`], each user has its own.
     ///
     /// # Errors
     /// The service is running already, or the socket cannot be created.
@@ -170,16 +177,17 @@ impl ActionService {
             let service = Arc::clone(&self);
             tokio::spawn(async move {
                 // The web server may have disconnected.
-                let _ = answer.send(service.reply(ask).await);
+                let _ = answer.send(service.reply(None, ask).await);
             });
         }
     }
 
-    async fn reply(self: Arc<Self>, ask: Ask) -> Answer {
+    /// `caller` is the user id of the process that has sent the request.
+    async fn reply(self: Arc<Self>, caller: Option<u32>, ask: Ask) -> Answer {
         match self.read_password() {
             Ok(password) => match ask {
                 Ask::LogIn { password: tried, client } => {
-                    self.log_in(password, tried, &client).await
+                    self.log_in(password, tried, caller, &client).await
                 }
                 Ask::LogOut { session } => {
                     self.operators().log_out(&session);
@@ -203,18 +211,27 @@ impl ActionService {
         now
     }
 
-    async fn log_in(&self, password: HashedPassword, tried: String, client: &str) -> Answer {
+    async fn log_in(
+        &self,
+        password: HashedPassword,
+        tried: String,
+        caller: Option<u32>,
+        client: &str,
+    ) -> Answer {
+        if client.len() > MAX_CLIENT_LEN {
+            return Answer::Refused("the name of the client is too long".to_owned());
+        }
         let shown = client.escape_debug().to_string();
         let _checking = self.checking.lock().await;
-        if let Err(wait) = self.operators().may_try(client, Instant::now()) {
+        if let Err(wait) = self.operators().may_try_through(caller, client, Instant::now()) {
             let seconds = wait.as_secs() + 1;
             return Answer::Refused(format!("too many wrong passwords; try again in {seconds} s"));
         }
         let is_right = tried.len() <= MAX_LENGTH
             && tokio::task::spawn_blocking(move || password.matches(&tried)).await.unwrap_or(false);
         if !is_right {
-            warn!(client = shown, "{shown}: wrong password");
-            self.operators().wrong_password(client, Instant::now());
+            warn!(client = shown, caller, "{shown}: wrong password");
+            self.operators().wrong_password_through(caller, client, Instant::now());
             return Answer::Refused("wrong password".to_owned());
         }
         let token = match password::random::<32>() {

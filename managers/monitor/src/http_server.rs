@@ -4,13 +4,16 @@
 //! the number of connections is limited. The server itself has no permissions. It forwards the
 //! actions of operators to [`crate::action_service`].
 
+mod local_user;
 mod operators;
 mod visit;
 
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -26,7 +29,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use jiff::tz::TimeZone;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
+use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
@@ -36,13 +39,14 @@ use crate::page::Layout;
 use crate::watcher::{Watcher, unix_time};
 use crate::{metrics, page};
 
-/// Maximum number of open connections. Further clients wait.
-pub const MAX_CONNECTIONS: usize = 64;
+/// Maximum number of open connections. A further one ends the oldest, so that idle connections
+/// cannot delay a request.
+pub const MAX_CONNECTIONS: usize = 256;
 
 pub const MAX_HEADER_BYTES: usize = 16 << 10;
 
-/// Time for a client to send the request headers; shorter in tests.
-const HEADER_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 5 });
+/// Time for a client to send the request headers.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time for a whole connection.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(15);
@@ -60,27 +64,36 @@ pub struct Server {
     watcher: Arc<Watcher>,
     /// Directory with the socket of `cluster-monitor actions`.
     run_dir: PathBuf,
-    slots: Arc<Semaphore>,
+    /// Open connections, the oldest first.
+    connections: Mutex<VecDeque<OpenConnection>>,
+}
+
+#[derive(Debug)]
+struct OpenConnection {
+    task: AbortHandle,
+    /// Whether the headers of its request have arrived.
+    has_request: Arc<AtomicBool>,
 }
 
 impl Server {
     #[must_use]
     pub fn new(watcher: Arc<Watcher>, run_dir: PathBuf) -> Arc<Self> {
-        Arc::new(Self { watcher, run_dir, slots: Arc::new(Semaphore::new(MAX_CONNECTIONS)) })
+        Arc::new(Self { watcher, run_dir, connections: Mutex::default() })
     }
 
     /// Accepts connections and serves each in a task of its own.
     pub async fn serve(self: Arc<Self>, listener: TcpListener) {
         loop {
-            let Ok(slot) = Arc::clone(&self.slots).acquire_owned().await else { return };
             match listener.accept().await {
                 Ok((stream, peer)) => {
-                    let connection = handle_connection(stream, peer, Arc::clone(&self));
-                    tokio::spawn(async move {
-                        // A failed connection concerns only its client.
-                        let _ = timeout(CONNECTION_TIMEOUT, connection).await;
-                        drop(slot);
-                    });
+                    let has_request = Arc::<AtomicBool>::default();
+                    let (server, flag) = (Arc::clone(&self), Arc::clone(&has_request));
+                    // A failed connection concerns only its client.
+                    let connection = handle_connection(stream, peer, server, flag);
+                    let task = tokio::spawn(timeout(CONNECTION_TIMEOUT, connection)).abort_handle();
+                    self.add(OpenConnection { task, has_request });
+                    // Lets the task read its request before further connections can displace it.
+                    tokio::task::yield_now().await;
                 }
                 // Probably out of file descriptors: retry later.
                 Err(why) => {
@@ -90,18 +103,32 @@ impl Server {
             }
         }
     }
+
+    /// Registers a connection. At the limit, ends the oldest one without a request, or else the
+    /// oldest one.
+    fn add(&self, new: OpenConnection) {
+        let mut open = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        open.retain(|connection| !connection.task.is_finished());
+        if open.len() >= MAX_CONNECTIONS {
+            let idle = open.iter().position(|it| !it.has_request.load(Ordering::Relaxed));
+            open.remove(idle.unwrap_or(0)).inspect(|connection| connection.task.abort());
+        }
+        open.push_back(new);
+    }
 }
 
 async fn handle_connection(
     stream: TcpStream,
     peer: SocketAddr,
     server: Arc<Server>,
+    has_request: Arc<AtomicBool>,
 ) -> hyper::Result<()> {
     // Without an address of its own, the connection has failed already.
     let Ok(at) = stream.local_addr() else { return Ok(()) };
     let answer = service_fn(|request: Request<Incoming>| {
         let server = Arc::clone(&server);
-        let visit = Visit::new(peer.ip(), at, request.headers());
+        has_request.store(true, Ordering::Relaxed);
+        let visit = Visit::new(peer, at, request.version(), request.headers());
         async move { Ok::<_, Infallible>(answer(&server, &visit, request).await) }
     });
     http1::Builder::new()

@@ -20,14 +20,40 @@ pub const MAX_RUNNING: usize = 8;
 /// Number of actions that are listed.
 const MAX_RECORDS: usize = 20;
 
-/// Wrong passwords of all clients together within [`WINDOW`]. After that, nobody can log in until
-/// the oldest one is over.
+/// Wrong passwords within [`WINDOW`] of all clients that come through one local user, such as the
+/// user of a proxy or of an SSH tunnel. After that, these clients wait until the oldest one is over.
 pub const MAX_FAILURES: usize = 30;
+
+/// The same limit for all requests of one caller of the action service. The web server reports the
+/// local user truthfully, but any other caller can invent users.
+const MAX_CALLER_FAILURES: usize = 4 * MAX_FAILURES;
+
+/// Precedes the local user in the name of a client.
+const USER_MARK: &str = " via user ";
 
 const WINDOW: Duration = Duration::from_secs(600);
 
 /// Longest delay after a wrong password. One client alone does not reach [`MAX_FAILURES`].
 const MAX_DELAY: Duration = Duration::from_secs(300);
+
+/// The name of a client with this address whose connection belongs to a local user.
+pub(crate) fn client_of_user(address: &str, user: Option<u32>) -> String {
+    user.map_or_else(|| address.to_owned(), |user| format!("{address}{USER_MARK}{user}"))
+}
+
+/// Origin of a wrong password.
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct Source {
+    /// User id of the process that has called the action service.
+    caller: Option<u32>,
+    client: String,
+}
+
+impl Source {
+    fn user(&self) -> Option<&str> {
+        self.client.rsplit_once(USER_MARK).map(|(_, user)| user)
+    }
+}
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Session {
@@ -60,7 +86,7 @@ pub struct ActionResult {
 pub struct Operators {
     sessions: BTreeMap<String, Session>,
     /// Wrong passwords within [`WINDOW`], oldest first.
-    failures: VecDeque<(Instant, String)>,
+    failures: VecDeque<(Instant, Source)>,
     records: VecDeque<Record>,
     last_number: u64,
 }
@@ -71,15 +97,29 @@ impl Operators {
     /// # Errors
     /// The time that it has to wait.
     pub fn may_try(&mut self, client: &str, now: Instant) -> Result<(), Duration> {
+        self.may_try_through(None, client, now)
+    }
+
+    /// Like [`Self::may_try`], with separate limits for each calling user.
+    pub(crate) fn may_try_through(
+        &mut self,
+        caller: Option<u32>,
+        client: &str,
+        now: Instant,
+    ) -> Result<(), Duration> {
+        let source = Source { caller, client: client.to_owned() };
         while self.failures.front().is_some_and(|(at, _)| now.duration_since(*at) >= WINDOW) {
             self.failures.pop_front();
         }
-        let mut own = self.failures.iter().filter(|(_, from)| from == client);
+        let mut own = self.failures.iter().filter(|(_, from)| *from == source);
         let count = u32::try_from(own.clone().count()).unwrap_or(u32::MAX);
         let delay = Duration::from_secs(1_u64.checked_shl(count).unwrap_or(u64::MAX) / 2);
         let own = own.next_back().map(|(at, _)| *at + delay.min(MAX_DELAY));
-        let is_full = self.failures.len() >= MAX_FAILURES;
-        let all = self.failures.front().filter(|_| is_full).map(|(at, _)| *at + WINDOW);
+        let of_caller = self.failures.iter().filter(|(_, from)| from.caller == caller);
+        let of_user = of_caller.clone().filter(|(_, from)| from.user() == source.user());
+        let full =
+            [of_user.rev().nth(MAX_FAILURES - 1), of_caller.rev().nth(MAX_CALLER_FAILURES - 1)];
+        let all = full.into_iter().flatten().map(|(at, _)| *at + WINDOW).max();
         match own.max(all).map(|end| end.saturating_duration_since(now)) {
             Some(wait) if !wait.is_zero() => Err(wait),
             Some(_) | None => Ok(()),
@@ -87,12 +127,21 @@ impl Operators {
     }
 
     pub fn wrong_password(&mut self, client: &str, now: Instant) {
-        self.failures.push_back((now, client.to_owned()));
+        self.wrong_password_through(None, client, now);
+    }
+
+    pub(crate) fn wrong_password_through(
+        &mut self,
+        caller: Option<u32>,
+        client: &str,
+        now: Instant,
+    ) {
+        self.failures.push_back((now, Source { caller, client: client.to_owned() }));
     }
 
     /// Opens a session. `token` is its secret.
     pub fn log_in(&mut self, token: String, client: &str, now: Instant) {
-        self.failures.retain(|(_, from)| from != client);
+        self.failures.retain(|(_, from)| from.client != client);
         self.sessions.retain(|_, session| session.ends > now);
         if self.sessions.len() >= MAX_SESSIONS {
             let oldest = self.sessions.iter().min_by_key(|(_, session)| session.ends);

@@ -1,19 +1,27 @@
 //! Posts events to web addresses. Temporary failures are retried, since the network is often down
 //! when there is an event. Redirects are not followed, and only the status of the response is read.
+//!
+//! `user:password@` in an address is sent as basic authentication (RFC 7617). An `https://` address
+//! is reached through the proxy in `https_proxy`, unless `no_proxy` lists its host.
 
 use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::header::{CONTENT_TYPE, USER_AGENT};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use hyper::{Request, Uri};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::proxy::matcher::Matcher;
 use hyper_util::rt::TokioExecutor;
+use percent_encoding::percent_decode_str;
 use rustls::pki_types::CertificateDer;
 use rustls::{CertificateError, ClientConfig, RootCertStore};
 use tokio::time::{sleep, timeout};
@@ -31,7 +39,8 @@ enum Failure {
 pub(crate) type HttpClient = Client<HttpsConnector<HttpConnector>, Full<Bytes>>;
 
 pub(crate) struct Webhook {
-    client: Result<HttpClient, String>,
+    tls: Result<ClientConfig, String>,
+    proxies: Matcher,
     limit: Duration,
 }
 
@@ -39,11 +48,12 @@ impl Webhook {
     /// `limit` is the timeout of one attempt. Certificates are verified with the authorities of
     /// this host.
     pub(crate) fn new(limit: Duration) -> Self {
-        Self::with_authorities(rustls_native_certs::load_native_certs().certs, limit)
+        let authorities = rustls_native_certs::load_native_certs().certs;
+        Self { proxies: Matcher::from_env(), ..Self::with_authorities(authorities, limit) }
     }
 
     fn with_authorities(authorities: Vec<CertificateDer<'_>>, limit: Duration) -> Self {
-        Self { client: client(authorities), limit }
+        Self { tls: tls(authorities), proxies: Matcher::builder().build(), limit }
     }
 
     /// Posts a JSON text, with retries. The error is that of the last attempt.
@@ -62,13 +72,29 @@ impl Webhook {
     }
 
     async fn try_post(&self, address: &Uri, json: &str) -> Result<(), Failure> {
-        let client = self.client.as_ref().map_err(|why| Failure::Permanent(why.clone()))?;
-        let request = Request::post(address)
+        let tls = self.tls.clone().map_err(Failure::Permanent)?;
+        let mut request = Request::post(address)
             .header(CONTENT_TYPE, "application/json")
-            .header(USER_AGENT, concat!("cluster-monitor/", env!("CARGO_PKG_VERSION")))
+            .header(USER_AGENT, concat!("cluster-monitor/", env!("CARGO_PKG_VERSION")));
+        if let Some(value) = basic_authentication(address) {
+            request = request.header(AUTHORIZATION, value);
+        }
+        let request = request
             .body(Full::new(Bytes::copy_from_slice(json.as_bytes())))
             .map_err(|why| Failure::Permanent(why.to_string()))?;
-        let answer = client.request(request).await.map_err(|why| failure(&why))?;
+        let is_https = address.scheme_str() == Some("https");
+        let answer = match self.proxies.intercept(address).filter(|_| is_https) {
+            None => direct_client(tls).request(request).await,
+            Some(proxy) => {
+                let mut tunnel = Tunnel::new(proxy.uri().clone(), HttpConnector::new());
+                if let Some(credentials) = proxy.basic_auth() {
+                    tunnel = tunnel.with_auth(credentials.clone());
+                }
+                let client = Client::builder(TokioExecutor::new());
+                client.build(HttpsConnector::from((tunnel, tls))).request(request).await
+            }
+        };
+        let answer = answer.map_err(|why| failure(&why))?;
         let status = answer.status();
         let text = format!("status {status}");
         match status.as_u16() {
@@ -79,9 +105,17 @@ impl Webhook {
     }
 }
 
+/// The header for the user and the password in an address, which are percent-encoded there.
+fn basic_authentication(address: &Uri) -> Option<String> {
+    let (credentials, _) = address.authority()?.as_str().rsplit_once('@')?;
+    let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
+    let decoded: Vec<u8> = percent_decode_str(&format!("{user}:{password}")).collect();
+    Some(format!("Basic {}", STANDARD.encode(decoded)))
+}
+
 /// An HTTP client that trusts the authorities of this host.
 pub(crate) fn client_of_this_host() -> Result<HttpClient, String> {
-    client(rustls_native_certs::load_native_certs().certs)
+    tls(rustls_native_certs::load_native_certs().certs).map(direct_client)
 }
 
 /// The root cause of a failed request, as text.
@@ -125,8 +159,8 @@ fn tls_failure(why: &rustls::Error) -> Failure {
     }
 }
 
-/// An HTTP client that trusts these authorities.
-fn client(authorities: Vec<CertificateDer<'_>>) -> Result<HttpClient, String> {
+/// TLS settings that trust these authorities.
+fn tls(authorities: Vec<CertificateDer<'_>>) -> Result<ClientConfig, String> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(authorities);
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -135,9 +169,14 @@ fn client(authorities: Vec<CertificateDer<'_>>) -> Result<HttpClient, String> {
         .map_err(|why| why.to_string())?
         .with_root_certificates(roots)
         .with_no_client_auth();
+    Ok(config)
+}
+
+/// An HTTP client that uses no proxy.
+fn direct_client(config: ClientConfig) -> HttpClient {
     let https =
         HttpsConnectorBuilder::new().with_tls_config(config).https_or_http().enable_http1().build();
-    Ok(Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(https))
+    Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(https)
 }
 
 #[cfg(test)]

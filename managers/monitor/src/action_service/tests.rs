@@ -39,8 +39,8 @@ impl TestService {
         set_password(&dir, PASSWORD);
         let service = ActionService::new(dir.join("password"), programs);
         let service = service.expect("it has a password");
-        let requests = ActionService::listen(&dir).await.expect("the directory is writable");
-        tokio::spawn(Arc::clone(&service).serve(requests));
+        let socket = ActionSocket::bind(&dir).await.expect("the directory is writable");
+        tokio::spawn(socket.serve(Arc::clone(&service)));
         Self { dir, service }
     }
 
@@ -105,9 +105,10 @@ async fn wrong_passwords_delay_even_the_right_one() {
     let before = Instant::now();
     let wrong = Answer::Refused("wrong password".to_owned());
     assert_eq!(test.log_in("wrong", "a").await, wrong);
-    assert!(test.service.operators().may_try("a", before).is_err());
+    let caller = Some(rustix::process::geteuid().as_raw());
+    assert!(test.service.operators().may_try_through(caller, "a", before).is_err());
     for _ in 0..8 {
-        test.service.operators().wrong_password("a", Instant::now());
+        test.service.operators().wrong_password_through(caller, "a", Instant::now());
     }
     let Answer::Refused(why) = test.log_in(PASSWORD, "a").await else { panic!("no delay") };
     assert!(why.contains("too many wrong passwords; try again in"), "{why}");

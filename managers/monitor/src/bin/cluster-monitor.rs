@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use fence::tools::HostPaths;
-use monitor::action_service::ActionService;
+use monitor::action_service::{ActionService, ActionSocket};
 use monitor::hooks::Hooks;
 use monitor::http_server::Server;
 use monitor::options::{Options, Task};
@@ -69,10 +69,10 @@ async fn run_actions(password_file: PathBuf) -> Result<(), String> {
     common::log::start("monitor", None).map_err(|why| why.to_string())?;
     let service = ActionService::new(password_file, PathBuf::new())?;
     let run_dir = HostPaths::of_process().run_dir;
-    let requests = ActionService::listen(&run_dir).await;
-    let requests = requests.map_err(|why| format!("{}: {why}", run_dir.display()))?;
+    let socket = ActionSocket::bind(&run_dir).await;
+    let socket = socket.map_err(|why| format!("{}: {why}", run_dir.display()))?;
     info!(target: "monitor", "operators can log in on the status page");
-    until_signal(service.serve(requests)).await
+    until_signal(socket.serve(service)).await
 }
 
 /// `cluster-monitor alerts`.

@@ -7,10 +7,9 @@ use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper::header::{HeaderValue, LOCATION, SET_COOKIE};
 use hyper::{Method, Request, StatusCode};
-use tracing::warn;
 
 use super::visit::Visit;
-use super::{Reply, Server, respond, text};
+use super::{Reply, Server, local_user, respond, text};
 use crate::action::{Action, Fields};
 use crate::action_service::{self, Answer, Ask};
 use crate::page::{Access, forms};
@@ -40,7 +39,9 @@ pub(super) async fn answer(server: &Server, visit: &Visit, request: Request<Inco
     if access == Access::Off {
         return text(StatusCode::NOT_FOUND, "not found; root has not enabled actions\n");
     }
-    if !visit.is_private {
+    // The log-in form is the only page that a visitor gets here.
+    let gets_form = request.method() != Method::POST && access == Access::Visitor;
+    if !visit.is_private || (gets_form && visit.may_be_proxied) {
         return refused("Log in over an encrypted path", &unencrypted(server, visit));
     }
     let path = request.uri().path().to_owned();
@@ -52,8 +53,6 @@ pub(super) async fn answer(server: &Server, visit: &Visit, request: Request<Inco
         };
     }
     if !visit.is_own_form() {
-        let client = visit.client.escape_debug();
-        warn!(%client, "{client}: refused a form of another site");
         let why = "The form does not come from this page. A reverse proxy has to pass the headers \
                    Host and Origin on.";
         return refused("Refused", why);
@@ -82,7 +81,8 @@ fn unencrypted(server: &Server, visit: &Visit) -> String {
         "Others in the network could read your password here. Open a tunnel to this node:\n\
          ssh -L 9664:{} {node}\n\
          Then open http://localhost:9664/ in your browser.\n\
-         Or use the HTTPS address of a reverse proxy on this node, if there is one.",
+         Or use the HTTPS address of a reverse proxy on this node. It has to set the headers \
+         Host, X-Forwarded-Proto and X-Forwarded-For.",
         visit.at
     )
 }
@@ -100,7 +100,10 @@ fn login_form(server: &Server, refusal: Option<&str>) -> Reply {
 }
 
 async fn log_in(server: &Server, visit: &Visit, mut fields: Fields) -> Reply {
-    let (password, client) = (fields.remove("password").unwrap_or_default(), visit.client.clone());
+    let password = fields.remove("password").unwrap_or_default();
+    let (peer, at) = (visit.peer, visit.at);
+    let user = tokio::task::spawn_blocking(move || local_user::find(peer, at)).await;
+    let client = crate::operators::client_of_user(&visit.client, user.ok().flatten());
     let ask = Ask::LogIn { password, client };
     match action_service::ask(&server.run_dir, &ask).await {
         Ok(Answer::LoggedIn(token)) => to_page(Some(&visit.set_cookie(Some(&token)))),

@@ -2,7 +2,6 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::task::JoinSet;
 
 use super::*;
 use crate::action_service::tests::{PASSWORD, TestService};
@@ -74,14 +73,39 @@ async fn invalid_requests_get_an_error_status() {
 #[tokio::test]
 async fn silent_clients_do_not_block_others() {
     let at = server().await;
-    let mut silent = JoinSet::new();
-    for _ in 0..MAX_CONNECTIONS {
-        let mut stream = TcpStream::connect(at).await.expect("it listens");
-        silent.spawn(async move { stream.read(&mut [0; 16]).await });
+    let mut silent = Vec::new();
+    for _ in 0..MAX_CONNECTIONS + 10 {
+        silent.push(TcpStream::connect(at).await.expect("it listens"));
     }
     let answer = ask(at, b"GET /page.css HTTP/1.1\r\nhost: a\r\n\r\n").await;
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
-    silent.join_all().await;
+    // The request has displaced the oldest connections, and has not waited for their timeout.
+    assert_eq!(silent[0].read(&mut [0]).await.ok(), Some(0));
+    let younger = silent[20].try_read(&mut [0]).map_err(|why| why.kind());
+    assert_eq!(younger, Err(std::io::ErrorKind::WouldBlock));
+}
+
+#[tokio::test]
+async fn a_proxy_that_reports_nothing_gets_no_log_in_form() {
+    let service = TestService::start("proxy").await;
+    let at = start(ClusterState::default(), &service.dir).await;
+    let browser = "user-agent: Mozilla/5.0\r\n";
+    for (version, host, headers, has_form) in [
+        ("1.0", "127.0.0.1:9664", String::new(), false),
+        ("1.1", "127.0.0.1:9664", String::new(), false),
+        ("1.0", "localhost:9664", String::new(), false),
+        ("1.1", "localhost:9664", browser.to_owned(), false),
+        ("1.1", "localhost:9664", "referer: http://ha.example/\r\n".to_owned(), false),
+        ("1.1", "localhost:9664", String::new(), true),
+        ("1.1", "127.0.0.1:9664", format!("{browser}sec-fetch-site: none\r\n"), true),
+        ("1.1", "127.0.0.1:9664", format!("{browser}referer: http://127.0.0.1:9664/\r\n"), true),
+    ] {
+        for path in ["/login", "/act"] {
+            let request = format!("GET {path} HTTP/{version}\r\nhost: {host}\r\n{headers}\r\n");
+            let page = ask(at, request.as_bytes()).await;
+            assert_eq!(page.contains("type=\"password\""), has_form, "{request}");
+        }
+    }
 }
 
 /// A request of a browser on this host, with the headers that it adds to forms.

@@ -6,8 +6,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use hyper::HeaderMap;
-use hyper::header::{AsHeaderName, COOKIE, HOST, ORIGIN};
+use hyper::header::{AsHeaderName, COOKIE, HOST, ORIGIN, REFERER, USER_AGENT};
+use hyper::{HeaderMap, Uri, Version};
 
 /// The last proxy adds its entries at the end.
 const FORWARDED_FOR: &str = "x-forwarded-for";
@@ -17,10 +17,14 @@ const FORWARDED_PROTO: &str = "x-forwarded-proto";
 pub(super) struct Visit {
     /// Address of the monitor where the connection arrived.
     pub(super) at: SocketAddr,
+    /// Source of the connection.
+    pub(super) peer: SocketAddr,
     /// Address of the browser, for the log and the limit of wrong passwords.
     pub(super) client: String,
     /// Whether nobody in the network can read or change what the browser sends.
     pub(super) is_private: bool,
+    /// Whether the request may come through a proxy that reports nothing, and so looks private.
+    pub(super) may_be_proxied: bool,
     /// Whether a proxy reports HTTPS.
     is_https: bool,
     /// Address of the page without its path, as the browser has to send it in `Origin`.
@@ -31,8 +35,13 @@ pub(super) struct Visit {
 }
 
 impl Visit {
-    pub(super) fn new(peer: IpAddr, at: SocketAddr, headers: &HeaderMap) -> Self {
-        let peer = peer.to_canonical();
+    pub(super) fn new(
+        source: SocketAddr,
+        at: SocketAddr,
+        version: Version,
+        headers: &HeaderMap,
+    ) -> Self {
+        let peer = source.ip().to_canonical();
         let at = SocketAddr::new(at.ip().to_canonical(), at.port());
         // From this host to one of its own addresses.
         let is_local = peer.is_loopback() || peer == at.ip();
@@ -47,7 +56,9 @@ impl Visit {
         let site = format!("{}://{host}", if is_https { "https" } else { "http" });
         let mut visit = Self {
             at,
-            client: forwarded.unwrap_or_else(|| peer.to_string()),
+            peer: source,
+            client: forwarded.map_or_else(|| peer.to_string(), |text| forwarded_client(&text)),
+            may_be_proxied: !is_https && may_be_proxied(&host, version, headers),
             is_private: is_https || is_tunnel,
             is_https,
             site,
@@ -86,6 +97,33 @@ impl Visit {
     }
 }
 
+/// The address that a proxy reports. All loopback addresses are one client, because a local user
+/// can choose any of them.
+fn forwarded_client(text: &str) -> String {
+    let address = text.parse::<IpAddr>().or_else(|_| text.parse().map(|it: SocketAddr| it.ip()));
+    match address.map(|address| address.to_canonical()) {
+        Ok(address) if address.is_loopback() => "localhost".to_owned(),
+        Ok(address) => address.to_string(),
+        Err(_) => "unknown".to_owned(),
+    }
+}
+
+/// Without further settings, nginx replaces `Host` by the address of the monitor and adds no header.
+/// A browser proves a tunnel: it sends `Sec-Fetch-Site` only to loopback addresses and over HTTPS,
+/// and names the page that it comes from. Other clients have to ask for `localhost`.
+fn may_be_proxied(host: &str, version: Version, headers: &HeaderMap) -> bool {
+    let page = text(headers, ORIGIN).or_else(|| text(headers, REFERER));
+    let page = page.and_then(|page| page.parse::<Uri>().ok());
+    if headers.contains_key("sec-fetch-site") {
+        return false;
+    }
+    if let Some(page) = page {
+        return !page.host().is_some_and(is_loopback);
+    }
+    let is_browser = text(headers, USER_AGENT).is_some_and(|it| it.starts_with("Mozilla/"));
+    is_browser || version < Version::HTTP_11 || name_and_port(host).0 != "localhost"
+}
+
 fn text(headers: &HeaderMap, name: impl AsHeaderName) -> Option<String> {
     headers.get(name)?.to_str().ok().map(str::to_owned)
 }
@@ -114,7 +152,8 @@ mod tests {
         };
         let headers = headers.iter().map(header).collect();
         let at = SocketAddr::from(([192, 0, 2, 1], 9664));
-        Visit::new(peer.parse().expect("it is an address"), at, &headers)
+        let peer = SocketAddr::new(peer.parse().expect("it is an address"), 40_000);
+        Visit::new(peer, at, Version::HTTP_11, &headers)
     }
 
     #[test]

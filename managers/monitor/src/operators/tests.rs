@@ -86,3 +86,21 @@ fn an_action_runs_once_at_a_time() {
     }
     assert!(begin(&mut operators, "more").expect_err("too many").contains("are running"));
 }
+
+#[test]
+fn a_local_user_locks_out_only_itself() {
+    let (mut operators, now) = (Operators::default(), Instant::now());
+    let (web_server, attacker) = (Some(900), Some(65534));
+    let mut guesses = |caller, user: &dyn Fn(u32) -> Option<u32>| {
+        let guess = |number: &u32| {
+            let client = client_of_user(&format!("invented {number}"), user(*number));
+            let may = operators.may_try_through(caller, &client, now).is_ok();
+            may.then(|| operators.wrong_password_through(caller, &client, now)).is_some()
+        };
+        (0..1000).filter(guess).count()
+    };
+    assert_eq!(guesses(web_server, &|_| attacker), MAX_FAILURES);
+    assert_eq!(guesses(attacker, &Some), MAX_CALLER_FAILURES);
+    let operator = client_of_user("127.0.0.1", Some(0));
+    assert_eq!(operators.may_try_through(web_server, &operator, now), Ok(()));
+}

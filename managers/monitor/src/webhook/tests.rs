@@ -95,3 +95,32 @@ async fn https_to_a_plain_http_port_is_reported() {
     assert!(why.as_ref().is_err_and(|why| why.contains("http://")), "{why:?}");
     serving.await.expect("it ends");
 }
+
+#[tokio::test]
+async fn credentials_are_sent_through_the_proxy() {
+    let issuer = authority();
+    let (direct, serving) = server(&issuer, "hooks.invalid", [2020, 2060]).await;
+    let proxy = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+    let proxies = Matcher::builder().https(format!("http://{}", proxy.local_addr().unwrap()));
+    let forwarding = tokio::spawn(async move {
+        let (mut client, _) = proxy.accept().await?;
+        let mut head = Vec::new();
+        while !head.ends_with(b"\r\n\r\n") {
+            head.push(client.read_u8().await?);
+        }
+        let port = direct.port_u16().expect("it has one");
+        let mut server = tokio::net::TcpStream::connect(("127.0.0.1", port)).await?;
+        client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
+        let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
+        io::Result::Ok(String::from_utf8_lossy(&head).into_owned())
+    });
+    let webhook = Webhook::with_authorities(vec![issuer.der().clone()], LIMIT);
+    let webhook = Webhook { proxies: proxies.build(), ..webhook };
+    // The example of RFC 7617.
+    let address = "https://Aladdin:open%20sesame@hooks.invalid/events".parse().unwrap();
+    assert_eq!(webhook.post(&address, "{}").await, Ok(()));
+    let request = serving.await.unwrap().unwrap();
+    assert!(request.contains("authorization: Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ=="), "{request}");
+    let head = forwarding.await.unwrap().unwrap();
+    assert!(head.starts_with("CONNECT hooks.invalid:443 ") && !head.contains("sesame"), "{head}");
+}
