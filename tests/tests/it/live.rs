@@ -7,6 +7,7 @@
 mod access;
 mod addresses;
 mod administration;
+mod admission;
 mod adopt;
 mod async_client;
 mod callbacks;
@@ -26,6 +27,7 @@ mod files;
 mod groups;
 mod hosts;
 mod identity;
+mod input;
 mod invalid_clients;
 mod large;
 mod links;

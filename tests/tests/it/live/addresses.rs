@@ -116,7 +116,9 @@ fn activate(lab: &Lab, text: &str, version: u64) {
 fn a_node_named_by_its_address_follows_its_interface() {
     for transport in ["udp", "udpu"] {
         // The nodes are named by their addresses, and a service has one, too.
-        let conf = THREE.replace("<cman/>", &format!("<cman transport=\"{transport}\"/>"));
+        // Without a key, the others would not accept an address that they cannot look up.
+        let cman = format!("<cman transport=\"{transport}\"/><totem key=\"secret\"/>");
+        let conf = THREE.replace("<cman/>", &cman);
         let service = "<rm><service name=\"s\"><ip address=\"192.168.10.99/24\"/></service></rm>";
         let conf = conf.replace("<rm/>", service);
         let conf = conf.replace("iscsi1", "192.168.10.11").replace("iscsi3", "192.168.10.13");

@@ -1,0 +1,123 @@
+//! Oversized, damaged and misplaced input, and floods of a local user, with the real programs.
+
+use std::fs::{self, File, Permissions};
+use std::io::{Read, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::UnixStream;
+
+use lab::{Lab, Setup};
+
+use super::cman::output;
+use super::{LISTING1, THREE};
+
+#[test]
+fn input_above_a_limit_is_refused_with_its_size() {
+    let Some(mut lab) = Lab::new(&Setup::new(THREE, 2)) else { return };
+    lab.start_all();
+    let huge = lab.scratch().join("huge");
+    File::create(&huge).and_then(|file| file.set_len(8 << 30)).expect("a sparse file");
+    for command in [
+        "ccs_config_validate -f",
+        "ccs_tool lsnode -c",
+        "confdb2ldif dc=a --from",
+        "ldap2confdb dc=a --from",
+        "corosync-objctl -p",
+        "cluster config restore",
+        "clusterd --config",
+    ] {
+        for (file, why) in
+            [(huge.to_str().unwrap(), "8589934592 bytes"), ("/dev/zero", "more than")]
+        {
+            let ran = lab.run(0, &format!("ulimit -t 5; {command} {file} 2>&1"));
+            assert!(ran.code != Some(0) && ran.stdout.contains(why), "{command} {file}: {ran:?}");
+        }
+    }
+    let node = |id| format!("node {{\nring0_addr: n{id}\nnodeid: {id}\n}}\n");
+    let nodes: String = (1..=129).map(node).collect();
+    let corosync = format!("totem {{\nversion: 2\ncluster_name: a\n}}\nnodelist {{\n{nodes}}}\n");
+    let nodes: Vec<(u32, u32)> = (1..=129).map(|id| (id, id)).collect();
+    for text in [corosync, super::admission::conf(1, "", &nodes)] {
+        fs::write(&huge, text).expect("the test owns it");
+        let ran = lab.run(0, &format!("ccs_config_validate -f {}", huge.display()));
+        assert!(ran.code == Some(3) && ran.stdout.contains("129 nodes, at most 128"), "{ran:?}");
+    }
+}
+
+#[test]
+fn the_tools_use_the_path_in_the_defaults_file() {
+    let Some(lab) = Lab::new(&Setup::new(THREE, 1)) else { return };
+    let script = format!(
+        "mount -t tmpfs none /etc/default && unset CLUSTER_CONF && \
+         echo COROSYNC_CLUSTER_CONFIG_FILE={} >/etc/default/cman && \
+         ccs_config_validate -q && ccs_tool lsnode && confdb2ldif dc=a",
+        lab.home(0).config().display()
+    );
+    assert!(output(&lab, 0, &format!("unshare -m sh -c '{script}'")).contains("iscsi3"));
+}
+
+#[test]
+fn validation_warns_of_readable_passwords_and_of_a_missing_key() {
+    let Some(lab) = Lab::new(&Setup::new(LISTING1, 1)) else { return };
+    let conf = lab.scratch().join("my $(conf)");
+    let device = r#"<fencedevice name="a" agent="fence_apc" passwd="secret"/>"#;
+    let text =
+        LISTING1.replace("<fencedevices/>", &format!("<fencedevices>{device}</fencedevices>"));
+    fs::write(&conf, text).expect("the test owns it");
+    fs::set_permissions(&conf, Permissions::from_mode(0o644)).expect("the test owns it");
+    let validate = || lab.run(0, &format!("ccs_config_validate -f '{}'", conf.display()));
+    let ran = validate();
+    assert!(ran.code == Some(0) && ran.stderr.contains("can become root"), "{ran:?}");
+    let (_, remedy) = ran.stderr.split_once("earlier versions: ").expect("a warning");
+    output(&lab, 0, remedy);
+    assert!(!validate().stderr.contains("passwords"));
+}
+
+#[test]
+fn damaged_files_get_a_remedy_that_works() {
+    let conf = THREE.replace("<rm/>", r#"<files file="files.conf"/>"#);
+    let Some(mut lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+    let files = |lab: &Lab, host: usize| lab.home(host).dir().join("files.conf");
+    let groups = r#"<files><group name="a"><include path="/srv/a"/></group></files>"#;
+    for (host, text) in [groups, groups, ""].into_iter().enumerate() {
+        fs::write(files(&lab, host), text).expect("the test owns it");
+    }
+    for host in 0..2 {
+        lab.start(host, &[]);
+    }
+    lab.agree(&[0, 1]);
+    lab.start(2, &[]);
+    lab.logged(2, "files.conf was not read: it is missing, empty or damaged");
+    lab.shows(&[2], "why it is no member", |status| !status.waits.is_empty());
+    let shown = lab.run(2, "cluster status").stdout;
+    assert!(!shown.contains("missing nodes") && shown.contains("cluster check"), "{shown}");
+    lab.kill(2);
+    fs::copy(files(&lab, 0), files(&lab, 2)).expect("the test owns it");
+    lab.start(2, &[]);
+    lab.agree(&[0, 1, 2]);
+
+    output(&lab, 0, "corosync-objctl -w cluster.cman.shutdown_timeout=4000");
+    lab.written(2, &lab.home(2).dir().join("cluster.conf"), |text| text.contains("4000"));
+    lab.kill(2);
+    fs::write(lab.home(2).config(), "").expect("the test owns it");
+    assert!(lab.run(2, "ccs_config_validate").stderr.contains("cluster.conf.5"));
+    let failed = lab.run(2, "clusterd").stderr;
+    output(&lab, 2, failed.split_once("from the members: ").expect("a remedy").1);
+    lab.start(2, &[]);
+    lab.agree(&[0, 1, 2]);
+}
+
+#[test]
+fn a_local_user_cannot_fill_the_log_or_write_to_the_terminal() {
+    let Some(mut lab) = Lab::new(&Setup::new(THREE, 1)) else { return };
+    lab.start(0, &[]);
+    for _ in 0..300 {
+        let mut stream = UnixStream::connect(lab.home(0).socket()).expect("the daemon runs");
+        stream.write_all(&[0xff; 16]).expect("it accepts bytes");
+        let _ = stream.read_to_end(&mut Vec::new());
+    }
+    let shown = lab.run(0, "cman_tool \"$(printf '\\033[2J')\" 2>&1").stdout;
+    assert!(shown.contains("[2J") && !shown.contains('\x1b'), "{shown:?}");
+    lab.terminate(0);
+    assert!(lab.ended(0).success());
+    assert_eq!(lab.whole_log(0).matches(": disconnected").count(), 10);
+}
