@@ -179,18 +179,28 @@ impl Ipc {
     /// # Errors
     /// A system call fails.
     pub fn serve(listening: ListeningSocket, settings: Settings) -> Result<Self, ListenError> {
+        Self::accepting(Some(listening), None, settings)
+    }
+
+    /// Serves the connections from a socket, and those that a program with an embedded node passes
+    /// through `direct`.
+    pub(crate) fn accepting(
+        listening: Option<ListeningSocket>,
+        direct: Option<mpsc::Receiver<tokio::net::UnixStream>>,
+        settings: Settings,
+    ) -> Result<Self, ListenError> {
         let (sender, events) = mpsc::channel(EVENTS);
         let Settings { socket: _, policy, limits, context } = settings;
         let (policy, current) = watch::channel(policy);
-        let listener = Listener::new(&listening, current, limits)?;
+        let listener = Listener::optional(listening.as_ref(), current, limits)?;
         Ok(Self {
             events,
             requests: VecDeque::new(),
             sessions: BTreeMap::new(),
             routes: NoticeRoutes::default(),
             stalled: DelayedRequests::default(),
-            listener: tokio::spawn(listener.run(sender)),
-            listening: Some(listening),
+            listener: tokio::spawn(listener.run(direct, sender)),
+            listening,
             policy,
             context,
             most: limits.frame,

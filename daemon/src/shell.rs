@@ -82,7 +82,8 @@ pub struct Shell {
     sources: Sources,
     reporter: Reporter,
     readiness: Readiness,
-    logging: Logging,
+    /// `None` in an embedded node, whose program owns the subscriber.
+    logging: Option<Logging>,
     follower: Follower,
     /// Configuration of the LDAP directory, while it is proposed to all nodes.
     proposed: Option<(Edition, Vec<u8>)>,
@@ -93,9 +94,11 @@ pub struct Shell {
     stopping: Option<Instant>,
     /// Whether this node leaves the ring to start again.
     outgrown: bool,
+    /// Whether the node shares its runtime and its heap with a program.
+    embedded: bool,
     /// Held until the end, otherwise unused.
     #[expect(dead_code, reason = "a lock is there to be held")]
-    lock: start::Lock,
+    lock: Option<start::Lock>,
 }
 
 /// Why a node stopped.
@@ -126,7 +129,9 @@ impl End {
 impl Shell {
     /// Runs the node until it ends. Returns the socket for programs if the node starts again.
     pub async fn run(mut self) -> (End, Option<ListeningSocket>) {
-        heap::keep_free_memory();
+        if !self.embedded {
+            heap::keep_free_memory();
+        }
         self.stack.expect_relays();
         self.readiness.ready();
         self.sources.directory.set_pace(self.follower.pace());
@@ -150,9 +155,10 @@ impl Shell {
     }
 
     /// Delays client requests for a moment while messages wait for the token. Each further message
-    /// would wake this thread, and none would be sent sooner.
+    /// would wake this thread, and none would be sent sooner. The wait blocks the thread, so
+    /// an embedded node does without it.
     async fn wait_for_packets(&mut self) {
-        if self.stack.token_delay().is_none() {
+        if self.embedded || self.stack.token_delay().is_none() {
             return;
         }
         self.sources.read_requests().await;
@@ -190,7 +196,7 @@ impl Shell {
             LoopEvent::Names(found) => self.named(found),
             LoopEvent::Directory(looked) => self.on_directory_event(looked),
             LoopEvent::Signal(Request::Stop) => self.stop(),
-            LoopEvent::Signal(Request::Reload) => self.logging.reopen(),
+            LoopEvent::Signal(Request::Reload) => self.logging.iter().for_each(Logging::reopen),
             LoopEvent::WatchdogTimer => self.readiness.alive(),
         }
     }
@@ -280,7 +286,9 @@ impl Shell {
         self.reporter.set_nodes(&settings.nodes);
         self.apply_names(&settings, names);
         self.sources.names.review();
-        self.logging.apply(settings.logging.clone(), settings.subsystems.clone());
+        if let Some(logging) = &self.logging {
+            logging.apply(settings.logging.clone(), settings.subsystems.clone());
+        }
         self.follow(settings.following);
         let net = &mut self.sources.net;
         match net.addresses().changed(first_addresses(&settings), staying) {
@@ -364,7 +372,7 @@ impl Shell {
             }
             Incoming::Gone(session) => self.stack.remove_session(now, session),
             Incoming::ReopenLogs(request) => {
-                self.logging.reopen();
+                self.logging.iter().for_each(Logging::reopen);
                 self.sources.ipc.reply(request, &Reply::Done);
             }
             // Delayed multicasts resume like those that waited for the ring.
@@ -484,7 +492,7 @@ impl Shell {
                     self.readiness.shows(self.reporter.state());
                 }
                 Effect::File(job) => self.file(job),
-                Effect::Debug(on) => self.logging.set_debug(on),
+                Effect::Debug(on) => self.logging.iter().for_each(|log| log.set_debug(on)),
                 Effect::Admit(admitted) => self.sources.ipc.admit(&admitted),
                 Effect::Exit(exit) => self.end = Some(End::of(exit)),
                 Effect::Wait(deadline) => return deadline.map(|deadline| deadline.at),

@@ -56,7 +56,7 @@ pub struct ListeningSocket {
 /// Accepts connections of programs.
 #[derive(Debug)]
 pub struct Listener {
-    socket: UnixListener,
+    socket: Option<UnixListener>,
     path: PathBuf,
     /// Read for each new connection.
     policy: watch::Receiver<Policy>,
@@ -108,20 +108,40 @@ impl Listener {
         policy: watch::Receiver<Policy>,
         limits: Limits,
     ) -> Result<Self, ListenError> {
-        let path = listening.path.0.clone();
+        Self::optional(Some(listening), policy, limits)
+    }
+
+    pub(super) fn optional(
+        listening: Option<&ListeningSocket>,
+        policy: watch::Receiver<Policy>,
+        limits: Limits,
+    ) -> Result<Self, ListenError> {
+        let path = listening.map(|listening| listening.path.0.clone()).unwrap_or_default();
         let connections = ConnectionLimits::new(limits.sessions);
-        match listening.socket.try_clone().and_then(UnixListener::from_std) {
+        let socket = listening.map(|it| it.socket.try_clone().and_then(UnixListener::from_std));
+        match socket.transpose() {
             Ok(socket) => Ok(Self { socket, path, policy, limits, connections }),
             Err(why) => Err(ListenError::System { path, why }),
         }
     }
 
     /// Accepts connections until the task is aborted.
-    pub(super) async fn run(self, events: mpsc::Sender<Event>) {
+    pub(super) async fn run(
+        self,
+        mut direct: Option<mpsc::Receiver<UnixStream>>,
+        events: mpsc::Sender<Event>,
+    ) {
         let mut next = 1;
         loop {
-            match self.socket.accept().await {
-                Ok((stream, _)) => {
+            let accepted = tokio::select! {
+                Some(accepted) = async { Some(self.socket.as_ref()?.accept().await) } => {
+                    accepted.map(|(stream, _)| stream)
+                }
+                Some(stream) = async { direct.as_mut()?.recv().await } => Ok(stream),
+                else => return,
+            };
+            match accepted {
+                Ok(stream) => {
                     if self.welcome(stream, SessionId(next), &events).await {
                         next += 1;
                     }

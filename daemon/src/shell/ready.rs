@@ -17,31 +17,37 @@ pub struct Readiness {
     descriptor: Option<u32>,
     /// The status text that the service manager shows for this node.
     shown: String,
+    silent: bool,
 }
 
 impl Readiness {
     /// `descriptor` is the write end of a pipe whose reader waits for the result of the startup.
     #[must_use]
     pub const fn new(descriptor: Option<u32>) -> Self {
-        Self { descriptor, shown: String::new() }
+        Self { descriptor, shown: String::new(), silent: false }
+    }
+
+    /// Reports nothing: the service manager belongs to the program that embeds the node.
+    pub(super) fn silent() -> Self {
+        Self { silent: true, ..Self::default() }
     }
 
     /// Startup is complete, and the daemon accepts requests.
     pub fn ready(&mut self) {
         self.send_result("ready");
-        notify(&[NotifyState::Ready]);
+        self.notify(&[NotifyState::Ready]);
     }
 
     /// Startup has failed.
     pub fn failed(&mut self, why: &str) {
         self.send_result(why);
-        notify(&[NotifyState::Status(why)]);
+        self.notify(&[NotifyState::Status(why)]);
     }
 
     /// Updates the status line of the service manager.
     pub fn shows(&mut self, state: String) {
         if self.shown != state {
-            notify(&[NotifyState::Status(&state)]);
+            self.notify(&[NotifyState::Status(&state)]);
             self.shown = state;
         }
     }
@@ -49,18 +55,18 @@ impl Readiness {
     /// Startup waits for `what`. Extends the startup timeout of the service manager.
     pub fn waits(&mut self, what: String) {
         let more = u32::try_from(STARTUP_EXTENSION.as_micros()).unwrap_or(u32::MAX);
-        notify(&[NotifyState::ExtendTimeoutUsec(more)]);
+        self.notify(&[NotifyState::ExtendTimeoutUsec(more)]);
         self.shows(what);
     }
 
     /// The daemon is shutting down.
     pub fn stopping(&self) {
-        notify(&[NotifyState::Stopping]);
+        self.notify(&[NotifyState::Stopping]);
     }
 
     /// Resets the watchdog of the service manager.
     pub fn alive(&self) {
-        notify(&[NotifyState::Watchdog]);
+        self.notify(&[NotifyState::Watchdog]);
     }
 
     /// Interval for [`Readiness::alive`]: half of the watchdog timeout. `None` without a watchdog.
@@ -86,9 +92,11 @@ impl Readiness {
             let _ = nix::unistd::close(number);
         }
     }
-}
 
-fn notify(state: &[NotifyState<'_>]) {
-    // Without a service manager this fails, and there is nobody to report it to.
-    let _ = sd_notify::notify(state);
+    fn notify(&self, state: &[NotifyState<'_>]) {
+        if !self.silent {
+            // Without a service manager this fails, and there is nobody to report it to.
+            let _ = sd_notify::notify(state);
+        }
+    }
 }

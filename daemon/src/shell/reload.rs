@@ -5,6 +5,7 @@
 //! limited time. Jobs on the file run one at a time, in the order of the requests.
 
 pub(super) mod files;
+pub(super) mod memory;
 pub(super) mod revision;
 
 use std::collections::BTreeMap;

@@ -5,6 +5,7 @@ use std::io;
 
 use nix::sys::signal::{SigSet, Signal};
 use tokio::signal::unix::{self, SignalKind, signal};
+use tokio::sync::oneshot;
 
 /// Meaning of a signal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,10 +31,12 @@ pub fn unblock() {
 
 /// Handlers for the signals of this process.
 #[derive(Debug)]
-pub struct Signals {
-    terminate: unix::Signal,
-    interrupt: unix::Signal,
-    hangup: unix::Signal,
+pub struct Signals(Source);
+
+#[derive(Debug)]
+enum Source {
+    Process { terminate: unix::Signal, interrupt: unix::Signal, hangup: unix::Signal },
+    Program(oneshot::Receiver<()>),
 }
 
 impl Signals {
@@ -42,20 +45,32 @@ impl Signals {
     /// # Errors
     /// The operating system refuses a handler.
     pub fn new() -> io::Result<Self> {
-        Ok(Self {
+        Ok(Self(Source::Process {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
             hangup: signal(SignalKind::hangup())?,
-        })
+        }))
+    }
+
+    /// Installs no handler. The node stops when the sender of `stop` is used or dropped.
+    pub(super) const fn embedded(stop: oneshot::Receiver<()>) -> Self {
+        Self(Source::Program(stop))
     }
 
     /// Waits for the next signal. Cancel safe.
     pub async fn next(&mut self) -> Request {
-        tokio::select! {
-            Some(()) = self.terminate.recv() => Request::Stop,
-            Some(()) = self.interrupt.recv() => Request::Stop,
-            Some(()) = self.hangup.recv() => Request::Reload,
-            else => std::future::pending().await,
+        match &mut self.0 {
+            Source::Process { terminate, interrupt, hangup } => tokio::select! {
+                Some(()) = terminate.recv() => Request::Stop,
+                Some(()) = interrupt.recv() => Request::Stop,
+                Some(()) = hangup.recv() => Request::Reload,
+                else => std::future::pending().await,
+            },
+            Source::Program(stop) if stop.is_terminated() => std::future::pending().await,
+            Source::Program(stop) => {
+                let _ = stop.await;
+                Request::Stop
+            }
         }
     }
 }

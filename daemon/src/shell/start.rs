@@ -4,6 +4,8 @@
 //! correct them in the reported order: configuration, this host's entry in it, directories, ports.
 
 mod config_source;
+#[doc(hidden)]
+pub mod embedded;
 pub(super) mod evaluate;
 mod files;
 pub(super) mod keys;
@@ -150,15 +152,17 @@ struct Prepared {
     keys: Keys,
     boot: u64,
     last: RingSeq,
-    store: Store,
-    logging: Logging,
+    store: Option<Store>,
+    logging: Option<Logging>,
     held: StoredConfiguration,
     copy: Option<String>,
     origins: Vec<Origin>,
     names: Answers,
     /// The socket for programs, if it was opened while this node waited for the network.
     listening: Option<ListeningSocket>,
-    _lock: Lock,
+    lock: Option<Lock>,
+    /// Replaces the signals and files of the process in an embedded node.
+    program: Option<embedded::Program>,
 }
 
 /// Runs a node until it ends.
@@ -205,7 +209,7 @@ fn run_once(
         }
         Err(why) => {
             error!(target: "MAIN", "{why}");
-            logging.finish();
+            logging.iter().for_each(Logging::finish);
             return Some(refuse(&why));
         }
     };
@@ -230,7 +234,7 @@ fn run_once(
             ExitCode::FAILURE
         }
     };
-    logging.finish();
+    logging.iter().for_each(Logging::finish);
     Some(code)
 }
 
@@ -260,7 +264,7 @@ fn live(
     let end = runtime.block_on(async {
         match open(options, prepared) {
             Ok(make) => {
-                logging.started();
+                logging.iter().for_each(Logging::started);
                 // The load generator ends with this scope at the latest.
                 let _generator = load::beside(options)
                     .inspect_err(|why| error!(target: "MAIN", "cannot send messages: {why}"));
@@ -350,14 +354,15 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
         keys,
         boot,
         last,
-        store,
-        logging,
+        store: Some(store),
+        logging: Some(logging),
         held,
         copy,
         origins,
         names,
         listening: None,
-        _lock: lock,
+        lock: Some(lock),
+        program: None,
     })
 }
 
@@ -435,22 +440,8 @@ fn open(
     options: &Options,
     prepared: Prepared,
 ) -> Result<impl FnOnce(Readiness) -> Shell + use<>, StartError> {
-    let Prepared {
-        settings,
-        addresses,
-        further,
-        keys,
-        boot,
-        last,
-        store,
-        logging,
-        held,
-        copy,
-        origins,
-        names,
-        listening,
-        _lock: lock,
-    } = prepared;
+    let Prepared { settings, addresses, further, keys, boot, held, origins, program, .. } =
+        prepared;
     let me = settings.me;
     let system = |what| move |why: std::io::Error| StartError::System(what, why.to_string());
     let seal = keys.seal(settings.cluster.id.into(), me, boot)?;
@@ -459,22 +450,30 @@ fn open(
     net.follow(further, &NodeSet::new());
     net.set_priorities(settings.link_priorities);
     let mut clock = Clock::new();
-    let ipc = listen(options, reply_context(&settings, origins), listening)?;
     let text = Arc::clone(&held.text);
     let config = settings
-        .stack(boot, boot ^ u64::from(me.get()).rotate_left(48), last, held)
+        .stack(boot, boot ^ u64::from(me.get()).rotate_left(48), prepared.last, held)
         .map_err(|why| StartError::System("configure the ring", why.to_string()))?;
-    let names = Lookup::new(&settings, names);
+    let names = Lookup::new(&settings, prepared.names);
+    let (context, embedded) = (reply_context(&settings, origins), program.is_some());
+    let (ipc, reload, signals) = match program {
+        Some(program) => program.open(&settings, context, prepared.listening, names.known())?,
+        None => (
+            listen(options, context, prepared.listening)?,
+            Reload::new(options, &settings, text, names.known()),
+            Signals::new().map_err(system("listen to signals"))?,
+        ),
+    };
     let sources = Sources {
         net,
         ipc,
-        disk: Disk::new(store),
-        reload: Reload::new(options, &settings, text, names.known()),
+        disk: Disk::optional(prepared.store),
+        reload,
         names,
         directory: Directory::new(options),
-        signals: Signals::new().map_err(system("listen to signals"))?,
+        signals,
         alarm: Alarm::new().map_err(system("make a timer"))?,
-        pulse: WatchdogTimer::new(Readiness::pulse()),
+        pulse: WatchdogTimer::new(Readiness::pulse().filter(|_| !embedded)),
     };
     Ok(move |readiness| Shell {
         stack: Stack::new(config, clock.now()),
@@ -484,15 +483,16 @@ fn open(
         reporter: Reporter::new(me, &settings.nodes)
             .of_cluster(&settings.cluster.name, settings.key.is_secret()),
         readiness,
-        logging,
-        follower: Follower::new(settings.following, copy),
+        logging: prepared.logging,
+        follower: Follower::new(settings.following, prepared.copy),
         proposed: None,
         errors: Limiter::default(),
         rotation: Rotation::default(),
         end: None,
         stopping: None,
         outgrown: false,
-        lock,
+        embedded,
+        lock: prepared.lock,
     })
 }
 

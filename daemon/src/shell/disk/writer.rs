@@ -29,7 +29,8 @@ type Written = (RingSeq, Result<(), DiskError>);
 /// Handle for the writer thread, and health of the disk.
 #[derive(Debug)]
 pub struct Disk {
-    memory: Store,
+    /// `None` if the node stores nothing.
+    store: Option<Store>,
     place: String,
     jobs: Sender<RingSeq>,
     results: mpsc::Receiver<Written>,
@@ -54,12 +55,18 @@ impl Disk {
     /// Starts the writer thread. Must be called inside a tokio runtime.
     #[must_use]
     pub fn new(store: Store) -> Self {
+        Self::optional(Some(store))
+    }
+
+    /// Without a store, every write succeeds and is forgotten. Such a node takes its numbers from
+    /// the wall clock at each start.
+    pub(in crate::shell) fn optional(store: Option<Store>) -> Self {
         let (jobs, queue) = channel();
         let (done, results) = mpsc::channel(RESULT_QUEUE);
-        let place = store.dir.display().to_string();
+        let place = store.as_ref().map(|it| it.dir.display().to_string()).unwrap_or_default();
         let thread = std::thread::Builder::new().name("disk".to_owned()).stack_size(256 << 10);
         let mut disk = Self {
-            memory: store.clone(),
+            store: store.clone(),
             place,
             jobs,
             results,
@@ -68,7 +75,7 @@ impl Disk {
             works: false,
             trouble: None,
         };
-        if let Err(why) = thread.spawn(move || run(&store, &queue, &done)) {
+        if let Err(why) = thread.spawn(move || run(store.as_ref(), &queue, &done)) {
             disk.report_problem(&format!("cannot start the writer thread: {why}"));
         }
         disk
@@ -84,7 +91,7 @@ impl Disk {
 
     /// Stores a boot epoch in the background. If the write fails, peers report the epoch again.
     pub fn store_boot(&self, boot: u64) {
-        let store = self.memory.clone();
+        let Some(store) = self.store.clone() else { return };
         tokio::task::spawn_blocking(move || {
             if let Err(why) = store.store_boot(boot) {
                 warn!(target: "TOTEM", "{why}");
@@ -158,11 +165,11 @@ async fn next_check(watch: &mut Option<(Interval, u32)>) -> u32 {
 }
 
 /// Writes the highest requested sequence, with retries. Ends when the shell is gone.
-fn run(store: &Store, jobs: &Receiver<RingSeq>, done: &mpsc::Sender<Written>) {
+fn run(store: Option<&Store>, jobs: &Receiver<RingSeq>, done: &mpsc::Sender<Written>) {
     while let Ok(mut seq) = jobs.recv() {
         loop {
             seq = jobs.try_iter().fold(seq, RingSeq::max);
-            let written = store.store_ring_seq(seq);
+            let written = store.map_or(Ok(()), |store| store.store_ring_seq(seq));
             let works = written.is_ok();
             if done.blocking_send((seq, written)).is_err() {
                 return;

@@ -22,7 +22,7 @@ use crate::names::{Answers, Known};
 use crate::net::address::{AddressError, Addresses};
 use crate::net::{LinkConfig, Transport};
 use crate::options::{Loader, Options};
-use crate::settings::{Further, Settings, settings, zone};
+use crate::settings::{Further, KeySource, Settings, settings, zone};
 use crate::shell::reload::files::ConfigFile;
 use crate::shell::reload::revision;
 use crate::stack::StoredConfiguration;
@@ -63,6 +63,17 @@ pub(in crate::shell) fn understand(
     text: &[u8],
     known: Option<&Known>,
 ) -> Result<Evaluation, StartError> {
+    understand_with_key(options, source, text, known, None)
+}
+
+/// Like [`understand`]. `key` replaces the key that the text names.
+pub(in crate::shell) fn understand_with_key(
+    options: &Options,
+    source: &str,
+    text: &[u8],
+    known: Option<&Known>,
+    key: Option<&KeySource>,
+) -> Result<Evaluation, StartError> {
     let path = options.config_path();
     let Configuration { tree, cluster, warnings } = configuration(options, source, text)?;
     if let Some(why) = options.objection(&cluster.nodes).filter(|_| known.is_none()) {
@@ -79,6 +90,7 @@ pub(in crate::shell) fn understand(
     let log_file = options.log_dir.join(LOG_FILE);
     let (users, unknown) = users::resolve(&tree);
     let mut settings = Settings { log_file, ..settings }.showing(&tree, &cluster, &users);
+    key.into_iter().for_each(|key| settings.key.clone_from(key));
     settings.notes.extend(unknown);
     settings.notes.extend(names::mixed_families(settings.host(), settings.address, &resolved));
     let addresses = addresses(&settings).map_err(|why| StartError::Addresses { path, why })?;

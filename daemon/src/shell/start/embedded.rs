@@ -1,0 +1,210 @@
+//! Runs the shell inside another program, on the runtime of that program. It installs no signal
+//! handler and no subscriber, reads no environment variable, and needs no file. A process can have
+//! several such nodes.
+//!
+//! This module is the private interface of the crate `clusterd`, and may change with every release.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use confdb::cluster::local::LocalError;
+use tokio::net::UnixStream;
+use tokio::sync::{mpsc, oneshot, watch};
+use totem::RingSeq;
+use totem::seal::epoch;
+use tracing::level_filters::LevelFilter;
+use tracing::warn;
+
+use super::evaluate::{Evaluation, understand_with_key};
+use super::persistent_state::{PersistentState, recall};
+use super::{Lock, Prepared, StartError, announce, open};
+use crate::ipc::credentials::Policy;
+use crate::ipc::listener::ListeningSocket;
+use crate::ipc::translate::context::ReplyContext;
+use crate::ipc::{self, Ipc};
+use crate::names::Known;
+use crate::net::errors::NetError;
+use crate::net::identity;
+use crate::options::{Before, Loader, Measure, Options};
+use crate::settings::{KeySource, Settings};
+use crate::shell::disk::{Store, make_dir};
+use crate::shell::ready::Readiness;
+use crate::shell::reload::Reload;
+use crate::shell::reload::memory::SOURCE;
+use crate::shell::signals::Signals;
+use crate::shell::{Shell, clock};
+use crate::stack::StoredConfiguration;
+
+/// Interval between lookups of the node's own name, while it does not resolve.
+const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Number of new connections of the program that can wait for the node.
+const BACKLOG: usize = 64;
+
+/// Everything that the daemon reads from its command line and its files.
+#[derive(Clone, Debug)]
+pub struct Setup {
+    /// The configuration, in the format of `cluster.conf`.
+    pub text: Arc<[u8]>,
+    /// Name of this node in the configuration.
+    pub name: String,
+    pub key: KeySource,
+    /// Directory for the ring sequence and the boot epoch. Without it they come from the clock.
+    pub state_dir: Option<PathBuf>,
+    /// Directory for a socket that the tools can connect to.
+    pub run_dir: Option<PathBuf>,
+}
+
+/// The program's side of an embedded node.
+#[derive(Debug)]
+pub struct Handle {
+    connections: mpsc::Sender<UnixStream>,
+    candidate: watch::Sender<Arc<[u8]>>,
+}
+
+/// The shell's side of an embedded node.
+#[derive(Debug)]
+pub(super) struct Program {
+    options: Options,
+    connections: mpsc::Receiver<UnixStream>,
+    candidate: watch::Receiver<Arc<[u8]>>,
+    stop: oneshot::Receiver<()>,
+}
+
+/// Opens the sockets of a node, after waiting until its own name resolves. The caller spawns
+/// [`Shell::run`]. The node leaves the cluster when the sender of `stop` is used or dropped.
+///
+/// # Errors
+/// The configuration is invalid, or a port or directory cannot be used.
+pub async fn start(
+    setup: Setup,
+    stop: oneshot::Receiver<()>,
+) -> Result<(Shell, Handle), StartError> {
+    let mut attempts = 0_u32;
+    let prepared = loop {
+        let setup = setup.clone();
+        let prepared = tokio::task::spawn_blocking(move || prepare(&setup)).await;
+        match prepared.map_err(|why| StartError::System("start", why.to_string()))? {
+            Err(StartError::Local(LocalError::Unresolved(name))) => {
+                attempts += 1;
+                if attempts.is_power_of_two() {
+                    warn!(target: "MAIN", "waiting for an address of {name}, which is this node");
+                }
+                tokio::time::sleep(LOOKUP_INTERVAL).await;
+            }
+            prepared => break prepared?,
+        }
+    };
+    let options = options(&setup);
+    let (connect, connections) = mpsc::channel(BACKLOG);
+    let (propose, candidate) = watch::channel(setup.text);
+    let program = Some(Program { options: options.clone(), connections, candidate, stop });
+    let shell = open(&options, Prepared { program, ..prepared })?(Readiness::silent());
+    Ok((shell, Handle { connections: connect, candidate: propose }))
+}
+
+impl Handle {
+    /// Opens a connection that speaks the client protocol.
+    ///
+    /// # Errors
+    /// The node has ended, or the process has no free file descriptor.
+    pub async fn connect(&self) -> io::Result<UnixStream> {
+        let (ours, theirs) = UnixStream::pair()?;
+        self.connections.send(theirs).await.map_err(|_| io::Error::other("the node has ended"))?;
+        Ok(ours)
+    }
+
+    /// Sets the text that the next reload request proposes to the cluster.
+    pub fn set_candidate(&self, text: Arc<[u8]>) {
+        self.candidate.send_replace(text);
+    }
+}
+
+impl Program {
+    /// Creates the event sources that differ from those of the daemon.
+    pub(super) fn open(
+        self,
+        settings: &Settings,
+        context: ReplyContext,
+        listening: Option<ListeningSocket>,
+        known: &Known,
+    ) -> Result<(Ipc, Reload, Signals), StartError> {
+        let (policy, limits) = (Policy::own(), ipc::Limits::default());
+        let clients = ipc::Settings { socket: PathBuf::new(), policy, limits, context };
+        Ok((
+            Ipc::accepting(listening, Some(self.connections), clients)?,
+            Reload::in_memory(self.options, settings, self.candidate, known),
+            Signals::embedded(self.stop),
+        ))
+    }
+}
+
+/// Does the blocking part of the start: name lookups and files.
+fn prepare(setup: &Setup) -> Result<Prepared, StartError> {
+    let evaluation =
+        understand_with_key(&options(setup), SOURCE, &setup.text, None, Some(&setup.key))?;
+    let Evaluation { settings, addresses, further, keys, names, .. } = evaluation;
+    let (mut lock, mut listening) = (None, None);
+    if let Some(dir) = &setup.run_dir {
+        make_dir(dir)?;
+        lock = Some(Lock::take(dir)?);
+        listening = Some(ListeningSocket::open(&dir.join("clusterd.sock"))?);
+    }
+    let store = setup.state_dir.as_ref().map(|dir| Store::new(dir, settings.me));
+    let (wall, random) = (clock::wall(), identity::random().map_err(NetError::Random)?);
+    let from_clock = || {
+        let nanos = clock::nanos_of(wall);
+        let boot = epoch::next(nanos, random).unwrap_or(nanos);
+        PersistentState { last: RingSeq::from_clock(wall), boot, troubles: Vec::new() }
+    };
+    let PersistentState { last, boot, troubles } =
+        store.as_ref().map_or_else(from_clock, |store| recall(store, wall, random));
+    troubles.iter().for_each(|trouble| warn!(target: "TOTEM", "{trouble}"));
+    announce(&settings);
+    let mark = keys.mark(settings.cluster.id.into(), settings.cluster.config_version);
+    let held = StoredConfiguration { text: Arc::clone(&setup.text), mark, ..Default::default() };
+    Ok(Prepared {
+        settings,
+        addresses,
+        further,
+        keys,
+        boot,
+        last,
+        store,
+        logging: None,
+        held,
+        copy: None,
+        origins: Vec::new(),
+        names,
+        listening,
+        lock,
+        program: None,
+    })
+}
+
+/// Options that name no file and override nothing.
+fn options(setup: &Setup) -> Options {
+    Options {
+        config: SOURCE.into(),
+        corosync_config: PathBuf::new(),
+        unused_config: None,
+        falls_back: false,
+        loader: Some(Loader::File),
+        loaders: None,
+        loader_timeout: Duration::ZERO,
+        local_config: Some(PathBuf::new()),
+        run_dir: PathBuf::new(),
+        lib_dir: PathBuf::new(),
+        log_dir: PathBuf::new(),
+        node_name: Some(setup.name.clone()),
+        log_level: LevelFilter::OFF,
+        debug: 0,
+        no_config: false,
+        no_realtime: true,
+        ready_fd: None,
+        before: Before::default(),
+        measure: Measure { load: None, load_seconds: Duration::ZERO, load_window: 0 },
+    }
+}
