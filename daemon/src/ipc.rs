@@ -161,8 +161,8 @@ pub struct Ipc {
     most: usize,
     /// Number of sessions that have ended.
     closed: u64,
-    /// Whether the cluster has no secret key.
-    has_no_key: bool,
+    /// Names and meanings of conditions that the node status lists among its counters.
+    flags: Vec<(&'static str, &'static str)>,
 }
 
 impl Ipc {
@@ -205,7 +205,7 @@ impl Ipc {
             context,
             most: limits.frame,
             closed: 0,
-            has_no_key: false,
+            flags: Vec::new(),
         })
     }
 
@@ -250,12 +250,12 @@ impl Ipc {
         }
         let sessions = if matches!(reply, Reply::Status(_)) { self.sessions() } else { 0 };
         let mut what = translate::reply(reply, &self.context, sessions);
-        if let (reply::What::Status(status), true) = (&mut what, self.has_no_key) {
-            status.counters.push(proto::Counter {
-                name: "no_key".to_owned(),
+        if let reply::What::Status(status) = &mut what {
+            status.counters.extend(self.flags.iter().map(|&(name, meaning)| proto::Counter {
+                name: name.to_owned(),
                 value: 1,
-                meaning: "Present while the cluster has no secret key".to_owned(),
-            });
+                meaning: meaning.to_owned(),
+            }));
         }
         self.answer(to, what);
     }
@@ -336,9 +336,9 @@ impl Ipc {
         self.context.shell = status;
     }
 
-    /// Sets whether the node status reports a cluster without a secret key.
-    pub(crate) const fn set_no_key(&mut self, has_no_key: bool) {
-        self.has_no_key = has_no_key;
+    /// Sets the conditions that the node status lists among its counters: names and meanings.
+    pub(crate) fn set_flags(&mut self, flags: Vec<(&'static str, &'static str)>) {
+        self.flags = flags;
     }
 
     /// Sets the values that do not come from the configuration that all nodes share.

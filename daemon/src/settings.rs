@@ -552,8 +552,8 @@ fn notes(cluster: &Cluster, key: &KeySource) -> Vec<String> {
     if matches!(key, KeySource::Name(_)) && !is_corosync {
         notes.push(
             "the key is derived from the cluster's name: it keeps clusters apart but is no \
-             secret, so any host on the network can become root on all nodes. Create a key: cluster \
-             key rotate"
+             secret, so any host on the network can become root on all nodes. Create a key: \
+             cluster key rotate"
                 .to_owned(),
         );
     }

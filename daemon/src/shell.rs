@@ -520,7 +520,7 @@ impl Shell {
     fn status(&mut self, reply: &Reply) -> ShellStatus {
         self.follow_wall_clock();
         let (now, net) = (self.clock.now(), &self.sources.net);
-        self.sources.ipc.set_no_key(net.has_no_key());
+        self.sources.ipc.set_flags(net.key_flags());
         let network = if matches!(reply, Reply::Status(_) | Reply::Links { .. }) {
             NetworkStatus {
                 paths: net.path_states().collect(),

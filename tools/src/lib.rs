@@ -14,6 +14,8 @@ pub mod cluster;
 pub mod cman;
 pub mod dump;
 mod getopt;
+#[cfg(test)]
+mod growth;
 pub mod keygen;
 pub mod ldif;
 mod loader;

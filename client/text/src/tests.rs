@@ -4,7 +4,7 @@ use std::process::Command;
 
 use super::{is_control, printable, printable_lines, quote, quote_for_script};
 
-/// Names with every ASCII character at the start, in the middle and at the end, and some injections.
+/// Names with every ASCII character at the start, in the middle and at the end; and injections.
 fn names() -> Vec<String> {
     let letters = ('\x01'..='\x7f').chain(['é', '\u{9b}', '\u{202e}']);
     let others = ["", "a$(echo x)", "`echo x`", "{a,b}", "'\n; echo x; '", "\\'\x1b; echo x #"];

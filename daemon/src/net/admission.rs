@@ -4,6 +4,7 @@
 //! dropped before decryption unless they come from an address that is known for their sender:
 //!
 //! - its address in the configuration in use, or one that its name resolves to now;
+//! - the address of any configured node, if the id is unknown: the log then reports the wrong id;
 //! - its address in a configuration that an operator has tried to activate on this node, since new
 //!   nodes may have to start first;
 //! - any address, once, if another admitted node reports in a join that it receives this node,
@@ -26,6 +27,7 @@ use tracing::warn;
 
 use super::Net;
 use super::identity::IdentityProblem;
+use super::link::Link;
 use super::receive_statistics::LogBackoff;
 use crate::stack::command::NodeEntry;
 
@@ -86,7 +88,7 @@ impl Admission {
             || self.vouched.get(&node) == Some(&source)
     }
 
-    /// Records a refused packet. Returns whether its host has been refused long enough to report it.
+    /// Records a refused packet. Returns whether the refusal has lasted long enough for a report.
     fn refuse(&mut self, now: Instant, node: NodeId, address: IpAddr) -> bool {
         self.dropped += 1;
         self.refused.retain(|_, host| now.since(host.last) < FORGET_DELAY);
@@ -128,10 +130,18 @@ impl Net {
     }
 
     /// Whether this node accepts packets that any host can encrypt.
-    pub(crate) fn has_no_key(&self) -> bool {
+    fn has_no_key(&self) -> bool {
         let keys = self.keys();
         let mut held = [Some(keys.current()), keys.next(), keys.old()].into_iter().flatten();
         self.admission.public_key.as_ref().is_some_and(|(_, public)| held.any(|key| key == public))
+    }
+
+    /// Conditions of the keys that apply now, with their meanings.
+    pub(crate) fn key_flags(&self) -> Vec<(&'static str, &'static str)> {
+        let no_key = ("no_key", "Present while the cluster has no secret key");
+        let old_key = ("old_key", "Present while the previous key is still accepted");
+        let flags = [self.has_no_key().then_some(no_key), self.keys().old().map(|_| old_key)];
+        flags.into_iter().flatten().collect()
     }
 
     /// Admits the nodes of a configuration that is not in use yet.
@@ -184,9 +194,11 @@ impl Net {
             return true;
         }
         let Some(source) = source else { return false };
-        if self.links.iter().any(|link| link.config.addresses.of(node) == Some(source))
-            || self.admission.expects(node, source)
-        {
+        let is_known = |link: &Link| match link.config.addresses.of(node) {
+            Some(address) => address == source,
+            None => link.config.addresses.node(source).is_some(),
+        };
+        if self.links.iter().any(is_known) || self.admission.expects(node, source) {
             self.admission.refused.retain(|id, host| (*id, host.address) != (node, source));
             return true;
         }

@@ -21,7 +21,7 @@ pub const MAX_RUNNING: usize = 8;
 const MAX_RECORDS: usize = 20;
 
 /// Wrong passwords within [`WINDOW`] of all clients that come through one local user, such as the
-/// user of a proxy or of an SSH tunnel. After that, these clients wait until the oldest one is over.
+/// user of a proxy or of an SSH tunnel. After that, they wait until the oldest one is over.
 pub const MAX_FAILURES: usize = 30;
 
 /// The same limit for all requests of one caller of the action service. The web server reports the

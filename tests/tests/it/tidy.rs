@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 mod language;
 mod layers;
+mod limits;
 mod remedies;
 
 const CRATES: &[&str] = &[

@@ -108,7 +108,7 @@ fn forwarded_client(text: &str) -> String {
     }
 }
 
-/// Without further settings, nginx replaces `Host` by the address of the monitor and adds no header.
+/// By default, nginx replaces `Host` by the address of the monitor and adds no header.
 /// A browser proves a tunnel: it sends `Sec-Fetch-Site` only to loopback addresses and over HTTPS,
 /// and names the page that it comes from. Other clients have to ask for `localhost`.
 fn may_be_proxied(host: &str, version: Version, headers: &HeaderMap) -> bool {

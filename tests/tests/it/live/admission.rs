@@ -24,6 +24,11 @@ fn write(lab: &Lab, host: usize, text: &str) {
     fs::write(lab.home(host).config(), text).expect("the test owns it");
 }
 
+/// Waits until the status of a node has this text. No event reports a new condition.
+pub(super) fn waits_for(lab: &Lab, host: usize, text: &str) {
+    output(lab, host, &format!("until cman_tool status | grep -q '{text}'; do sleep 0.2; done"));
+}
+
 const THREE: [(u32, u32); 3] = [(1, 1), (2, 2), (3, 3)];
 
 #[test]
@@ -45,11 +50,11 @@ fn hosts_at_unknown_addresses_stay_outside() {
         lab.start(host, &[]);
     }
     lab.logged(0, "refusing a host: 192.168.10.1");
-    let claims = ["192.168.10.14 claims to be node 3,", "192.168.10.15 claims to be node 9,"];
-    lab.shows(&[0, 1], "both refused hosts", |status| {
-        assert_eq!(status.ring_members, [1, 2]);
-        claims.iter().all(|claim| status.waits.iter().any(|wait| wait.contains(claim)))
-    });
+    for host in [0, 1] {
+        waits_for(&lab, host, "192.168.10.14 claims to be node 3,");
+        waits_for(&lab, host, "192.168.10.15 claims to be node 9,");
+        assert_eq!(lab.connect(host).unwrap().status().unwrap().ring_members, [1, 2]);
+    }
     for host in [3, 4] {
         assert_eq!(lab.connect(host).unwrap().status().unwrap().config_version, 1);
     }

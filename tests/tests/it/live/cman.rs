@@ -74,8 +74,8 @@ fn manager(lab: &Lab) -> String {
     compiled(lab, "manager")
 }
 
-/// Compiles a program from `client/capi/tests/c` and installs the libraries next to it. Returns the shell
-/// command that runs it.
+/// Compiles a program from `client/capi/tests/c` and installs the libraries next to it. Returns
+/// the shell command that runs it.
 pub(super) fn compiled(lab: &Lab, name: &str) -> String {
     let programs = lab::programs().expect("live tests are enabled");
     compiled_with(

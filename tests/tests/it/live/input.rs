@@ -87,7 +87,7 @@ fn damaged_files_get_a_remedy_that_works() {
     lab.agree(&[0, 1]);
     lab.start(2, &[]);
     lab.logged(2, "files.conf was not read: it is missing, empty or damaged");
-    lab.shows(&[2], "why it is no member", |status| !status.waits.is_empty());
+    super::admission::waits_for(&lab, 2, "the cluster to admit this node");
     let shown = lab.run(2, "cluster status").stdout;
     assert!(!shown.contains("missing nodes") && shown.contains("cluster check"), "{shown}");
     lab.kill(2);

@@ -69,9 +69,10 @@ fn is_secret(name: &str, value: &str) -> bool {
     name == "url" || has(&SECRET_PARTS) && !has(&HARMLESS) && !is_timeout
 }
 
-/// Replaces the values of secrets in `NAME=VALUE` and `NAME: VALUE`, private keys, and passwords in
-/// web addresses. Passes each value to `found`.
+/// Replaces the values of secrets in `NAME=VALUE` and `NAME: VALUE`, in options of commands,
+/// private keys, and passwords in web addresses. Passes each value to `found`.
 fn scan(text: &str, found: &mut dyn FnMut(&str)) -> String {
+    let text = hide_options(&hide_attributes(text, found), found);
     let mut clean = String::with_capacity(text.len());
     let mut in_key = false;
     for line in text.split_inclusive('\n') {
@@ -87,6 +88,71 @@ fn scan(text: &str, found: &mut dyn FnMut(&str)) -> String {
         scan_line(line, &mut clean, found);
     }
     clean
+}
+
+/// Replaces the quoted values of secrets. In XML, line breaks may stand around the `=` and inside
+/// of the value. They are kept, so that line numbers stay true.
+fn hide_attributes(text: &str, found: &mut dyn FnMut(&str)) -> String {
+    let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
+    while let Some((before, after)) = rest.split_once('=') {
+        clean.extend([before, "="]);
+        rest = after;
+        let name = before.trim_end().rsplit(char::is_whitespace).next().unwrap_or_default();
+        let (blanks, quoted) = after.split_at(after.len() - after.trim_start().len());
+        let Some(quote @ ('"' | '\'')) = quoted.chars().next() else { continue };
+        // An attribute contains no `<`, so a quotation mark without its partner hides little.
+        let Some(end) = quoted[1..].find([quote, '<']).filter(|_| is_secret(name, "text")) else {
+            continue;
+        };
+        let (value, tail) = quoted[1..].split_at(end);
+        if tail.starts_with(quote) && !value.is_empty() && is_secret(name, value) {
+            found(value);
+            clean.extend([blanks, &quoted[..1], HIDDEN, &"\n".repeat(value.matches('\n').count())]);
+            rest = tail;
+        }
+    }
+    clean + rest
+}
+
+/// Replaces secrets in command lines: `--password VALUE`, and the `-pVALUE` of database clients.
+fn hide_options(text: &str, found: &mut dyn FnMut(&str)) -> String {
+    let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
+    while let Some(at) = rest.find(" -") {
+        let option = &rest[at + 1..];
+        let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+        let name = &option[..option.find(|letter| !is_letter(letter)).unwrap_or(option.len())];
+        let is_attached = name.starts_with("-p") && !is_secret(name, "");
+        let after = &option[if is_attached { "-p".len() } else { name.len() }..];
+        let argument = if is_attached { after } else { after.trim_start_matches([' ', '\t']) };
+        let (start, len) = argument_at(argument);
+        let value = &argument[start..start + len];
+        let is_separate = argument.len() < after.len() && !value.starts_with('-');
+        let is_hidden = len > 0 && (is_attached || (is_separate && is_secret(name, value)));
+        let kept = rest.len() - if is_hidden { argument.len() - start } else { after.len() };
+        clean.push_str(&rest[..kept]);
+        rest = &rest[kept..];
+        if is_hidden {
+            // Other programs have options such as `-print`, which must not be removed everywhere.
+            if !is_attached {
+                found(value);
+            }
+            clean.push_str(HIDDEN);
+            rest = &rest[len..];
+        }
+    }
+    clean + rest
+}
+
+/// Start and length of an argument of a command, which may stand in an XML attribute.
+fn argument_at(text: &str) -> (usize, usize) {
+    let word = |text: &str| text.find(|it: char| it.is_whitespace() || "\"'<".contains(it));
+    for quote in ["&quot;", "&apos;", "\"", "'"] {
+        if let Some(inside) = text.strip_prefix(quote) {
+            let line = &inside[..inside.find(['\n', '<']).unwrap_or(inside.len())];
+            return (quote.len(), line.find(quote).unwrap_or(0));
+        }
+    }
+    (0, word(text).unwrap_or(text.len()))
 }
 
 fn scan_line(line: &str, clean: &mut String, found: &mut dyn FnMut(&str)) {
@@ -153,6 +219,9 @@ mod tests {
             r#"<fencedevice snmp_priv_passwd='S3cret' community="S3cret" secret_key="S3cret"/>"#,
             r#"<netfs name="a" options="user=x,password=S3cret,ro"/>"#,
             r#"<!-- old: passwd="S3cret" --><totem token="3000" key="S3cret"/>"#,
+            r#"<run command="reload --password S3cret --fast"/><run command="mysql -pS3cret a"/>"#,
+            r#"<run command="a --api-key 'b S3cret' -passwd &quot;c S3cret&quot;"/>"#,
+            "<fencedevice passwd=\n  \"S3cret\" community\r\n= 'a\nS3cret'/>",
             "totem {\n  key: S3cret\n}\n",
             "COROSYNC_LDAP_BINDPWD=\"S3cret\"\nexport PASSWORD=S3cret\n",
             "nodes { \"apiToken\": \"S3cret\" }",
@@ -170,6 +239,7 @@ mod tests {
             r#"<cman keyfile="/etc/cluster/key" two_node="1"/><totem token="3000" consensus="1"/>"#,
             "Nov 20 10:40:00 rgmanager service:www is started on http://192.0.2.1:80/\n",
             "a: b = c\n\n",
+            "mkdir -p /srv/a; b --keyfile /etc/key --token 3000 --password --next -",
         ] {
             assert_eq!(Secrets::default().hide(text), text);
         }
