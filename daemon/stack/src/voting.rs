@@ -27,6 +27,8 @@ pub(crate) struct Voting {
     pending: PendingRequests<Message>,
     /// The session that registered the quorum device.
     device: Option<SessionId>,
+    /// The last vote of the device has its own end time, and so outlives its session.
+    is_leased: bool,
     /// Whether outputs are held back until all changes are processed.
     muted: bool,
     /// Ring that the members use.
@@ -65,6 +67,7 @@ impl Voting {
             quorate: false,
             pending: PendingRequests::default(),
             device: None,
+            is_leased: false,
             muted: false,
             ring: None,
         }
@@ -174,8 +177,12 @@ impl Voting {
     }
 
     /// Waits for the quorum device, and holds back all outputs until it has voted.
-    pub(crate) const fn await_device(&mut self) {
+    pub(crate) fn await_device(&mut self) {
         self.quorum.await_witness();
+        if self.device.is_none() {
+            // No program is there to repeat a vote that has outlived its session.
+            self.quorum.lose_device();
+        }
         self.mute();
     }
 
@@ -346,11 +353,14 @@ impl Voting {
         self.publish(outbox);
     }
 
-    /// Handles the disconnect of a client. A quorum device that it controlled no longer counts.
+    /// Handles the disconnect of a client. A quorum device that it controlled no longer counts,
+    /// unless its vote has an end time: `qdiskd` may restart until then.
     pub(crate) fn remove_session(&mut self, session: SessionId, outbox: &mut Outbox) {
         if self.device == Some(session) {
             self.device = None;
-            self.quorum.lose_device();
+            if !self.is_leased || self.is_device_awaited() {
+                self.quorum.lose_device();
+            }
             self.publish(outbox);
         }
     }
@@ -383,6 +393,9 @@ impl Voting {
         nodes: &[Node],
     ) -> Result<(), DeviceRefused> {
         let is_owner = self.device == Some(session);
+        if is_owner && matches!(command, DeviceCommand::Poll(_) | DeviceCommand::Vouch(_)) {
+            self.is_leased = false;
+        }
         match command {
             DeviceCommand::Register { name, .. } | DeviceCommand::Update { name, .. }
                 if nodes.iter().any(|node| node.name == name) =>
@@ -397,7 +410,17 @@ impl Voting {
                 Err(DeviceRefused::InUse)
             }
             DeviceCommand::Register { name, votes } => {
+                if self.device.is_none() {
+                    // A new program knows nothing about a vote that has outlived its session.
+                    self.quorum.lose_device();
+                }
                 self.quorum.register_device(&name, votes)?;
+                self.device = Some(session);
+                Ok(())
+            }
+            // The successor of a program takes such a vote over.
+            DeviceCommand::Update { name, votes } if self.device.is_none() && self.is_alive() => {
+                self.quorum.update_device(&name, votes)?;
                 self.device = Some(session);
                 Ok(())
             }
@@ -413,7 +436,10 @@ impl Voting {
             }
             DeviceCommand::Poll(alive) => self.quorum.poll_device(now, alive),
             DeviceCommand::Vouch(alive) => self.quorum.poll_witness(now, alive),
-            DeviceCommand::VouchUntil(until) => self.quorum.poll_witness_until(now, until),
+            DeviceCommand::VouchUntil(until) => {
+                self.is_leased = true;
+                self.quorum.poll_witness_until(now, until)
+            }
             DeviceCommand::Update { name, votes } => self.quorum.update_device(&name, votes),
             DeviceCommand::Win(wins) => self.quorum.set_master_wins(wins),
             DeviceCommand::Unregister => {

@@ -4,6 +4,10 @@
 //! file systems without `O_DIRECT` work too, as long as all hosts share the cache. Any access can
 //! hang for minutes, so `qdiskd` uses a thread of its own.
 
+mod identity;
+mod search;
+mod source;
+
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsFd;
@@ -13,6 +17,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{Mode, OFlags, ioctl_blksszget, open};
 use rustix::io::Errno;
 
+pub(crate) use self::source::Source;
 use crate::format::{Header, MAX_NODES, MIN_SECTOR, block_size};
 
 /// Alignment of buffers, enough for every device.
@@ -129,14 +134,11 @@ impl Disk {
     }
 }
 
-/// All quorum disks among the block devices of this host. Devices that cannot be read are omitted.
+/// All quorum disks among the block devices of this host. Devices that cannot be read, or do not
+/// respond within seconds, are omitted.
 #[must_use]
 pub fn list() -> Vec<Found> {
-    let partitions = fs::read_to_string("/proc/partitions").unwrap_or_default();
-    // The first line is a title.
-    let names = partitions.lines().skip(1).filter_map(|line| line.split_whitespace().nth(3));
-    let found = names.filter_map(|name| examine(&Path::new("/dev").join(name.replace('!', "/"))));
-    found.collect()
+    search::examine_all(&search::devices())
 }
 
 /// Reads the header of a device; `None` if it is no quorum disk.
@@ -146,31 +148,13 @@ pub fn examine(path: &Path) -> Option<Found> {
     Some(Found { header: disk.header().ok()?, sector: disk.sector, path: disk.path })
 }
 
-/// Finds the disk with this label. Several paths to one disk are no problem, different disks are.
+/// Finds the disk with this label. Several paths to one disk are no problem; different disks and
+/// copies are.
 ///
 /// # Errors
 /// There is none, or there are several different ones.
 pub fn find(label: &str) -> io::Result<PathBuf> {
-    let mut found = list();
-    found.retain(|disk| disk.header.label == label);
-    let Some(first) = found.first() else {
-        let what = format!("no block device has the label {label} (see mkqdisk -L)");
-        return Err(io::Error::new(io::ErrorKind::NotFound, what));
-    };
-    if let Some(other) = found.iter().find(|disk| disk.header != first.header) {
-        let (one, other) = (first.path.display(), other.path.display());
-        return Err(io::Error::other(format!("{one} and {other} both have the label {label}")));
-    }
-    // A multipath device survives the failure of a path.
-    let disk = found.iter().find(|disk| !is_part(&disk.path)).unwrap_or(first);
-    Ok(disk.path.clone())
-}
-
-/// Whether another device, such as a multipath device, consists of this one.
-fn is_part(path: &Path) -> bool {
-    let name = path.strip_prefix("/dev").unwrap_or(path).to_string_lossy().replace('/', "!");
-    let holders = fs::read_dir(Path::new("/sys/class/block").join(name).join("holders"));
-    holders.is_ok_and(|mut holders| holders.next().is_some())
+    search::find(label, &search::devices())
 }
 
 /// Whether the kernel uses a block device, for example because it is mounted.

@@ -30,12 +30,13 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use common::planted;
+use serde::{Deserialize, Serialize};
 
 use self::peer::{AccessTime, Peer};
 use crate::format::{MAX_NODES, NodeMask, State, Status};
 
 /// Settings of the election. Numbers without a unit are intervals.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// Id of this node, from 1 to 16.
     pub me: u32,
@@ -53,7 +54,7 @@ pub struct Settings {
 }
 
 /// A ring of the cluster.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Ring {
     pub generation: u64,
     /// Member with the lowest id.
@@ -72,7 +73,7 @@ pub struct Access {
 }
 
 /// Actions for the caller, in this order.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Action {
     /// Write this sector to the block of this node, then read all blocks, and call
     /// [`Election::on_access`].
@@ -90,7 +91,7 @@ pub enum Action {
 }
 
 /// Role of this node.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Role {
     /// The score is too low, or the daemon is stopping.
     Idle,
@@ -104,14 +105,14 @@ pub enum Role {
 }
 
 /// A claim that is on the disk, and that no other node contests.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Lease {
     members: NodeMask,
     until: Duration,
 }
 
 /// State of the election on this node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Election {
     settings: Settings,
     incarnation: u64,
@@ -176,6 +177,17 @@ impl Election {
             stopping: false,
             actions: VecDeque::new(),
         }
+    }
+
+    /// Whether another process could continue with this state: no access is in progress.
+    pub(crate) fn is_at_rest(&self) -> bool {
+        self.writing.is_none() && self.actions.is_empty()
+    }
+
+    /// Continues the election of an earlier process on the same disk.
+    pub(crate) fn resume(self, now: Duration, settings: Settings) -> Self {
+        let settings = Settings { me: self.settings.me, sector: self.settings.sector, ..settings };
+        Self { settings, next_access: now, unanswered: None, ..self }
     }
 
     /// The next action.

@@ -11,6 +11,8 @@
 
 use core::fmt;
 
+use serde::{Deserialize, Serialize};
+
 /// Number of status blocks, and highest node id.
 pub const MAX_NODES: usize = 16;
 
@@ -41,7 +43,7 @@ pub fn block_size(sector: usize) -> usize {
 }
 
 /// Header of the disk.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Header {
     /// Unix time of its creation.
     pub created: u64,
@@ -53,7 +55,7 @@ pub struct Header {
 }
 
 /// State of a node.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum State {
     /// Not running, or the score is too low.
     #[default]
@@ -68,7 +70,7 @@ pub enum State {
 }
 
 /// Status block of a node.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Status {
     /// Node that the block belongs to.
     pub node: u32,
@@ -91,7 +93,7 @@ pub struct Status {
 }
 
 /// A set of node ids from 1 to 16.
-#[derive(Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NodeMask(u16);
 
 impl NodeMask {

@@ -4,6 +4,7 @@
 //! continues with those of its nodes. The node reboots only if `cluster.conf` asks for it.
 
 mod clock;
+mod handover;
 mod heuristics;
 mod realtime;
 mod reboot;
@@ -25,11 +26,12 @@ use confdb::cluster::quorum_disk::QuorumDisk;
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver, UnboundedSender};
 use tracing::{error, info, warn};
 
+use self::handover::Handover;
 use self::heuristics::{Outcome, Score};
 use self::requests::{Reply, Request};
 pub use self::start::serve;
 use self::worker::{Job, Report, Worker};
-use crate::election::{Access, Action, Election, Ring, Settings};
+use crate::election::{Access, Action, Election, Ring, Role, Settings};
 
 /// Time to withdraw the votes and to write that to the disk before the daemon ends.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -66,6 +68,11 @@ struct Qdiskd {
     open_at: Duration,
     /// End of [`STOP_TIMEOUT`].
     stop_at: Option<Duration>,
+    handover: Handover,
+    /// The election of the previous process, until the disk is open.
+    inherited: Option<Election>,
+    /// The daemon ends after the present access, and the next one continues as the master.
+    hands_over: bool,
 }
 
 enum Event {
@@ -104,7 +111,11 @@ impl Qdiskd {
                 Event::Time => {}
                 Event::Stop => match &mut self.election {
                     Some(election) => {
-                        election.stop(now);
+                        let restarts = self.handover.take_request();
+                        self.hands_over = restarts && election.role() == Role::Master;
+                        if !self.hands_over {
+                            election.stop(now);
+                        }
                         self.stop_at = Some(now + STOP_TIMEOUT);
                     }
                     None => return Ok(()),
@@ -130,11 +141,11 @@ impl Qdiskd {
             self.open_at = Duration::MAX;
             self.worker.give(Job::Open);
         }
-        if self.election.is_none()
-            && let Some(sector) = self.sector
-            && self.score.is_complete()
-        {
+        if let Some(sector) = self.sector.filter(|_| self.election.is_none()) {
             self.begin(now, sector);
+        }
+        if self.hands_over && self.hand_over(now) {
+            return true;
         }
         let Some(election) = &mut self.election else { return false };
         let unix = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |span| span.as_secs());
@@ -162,16 +173,44 @@ impl Qdiskd {
         let _ = self.requests.send(request);
     }
 
-    /// Starts the election on this node.
+    /// Stores the election for the next process. Returns whether the daemon may end.
+    fn hand_over(&mut self, now: Duration) -> bool {
+        let Some(election) = self.election.as_mut().filter(|it| it.is_at_rest()) else {
+            return false;
+        };
+        let stored = self.handover.store(election, now + self.config.timeout());
+        match &stored {
+            Ok(()) => info!("restarting: the votes stay valid until the next qdiskd renews them"),
+            Err(why) => {
+                warn!(error = %why, "the votes end during the restart: {why}");
+                self.hands_over = false;
+                election.stop(now);
+            }
+        }
+        stored.is_ok()
+    }
+
+    /// Continues the election of the previous process, or starts one when all heuristics have run.
     fn begin(&mut self, now: Duration, sector: usize) {
-        let (score, most, required) = self.score.numbers();
-        info!("Initial score {score}/{most} (required={required})");
         let settings = Settings { sector, ..self.settings.clone() };
-        let mut election = Election::new(settings, start::random());
+        let (score, most, required) = self.score.numbers();
+        let mut election = match self.inherited.take() {
+            Some(election) => {
+                info!("continuing as the master after a restart");
+                election.resume(now, settings)
+            }
+            None if self.score.is_complete() => {
+                info!("Initial score {score}/{most} (required={required})");
+                Election::new(settings, start::random())
+            }
+            None => return,
+        };
         if let Some(ring) = self.ring.clone() {
             election.on_ring(now, ring);
         }
-        election.on_score(now, clamped(score), self.score.is_enough());
+        if self.score.is_complete() {
+            election.on_score(now, clamped(score), self.score.is_enough());
+        }
         self.last_access = now;
         self.election = Some(election);
     }
@@ -298,11 +337,14 @@ impl Qdiskd {
     }
 
     fn scored(&mut self, now: Duration, outcome: Outcome) {
-        let was_enough = self.score.is_enough();
+        // Only a master that has restarted has an election without a complete score.
+        let was_enough = self.score.is_enough() || !self.score.is_complete();
         if let Some(line) = self.score.on_outcome(outcome) {
             info!("{line}");
         }
-        let Some(election) = &mut self.election else { return };
+        let Some(election) = self.election.as_mut().filter(|_| self.score.is_complete()) else {
+            return;
+        };
         let (score, most, required) = self.score.numbers();
         let is_enough = self.score.is_enough();
         election.on_score(now, clamped(score), is_enough);

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use common::planted;
+use serde::{Deserialize, Serialize};
 
 use crate::format::{NodeMask, State, Status};
 
@@ -20,7 +21,7 @@ pub(super) struct AccessTime {
     pub(super) timeout: Duration,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Peer {
     sector: Vec<u8>,
     /// The latest valid content.
@@ -35,7 +36,7 @@ pub(super) struct Peer {
 }
 
 /// A node that is or was the master.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) struct Claim {
     /// End of its votes, and of those of its members.
     pub(super) until: Duration,

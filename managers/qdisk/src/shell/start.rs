@@ -20,9 +20,11 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{Receiver, channel};
 use tracing::{info, warn};
 
+use super::handover::Handover;
 use super::heuristics::{self, Score};
-use super::worker::{Source, Worker};
+use super::worker::Worker;
 use super::{HostPaths, Qdiskd, clock, realtime, requests, status};
+use crate::disk::Source;
 use crate::election::Settings;
 
 /// First release of the cluster daemon that limits a vote to the time that the disk allows.
@@ -62,15 +64,18 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
         return Err(format!("restart clusterd first, which is still release {release}").into());
     }
     let mut stop = signals()?;
+    let handover = Handover::new(&paths.run_dir, &config.name, me);
+    let inherited = handover.take(clock::now());
     tokio::select! {
-        registered = register(&daemon, &config) => registered?,
+        registered = register(&daemon, &config, inherited.is_some()) => registered?,
         _ = stop.recv() => return Ok(()),
     }
     daemon.ask(|it| it.watch(true)).await?;
     daemon.ask(|it| it.track_views(ViewParts::Votes, true, true)).await?;
-    let ended = start(Arc::clone(&daemon), config, &cluster, me).run(stop).await;
+    let started = start(Arc::clone(&daemon), config, &cluster, me, handover);
+    let ended = Qdiskd { inherited, ..started }.run(stop).await;
     if ended.is_ok() {
-        // Fails if the votes could not be withdrawn in time. Then they end with the connection.
+        // Fails if the votes were handed over, or could not be withdrawn in time. Then they expire.
         let _ = daemon.ask(Connection::unregister_device).await;
         info!("qdiskd ended");
     }
@@ -78,7 +83,13 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
     ended.map_err(Into::into)
 }
 
-fn start(daemon: Arc<Daemon>, config: QuorumDisk, cluster: &Cluster, me: u32) -> Qdiskd {
+fn start(
+    daemon: Arc<Daemon>,
+    config: QuorumDisk,
+    cluster: &Cluster,
+    me: u32,
+    handover: Handover,
+) -> Qdiskd {
     let timers = &cluster.ring.timers;
     let settings = Settings {
         me,
@@ -91,8 +102,8 @@ fn start(daemon: Arc<Daemon>, config: QuorumDisk, cluster: &Cluster, me: u32) ->
         ring_timeout: timers.token.max(timers.grace) + timers.consensus * 2,
         sector: 0,
     };
-    let source =
-        Source { label: config.label.clone(), device: config.device.clone().map(PathBuf::from) };
+    let device = config.device.clone().map(PathBuf::from);
+    let source = Source::new(config.label.clone(), device, &HostPaths::of_process().lib_dir);
     // Threads inherit the priority of the one that starts them.
     let outcomes = heuristics::start(config.heuristics.clone());
     let status = config.status_file.clone().map(|path| status::start(path.into()));
@@ -118,6 +129,9 @@ fn start(daemon: Arc<Daemon>, config: QuorumDisk, cluster: &Cluster, me: u32) ->
         last_access: clock::now(),
         open_at: Duration::MAX,
         stop_at: None,
+        handover,
+        inherited: None,
+        hands_over: false,
         config,
     }
 }
@@ -131,8 +145,14 @@ pub(super) async fn config(daemon: &Daemon) -> Result<Cluster, Box<dyn StdError>
 }
 
 /// Registers the quorum device. Waits until this node is a member, and until the connection of an
-/// earlier `qdiskd` has ended, because it may still have votes.
-async fn register(daemon: &Daemon, config: &QuorumDisk) -> Result<(), Error> {
+/// earlier `qdiskd` has ended, because it may still have votes. Registering ends these
+/// votes, unless this process `inherits` them.
+async fn register(daemon: &Daemon, config: &QuorumDisk, inherits: bool) -> Result<(), Error> {
+    let (name, votes) = (config.name.clone(), config.votes);
+    // Refused if the votes have expired.
+    if inherits && daemon.ask(move |it| it.update_device(&name, votes)).await.is_ok() {
+        return Ok(());
+    }
     let mut problem = None;
     loop {
         let (name, votes) = (config.name.clone(), config.votes);

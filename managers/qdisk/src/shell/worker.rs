@@ -11,15 +11,8 @@ use confdb::cluster::quorum_disk::Policy;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::{clock, realtime};
-use crate::disk::{self, Disk};
+use crate::disk::{Disk, Source};
 use crate::election::Access;
-
-/// How to find the disk.
-#[derive(Clone, Debug)]
-pub(super) struct Source {
-    pub(super) label: Option<String>,
-    pub(super) device: Option<PathBuf>,
-}
 
 pub(super) enum Job {
     /// Open the disk.
@@ -39,30 +32,14 @@ pub(super) struct Worker {
     pub(super) reports: UnboundedReceiver<Report>,
 }
 
-impl Source {
-    fn open(&self) -> io::Result<Disk> {
-        let path = match (&self.label, &self.device) {
-            (Some(label), _) => disk::find(label)?,
-            (None, Some(device)) => device.clone(),
-            (None, None) => {
-                return Err(io::Error::other("cluster.conf has neither a label nor a device"));
-            }
-        };
-        let disk = Disk::open(&path, true)
-            .map_err(|why| io::Error::new(why.kind(), format!("{}: {why}", path.display())))?;
-        disk.header()?;
-        Ok(disk)
-    }
-}
-
 impl Worker {
     /// Starts the thread for the block of this node.
-    pub(super) fn start(source: Source, node: usize, policy: Option<(Policy, u8)>) -> Self {
+    pub(super) fn start(mut source: Source, node: usize, policy: Option<(Policy, u8)>) -> Self {
         let (jobs, received) = mpsc::channel();
         let (to, reports) = unbounded_channel();
         thread::spawn(move || {
             realtime::enter(policy);
-            work(&source, node, &received, &to);
+            work(&mut source, node, &received, &to);
         });
         Self { jobs, reports }
     }
@@ -73,7 +50,12 @@ impl Worker {
     }
 }
 
-fn work(source: &Source, node: usize, jobs: &mpsc::Receiver<Job>, to: &UnboundedSender<Report>) {
+fn work(
+    source: &mut Source,
+    node: usize,
+    jobs: &mpsc::Receiver<Job>,
+    to: &UnboundedSender<Report>,
+) {
     let mut disk = None;
     for job in jobs {
         let report = match job {
@@ -104,7 +86,7 @@ fn work(source: &Source, node: usize, jobs: &mpsc::Receiver<Job>, to: &Unbounded
 
 fn access(
     disk: &mut Option<Disk>,
-    source: &Source,
+    source: &mut Source,
     node: usize,
     sector: &[u8],
     read_started: &mut std::time::Duration,

@@ -1,7 +1,7 @@
 //! The quorum disk: two hosts run `qdiskd` on a shared file, and one of them fails or is isolated.
 
 use std::fs::{self, File};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
@@ -13,44 +13,50 @@ use testbed::scratch::Scratch;
 /// Two hosts that use the disk.
 struct Pair {
     /// Ends before the lab.
-    _daemons: Vec<Process>,
+    daemons: Vec<Process>,
     lab: Lab,
-    _disk: Scratch,
+    scratch: Scratch,
 }
 
 /// A host is isolated if this file is in its run directory.
 const ISOLATED: &str = "isolated";
 
-fn conf(disk: &Path) -> String {
+fn conf(disk: &Path, timing: &str) -> String {
     format!(
         "<cluster name=\"pair\" config_version=\"1\">\n<cman expected_votes=\"3\"/>\n\
          <totem token=\"2000\"/>\n<clusternodes>\n<clusternode name=\"iscsi1\" nodeid=\"1\"/>\n\
          <clusternode name=\"iscsi2\" nodeid=\"2\"/>\n</clusternodes>\n\
-         <quorumd device=\"{}\" interval=\"0.2\" votes=\"1\">\n\
+         <quorumd device=\"{}\" interval=\"0.2\" votes=\"1\" {timing}>\n\
          <heuristic program=\"test ! -e $CLUSTER_RUN_DIR/{ISOLATED}\" interval=\"0.2\"/>\n\
          </quorumd>\n</cluster>\n",
         disk.display()
     )
 }
 
+fn qdiskd(lab: &Lab, host: usize) -> Process {
+    let mut command = Command::new(programs().expect("the lab exists").join("qdiskd"));
+    lab.home(host).settle(&mut command);
+    lab.spawn(host, command.stderr(Stdio::null()))
+}
+
 impl Pair {
     /// Starts both hosts, and waits until the disk has votes on both.
     fn start() -> Option<Self> {
-        let programs = programs()?;
+        Self::with("")
+    }
+
+    /// The same with more attributes of `quorumd`.
+    fn with(timing: &str) -> Option<Self> {
+        programs()?;
         let scratch = Scratch::new("quorum-disk").expect("the temporary directory is writable");
         let disk = scratch.path().join("disk");
         File::create(&disk).and_then(|file| file.set_len(1 << 20)).expect("it is writable");
-        let mut lab = Lab::new(&Setup::new(&conf(&disk), 2))?;
+        let mut lab = Lab::new(&Setup::new(&conf(&disk, timing), 2))?;
         let made = lab.run(0, &format!("echo y | mkqdisk -c {} -l pair", disk.display()));
         assert_eq!(made.code, Some(0), "{}", made.stderr);
         lab.start_all();
-        let start = |host: usize| {
-            let mut command = Command::new(programs.join("qdiskd"));
-            lab.home(host).settle(&mut command);
-            lab.spawn(host, command.stderr(Stdio::null()))
-        };
-        let daemons = (0..2).map(start).collect();
-        let pair = Self { _daemons: daemons, lab, _disk: scratch };
+        let daemons = (0..2).map(|host| qdiskd(&lab, host)).collect();
+        let pair = Self { daemons, lab, scratch };
         (0..2).for_each(|host| pair.until(host, |status| status.quorum.device == 1));
         Some(pair)
     }
@@ -69,6 +75,14 @@ impl Pair {
                 panic!("{host}: {:?}\n{}{}", status.quorum, self.log(0), self.log(1));
             }
         }
+    }
+
+    fn status(&self, host: usize) -> Status {
+        self.lab.connect(host).and_then(|mut daemon| daemon.status()).expect("the daemon runs")
+    }
+
+    fn disk(&self) -> PathBuf {
+        self.scratch.path().join("disk")
     }
 
     fn log(&self, host: usize) -> String {
@@ -128,6 +142,60 @@ fn the_last_of_two_hosts_is_quorate_with_the_disk() {
     pair.until(other, |status| status.quorum.quorate);
     pair.lab.start(failed, &[]);
     pair.until(other, |status| status.members == 2 && status.quorum.device == 1);
+}
+
+#[test]
+fn a_restart_of_qdiskd_does_not_cost_the_last_host_its_quorum() {
+    let Some(mut pair) = Pair::with("tko=\"25\" tko_up=\"1\" master_wait=\"2\"") else { return };
+    // The block of the failed master stays on the disk, and would delay a new election.
+    let failed = pair.master();
+    let last = 1 - failed;
+    pair.lab.kill(failed);
+    pair.until(last, is_alone);
+    let losses = |pair: &Pair| pair.lab.whole_log(last).matches("lost contact with quorum").count();
+    let before = losses(&pair);
+    let stop = |pair: &mut Pair| {
+        pair.daemons[last].terminate().expect("the test owns it");
+        let ended = pair.daemons[last].wait(Some(Instant::now() + TIMEOUT));
+        assert!(ended.expect("the test owns it").is_some_and(|status| status.success()));
+    };
+    // As `qdiskd.service` does.
+    File::create(pair.lab.home(last).dir().join("qdiskd.restart")).expect("it is writable");
+    stop(&mut pair);
+    assert!(is_alone(&pair.status(last)), "the vote outlives its process");
+    pair.daemons[last] = qdiskd(&pair.lab, last);
+    // The old vote has expired after this many heartbeats.
+    let mut heartbeats = std::collections::BTreeSet::new();
+    while heartbeats.len() < 30 {
+        assert!(is_alone(&pair.status(last)), "{}", pair.log(last));
+        heartbeats.insert(pair.lab.run(last, &format!("cksum {}", pair.disk().display())).stdout);
+    }
+    assert_eq!(losses(&pair), before, "{}", pair.log(last));
+    stop(&mut pair);
+    assert!(!pair.status(last).quorum.quorate, "a stop withdraws the votes");
+}
+
+#[test]
+fn a_new_qdiskd_does_not_inherit_the_vote_of_a_crashed_one() {
+    let Some(mut pair) = Pair::with("tko=\"100\" tko_up=\"1\" master_wait=\"2\"") else { return };
+    let master = pair.master();
+    pair.daemons.clear();
+    // It writes that it is no master, so the other node could become one at once.
+    File::create(pair.lab.home(master).dir().join(ISOLATED)).expect("it is writable");
+    pair.daemons.push(qdiskd(&pair.lab, master));
+    let log = pair.lab.home(master).dir().join("log/qdiskd.log");
+    pair.lab.written(master, &log, |text| text.contains("Initial score 0"));
+    let device = pair.lab.connect(master).and_then(|mut daemon| daemon.device());
+    assert!(device.expect("the daemon runs").is_some_and(|device| device.alive_since.is_none()));
+}
+
+#[test]
+fn a_dead_disk_is_a_warning() {
+    let Some(pair) = Pair::start() else { return };
+    File::create(pair.disk()).expect("the test owns it");
+    (0..2).for_each(|host| pair.until(host, |status| status.quorum.device == 0));
+    let shown = pair.lab.run(0, "cluster status").stdout;
+    assert!(shown.contains("WARNING") && shown.contains("only 2 of 3 expected votes"), "{shown}");
 }
 
 #[test]
