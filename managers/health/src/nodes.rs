@@ -51,6 +51,7 @@ pub(crate) fn problems(picture: &Picture, times: &Times) -> List {
             (Kind::Waiting, found)
         }));
     }
+    list.extend(missing_votes(picture).map(|found| (Kind::Waiting, found)));
     let gone = picture.nodes.iter().filter(|node| node.state == NodeState::Dead);
     list.extend(gone.map(|node| (Kind::NodeMissing, missing(node, times))));
     list.extend(picture.nodes.iter().filter(|it| is_there(it)).flat_map(|it| paths(it, picture)));
@@ -86,6 +87,20 @@ fn quorum(picture: &Picture, times: &Times, remedy: Option<String>) -> Option<(K
         ..Found::default()
     };
     Some((Kind::NotQuorate, found))
+}
+
+/// Expected votes that no missing node explains: those of a quorum disk or a witness.
+fn missing_votes(picture: &Picture) -> Option<Found> {
+    let client::Verdict { quorate, present, expected, device, .. } = picture.status.quorum;
+    let are_members = picture.nodes.iter().all(|node| node.state == NodeState::Member);
+    (quorate && are_members && device == 0 && present < expected).then(|| Found {
+        predicate: format!("only {present} of {expected} expected votes are here"),
+        why: "all nodes are members, so the quorum disk or the witness does not vote, or \
+              expected_votes is too high; the loss of a node may cost the quorum"
+            .to_owned(),
+        remedy: CHECK.to_owned(),
+        ..Found::default()
+    })
 }
 
 fn missing(node: &Node, times: &Times) -> Found {

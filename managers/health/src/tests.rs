@@ -60,6 +60,18 @@ fn kinds(facts: &Facts<'_>) -> Vec<Kind> {
 }
 
 #[test]
+fn a_quorum_disk_without_votes_is_a_warning() {
+    for (device, expected) in [(0, Severity::Warning), (2, Severity::Good)] {
+        let picture = picture(|status, _| {
+            let quorum = status.quorum.as_mut().expect("it has one");
+            (quorum.expected, quorum.present, quorum.device) = (5, 3 + device, device);
+        });
+        let facts = Facts { picture: Some(&picture), ..Facts::default() };
+        assert_eq!(headline(&facts, &problems(&facts)).severity, expected);
+    }
+}
+
+#[test]
 fn healthy_cluster_has_no_problems() {
     let picture = picture(|_, _| {});
     let services =
