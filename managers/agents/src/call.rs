@@ -15,6 +15,7 @@ use tokio::time::timeout;
 use crate::capture::Capture;
 use crate::leftovers::note;
 use crate::output::{Output, reason};
+use crate::secrets::Secrets;
 
 /// Time between SIGTERM and SIGKILL after a timeout.
 const KILL_DELAY: Duration = Duration::from_secs(2);
@@ -116,7 +117,7 @@ impl Outcome {
     /// Cause of a failure in one line, for logs and status displays.
     #[must_use]
     pub fn reason(&self) -> String {
-        let mut reason = reason(&[self.stderr.text(), self.stdout.text()].join("\n"));
+        let mut reason = reason(&self.printable_output());
         if reason.is_empty() || matches!(self.ended, Ended::Impossible(_)) {
             return self.full_output();
         }
@@ -129,8 +130,7 @@ impl Outcome {
     /// Complete output. If there is none, the exit status or signal; after a timeout, both.
     #[must_use]
     pub fn full_output(&self) -> String {
-        let output = [self.stderr.text(), self.stdout.text()].join("\n");
-        let output = output.trim().to_owned();
+        let output = self.printable_output().trim().to_owned();
         match &self.ended {
             Ended::Overdue => {
                 format!("{output}\nended after {} s", self.took.as_secs()).trim().to_owned()
@@ -141,9 +141,17 @@ impl Outcome {
             Ended::Exited(_) | Ended::Killed(_) => output,
         }
     }
+
+    fn printable_output(&self) -> String {
+        let output = [self.stderr.text(), self.stdout.text()].join("\n").replace("\r\n", "\n");
+        text::printable_lines(&output).into_owned()
+    }
 }
 
 /// Runs a program. Dropping the future kills it with its process group.
+///
+/// Passwords among its variables, and among the `name=value` lines of its input, are replaced by
+/// `(hidden)` in its output ([`crate::is_secret`]).
 pub async fn run(call: &Call) -> Outcome {
     let started = Instant::now();
     let (mut stdout, mut stderr) = (Output::new(call.keep), Output::new(call.keep));
@@ -154,6 +162,9 @@ pub async fn run(call: &Call) -> Outcome {
         }
         Children::Stay(file) => captured(call, file, &mut stderr).await,
     };
+    let secrets = Secrets::of(call);
+    stdout.hide(&secrets);
+    stderr.hide(&secrets);
     Outcome { ended, stdout, stderr, took: started.elapsed() }
 }
 

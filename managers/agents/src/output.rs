@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 
 pub use self::reason::reason;
+use crate::secrets::Secrets;
 
 /// Output stream of a program, truncated in the middle.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -29,13 +30,29 @@ impl Output {
 
     /// Appends bytes, and drops older ones from the middle if the buffer is full.
     pub fn push(&mut self, bytes: &[u8]) {
-        let room = self.half - self.head.len();
+        let room = self.half.saturating_sub(self.head.len());
         let (first, rest) = bytes.split_at(room.min(bytes.len()));
         self.head.extend_from_slice(first);
         self.tail.extend(rest);
         let surplus = self.tail.len().saturating_sub(self.half);
         self.tail.drain(..surplus);
         self.dropped += surplus;
+    }
+
+    /// Replaces secrets, and removes their remains on both sides of the dropped middle.
+    pub(crate) fn hide(&mut self, secrets: &Secrets) {
+        if secrets.is_empty() {
+            return;
+        }
+        if self.dropped == 0 {
+            self.head.extend(self.tail.drain(..));
+        }
+        self.head = secrets.hide(&self.head);
+        let mut tail = secrets.hide(self.tail.make_contiguous());
+        if self.dropped > 0 {
+            self.dropped += secrets.trim_at_gap(&mut self.head, &mut tail);
+        }
+        self.tail = tail.into();
     }
 
     /// Number of dropped bytes.
