@@ -2,13 +2,15 @@
 //! replies as JSON lines over a Unix socket in the run directory of the cluster daemon.
 //!
 //! Only root and the user that runs the manager may change anything, and only they are exempt from
-//! the connection limit. A subscriber receives the current state and then each change. Only the
+//! the connection limit. No client can use up the open files of the manager
+//! ([`crate::descriptors`]). A subscriber receives the current state and then each change. Only the
 //! latest state is buffered, so a slow reader skips intermediate states. Requests of newer versions
 //! with unknown kinds are refused, and unknown fields are ignored.
 
+mod accept;
+
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -18,10 +20,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
-use tokio::sync::{Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
-/// Limit of concurrent connections from unprivileged users.
-const MAX_UNPRIVILEGED: usize = 64;
+/// Number of descriptors that the clients of [`listen`] leave free.
+pub const RESERVED_DESCRIPTORS: u64 = 128;
 
 /// Maximum length of a request in bytes, without the newline.
 const MAX_REQUEST: u64 = 64 << 10;
@@ -72,6 +74,18 @@ pub struct PendingRequest<Q: Question> {
 /// # Errors
 /// Another instance of the manager listens at `path`, or the socket cannot be created.
 pub async fn listen<Q: Question>(path: PathBuf) -> io::Result<mpsc::Receiver<PendingRequest<Q>>> {
+    listen_with_reserve(path, RESERVED_DESCRIPTORS).await
+}
+
+/// Like [`listen`], but refuses clients that would leave fewer than `reserve` descriptors free. A
+/// larger reserve gives the other sockets of the process priority.
+///
+/// # Errors
+/// See [`listen`].
+pub async fn listen_with_reserve<Q: Question>(
+    path: PathBuf,
+    reserve: u64,
+) -> io::Result<mpsc::Receiver<PendingRequest<Q>>> {
     if is_served(&path).await {
         return Err(io::Error::other(format!("{} is already running", Q::DAEMON)));
     }
@@ -81,17 +95,7 @@ pub async fn listen<Q: Question>(path: PathBuf) -> io::Result<mpsc::Receiver<Pen
     let everybody = std::os::unix::fs::PermissionsExt::from_mode(0o666);
     std::fs::set_permissions(&path, everybody)?;
     let (to, from) = mpsc::channel(16);
-    let places = Arc::new(Semaphore::new(MAX_UNPRIVILEGED));
-    tokio::spawn(async move {
-        while let Ok((stream, _)) = listener.accept().await {
-            if to.is_closed() {
-                return;
-            }
-            // A failed connection only concerns its client.
-            let (places, to) = (Arc::clone(&places), to.clone());
-            tokio::spawn(async move { drop(converse(stream, places, to).await) });
-        }
-    });
+    tokio::spawn(accept::serve(listener, reserve, to));
     Ok(from)
 }
 
@@ -99,19 +103,15 @@ pub async fn listen<Q: Question>(path: PathBuf) -> io::Result<mpsc::Receiver<Pen
 /// removed the process, and then resets them.
 async fn is_served(path: &Path) -> bool {
     let Ok(mut stream) = UnixStream::connect(path).await else { return false };
-    // A running manager waits for a request.
-    tokio::time::timeout(EXIT_TIMEOUT, stream.read_u8()).await.is_err()
+    // A running manager waits for a request, or refuses the connection with a reply.
+    !matches!(tokio::time::timeout(EXIT_TIMEOUT, stream.read_u8()).await, Ok(Err(_)))
 }
 
 async fn converse<Q: Question>(
     mut stream: UnixStream,
-    places: Arc<Semaphore>,
+    trusted: bool,
     to: mpsc::Sender<PendingRequest<Q>>,
 ) -> io::Result<()> {
-    let uid = stream.peer_cred()?.uid();
-    let trusted = uid == 0 || uid == rustix::process::geteuid().as_raw();
-    // Unprivileged users cannot lock root out by exhausting the connections.
-    let _place = if trusted { None } else { Some(places.try_acquire().map_err(io::Error::other)?) };
     let (reads, mut writes) = stream.split();
     let mut reads = BufReader::new(reads);
     let gone = || io::Error::from(io::ErrorKind::BrokenPipe);
@@ -223,8 +223,12 @@ impl<Q: Question> Asker<Q> {
         use std::io::Write;
         let mut line = serde_json::to_vec(ask)?;
         line.push(b'\n');
-        self.stream.get_mut().write_all(&line)?;
-        self.next_answer()
+        match self.stream.get_mut().write_all(&line) {
+            // A manager that refuses the connection has sent the reason before it closed it.
+            Err(why) if why.kind() == io::ErrorKind::BrokenPipe => self.next_answer().or(Err(why)),
+            Err(why) => Err(why),
+            Ok(()) => self.next_answer(),
+        }
     }
 
     /// Like [`Asker::ask`], with a timeout, for requests that the manager can answer from memory. A

@@ -1,7 +1,8 @@
 //! Log of a manager: prints `tracing` events as lines on stderr, and appends them to its log file.
 //!
 //! A line has only the message of the event, because scripts read it. Fields are for other
-//! subscribers. The log file is opened for each line, so log rotation needs no signal.
+//! subscribers. Control characters in the message are escaped, so that a name or the output of an
+//! agent cannot forge a line. The log file is opened for each line, so log rotation needs no signal.
 //!
 //! Logging is best effort. A full or hung disk and a missing directory never stop a manager.
 
@@ -33,12 +34,12 @@ pub struct LogFile {
     pub daemon: &'static str,
 }
 
-/// Logs the events of the crate `name` from now on, in the whole process.
+/// Logs the events of the crate `name` and of this one from now on, in the whole process.
 ///
 /// # Errors
 /// The process has a log already.
 pub fn start(name: &'static str, file: Option<LogFile>) -> Result<(), TryInitError> {
-    let filter = Targets::new().with_target(name, LevelFilter::INFO);
+    let filter = Targets::new().with_targets([name, "common"].map(|it| (it, LevelFilter::INFO)));
     let file = file.map(|LogFile { path, daemon }| {
         let writer = writer(move |line| {
             append_to(&path).map(|mut file| file.write_all(line));
@@ -70,7 +71,7 @@ fn append_to(path: &Path) -> Option<File> {
 /// Prints the message of an event, and none of its other fields.
 fn message() -> impl for<'writer> FormatFields<'writer> + 'static {
     debug_fn(|writer, field, value| match field.name() {
-        "message" => write!(writer, "{value:?}"),
+        "message" => writer.write_str(&text::printable(&format!("{value:?}"))),
         _ => Ok(()),
     })
 }

@@ -3,6 +3,7 @@
 //! The caller derives the commands that are still needed from the state itself. So a command that
 //! is lost in a view change costs one interval and nothing else.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::planted;
@@ -45,19 +46,37 @@ impl<C: Clone> Outbox<C> {
     /// Returns those of the needed commands that must be sent now. `same` compares two commands
     /// without their time.
     pub fn due(&mut self, now: Duration, needed: Vec<C>, same: impl Fn(&C, &C) -> bool) -> Vec<C> {
-        self.sent.retain(|(sent, _)| needed.iter().any(|command| same(command, sent)));
-        let due = |command: &C| match self.sent.iter_mut().find(|(sent, _)| same(sent, command)) {
-            Some((_, at)) if now < *at + RESEND_INTERVAL || planted!(SaidOnce) => false,
-            Some((_, at)) => {
-                *at = now;
-                true
-            }
-            None => {
-                self.sent.push((command.clone(), now));
-                true
-            }
+        self.due_by_key(now, needed, |_| (), same)
+    }
+
+    /// Like [`Outbox::due`], for many commands: it compares only those with the same `key`.
+    pub fn due_by_key<K: Ord>(
+        &mut self,
+        now: Duration,
+        needed: Vec<C>,
+        key: impl Fn(&C) -> K,
+        same: impl Fn(&C, &C) -> bool,
+    ) -> Vec<C> {
+        // Each command with the time of its last transmission, and whether it is still needed.
+        let mut sent: BTreeMap<K, Vec<(C, Duration, bool)>> = BTreeMap::new();
+        for (command, at) in self.sent.drain(..) {
+            sent.entry(key(&command)).or_default().push((command, at, false));
+        }
+        let is_due = |command: &C| {
+            let similar = sent.entry(key(command)).or_default();
+            let Some((_, at, is_needed)) = similar.iter_mut().find(|it| same(&it.0, command))
+            else {
+                similar.push((command.clone(), now, true));
+                return true;
+            };
+            let is_due = now >= *at + RESEND_INTERVAL && !planted!(SaidOnce);
+            (*at, *is_needed) = (if is_due { now } else { *at }, true);
+            is_due
         };
-        needed.into_iter().filter(due).collect()
+        let due = needed.into_iter().filter(is_due).collect();
+        let needed = sent.into_values().flatten().filter(|(_, _, is_needed)| *is_needed);
+        self.sent.extend(needed.map(|(command, at, _)| (command, at)));
+        due
     }
 
     /// Time of the next retransmission of each command.

@@ -20,7 +20,7 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use client::strict::{Event, Machine, Replica, Strict};
 use client::{Connection, Error, Member};
@@ -49,6 +49,13 @@ pub trait Shared: Clone + Default + Serialize + DeserializeOwned + Send + Sync +
 
     /// Applies a command that the manager of node `from` has sent.
     fn on_command(&mut self, from: u32, command: Self::Command);
+
+    /// Minimum time between two snapshots for the main loop, unless the view or the standing
+    /// changes. A snapshot costs time in proportion to the size of the state. With an interval that
+    /// grows in the same way, a burst of commands costs linear time instead of quadratic time.
+    fn snapshot_interval(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// Number of lower bits that contain the process id. The bits above announce the rules.
@@ -117,6 +124,8 @@ impl<S: Shared> ReplicaHandle<S> {
                 publisher,
                 standing: Standing::Outside,
                 rules: 0,
+                is_changed: false,
+                next_snapshot: Instant::now(),
             }
             .keep();
         };
@@ -176,14 +185,20 @@ struct ReplicaThread<S: Shared> {
     standing: Standing,
     /// Version of the rules that all members of the view support.
     rules: u32,
+    /// The main loop lacks the newest state.
+    is_changed: bool,
+    /// Earliest time of the next snapshot: see [`Shared::snapshot_interval`].
+    next_snapshot: Instant,
 }
 
 impl<S: Shared> ReplicaThread<S> {
     fn keep(mut self) -> Result<(), Error> {
         loop {
-            let mut changed = false;
             while let Some(event) = self.replica.step(Some(Instant::now()))? {
-                changed = true;
+                self.is_changed = true;
+                if !matches!(event, Event::Message(..)) {
+                    self.next_snapshot = Instant::now();
+                }
                 match event {
                     Event::View(view) => {
                         self.standing = Standing::Acting;
@@ -197,7 +212,9 @@ impl<S: Shared> ReplicaThread<S> {
                     Event::Message(..) | Event::Wanted => {}
                 }
             }
-            if changed {
+            if self.is_changed && Instant::now() >= self.next_snapshot {
+                self.is_changed = false;
+                self.next_snapshot = Instant::now() + self.replica.machine.0.snapshot_interval();
                 let shared = Arc::new(self.replica.machine.0.clone());
                 let waits = self.standing == Standing::Acting && !self.replica.strict.is_open();
                 let standing = if waits { Standing::Outside } else { self.standing };
@@ -237,7 +254,9 @@ impl<S: Shared> ReplicaThread<S> {
     fn wait(&mut self) -> Result<(), Error> {
         let group = self.replica.strict.as_fd();
         let mut fds = [PollFd::new(&group, PollFlags::IN), PollFd::new(&self.wakes, PollFlags::IN)];
-        let interval = self.replica.strict.retry_interval();
+        let snapshot = self.next_snapshot.saturating_duration_since(Instant::now());
+        let interval = self.replica.strict.retry_interval().into_iter();
+        let interval = interval.chain(self.is_changed.then_some(snapshot)).min();
         let interval = interval.map(|it| Timespec::try_from(it).expect("milliseconds"));
         match poll(&mut fds, interval.as_ref()) {
             Ok(_) | Err(rustix::io::Errno::INTR) => {}
