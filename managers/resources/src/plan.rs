@@ -11,6 +11,7 @@ mod policy;
 mod read;
 mod warnings;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use confdb::tree::{Handle, Tree};
@@ -246,6 +247,12 @@ impl Plan {
     pub fn service(&self, name: &str) -> Option<&Service> {
         let full = full_name(name);
         self.services.iter().find(|service| service.name == full)
+    }
+
+    /// All services by their full names, for many lookups.
+    #[must_use]
+    pub fn services_by_name(&self) -> BTreeMap<&str, &Service> {
+        self.services.iter().rev().map(|service| (service.name.as_str(), service)).collect()
     }
 }
 

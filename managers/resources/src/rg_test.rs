@@ -17,6 +17,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use common::terminal::Printable;
 use confdb::tree::Tree;
 
 use crate::delta::Delta;
@@ -73,7 +74,7 @@ pub async fn run(
     out: &mut dyn Write,
     err: &mut dyn Write,
 ) -> u8 {
-    let mut terminal = Terminal { out, err };
+    let mut terminal = Terminal { out: &mut Printable(out), err: &mut Printable(err) };
     let mut rest = arguments.iter().map(String::as_str).collect::<Vec<_>>();
     while rest.first().is_some_and(|first| Path::new(first).is_dir()) {
         host.folders.own = PathBuf::from(rest.remove(0));
@@ -241,9 +242,10 @@ impl Terminal<'_> {
 
     fn operations(&mut self, old: &Plan, new: &Plan) -> io::Result<()> {
         let (mut down, mut up, mut notes) = (String::new(), String::new(), Vec::new());
+        let (olds, news) = (old.services_by_name(), new.services_by_name());
         for service in &old.services {
             let before = Layout::new(&service.root);
-            let Some(next) = new.service(&service.name) else {
+            let Some(next) = news.get(service.name.as_str()) else {
                 down.push_str("[kill] ");
                 lines(&mut down, "stop", &before, &before.stops(&before.subtree(0)));
                 notes.push(format!("{} is gone: it stops", service.name));
@@ -256,7 +258,7 @@ impl Terminal<'_> {
             lines(&mut up, "start", &after, &starts);
             notes.push(format!("{}: {delta}", service.name));
         }
-        for service in new.services.iter().filter(|it| old.service(&it.name).is_none()) {
+        for service in new.services.iter().filter(|it| !olds.contains_key(it.name.as_str())) {
             let layout = Layout::new(&service.root);
             up.push_str("[init] ");
             let starts: Vec<usize> = layout.subtree(0).into_iter().collect();
@@ -287,16 +289,18 @@ async fn changed(
 
 /// Describes the effects of a configuration change, one line per effect on a service.
 fn changes(old: &Plan, new: &Plan) -> Vec<String> {
+    let (olds, news) = (old.services_by_name(), new.services_by_name());
     let one = |service: &Service| {
-        let Some(next) = new.service(&service.name) else {
+        let Some(next) = news.get(service.name.as_str()) else {
             return Some(format!("{} is gone: it stops", service.name));
         };
         let delta = Delta::between(&Layout::new(&service.root), &Layout::new(&next.root));
         (!delta.is_quiet()).then(|| format!("{}: {delta}", service.name))
     };
-    let fresh = new.services.iter().filter(|it| old.service(&it.name).is_none());
+    let fresh = new.services.iter().filter(|it| !olds.contains_key(it.name.as_str()));
     let fresh = fresh.map(|service| format!("{} is new", service.name));
-    let moves = old.services.iter().filter_map(|it| moves::describe(old, new, &it.name));
+    let describe = |it: &Service| moves::describe((old, it), (new, news.get(it.name.as_str())?));
+    let moves = old.services.iter().filter_map(describe);
     old.services.iter().filter_map(one).chain(moves).chain(fresh).collect()
 }
 
@@ -309,7 +313,7 @@ fn lines(text: &mut String, word: &str, layout: &Layout<'_>, places: &[usize]) {
 
 /// Runs an action and returns the reason of a failure.
 async fn tried(host: &Host, word: &str, service: &Service) -> Option<String> {
-    let runner = Runner::new(host.clone(), Arc::new(|line| eprintln!("{line}")));
+    let runner = Runner::new(host.clone(), Arc::new(|line| eprintln!("{}", text::printable(line))));
     let outcome = match word {
         "start" => runner.start(service).await,
         "stop" => runner.stop(service).await,

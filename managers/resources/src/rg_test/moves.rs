@@ -5,8 +5,11 @@ use crate::plan::{Plan, Service};
 
 /// Describes when a running service moves. `None` if the new configuration allows all nodes that
 /// the old one allowed.
-pub(super) fn describe(old: &Plan, new: &Plan, name: &str) -> Option<String> {
-    let (before, after) = (old.service(name)?, new.service(name)?);
+pub(super) fn describe(
+    (old, before): (&Plan, &Service),
+    (new, after): (&Plan, &Service),
+) -> Option<String> {
+    let name = &before.name;
     let allowed = allowed(new, after);
     let is_narrower = allowed.as_ref().is_some_and(|now| {
         let then = self::allowed(old, before);

@@ -1,6 +1,6 @@
 //! Resources, types and domains as `rg_test` shows them.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use crate::backend::ResourceBackend;
@@ -11,13 +11,12 @@ pub(super) fn list(out: &mut dyn Write, title: &str, plan: &Plan, types: &Types)
     let all = plan.services.iter().flat_map(|service| service.root.all());
     let all: Vec<&Resource> = all.collect();
     writeln!(out, "=== {title} ===")?;
-    let mut shown = BTreeSet::new();
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     for resource in &all {
-        let id = resource.id();
-        let uses = all.iter().filter(|other| other.id() == id).count();
-        if !shown.insert(id) {
-            continue;
-        }
+        *counts.entry(resource.id()).or_default() += 1;
+    }
+    for resource in &all {
+        let Some(uses) = counts.remove(&resource.id()) else { continue };
         writeln!(out, "Resource type: {}", resource.kind)?;
         let kind = types.get(&resource.kind);
         if let Some(most) = kind.and_then(|kind| kind.most) {

@@ -391,11 +391,11 @@ impl Job {
 /// Checks that a file is executable.
 fn runs(file: &Path) -> Answer {
     let runs = std::fs::metadata(file).is_ok_and(|it| it.permissions().mode() & 0o111 != 0);
-    let file = file.display();
+    let file = file.to_string_lossy();
     if runs {
         Answer::Done
     } else {
-        Answer::Failed(format!("{file} is not executable: run chmod +x {file}"))
+        Answer::Failed(format!("{file} is not executable: run chmod +x {}", text::quote(&file)))
     }
 }
 

@@ -48,10 +48,13 @@ async fn loads(host: &Host, name: &str) -> Answer {
     let shown = systemctl(host, &arguments, QUERY_TIMEOUT).await.stdout.text();
     match shown.trim().strip_prefix("LoadState=") {
         Some("not-found") => Answer::Absent(format!("there is no unit {name}")),
-        Some("masked") => Answer::Failed(format!("{name} is masked: run systemctl unmask {name}")),
-        Some("error" | "bad-setting") => {
-            Answer::Failed(format!("{name} has errors: run systemd-analyze verify {name}"))
+        Some("masked") => {
+            Answer::Failed(format!("{name} is masked: run systemctl unmask {}", text::quote(name)))
         }
+        Some("error" | "bad-setting") => Answer::Failed(format!(
+            "{name} has errors: run systemd-analyze verify {}",
+            text::quote(name)
+        )),
         Some(_) | None => Answer::Done,
     }
 }
