@@ -6,43 +6,120 @@
 //!
 //! Everything here follows from the configuration alone, so all replicas agree.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use common::planted;
+use health::services::split_instance;
 
 use crate::placement::Refusal;
 use crate::policy::{ClusterPolicy, Policy};
+
+/// The constraints of all services, computed once for a policy.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Constraints {
+    /// Leader of each service that runs with another one.
+    leaders: BTreeMap<String, String>,
+    /// The other services of each group, by leader.
+    followers: BTreeMap<String, BTreeSet<String>>,
+    /// For each leader, the leaders of the groups that `apart_from` separates from it.
+    apart: BTreeMap<String, BTreeSet<String>>,
+    /// Leaders of the exclusive groups.
+    exclusive: BTreeSet<String>,
+    /// For each service or clone, the services that name it in `depend` or `with`.
+    dependents: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl Constraints {
+    pub(crate) fn new(policies: &ClusterPolicy) -> Self {
+        let mut all = Self::default();
+        let link = |map: &mut BTreeMap<String, BTreeSet<String>>, from: &str, to: &str| {
+            map.entry(from.to_owned()).or_default().insert(to.to_owned());
+        };
+        for (name, policy) in &policies.services {
+            let leader = policies.leader(name);
+            if leader != name {
+                all.leaders.insert(name.clone(), leader.to_owned());
+                link(&mut all.followers, leader, name);
+            }
+            if policy.exclusive {
+                all.exclusive.insert(leader.to_owned());
+            }
+            let others = policy.apart_from.iter().map(|other| policies.leader(other));
+            for other in others.filter(|other| *other != leader) {
+                link(&mut all.apart, leader, other);
+                link(&mut all.apart, other, leader);
+            }
+            policy.needed().for_each(|needed| link(&mut all.dependents, needed, name));
+        }
+        all
+    }
+
+    fn leader<'c>(&'c self, service: &'c str) -> &'c str {
+        self.leaders.get(service).map_or(service, String::as_str)
+    }
+
+    /// The services that name a service, or the clone of an instance, in `depend` or `with`.
+    pub(crate) fn dependents(&self, service: &str) -> impl Iterator<Item = &String> {
+        let names = [Some(service), split_instance(service).map(|(clone, _)| clone)];
+        names.into_iter().filter_map(|name| self.dependents.get(name?)).flatten()
+    }
+
+    /// The services that may conflict with this one, in the order of their names. `None` stands for
+    /// all services.
+    pub(crate) fn rivals(&self, service: &str) -> Option<BTreeSet<&String>> {
+        let leader = self.leader(service);
+        if self.exclusive.contains(leader) {
+            return None;
+        }
+        let leaders = || self.exclusive.iter().chain(self.apart.get(leader).into_iter().flatten());
+        let followers = leaders().filter_map(|leader| self.followers.get(leader)).flatten();
+        Some(leaders().chain(followers).collect())
+    }
+
+    /// Reason why `service` cannot run on the node of `other`, if there is one.
+    pub(crate) fn conflict(
+        &self,
+        policies: &ClusterPolicy,
+        service: &str,
+        other: &str,
+    ) -> Option<Refusal> {
+        let (own, leader) = (self.leader(service), self.leader(other));
+        // An instance of a clone shares its node with any service.
+        let is_instance = |name| policies.clone_of(name).is_some();
+        let is_apart = self.apart.get(own).is_some_and(|apart| apart.contains(leader));
+        if leader == own || is_instance(other) || is_instance(own) {
+            None
+        } else if is_apart && !planted!(ApartIgnored) {
+            Some(Refusal::Apart(other.to_owned()))
+        } else {
+            let alone = self.exclusive.contains(own) || self.exclusive.contains(leader);
+            alone.then_some(Refusal::Exclusive)
+        }
+    }
+
+    /// See [`ClusterPolicy::excluded`].
+    pub(crate) fn excluded(&self, policies: &ClusterPolicy, leader: &str, node: u32) -> usize {
+        let is_outside = |name: &&String| {
+            let domain = policies.services.get(*name).and_then(|policy| policies.domain_of(policy));
+            domain.is_some_and(|domain| domain.restricted && !domain.members.contains_key(&node))
+        };
+        self.followers.get(leader).into_iter().flatten().filter(is_outside).count()
+    }
+}
 
 /// Groups that cannot share a node with the group of one service.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rivals<'p> {
     policies: &'p ClusterPolicy,
-    leader: &'p str,
-    /// Leaders of the groups that `apart_from` separates from this one.
-    apart: BTreeSet<&'p str>,
-    /// Leaders of the exclusive groups.
-    exclusive: BTreeSet<&'p str>,
+    service: &'p str,
+    constraints: Constraints,
 }
 
 impl Rivals<'_> {
     /// Reason why the service cannot run on the node of `other`, if there is one.
     #[must_use]
     pub fn conflict(&self, other: &str) -> Option<Refusal> {
-        // An instance of a clone shares its node with any service.
-        let is_instance = |name| self.policies.clone_of(name).is_some();
-        let is_free = self.apart.is_empty() && self.exclusive.is_empty();
-        if is_free || is_instance(other) || is_instance(self.leader) {
-            return None;
-        }
-        let leader = self.policies.leader(other);
-        if leader == self.leader {
-            None
-        } else if self.apart.contains(leader) && !planted!(ApartIgnored) {
-            Some(Refusal::Apart(other.to_owned()))
-        } else {
-            let alone = self.exclusive.contains(self.leader) || self.exclusive.contains(leader);
-            alone.then_some(Refusal::Exclusive)
-        }
+        self.constraints.conflict(self.policies, self.service, other)
     }
 }
 
@@ -75,18 +152,7 @@ impl ClusterPolicy {
     /// The groups that cannot share a node with the group of this service.
     #[must_use]
     pub fn rivals<'p>(&'p self, service: &'p str) -> Rivals<'p> {
-        let leader = self.leader(service);
-        let exclusive = self.services.iter().filter(|(_, policy)| policy.exclusive);
-        let exclusive = exclusive.map(|(name, _)| self.leader(name)).collect();
-        let separated = |(name, policy): (&'p String, &'p Policy)| {
-            let others = policy.apart_from.iter().map(|other| self.leader(other));
-            others.map(|other| (self.leader(name), other))
-        };
-        let pairs = self.services.iter().flat_map(separated);
-        let pairs = pairs.flat_map(|(one, other)| [(one, other), (other, one)]);
-        let apart = pairs.filter(|(one, other)| *one == leader && one != other);
-        let apart = apart.map(|(_, other)| other).collect();
-        Rivals { policies: self, leader, apart, exclusive }
+        Rivals { policies: self, service, constraints: Constraints::new(self) }
     }
 
     /// Whether the group of this service contains the exclusive one, or the one with `apart_from`.
@@ -103,14 +169,7 @@ impl ClusterPolicy {
     /// because their failover domains exclude it.
     #[must_use]
     pub fn excluded(&self, leader: &str, node: u32) -> usize {
-        let is_outside = |policy: &Policy| {
-            let domain = self.domain_of(policy).filter(|domain| domain.restricted);
-            domain.is_some_and(|domain| !domain.members.contains_key(&node))
-        };
-        let followers = self.services.iter().filter(|(name, policy)| {
-            policy.with.is_some() && *name != leader && self.leader(name) == leader
-        });
-        followers.filter(|(_, policy)| is_outside(policy)).count()
+        Constraints::new(self).excluded(self, leader, node)
     }
 
     /// Whether a service needs another one, directly or through others.

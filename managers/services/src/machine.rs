@@ -12,17 +12,21 @@ mod clones;
 mod command;
 mod explain;
 mod forbidden;
+mod index;
 mod modes;
 mod record;
 mod requests;
 mod tasks;
 mod transitions;
+mod worklist;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use common::planted;
 use serde::{Deserialize, Serialize};
 
+use self::index::LazyIndex;
+use self::worklist::Worklist;
 use crate::policy::{ClusterPolicy, Recovery};
 
 pub use self::command::{CheckReport, Code, Command, Done, Outcome, Reply, Request, Ticket, Wish};
@@ -59,6 +63,16 @@ pub struct Services {
     /// Newest version of the rules that all managers in the current view support: see
     /// [`common::replica`].
     rules: u32,
+    /// Unix time of the failure of each service that has not run since.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    outages: BTreeMap<String, u64>,
+    /// Reason for the next start of each service whose present reason will be false by then.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    start_reasons: BTreeMap<String, String>,
+    #[serde(skip)]
+    index: LazyIndex,
+    #[serde(skip)]
+    worklist: Worklist,
 }
 
 /// Since this version of the rules, a service causes fencing only once for the same reason, only
@@ -69,8 +83,12 @@ const RULES_1: u32 = 1;
 /// Since this version of the rules, there are clones.
 const RULES_2: u32 = 2;
 
+/// Since this version of the rules, the start of an outage is recorded, and a service does not
+/// start with the reason of its last stop if that is false by then.
+const RULES_3: u32 = 3;
+
 /// Newest version of the rules that this release supports.
-pub(crate) const RULES: u32 = RULES_2;
+pub(crate) const RULES: u32 = RULES_3;
 
 impl Services {
     /// Policy from the active configuration.
@@ -111,13 +129,18 @@ impl Services {
     /// Whether the request has been delivered. It may still be pending.
     #[must_use]
     pub fn knows(&self, ticket: Ticket) -> bool {
-        let mut waiters = self.services.values().flat_map(|service| &service.waiters);
+        let requested = self.index().requested.iter();
+        let mut waiters = requested.flat_map(|name| &self.services[name].waiters);
         self.reply(ticket).is_some() || waiters.any(|waiter| waiter.ticket == ticket)
     }
 
     /// Sets the version of the rules that all managers support.
     pub fn on_rules(&mut self, rules: u32) {
         let before = std::mem::replace(&mut self.rules, rules);
+        if rules < RULES_3 {
+            self.outages.clear();
+            self.start_reasons.clear();
+        }
         if rules < RULES_2 {
             // Older managers drop only this field. The instances stay until the next `Configure`.
             self.policies.clones.clear();
@@ -132,6 +155,7 @@ impl Services {
             let before = std::mem::replace(&mut self.policies, policies);
             self.on_modes(&before);
         }
+        self.touch_all();
     }
 
     /// Applies a new view, which consists of the participating managers and their process ids.
@@ -156,11 +180,22 @@ impl Services {
                 }
             }
         }
+        self.touch_all();
         self.settle();
     }
 
     /// Applies a command from the manager of node `from`.
     pub fn on_command(&mut self, from: u32, command: Command) {
+        let changed = command.service().map(str::to_owned);
+        self.apply(from, command);
+        match changed {
+            Some(name) => self.touch(&name),
+            None => self.touch_all(),
+        }
+        self.settle();
+    }
+
+    fn apply(&mut self, from: u32, command: Command) {
         match command {
             Command::Arrive { boot, arrival, first, at } => {
                 self.clock = at;
@@ -217,7 +252,6 @@ impl Services {
                 self.ask(from, &request);
             }
         }
-        self.settle();
     }
 
     fn arrive(&mut self, from: u32, boot: String, arrival: u64, first: bool) {
@@ -419,8 +453,28 @@ impl Services {
         service.generation += 1;
         service.since = self.clock;
         service.on_unanswered(String::new(), false, 0);
-        why.clone_into(&mut service.why);
+        if service.why != why {
+            self.start_reasons.remove(name);
+            why.clone_into(&mut service.why);
+        }
+        if phase == Phase::Started || matches!(service.goal, Goal::Off | Goal::Rest) {
+            self.outages.remove(name);
+        } else if self.rules >= RULES_3 && (service.recovers || !service.tried.is_empty()) {
+            self.outages.entry(name.to_owned()).or_insert(self.clock);
+        }
         self.log_event(name, why);
+    }
+
+    /// Sets the reason that the next start shows instead of the present one.
+    fn set_start_reason(&mut self, name: &str, why: &str) {
+        if self.rules >= RULES_3 {
+            self.start_reasons.insert(name.to_owned(), why.to_owned());
+        }
+    }
+
+    /// Unix time of the failure of a service that has not run since, or else of its last change.
+    fn since(&self, name: &str, service: &Service) -> u64 {
+        self.outages.get(name).copied().unwrap_or(service.since)
     }
 
     fn log_event(&mut self, name: &str, why: &str) {

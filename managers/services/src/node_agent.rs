@@ -108,6 +108,9 @@ pub struct NodeAgent {
     fencing: Fencing,
     /// Services in backoff: generation, and time of the next attempt.
     resting: BTreeMap<String, (u64, Duration)>,
+    /// Services whose definition has changed since this node last started them, each with the
+    /// generation whose backoff this node has ended for that.
+    redefined: BTreeMap<String, Option<u64>>,
     /// Services whose last health check had no result, with the reasons.
     unanswered: BTreeMap<String, CheckReport>,
     outbox: Outbox<Command>,
@@ -144,6 +147,7 @@ impl NodeAgent {
             half_stopped: BTreeSet::new(),
             fencing: Fencing::default(),
             resting: BTreeMap::new(),
+            redefined: BTreeMap::new(),
             unanswered: BTreeMap::new(),
             outbox: Outbox::default(),
         }
@@ -164,6 +168,11 @@ impl NodeAgent {
     /// fence them.
     pub fn set_lost_nodes(&mut self, nodes: BTreeSet<u32>) {
         self.fencing.lost = nodes;
+    }
+
+    /// Reports services whose definition has changed. Those in backoff are tried again at once.
+    pub fn set_redefined(&mut self, services: impl IntoIterator<Item = String>) {
+        self.redefined.extend(services.into_iter().map(|name| (name, None)));
     }
 
     /// Nodes that this one is fencing. The service manager does not exit before that has ended.
@@ -268,7 +277,8 @@ impl NodeAgent {
         all.filter(|at| *at > self.now).min()
     }
 
-    fn receive(&mut self, now: Duration, input: Input) {
+    /// Stores an event for the next [`NodeAgent::step`], which then handles several at once.
+    pub(crate) fn receive(&mut self, now: Duration, input: Input) {
         match input {
             Input::Nothing => {}
             Input::Ended { service, outcome } => self.ended(now, &service, outcome),
@@ -374,6 +384,7 @@ impl NodeAgent {
             }
             if task.job == Job::Start {
                 self.local.insert(service.to_owned());
+                self.redefined.remove(service);
             }
             let task = if services.is_held(service) { task } else { self.first(service, task) };
             self.jobs.insert(service.to_owned(), Work { task, outcome: None });
@@ -417,7 +428,8 @@ impl NodeAgent {
     fn send_commands(&mut self, now: Now, services: &Services, actions: &mut Vec<Action>) {
         self.requests.retain(|request| services.reply(request.ticket).is_none());
         let wanted = self.wanted(now.elapsed, services);
-        let due = self.outbox.due(now.elapsed, wanted, Command::eq);
+        let service = |command: &Command| command.service().map(str::to_owned);
+        let due = self.outbox.due_by_key(now.elapsed, wanted, service, Command::eq);
         actions.extend(due.into_iter().map(|command| Action::Send(command.at(now.unix))));
     }
 
@@ -476,6 +488,7 @@ impl NodeAgent {
         wanted.extend(self.doubts(services));
         let unknown = self.requests.iter().filter(|request| !services.knows(request.ticket));
         wanted.extend(unknown.cloned().map(Command::Ask));
+        wanted.extend(self.retries(services));
         if first {
             wanted.extend(self.rested(now, services));
         } else {

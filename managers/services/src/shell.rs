@@ -53,6 +53,13 @@ const DOMAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval for repeated requests that the fence domain guards a node.
 const GUARD_AGAIN: Duration = Duration::from_secs(2);
 
+/// A step of the main loop reads all services. Results of jobs are collected for this time per
+/// service, so that their cost does not grow with the number of services.
+const BATCH_TIME: Duration = Duration::from_micros(200);
+
+/// Maximum time for which results of jobs are collected.
+const MAX_BATCH_TIME: Duration = Duration::from_millis(250);
+
 /// State of a running `rgmanager`.
 pub struct Manager {
     daemon: Daemon,
@@ -91,6 +98,10 @@ pub struct Manager {
     /// State for clients that follow the services.
     views: watch::Sender<View>,
     began: Instant,
+    /// Time of the last step of the node agent.
+    stepped: Instant,
+    /// Time of the step for the events that have arrived since.
+    step_at: Option<Instant>,
 }
 
 /// Replica of the state that all service managers share.
@@ -111,6 +122,11 @@ impl Shared for Services {
 
     fn on_command(&mut self, from: u32, command: Command) {
         Self::on_command(self, from, command);
+    }
+
+    fn snapshot_interval(&self) -> Duration {
+        let count = u32::try_from(self.services().len()).unwrap_or(u32::MAX);
+        BATCH_TIME.saturating_mul(count).min(MAX_BATCH_TIME)
     }
 }
 
@@ -165,8 +181,7 @@ impl Manager {
         let running = daemon.ask(client::Connection::running).await?;
         let journal = Journal::open(&settings::log_file(&running.text, &paths));
         journal.log(&format!("rgmanager {} started", env!("CARGO_PKG_VERSION")));
-        let read = text(&daemon).await?;
-        let settings = Settings::read(read).await;
+        let settings = Settings::read(text(&daemon).await?).await;
         let runner_log = journal.clone();
         let host = Host { work: paths.run_dir.join("agents"), ..Host::default() };
         let runner = Runner::new(host, std::sync::Arc::new(move |line| runner_log.log(line)));
@@ -218,6 +233,8 @@ impl Manager {
             tickets: arrival,
             views: watch::Sender::new(View::default()),
             began: Instant::now(),
+            stepped: Instant::now(),
+            step_at: None,
         };
         manager.configured(settings);
         Ok(manager)
@@ -230,27 +247,25 @@ impl Manager {
         signals: &mut mpsc::Receiver<Signal>,
     ) -> End {
         loop {
-            match self.next(requests, signals).await {
+            let deadline = self.deadline();
+            match self.next(deadline, requests, signals).await {
                 Event::Changed(Err(why)) => self.lost(&why.to_string()),
                 Event::Changed(Ok(change)) => self.on_change(&change),
                 Event::State(None) => self.lost("the group of resource managers is gone"),
                 Event::State(Some(state)) => self.on_state(state),
                 Event::Job(News::Ended(service, outcome)) => {
-                    self.step(Input::Ended { service, outcome });
+                    self.defer(Input::Ended { service, outcome });
                 }
                 Event::Job(News::Unanswered(service, report)) => {
-                    self.step(Input::Unanswered { service, report });
+                    self.defer(Input::Unanswered { service, report });
                 }
                 Event::Chore(Chore::Returned(true)) if self.awaits_restart => {
                     self.journal.log("the cluster daemon has returned, services keep running");
                     return End::DaemonRestarted;
                 }
                 Event::Chore(chore) => self.on_chore(chore),
-                Event::Fences => self.step(Input::Nothing),
-                Event::Time => {
-                    self.step(Input::Nothing);
-                    self.answer();
-                }
+                Event::Fences => self.defer(Input::Nothing),
+                Event::Time => {}
                 Event::Request(request) => self.handle(request),
                 Event::Signal(Signal::HandOver) => {
                     self.journal.log("exiting, services keep running");
@@ -266,6 +281,14 @@ impl Manager {
                     }
                     self.step(Input::Nothing);
                 }
+            }
+            // A stream of other events must not keep the timer from expiring.
+            if self.step_at.unwrap_or(deadline).min(deadline) <= Instant::now() {
+                self.step(Input::Nothing);
+                self.answer();
+            }
+            if self.step_at.is_some() {
+                continue;
             }
             self.prove();
             self.weigh();
@@ -283,18 +306,23 @@ impl Manager {
         }
     }
 
+    /// Time of the next step if no event arrives before.
+    fn deadline(&self) -> Instant {
+        self.step_at.unwrap_or_else(|| {
+            let now = Instant::now();
+            let settled = Some(self.changed + SETTLED).filter(|at| *at > now);
+            let agent = self.node_agent.deadline().map(|at| self.began + at);
+            let times = [agent, settled, self.guard_at, self.requests.deadline()];
+            times.into_iter().flatten().fold(now + Duration::from_secs(3600), Instant::min)
+        })
+    }
+
     async fn next(
         &mut self,
+        deadline: Instant,
         requests: &mut mpsc::Receiver<control::PendingRequest>,
         signals: &mut mpsc::Receiver<Signal>,
     ) -> Event {
-        let settled = (self.changed + SETTLED).saturating_duration_since(self.began);
-        let now = self.began.elapsed();
-        let settled = Some(settled).filter(|at| *at > now);
-        let times = self.guard_at.into_iter().chain(self.requests.deadline());
-        let times = times.map(|at| at.saturating_duration_since(self.began));
-        let until = self.node_agent.deadline().into_iter().chain(settled).chain(times).min();
-        let until = until.map_or(Duration::from_secs(3600), |at| at.saturating_sub(now));
         let up = self.down.is_none();
         tokio::select! {
             biased;
@@ -305,7 +333,7 @@ impl Manager {
             Some(Ok(chore)) = self.chores.join_next() => Event::Chore(chore),
             Ok(()) = self.fences.changed() => Event::Fences,
             Some(request) = requests.recv() => Event::Request(request),
-            () = tokio::time::sleep(until) => Event::Time,
+            () = tokio::time::sleep_until(deadline.into()) => Event::Time,
         }
     }
 
@@ -371,6 +399,8 @@ impl Manager {
             // After a crash, removed services would have to be stopped by hand.
             self.journal.log(&format!("the configuration cannot be stored: {why}"));
         }
+        let before = self.node_agent.policies();
+        self.node_agent.set_redefined(settings.redefined(before, self.jobs.definitions()));
         self.jobs.configure(settings.services);
         self.step(Input::Configured(Box::new(settings.policies)));
         self.warn_of_old_managers();
@@ -396,10 +426,10 @@ impl Manager {
         if !state.shared.present().eq(self.state.shared.present()) {
             self.changed = Instant::now();
         }
-        self.state = state;
+        let before = std::mem::replace(&mut self.state, state).shared;
         self.jobs.know(self.state.shared.services().keys());
         self.jobs.maintain(self.state.shared.policies().maintenance);
-        self.logged = self.journal.log_events(&self.state.shared, self.logged, self.since);
+        self.logged = self.journal.log_events(&before, &self.state.shared, self.logged, self.since);
         self.warn_of_old_managers();
         self.step(Input::Nothing);
         self.answer();
@@ -408,8 +438,15 @@ impl Manager {
         }
     }
 
+    /// Passes an event to the node agent, and schedules a step.
+    fn defer(&mut self, input: Input) {
+        self.node_agent.receive(self.began.elapsed(), input);
+        self.step_at = Some(self.stepped + self.state.shared.snapshot_interval());
+    }
+
     /// Passes an event to the node agent and carries out the resulting actions.
     fn step(&mut self, input: Input) {
+        (self.stepped, self.step_at) = (Instant::now(), None);
         let now = Now::since(self.began);
         let (services, standing) = (std::sync::Arc::clone(&self.state.shared), self.standing());
         for action in self.node_agent.step(now, &services, standing, input) {
@@ -431,7 +468,7 @@ impl Manager {
         }
         if self.version >= services.policies().version {
             for (service, outcome) in self.jobs.give_up() {
-                self.step(Input::Ended { service, outcome });
+                self.defer(Input::Ended { service, outcome });
             }
         }
     }

@@ -12,7 +12,9 @@ impl Services {
     /// The instances of a clone, including those that are being removed.
     pub fn instances<'s>(&'s self, clone: &str) -> impl Iterator<Item = (&'s String, &'s Service)> {
         let is_its = move |name: &str| split_instance(name).is_some_and(|(it, _)| it == clone);
-        self.services.iter().filter(move |(name, _)| is_its(name))
+        // `A` follows `@` in ASCII.
+        let names = format!("{clone}@")..format!("{clone}A");
+        self.services.range(names).filter(move |(name, _)| is_its(name))
     }
 
     /// The services that can satisfy a constraint: the named one, or the instances of that clone.

@@ -92,6 +92,22 @@ impl Command {
         }
         self
     }
+
+    /// The only service that the command can change. `None` if it concerns nodes or the policy.
+    pub(crate) fn service(&self) -> Option<&str> {
+        match self {
+            Self::Ask(Request { wish: Wish::Lock | Wish::Unlock, .. })
+            | Self::Arrive { .. }
+            | Self::Leave { .. }
+            | Self::Configure(..)
+            | Self::Off { .. }
+            | Self::Spared { .. } => None,
+            Self::Done(Done { service, .. })
+            | Self::Again { service, .. }
+            | Self::Unanswered { service, .. }
+            | Self::Ask(Request { service, .. }) => Some(service),
+        }
+    }
 }
 
 /// Result of a health check after which the service is left as it is.

@@ -112,7 +112,7 @@ impl Services {
                 wanted: matches!(service.goal, Goal::Run | Goal::Pause) && !self.is_excused(name),
                 owner: named(shown.owner),
                 last_owner: named(shown.last_owner),
-                since: i64::try_from(service.since).unwrap_or_default(),
+                since: i64::try_from(self.since(name, service)).unwrap_or_default(),
                 reason: shown.why,
                 waits_for: waits,
                 next: if has_next { next } else { String::new() },

@@ -28,8 +28,7 @@ impl Services {
         {
             Some(Refusal::NoInstance(clone.to_owned()))
         } else {
-            let rivals = self.policies.rivals(name);
-            self.others_running(name, owner).find_map(|other| rivals.conflict(other))
+            self.running_rivals(name, owner).next().map(|(_, refusal)| refusal)
         }
     }
 
@@ -53,20 +52,20 @@ impl Services {
         }
         let Some(refusal) = self.forbidden(name) else { return false };
         // If possible, the service with the constraint moves, and the others keep running.
-        let rivals = self.policies.rivals(name);
-        let moves = |other: &str| {
-            rivals.conflict(other).is_some()
-                && self.policies.makes_room(other)
-                && self.refuge(other).is_some()
-        };
+        let moves = |other: &str| self.policies.makes_room(other) && self.refuge(other).is_some();
         let waits = matches!(refusal, Refusal::Exclusive | Refusal::Apart(_))
             && !self.policies.makes_room(name)
-            && self.others_running(name, owner).any(moves);
+            && self.running_rivals(name, owner).any(|(other, _)| moves(other));
         let Some(node) = self.refuge(name).filter(|_| !waits) else { return false };
         let service = self.services.entry(name.to_owned()).or_default();
         (service.goal, service.target) = (Goal::Run, Some(node));
-        let why = format!("the configuration does not allow it on {}", self.policies.name(owner));
-        self.enter(name, Phase::Stopping, &why);
+        let owner = self.policies.name(owner);
+        self.enter(
+            name,
+            Phase::Stopping,
+            &format!("the configuration does not allow it on {owner}"),
+        );
+        self.set_start_reason(name, &format!("the configuration did not allow it on {owner}"));
         true
     }
 
@@ -78,10 +77,10 @@ impl Services {
         (self.lacks(name).is_none() && self.is_free(name, node)).then_some(node)
     }
 
-    /// Other services that run on the node.
-    fn others_running(&self, name: &str, node: u32) -> impl Iterator<Item = &str> {
+    /// Services that run on the node, and cannot share it with this one.
+    fn running_rivals(&self, name: &str, node: u32) -> impl Iterator<Item = (&str, Refusal)> {
         let runs = move |it: &Service| it.phase == Phase::Started && it.owner == Some(node);
-        let others = self.services.iter().filter(move |(other, it)| *other != name && runs(it));
-        others.map(|(other, _)| other.as_str())
+        let rivals = self.rivals(name).into_iter().filter(move |(_, it, _)| runs(it));
+        rivals.map(|(other, _, refusal)| (other, refusal))
     }
 }

@@ -169,6 +169,7 @@ impl Services {
                 self.retry_stop(name, why);
             }
         }
+        self.set_start_reason(name, "the stop by an operator has ended");
         Ok(())
     }
 

@@ -137,7 +137,8 @@ impl Services {
             // Services that need each other would wait forever.
             needs && stops && here && !service.frozen && !self.policies.needs(name, other)
         };
-        self.services.iter().any(needs)
+        let dependents = self.index().constraints.dependents(name);
+        dependents.filter_map(|other| self.services.get_key_value(other)).any(needs)
     }
 
     /// Returns the owner of the service if it must be fenced: the service failed to stop there, and
@@ -159,7 +160,7 @@ impl Services {
     #[must_use]
     pub fn condemned(&self, node: u32) -> Option<&str> {
         let condemns = |name: &&String| self.condemned_for(name) == Some(node);
-        self.services.keys().find(condemns).map(String::as_str)
+        self.index().stuck.iter().find(condemns).map(String::as_str)
     }
 
     /// Nodes that `me` must fence because a service failed to stop there, each with the number of

@@ -1,8 +1,11 @@
 mod clones;
 mod colocation;
+mod cost;
 mod forbidden;
 mod modes;
 mod names;
+mod reasons;
+mod release_0_3;
 
 use std::collections::BTreeMap;
 

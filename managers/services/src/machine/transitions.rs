@@ -15,27 +15,12 @@ use crate::placement::{self, Host, Rank, Refusal};
 /// Reason for stopping a service that was removed from the configuration.
 const GONE: &str = "it is not in the configuration any more";
 
-/// Maximum number of steps per service at once, higher than any service needs.
-const MAX_STEPS: usize = 8;
+/// Reason for starting such a service if it returns.
+const CONFIGURED: &str = "it was added to the configuration again";
 
 impl Services {
-    pub(super) fn settle(&mut self) {
-        let names: Vec<String> = self.services.keys().cloned().collect();
-        // Instances of clones advance first, because their phases decide where other services run.
-        let (instances, others): (Vec<&String>, Vec<&String>) =
-            names.iter().partition(|name| self.policies.clone_of(name).is_some());
-        for _ in 0..MAX_STEPS * names.len() {
-            let mut moves = |all: &[&String]| all.iter().filter(|it| self.advance(it)).count() > 0;
-            if !moves(&instances) && !moves(&others) {
-                break;
-            }
-        }
-        self.choose_fencers();
-        names.iter().for_each(|name| self.answer(name));
-    }
-
     /// Advances a service by one step. Returns `false` if the service has to wait.
-    fn advance(&mut self, name: &str) -> bool {
+    pub(super) fn advance(&mut self, name: &str) -> bool {
         let Some(service) = self.services.get(name) else { return false };
         if service.frozen && !planted!(FrozenMoves) {
             return false;
@@ -88,6 +73,9 @@ impl Services {
         };
         service.goal = goal;
         self.enter(name, Phase::Idle, why);
+        if goal == Goal::Off {
+            self.set_start_reason(name, CONFIGURED);
+        }
         true
     }
 
@@ -104,7 +92,11 @@ impl Services {
             }
             // The service is stopped there as soon as a manager can do so.
             Some(_) => false,
-            None => self.services.remove(name).is_some(),
+            None => {
+                self.outages.remove(name);
+                self.start_reasons.remove(name);
+                self.services.remove(name).is_some()
+            }
         }
     }
 
@@ -159,6 +151,7 @@ impl Services {
             if tried && !looking {
                 self.services.entry(name.to_owned()).or_default().goal = Goal::Pause;
                 self.enter(name, Phase::Idle, NOT_STARTED);
+                self.set_start_reason(name, "it was tried again after a failed start");
             }
             return tried && !looking;
         };
@@ -173,7 +166,7 @@ impl Services {
         }
         (service.owner, service.holder, service.target) = (Some(node), Some(node), None);
         service.local_states.insert(node, LocalState::Remains);
-        let why = service.why.clone();
+        let why = self.start_reasons.remove(name).unwrap_or_else(|| service.why.clone());
         self.enter(name, Phase::Starting, &why);
         true
     }
@@ -245,26 +238,33 @@ impl Services {
         let stuck = |(id, state): (&u32, &LocalState)| {
             matches!(state, LocalState::Stuck(_)) && *id != owner && self.present.contains_key(id)
         };
-        let (goal, why) = if policy.is_none() && !planted!(RemovedStays) {
-            (Goal::Off, GONE.to_owned())
+        let node = self.policies.name(owner);
+        let (goal, why, later) = if policy.is_none() && !planted!(RemovedStays) {
+            (Goal::Off, GONE.to_owned(), Some(CONFIGURED.to_owned()))
         } else if starts && service.local_states.iter().any(stuck) {
-            (Goal::Run, "it was found elsewhere, and could not be stopped there".to_owned())
+            (Goal::Run, "it was found elsewhere, and could not be stopped there".to_owned(), None)
         } else if starts && self.verdict(name, owner) == Some(Refusal::Outside) {
-            (Goal::Run, "its failover domain has changed".to_owned())
+            (Goal::Run, "its failover domain has changed".to_owned(), None)
         } else if self.nodes.get(&owner).is_some_and(|node| node.leaving) {
-            (Goal::Run, format!("the manager of {} is being stopped", self.policies.name(owner)))
+            let later = format!("it was stopped with the manager of {node}");
+            (Goal::Run, format!("the manager of {node} is being stopped"), Some(later))
         } else if self.policies.is_standby(owner) {
-            (Goal::Run, format!("{} is in standby", self.policies.name(owner)))
+            let later = format!("it was stopped for the standby of {node}");
+            (Goal::Run, format!("{node} is in standby"), Some(later))
         } else if let Some(needed) = self.lacks(name)
             && (starts || policy.is_some_and(|policy| policy.depend_hard))
             && !self.is_sought(needed)
         {
-            (Goal::Run, format!("{needed} does not run, which it needs"))
+            let later = format!("it had waited for {needed}");
+            (Goal::Run, format!("{needed} does not run, which it needs"), Some(later))
         } else {
             return !starts && self.leaves_forbidden(name, owner) || self.goes_back(name, owner);
         };
         self.services.entry(name.to_owned()).or_default().goal = goal;
         self.enter(name, Phase::Stopping, &why);
+        if let Some(later) = later {
+            self.set_start_reason(name, &later);
+        }
         true
     }
 
@@ -284,8 +284,7 @@ impl Services {
     /// prefers that node.
     fn goes_back(&mut self, name: &str, owner: u32) -> bool {
         let service = &self.services[name];
-        let looked = |(id, node): (&u32, &super::Node)| !node.here || service.looked.contains(id);
-        if !service.returns || !self.nodes.iter().all(looked) {
+        if !service.returns || !self.is_probed(service) {
             return false;
         }
         let domain =
@@ -308,6 +307,11 @@ impl Services {
         let why = format!("it goes back to {}, as its domain asks", self.policies.name(better));
         self.enter(name, Phase::Stopping, &why);
         true
+    }
+
+    /// Whether all managers that have arrived have probed the service.
+    pub(super) fn is_probed(&self, service: &super::Service) -> bool {
+        self.nodes.iter().all(|(id, node)| !node.here || service.looked.contains(id))
     }
 
     /// Whether the service can start on `node` as soon as it has stopped on its owner.
@@ -356,31 +360,28 @@ impl Services {
     /// Ranks all nodes for a service, or gives the reason why a node is excluded.
     pub(super) fn judge(&self, name: &str) -> Vec<(u32, Result<Rank, Refusal>)> {
         let Some(service) = self.services.get(name) else { return Vec::new() };
-        let rivals = self.policies.rivals(name);
+        let rivals = self.rivals(name);
         let host = |&id: &u32| {
-            let others = || {
-                let there = |(other, it): &(&String, &super::Service)| {
-                    it.owner == Some(id) || it.target == Some(id) && self.keeps_place(other)
-                };
-                self.services.iter().filter(|(other, _)| *other != name).filter(there)
+            let is_there = |(other, it, _): &&(&str, &super::Service, Refusal)| {
+                it.owner == Some(id) || it.target == Some(id) && self.keeps_place(other)
             };
             // A service that was not looked for on the node yet may be found running there, and one
             // that was found there is about to be adopted.
-            let hidden = |(other, it): &(&String, &super::Service)| {
+            let is_hidden = |(_, it, _): &(&str, &super::Service, Refusal)| {
                 let sought =
                     it.phase == Phase::New || (it.phase, it.goal) == (Phase::Idle, Goal::Run);
                 let runs =
                     !it.looked.contains(&id) || it.local_states.get(&id) == Some(&LocalState::Runs);
-                *other != name && sought && runs && rivals.conflict(other).is_some()
+                sought && runs
             };
-            let hides = || self.rules >= RULES_1 && self.services.iter().any(|it| hidden(&it));
+            let hides = || self.rules >= RULES_1 && rivals.iter().any(is_hidden);
             let looking = || hides().then_some(Refusal::Looking);
             Host {
                 id,
                 refuses: self.refusal(id, name, service).or_else(looking),
-                services: others().count(),
-                conflict: others().find_map(|(other, _)| rivals.conflict(other)),
-                excluded: self.policies.excluded(name, id),
+                services: self.load(name, id),
+                conflict: rivals.iter().find(is_there).map(|(_, _, refusal)| refusal.clone()),
+                excluded: self.index().constraints.excluded(&self.policies, name, id),
                 avoided: service.avoid == Some(id),
             }
         };
@@ -391,7 +392,7 @@ impl Services {
 
     /// Whether the node that was chosen for a service is reserved, for example during a restart. A
     /// service that waits for another one may start later, or elsewhere.
-    fn keeps_place(&self, name: &str) -> bool {
+    pub(super) fn keeps_place(&self, name: &str) -> bool {
         let is_idle = self.services.get(name).is_some_and(|it| it.phase == Phase::Idle);
         self.rules < RULES_1 || !is_idle || self.lacks(name).is_none()
     }
@@ -425,7 +426,7 @@ impl Services {
     }
 
     /// Replies to the pending requests for a service whose results are final.
-    fn answer(&mut self, name: &str) {
+    pub(super) fn answer(&mut self, name: &str) {
         let Some(service) = self.services.get(name).filter(|it| !it.waiters.is_empty()) else {
             return;
         };

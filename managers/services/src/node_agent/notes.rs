@@ -7,7 +7,7 @@ use std::time::Duration;
 use common::planted;
 
 use super::{NodeAgent, START_BACKOFF, Work};
-use crate::machine::{CheckReport, Command, Job, Services, shorten};
+use crate::machine::{CheckReport, Command, Job, Phase, Services, shorten};
 
 impl NodeAgent {
     /// Reports health checks without a result that the replicated state does not contain yet.
@@ -29,6 +29,26 @@ impl NodeAgent {
             (!is_known).then_some(command)
         };
         self.unanswered.iter().filter_map(news).collect()
+    }
+
+    /// Ends the backoff of services whose definition has changed, once for each change. Every node
+    /// does that: the others may try before this one has read the new definition.
+    pub(super) fn retries(&mut self, services: &Services) -> Vec<Command> {
+        if services.policies().version < self.policies.version {
+            return Vec::new();
+        }
+        let mut commands = Vec::new();
+        self.redefined.retain(|name, ended| {
+            let Some(generation) = services.rests(name) else {
+                let phase = services.services().get(name).map(|service| service.phase);
+                return ended.is_none() && phase.is_some_and(|phase| phase != Phase::Started);
+            };
+            let is_due = *ended.get_or_insert(generation) == generation;
+            let service = name.clone();
+            commands.extend(is_due.then_some(Command::Again { service, generation, at: 0 }));
+            is_due
+        });
+        commands
     }
 
     /// Ends the backoff of services that failed to start on every node.

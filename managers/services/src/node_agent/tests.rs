@@ -112,3 +112,21 @@ fn a_manager_ends_after_its_last_report_was_received() {
     node.step(Standing::Acting, Input::Nothing);
     assert!(node.node_agent.is_done(&node.services, Standing::Acting));
 }
+
+#[test]
+fn a_service_in_backoff_is_tried_at_once_when_its_definition_changes() {
+    let mut node = running(Recovery::Restart);
+    let fail = |node: &mut Node, outcome| {
+        assert_eq!(node.ended(Standing::Acting, outcome), [Job::Stop]);
+        node.ended(Standing::Acting, Outcome::Stopped)
+    };
+    let typo = || Outcome::NotStarted("there is no unit ngnix".to_owned());
+    assert_eq!(fail(&mut node, Outcome::Broken("it has stopped".to_owned())), [Job::Start]);
+    // The definition changes while a start with the old one runs.
+    node.node_agent.set_redefined([WWW.to_owned()]);
+    assert_eq!(fail(&mut node, typo()), [Job::Start]);
+    assert_eq!(fail(&mut node, typo()), [], "a change causes one attempt");
+    node.node_agent.set_redefined([WWW.to_owned()]);
+    assert_eq!(node.step(Standing::Acting, Input::Nothing), [Job::Start]);
+    assert!(!node.services.summary(WWW, &[1], true).contains("ngnix"));
+}

@@ -89,6 +89,11 @@ impl Jobs {
         }
     }
 
+    /// Definitions from the current configuration.
+    pub(super) const fn definitions(&self) -> &BTreeMap<String, Arc<Service>> {
+        &self.services
+    }
+
     /// Starts or ends the maintenance mode.
     pub(super) fn maintain(&self, on: bool) {
         self.maintenance.store(on, Ordering::Relaxed);

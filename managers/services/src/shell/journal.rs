@@ -1,11 +1,12 @@
 //! Log of `rgmanager`: each state change of a service, with its reason.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use common::log::{self, LogFile};
 use tracing::info;
 
-use crate::machine::{Event, Services};
+use crate::machine::{Event, Service, Services};
 
 /// The log of this daemon.
 #[derive(Clone, Debug)]
@@ -35,15 +36,43 @@ impl Journal {
 
     /// Logs the events after number `last`, except those from before the start of this manager.
     /// Returns the number of the newest event.
-    pub(super) fn log_events(&self, services: &Services, last: u64, since: u64) -> u64 {
-        let newest = services.events().back().map_or(0, |event| event.number);
+    pub(super) fn log_events(
+        &self,
+        before: &Services,
+        after: &Services,
+        last: u64,
+        since: u64,
+    ) -> u64 {
+        let newest = after.events().back().map_or(0, |event| event.number);
         // After a state transfer from another replica, its event numbers apply.
         let last = if newest < last { 0 } else { last };
-        for event in services.events().iter().filter(|it| it.number > last && it.at >= since) {
-            info!(service = event.service, node = event.node, "{}", text(services, event));
+        let stored = after.events().iter().filter(|event| event.number > last);
+        for event in dropped(before, after, last).iter().chain(stored).filter(|it| it.at >= since) {
+            info!(service = event.service, node = event.node, "{}", text(after, event));
         }
         newest
     }
+}
+
+/// The state stores a limited number of events. If it has dropped some after number `last`, returns
+/// the last change of each changed service that has no stored event.
+fn dropped(before: &Services, after: &Services, last: u64) -> Vec<Event> {
+    if after.events().front().is_none_or(|first| first.number <= last + 1) {
+        return Vec::new();
+    }
+    let stored: BTreeSet<&String> = after.events().iter().map(|event| &event.service).collect();
+    let event = |(name, service): (&String, &Service)| {
+        let generation = before.services().get(name).map_or(0, |service| service.generation);
+        (generation != service.generation && !stored.contains(name)).then(|| Event {
+            number: 0,
+            at: service.since,
+            service: name.clone(),
+            state: service.state().0.to_owned(),
+            node: service.owner.or(service.last_owner),
+            why: service.why.clone(),
+        })
+    };
+    after.services().iter().filter_map(event).collect()
 }
 
 /// Formats an event as a log line: `service:www started on iscsi1: it starts by itself`.

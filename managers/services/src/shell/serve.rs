@@ -27,6 +27,8 @@ impl std::error::Error for ClusterDown {}
 /// The cluster daemon is not running, or another `rgmanager` is running. [`ClusterDown`] if the
 /// daemon has exited.
 pub async fn serve() -> Result<(), Box<dyn std::error::Error>> {
+    // Each running agent needs two descriptors, and all services are probed at the same time.
+    common::descriptors::raise_limit();
     let paths = HostPaths::of_process();
     let mut requests = common::control::listen(paths.run_dir.join(control::SOCKET)).await?;
     let (to, mut signals) = mpsc::channel(4);

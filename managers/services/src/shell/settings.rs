@@ -81,6 +81,22 @@ impl Settings {
     }
 }
 
+impl Settings {
+    /// Names of the services whose resources, attributes or failover domain have changed.
+    pub(super) fn redefined(
+        &self,
+        policies: &ClusterPolicy,
+        services: &BTreeMap<String, Arc<Service>>,
+    ) -> Vec<String> {
+        let differs = |(name, old): &(&String, &Arc<Service>)| {
+            let domain = old.policy.domain.as_deref().unwrap_or_default().to_lowercase();
+            self.services.get(*name).is_some_and(|new| new != *old)
+                || self.policies.domains.get(&domain) != policies.domains.get(&domain)
+        };
+        services.iter().filter(differs).map(|(name, _)| name.clone()).collect()
+    }
+}
+
 fn clones(plan: &Plan) -> BTreeMap<String, ClonePolicy> {
     let clone = |service: &Service| {
         let primary = plan.services.iter().find(|it| it.promotes() == Some(&service.name));
@@ -93,9 +109,10 @@ fn clones(plan: &Plan) -> BTreeMap<String, ClonePolicy> {
 /// The resources of all services on node `me`. The instances of other nodes have none here: their
 /// probes would find the instance of this node.
 fn definitions(plan: &Plan, policies: &ClusterPolicy, me: u32) -> BTreeMap<String, Arc<Service>> {
+    let by_name = plan.services_by_name();
     let definition = |name: String| {
         let clone = policies.clone_of(&name);
-        let mut service = plan.service(clone.unwrap_or(&name))?.clone();
+        let mut service = (*by_name.get(clone.unwrap_or(&name))?).clone();
         if clone.is_some() && policies.node_of(&name) != Some(me) {
             service.root.children.clear();
         }

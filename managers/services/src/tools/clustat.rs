@@ -8,6 +8,7 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use client::{Connection, Status};
+use common::terminal::Printable;
 use fence::tools::HostPaths;
 use lexopt::prelude::*;
 
@@ -67,6 +68,7 @@ pub fn run(
     out: &mut dyn Write,
     err: &mut dyn Write,
 ) -> u8 {
+    let err = &mut Printable(err);
     let options = match parse(arguments) {
         Ok(options) => options,
         Err((text, complaint)) => {
@@ -199,7 +201,7 @@ fn once(
     } else if options.xml {
         write!(out, "{}", xml::write(options, sight))?;
     } else {
-        write!(out, "{}", show::table(options, sight))?;
+        write!(Printable(out), "{}", show::table(options, sight))?;
         for hint in show::hints(sight).iter().filter(|_| !options.long) {
             writeln!(err, "clustat: {hint}")?;
         }

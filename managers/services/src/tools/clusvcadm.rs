@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::io::{self, Write};
 use std::time::Duration;
 
+use common::terminal::Printable;
 use fence::tools::HostPaths;
 use lexopt::prelude::*;
 
@@ -95,7 +96,7 @@ pub fn run(
     out: &mut dyn Write,
     err: &mut dyn Write,
 ) -> u8 {
-    let mut quiet = io::sink();
+    let (mut quiet, out, err) = (io::sink(), &mut Printable(out), &mut Printable(err));
     let done = parse(arguments).and_then(|options| {
         let out: &mut dyn Write = if options.quiet { &mut quiet } else { &mut *out };
         Ok(execute(&options, paths, out, err)?)

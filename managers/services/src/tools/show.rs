@@ -97,7 +97,7 @@ pub(super) fn is_standby(sight: &ClusterView, id: u32) -> bool {
 fn short(text: &mut String, view: &View, names: &[&String], columns: usize) {
     let width = columns.saturating_sub(20) / 2;
     let mut row = |name: &str, owner: &str, state: &str| {
-        let cut = |it: &str| it.chars().take(width).collect::<String>();
+        let cut = |it: &str| text::printable(it).chars().take(width).collect::<String>();
         let state: String = state.chars().take(14).collect();
         let _ = writeln!(text, " {:<width$} {:<width$} {state:<14}", cut(name), cut(owner));
     };
@@ -116,6 +116,7 @@ fn long(text: &mut String, view: &View, names: &[&String]) {
         let service = &services.services()[*name];
         let (shown, explained) = (view.condition(name), view.explain(name));
         let (state, number) = (shown.state, shown.number);
+        let _ = writeln!(text, "Service Name      : {}", text::printable(name));
         let mut line = |what: &str, value: &str| {
             if !value.is_empty() {
                 let _ = writeln!(text, "  {what:<15} : {}", value.replace('\n', "; "));
@@ -135,8 +136,6 @@ fn long(text: &mut String, view: &View, names: &[&String]) {
             line("Not On", &if why.is_empty() { String::new() } else { format!("{node}: {why}") });
         }
         line("To Go On", &explained.next);
-        let at = text.rfind("  Current State").unwrap_or(0);
-        text.insert_str(at, &format!("Service Name      : {name}\n"));
         text.push('\n');
     }
 }

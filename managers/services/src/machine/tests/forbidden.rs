@@ -122,3 +122,30 @@ fn the_others_leave_an_exclusive_service_that_cannot_move() {
     assert_eq!(runs_on(&services, WWW), Some(1));
     assert_eq!(services.services()[DB].phase, Phase::Stopping);
 }
+
+#[test]
+fn a_service_makes_room_when_its_new_rival_has_started() {
+    const NEW: &str = "service:new";
+    let mut services = running();
+    services.on_rules(1);
+    let mut policies = services.policies().clone();
+    let members = BTreeMap::from([(1, 0)]);
+    policies
+        .domains
+        .insert("one".into(), Domain { restricted: true, members, ..Domain::default() });
+    policies
+        .services
+        .insert(NEW.into(), Policy { domain: Some("one".into()), ..Policy::default() });
+    services.on_command(1, Command::Configure(Box::new(policies.clone()), 3));
+    let finish = |services: &mut Services, id, result| {
+        let generation = services.services()[NEW].generation;
+        let done = Done { service: NEW.to_owned(), generation, result, at: 4 };
+        services.on_command(id, Command::Done(done));
+    };
+    (1..=2).for_each(|id| finish(&mut services, id, Outcome::Absent));
+    policies.services.get_mut(WWW).unwrap().apart_from.insert(NEW.to_owned());
+    services.on_command(1, Command::Configure(Box::new(policies), 5));
+    assert_eq!(job(&services, 1), Some(Job::Watch));
+    finish(&mut services, 1, Outcome::Started);
+    assert_eq!((job(&services, 1), services.services()[WWW].target), (Some(Job::Stop), Some(2)));
+}
