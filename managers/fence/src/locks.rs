@@ -16,14 +16,18 @@
 //! | [`agent`] | requests of one node, and its commands to the table |
 //! | [`control`] | protocol between `fenced` and `cluster-lock` |
 //! | `record` | files that show which commands still run after a restart of `fenced` |
+//! | `cgroup` | the control group of a command |
+//! | `processes` | finds and signals all processes of a command |
 //! | `service` | the part of `fenced` with the socket, files and timers |
 
 pub mod agent;
+pub(crate) mod cgroup;
 pub mod control;
+pub(crate) mod processes;
 pub(crate) mod record;
 mod service;
 #[cfg(test)]
 mod simulation;
 pub mod table;
 
-pub(crate) use self::service::{KILL_DELAY, Locks};
+pub(crate) use self::service::{KILL_DELAY, Locks, MAX_COMMAND_LEN};

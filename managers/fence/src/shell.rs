@@ -20,6 +20,7 @@ mod settings;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use client::tasks::Daemon;
@@ -34,6 +35,7 @@ use self::checks::Checks;
 use self::control::{Answer, View};
 use self::journal::{Journal, Target};
 use self::overrides::Overrides;
+pub(crate) use self::serve::RESERVE;
 pub use self::serve::serve;
 pub use self::settings::{Options, Settings};
 use crate::domain::{Command, Domain, Report, Seen, Shooting};
@@ -52,6 +54,8 @@ pub(crate) struct Setup {
     pub(crate) paths: HostPaths,
     pub(crate) options: Options,
     pub(crate) watchdog: Arc<Watchdog>,
+    /// Set if `fenced` has ended for an announced restart.
+    pub(crate) restarts: Arc<AtomicBool>,
 }
 
 /// A running `fenced`.
@@ -86,6 +90,8 @@ pub struct Fenced {
     locks: Locks,
     /// The watchdog of this host, if the cluster uses watchdogs.
     watchdog: Arc<Watchdog>,
+    /// See [`Setup::restarts`].
+    restarts: Arc<AtomicBool>,
     began: Instant,
     /// The other nodes have proof that this node was stopped.
     fallen: bool,
@@ -169,7 +175,7 @@ impl Fenced {
     /// # Errors
     /// The cluster daemon is not running, or has no configuration.
     pub(crate) async fn start(setup: &Setup) -> Result<Self, Error> {
-        let Setup { paths, options, watchdog } = setup.clone();
+        let Setup { paths, options, watchdog, restarts } = setup.clone();
         let daemon = Daemon::open(&paths.socket, "fenced").await?;
         daemon.ask(client::Connection::watch_and_object).await?;
         let status = daemon.ask(client::Connection::status).await?;
@@ -202,6 +208,7 @@ impl Fenced {
             views,
             locks,
             watchdog,
+            restarts,
             began: Instant::now(),
             fallen: false,
             alone: false,
@@ -233,11 +240,18 @@ impl Fenced {
                     }
                 }
                 Event::Finished(finished) => self.finished(finished).await,
-                Event::Request(request) => self.handle(request).await,
+                Event::Request(request) => {
+                    self.handle(request).await;
+                    // A stream of requests keeps the timer from expiring.
+                    if self.deadline().is_some_and(|at| at <= self.began.elapsed()) {
+                        self.step(Input::Nothing);
+                    }
+                }
                 Event::Overridden(name) => self.overridden(&name),
                 Event::LocksEnded => self.leave(),
                 Event::Time => self.step(Input::Nothing),
                 Event::Stop => {
+                    self.restarts.store(self.is_restarting(), Ordering::Relaxed);
                     self.part = None;
                     self.show().await;
                     return End::Stopped;
@@ -253,13 +267,16 @@ impl Fenced {
         }
     }
 
+    fn deadline(&self) -> Option<Duration> {
+        self.part.as_ref().and_then(|part| part.node_agent.deadline())
+    }
+
     async fn next(
         &mut self,
         requests: &mut mpsc::Receiver<control::PendingRequest>,
         stop: &mut mpsc::Receiver<()>,
     ) -> Event {
-        let deadline = self.part.as_ref().and_then(|part| part.node_agent.deadline());
-        let until = deadline.unwrap_or(Duration::MAX).min(self.check_at);
+        let until = self.deadline().unwrap_or(Duration::MAX).min(self.check_at);
         let until = until.saturating_sub(self.began.elapsed()).min(Duration::from_secs(3600));
         let state = async {
             match &mut self.part {
@@ -377,12 +394,9 @@ impl Fenced {
         if view {
             self.update_members().await?;
         }
+        self.answer_restart();
         let Some(part) = &mut self.part else { return Ok(()) };
-        let me = part.state.shared.nodes().get(&self.me);
-        let joined = me.is_some_and(|node| node.joined);
-        if me.is_some_and(|node| node.restart_grace > 0) {
-            part.restarting.drain(..).for_each(|tool| drop(tool.send(Answer::Done)));
-        }
+        let joined = part.state.shared.nodes().get(&self.me).is_some_and(|node| node.joined);
         if part.leaving && !joined {
             part.left.drain(..).for_each(|left| drop(left.send(Answer::Done)));
             self.part = None;

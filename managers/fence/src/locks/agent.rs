@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use common::planted;
 
-use super::table::{Command, Report, Request, Table};
+use super::table::{Command, Entry, Report, Request, Table};
 use crate::domain::Domain;
 
 /// Resend interval for commands that have had no effect yet.
@@ -33,7 +33,10 @@ pub struct Agent {
     /// Highest number that this node has seen or had stored.
     number: u64,
     local: BTreeMap<String, Local>,
-    sent: Vec<(Command, Duration)>,
+    /// Number of requests so far.
+    arrivals: u64,
+    /// Commands without an effect yet, and the time of their last transmission.
+    sent: BTreeMap<Command, Duration>,
     /// Daemons that take part, and the time of their last change.
     daemons: BTreeMap<u32, u32>,
     settled: Duration,
@@ -43,6 +46,8 @@ pub struct Agent {
 #[derive(Debug)]
 struct Local {
     request: Request,
+    /// Position in the order of arrival on this node.
+    arrival: u64,
     /// Number of the grant; 0 before.
     number: u64,
     /// Why the command has to end.
@@ -83,7 +88,8 @@ impl Agent {
             instance,
             number,
             local: BTreeMap::new(),
-            sent: Vec::new(),
+            arrivals: 0,
+            sent: BTreeMap::new(),
             daemons: BTreeMap::new(),
             settled: Duration::ZERO,
         }
@@ -92,13 +98,15 @@ impl Agent {
     /// Adds a request, unless there is one with the same id.
     pub fn request(&mut self, request: Request) {
         let id = request.id.clone();
-        self.local.entry(id).or_insert(Local { request, number: 0, lost: None });
+        self.arrivals += 1;
+        let arrival = self.arrivals;
+        self.local.entry(id).or_insert(Local { request, arrival, number: 0, lost: None });
     }
 
     /// Adds a command that was started under an earlier agent and still runs.
     pub fn adopt(&mut self, request: Request, number: u64) {
         let id = request.id.clone();
-        self.local.insert(id, Local { request, number, lost: None });
+        self.local.insert(id, Local { request, arrival: 0, number, lost: None });
     }
 
     /// Removes a request. Nothing of its command may run any more.
@@ -109,6 +117,21 @@ impl Agent {
     /// Ids and numbers of all requests. The number is 0 before the grant.
     pub fn requests(&self) -> impl Iterator<Item = (&Request, u64)> {
         self.local.values().map(|local| (&local.request, local.number))
+    }
+
+    /// Whether this node has a request with this id.
+    pub(super) fn contains(&self, id: &str) -> bool {
+        self.local.contains_key(id)
+    }
+
+    /// Number of requests.
+    pub(super) fn count(&self) -> usize {
+        self.local.len()
+    }
+
+    /// Ids of the requests whose commands have to end.
+    pub(super) fn lost(&self) -> impl Iterator<Item = &String> {
+        self.local.iter().filter(|(_, local)| local.lost.is_some()).map(|(id, _)| id)
     }
 
     /// Requests all commands of this node to end.
@@ -135,12 +158,22 @@ impl Agent {
     /// Returns the state of a request; `None` if it is unknown.
     #[must_use]
     pub fn status(&self, id: &str, table: &Table) -> Option<Status> {
+        self.status_with(id, table, table.entry(self.me, id))
+    }
+
+    /// Like [`Agent::status`], if the entry of the request in the table is known.
+    pub(super) fn status_with(
+        &self,
+        id: &str,
+        table: &Table,
+        entry: Option<&Entry>,
+    ) -> Option<Status> {
         let local = self.local.get(id)?;
         if let Some(why) = &local.lost {
             return Some(Status::Lost(why.clone()));
         }
         let reported = table.has_report(self.me, self.instance);
-        Some(match table.entry(self.me, id).filter(|_| reported) {
+        Some(match entry.filter(|_| reported) {
             None => Status::Pending,
             Some(entry) if entry.number == 0 => Status::Queued,
             Some(entry) => Status::Held(entry.number),
@@ -163,10 +196,12 @@ impl Agent {
         self.number = self.number.max(cluster.table.number());
         let wanted = self.wanted(now, cluster);
         let recent = |at: Duration| at + RESEND_INTERVAL > now || planted!(RequestSentOnce);
-        self.sent.retain(|(command, at)| recent(*at) && wanted.contains(command));
-        let is_new = |command: &Command| !self.sent.iter().any(|(sent, _)| sent == command);
-        let new: Vec<Command> = wanted.into_iter().filter(is_new).collect();
-        self.sent.extend(new.iter().map(|command| (command.clone(), now)));
+        let (before, mut new) = (std::mem::take(&mut self.sent), Vec::new());
+        for command in wanted {
+            let at = before.get(&command).copied().filter(|at| recent(*at));
+            new.extend(at.is_none().then(|| command.clone()));
+            self.sent.insert(command, at.unwrap_or(now));
+        }
         new
     }
 
@@ -174,7 +209,7 @@ impl Agent {
     #[must_use]
     pub fn deadline(&self, now: Duration) -> Option<Duration> {
         let settled = Some(self.settled).filter(|at| *at > now);
-        self.sent.iter().map(|(_, at)| *at + RESEND_INTERVAL).chain(settled).min()
+        self.sent.values().map(|at| *at + RESEND_INTERVAL).chain(settled).min()
     }
 
     fn wanted(
@@ -227,6 +262,7 @@ impl Agent {
                 None => wanted.push(Command::Release { id: entry.request.id.clone() }),
             }
         }
+        let mut new = BTreeMap::new();
         for (id, local) in &mut self.local {
             if listed.contains(&**id) {
                 continue;
@@ -234,9 +270,10 @@ impl Agent {
             if local.number > 0 {
                 local.lost.get_or_insert_with(|| GIVEN_AWAY.to_owned());
             } else if local.lost.is_none() {
-                wanted.push(Command::Request(local.request.clone()));
+                new.insert(local.arrival, Command::Request(local.request.clone()));
             }
         }
+        wanted.extend(new.into_values());
     }
 }
 

@@ -3,8 +3,12 @@
 //!
 //! `cluster-lock` creates a file for each request and locks it with `flock(2)`. Its command
 //! inherits the lock, so the kernel releases it when the last process of the command ends. Programs
-//! such as `sudo` close inherited files, so the process group of the command counts as well. The
-//! files are in the run directory, which is empty after a boot.
+//! such as `sudo` close inherited files, so the cgroup of the command counts as well, or its
+//! process group if it has no cgroup. The files are in the run directory, which is empty after a
+//! boot.
+//!
+//! The first line of a file is the grant as JSON. `cgroup PATH` and the number of the process group
+//! may follow.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
@@ -13,18 +17,32 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::{Errno, FdFlags, fcntl_setfd};
-use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
+use rustix::process::{Pid, getpid, test_kill_process_group};
 
+use super::cgroup::Cgroup;
 use super::table::Request;
+
+/// Directory of the records in the run directory.
+pub(super) const DIRECTORY: &str = "locks";
 
 /// File in the state directory with the highest grant number that this node has seen.
 const NUMBER_FILE: &str = "lock-number";
+
+/// The groups that contain the processes of a command.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Scope {
+    pub(crate) cgroup: Option<Cgroup>,
+    /// Process group. A command on a terminal has none of its own.
+    pub(crate) group: Option<Pid>,
+}
 
 /// Record of this process, and later of its command.
 #[derive(Debug)]
 pub(crate) struct Record {
     file: File,
     path: PathBuf,
+    pub(crate) id: String,
+    pub(crate) scope: Scope,
 }
 
 impl Record {
@@ -36,7 +54,7 @@ impl Record {
         }
         let file = File::options().create_new(true).append(true).open(&path)?;
         flock(&file, FlockOperation::NonBlockingLockExclusive)?;
-        Ok(Self { file, path })
+        Ok(Self { file, path, id: id.to_owned(), scope: Scope::default() })
     }
 
     /// Lets the programs that this process starts inherit the lock.
@@ -44,8 +62,23 @@ impl Record {
         Ok(fcntl_setfd(&self.file, FdFlags::empty())?)
     }
 
+    /// Creates the cgroup of the command below `parent`, and moves this process into it.
+    pub(crate) fn enter_cgroup(&mut self, parent: &Cgroup) -> io::Result<()> {
+        let cgroup = parent.create(&self.id)?;
+        cgroup.add(getpid()).inspect_err(|_| cgroup.remove())?;
+        let line = format!("cgroup {}\n", cgroup.0.display());
+        if let Err(why) = self.file.write_all(line.as_bytes()) {
+            parent.add(getpid())?;
+            cgroup.remove();
+            return Err(why);
+        }
+        self.scope.cgroup = Some(cgroup);
+        Ok(())
+    }
+
     /// Adds the process group of the command.
     pub(crate) fn add_group(&mut self, group: u32) -> io::Result<()> {
+        self.scope.group = i32::try_from(group).ok().and_then(Pid::from_raw);
         writeln!(self.file, "{group}")
     }
 
@@ -57,7 +90,7 @@ impl Record {
 }
 
 fn path(run_dir: &Path, id: &str) -> PathBuf {
-    run_dir.join("locks").join(id)
+    run_dir.join(DIRECTORY).join(id)
 }
 
 /// Whether an id is a plain file name.
@@ -73,38 +106,40 @@ pub(crate) fn grant(run_dir: &Path, request: &Request, number: u64) -> io::Resul
     File::options().append(true).open(path(run_dir, &request.id))?.write_all(&line)
 }
 
-/// Whether the `cluster-lock` of a request or a process of its command still runs.
+/// Whether the `cluster-lock` of a request or a process of its command may still run. An error is
+/// no proof of their end.
 pub(crate) fn is_running(run_dir: &Path, id: &str) -> bool {
-    let path = path(run_dir, id);
-    let Ok(file) = File::open(&path) else { return false };
+    let file = match File::open(path(run_dir, id)) {
+        Ok(file) => file,
+        Err(why) => return why.kind() != io::ErrorKind::NotFound,
+    };
     if flock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
         return true;
     }
-    group(&path).is_some_and(|group| test_kill_process_group(group) != Err(Errno::SRCH))
-}
-
-/// Process group of the command, if it was started.
-fn group(path: &Path) -> Option<Pid> {
-    let text = fs::read_to_string(path).unwrap_or_default();
-    text.lines().rev().find_map(|line| Pid::from_raw(line.parse().ok()?))
-}
-
-/// Sends a signal to the process group of a command whose `cluster-lock` is gone.
-pub(crate) fn signal(run_dir: &Path, id: &str, signal: Signal) {
-    let path = path(run_dir, id);
-    let Ok(file) = File::open(&path) else { return };
-    if flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok() {
-        // Another program may have got the number of the group.
-        return;
-    }
-    if let Some(group) = group(&path) {
-        // Fails if the group has just ended.
-        let _ = kill_process_group(group, signal);
+    match io::read_to_string(&file).map(|text| parse_scope(&text)) {
+        Ok(Scope { cgroup: Some(cgroup), .. }) => cgroup.is_populated(),
+        Ok(Scope { group, .. }) => {
+            group.is_some_and(|it| test_kill_process_group(it) != Err(Errno::SRCH))
+        }
+        Err(_) => true,
     }
 }
 
-/// Removes the record of a request whose command has ended.
+/// The groups of a command. There are none before it has started.
+pub(crate) fn scope(run_dir: &Path, id: &str) -> Scope {
+    parse_scope(&fs::read_to_string(path(run_dir, id)).unwrap_or_default())
+}
+
+fn parse_scope(text: &str) -> Scope {
+    Scope {
+        cgroup: text.lines().find_map(|line| Some(Cgroup(line.strip_prefix("cgroup ")?.into()))),
+        group: text.lines().rev().find_map(|line| Pid::from_raw(line.parse().ok()?)),
+    }
+}
+
+/// Removes the record and the cgroup of a request whose command has ended.
 pub(crate) fn remove(run_dir: &Path, id: &str) {
+    scope(run_dir, id).cgroup.iter().for_each(Cgroup::remove);
     // `cluster-lock` may have removed it.
     let _ = fs::remove_file(path(run_dir, id));
 }
@@ -112,7 +147,7 @@ pub(crate) fn remove(run_dir: &Path, id: &str) {
 /// Returns the commands that still run, and removes the records of all others.
 pub(crate) fn running(run_dir: &Path) -> Vec<(Request, u64)> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(run_dir.join("locks")).into_iter().flatten().flatten() {
+    for entry in fs::read_dir(run_dir.join(DIRECTORY)).into_iter().flatten().flatten() {
         let id = entry.file_name().to_string_lossy().into_owned();
         if !is_running(run_dir, &id) {
             remove(run_dir, &id);

@@ -14,13 +14,17 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::Error;
-use common::replica::{ReplicaHandle, Standing, State as Replicated};
+use common::control::listen_with_reserve;
+use common::replica::{ReplicaHandle, Shared, Standing, State as Replicated};
 use rustix::process::Signal;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use self::clients::Client;
+pub(crate) use self::clients::MAX_COMMAND_LEN;
 use self::disk::{Disk, Written};
-use super::agent::{Agent, Cluster, Status, is_stopped};
-use super::control::{Answer, Ask, PendingRequest, SOCKET, State};
+use super::agent::{Agent, Cluster, is_stopped};
+use super::control::{Answer, Ask, PendingRequest, SOCKET};
+use super::processes::Processes;
 use super::record;
 use super::table::Table;
 use crate::shell::control::View;
@@ -35,6 +39,13 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time between SIGTERM and SIGKILL.
 pub(crate) const KILL_DELAY: Duration = Duration::from_secs(5);
+
+/// Time after the loss of a lock at which this daemon kills a command whose `cluster-lock` has
+/// not done so, for example because it was suspended.
+const TAKEOVER_DELAY: Duration = KILL_DELAY.saturating_add(Duration::from_secs(2));
+
+/// Number of descriptors that requests for locks leave free for fence agents and other tools.
+const RESERVE: u64 = crate::shell::RESERVE + 64;
 
 /// Time for the other nodes to learn that the locks of a leaving node are free. After that, they
 /// find out from the fence domain.
@@ -55,7 +66,7 @@ impl Locks {
         domain: watch::Receiver<View>,
     ) -> Result<Self, Error> {
         let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id")?.trim().to_owned();
-        let requests = common::control::listen(paths.run_dir.join(SOCKET)).await?;
+        let requests = listen_with_reserve(paths.run_dir.join(SOCKET), RESERVE).await?;
         let (disk, written) = Disk::start(paths.run_dir.clone(), state_dir())?;
         let instance = u64::try_from(unix_time().as_nanos()).unwrap_or_default();
         let mut agent = Agent::new(me, boot, instance, record::stored_number(&state_dir()));
@@ -124,11 +135,13 @@ struct Service {
     replica: Option<ReplicaHandle<Table>>,
     state: Replicated<Table>,
     /// Connected `cluster-lock` processes, by the id of their request.
-    clients: BTreeMap<String, watch::Sender<State>>,
+    clients: BTreeMap<String, Client>,
     closed: (mpsc::UnboundedSender<String>, mpsc::UnboundedReceiver<String>),
     /// Requests without a `cluster-lock`, whose commands may still run.
     unattended: BTreeSet<String>,
-    /// When these requests got the first signal, because their lock was lost.
+    /// Requests that have just become unattended, and are checked in the next step.
+    unchecked: BTreeSet<String>,
+    /// When the locks of these requests were lost.
     ending: BTreeMap<String, Duration>,
     check_at: Duration,
     /// Requests whose grant is being written to disk, or was.
@@ -157,6 +170,7 @@ impl Service {
             clients: BTreeMap::new(),
             closed: mpsc::unbounded_channel(),
             unattended: BTreeSet::new(),
+            unchecked: BTreeSet::new(),
             ending: BTreeMap::new(),
             check_at: Duration::ZERO,
             submitted: BTreeSet::new(),
@@ -170,8 +184,10 @@ impl Service {
 
     /// Serves until `fenced` ends.
     async fn run(mut self, mut agent: Agent, mut inputs: Inputs, ended: mpsc::Sender<()>) {
+        // A step reads all requests, so it handles all events since the last one together.
+        let (mut step_at, mut earliest) = (Duration::ZERO, Duration::ZERO);
         loop {
-            let wait = self.deadline(&agent).saturating_sub(self.began.elapsed());
+            let wait = step_at.saturating_sub(self.began.elapsed());
             let state = async {
                 match &mut self.replica {
                     Some(replica) => replica.next().await,
@@ -180,20 +196,23 @@ impl Service {
             };
             tokio::select! {
                 state = state => match state {
-                    Some(state) => self.state = state,
+                    Some(state) => (self.state, earliest) = (state, Duration::ZERO),
                     // The cluster daemon has ended, and `fenced` is about to end.
                     None => self.stop(),
                 },
                 changed = inputs.domain.changed() => if changed.is_err() { return },
                 Ok(()) = inputs.names.changed() => {}
                 Some(request) = inputs.requests.recv() => {
-                    let domain = inputs.domain.borrow().clone();
-                    self.handle(&mut agent, &domain, request);
+                    self.handle(&mut agent, &inputs.domain.borrow(), request);
                 }
                 Some(()) = inputs.leaves.recv() => self.leaving = Some(self.began.elapsed()),
-                Some(id) = self.closed.1.recv() => self.disconnected(id),
+                Some(id) = self.closed.1.recv() => self.disconnected(&id),
                 Some(written) = inputs.written.recv() => self.written(&mut agent, written),
                 () = tokio::time::sleep(wait) => {}
+            }
+            if self.began.elapsed() < earliest {
+                step_at = earliest;
+                continue;
             }
             let domain = inputs.domain.borrow_and_update().clone();
             let names = inputs.names.borrow_and_update().clone();
@@ -204,6 +223,8 @@ impl Service {
                 // The queue is empty: the main loop has received the notification of the last time.
                 let _ = ended.try_send(());
             }
+            earliest = self.began.elapsed() + self.state.shared.snapshot_interval();
+            step_at = self.deadline(&agent);
         }
     }
 
@@ -235,7 +256,7 @@ impl Service {
 
     fn step(&mut self, agent: &mut Agent, domain: &View, names: &BTreeMap<u32, String>) {
         let now = self.began.elapsed();
-        self.check_unattended(agent, now);
+        self.check_commands(agent, now);
         if self.state.standing == Standing::Lost {
             agent.lose_held("the cluster has lost its quorum");
         }
@@ -255,24 +276,47 @@ impl Service {
                 self.disk.grant(request.clone(), number);
             }
         }
+        for id in agent.lost() {
+            self.ending.entry(id.clone()).or_insert(now);
+        }
         self.inform(agent, domain);
     }
 
     /// Ends requests whose `cluster-lock` is gone, when nothing of their command runs any more.
-    fn check_unattended(&mut self, agent: &mut Agent, now: Duration) {
-        if now < self.check_at || self.unattended.is_empty() {
-            return;
-        }
-        self.check_at = now + CHECK_INTERVAL;
-        for id in self.unattended.clone() {
-            if !record::is_running(&self.paths.run_dir, &id) {
+    fn check_commands(&mut self, agent: &mut Agent, now: Duration) {
+        let (is_due, unchecked) = (now >= self.check_at, std::mem::take(&mut self.unchecked));
+        let ids = if is_due { self.unattended.clone() } else { unchecked };
+        for id in ids {
+            if self.unattended.contains(&id) && !record::is_running(&self.paths.run_dir, &id) {
                 self.end(agent, &id);
-            } else if let Some(Status::Lost(_)) = agent.status(&id, &self.state.shared) {
-                let since = *self.ending.entry(id.clone()).or_insert(now);
-                let late = now >= since + KILL_DELAY;
-                let signal = if late { Signal::KILL } else { Signal::TERM };
-                record::signal(&self.paths.run_dir, &id, signal);
             }
+        }
+        if is_due {
+            self.check_at = now + CHECK_INTERVAL;
+            self.signal_lost(now);
+        }
+    }
+
+    /// Signals the commands that have lost their lock, unless their `cluster-lock` is doing so.
+    fn signal_lost(&self, now: Duration) {
+        let due = |(id, since): (&String, &Duration)| {
+            let signal = match self.unattended.contains(id) {
+                true if now < *since + KILL_DELAY => Signal::TERM,
+                false if now < *since + TAKEOVER_DELAY => return None,
+                true | false => Signal::KILL,
+            };
+            Some((id.clone(), signal))
+        };
+        let due: Vec<(String, Signal)> = self.ending.iter().filter_map(due).collect();
+        if !due.is_empty() {
+            let run_dir = self.paths.run_dir.clone();
+            // Reading `/proc` must not delay fencing.
+            drop(tokio::task::spawn_blocking(move || {
+                let processes = Processes::scan();
+                for (id, signal) in due {
+                    processes.signal(&id, &record::scope(&run_dir, &id), signal);
+                }
+            }));
         }
     }
 
@@ -297,7 +341,8 @@ impl Service {
     fn deadline(&self, agent: &Agent) -> Duration {
         let now = self.began.elapsed();
         let resend = agent.deadline(now).filter(|_| self.acts());
-        let check = (!self.unattended.is_empty()).then_some(self.check_at);
+        let check =
+            (!self.unattended.is_empty() || !self.ending.is_empty()).then_some(self.check_at);
         let leave = self.leaving.map(|since| since + LEAVE_TIMEOUT).filter(|at| *at > now);
         let join = self.replica.is_none().then_some(self.join_at).filter(|at| *at > now);
         let next = [resend, check, leave, join].into_iter().flatten().min();
@@ -325,13 +370,11 @@ impl Service {
     fn handle(&mut self, agent: &mut Agent, domain: &View, request: PendingRequest) {
         let PendingRequest { ask, trusted, answer } = request;
         let reply = match ask {
-            Ask::List => Answer::List(Box::new(self.list(domain))),
+            Ask::List => Answer::List(Box::new(self.list(domain, trusted))),
             _ if !trusted => Answer::Refused("only root may lock".to_owned()),
             Ask::Lock(request) => self.lock(agent, request),
             Ask::Unlock { id } => {
-                self.clients.remove(&id);
-                self.unattended.insert(id.clone());
-                self.check_at = Duration::ZERO;
+                self.detach(&id);
                 self.releasing.push((id, answer));
                 return;
             }

@@ -5,10 +5,17 @@
 //! request in milliseconds, so it increases even if all stored numbers are lost.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use common::planted;
 use common::replica::Shared;
 use serde::{Deserialize, Serialize};
+
+/// Time per request for which changes are collected: see [`Shared::snapshot_interval`].
+const BATCH_TIME: Duration = Duration::from_micros(50);
+
+/// Maximum time for which changes are collected.
+const MAX_BATCH_TIME: Duration = Duration::from_millis(200);
 
 /// State that all replicas share.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -41,7 +48,7 @@ pub struct Node {
 }
 
 /// A request for a lock.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Request {
     /// Identifies the request on its node.
@@ -66,7 +73,7 @@ pub struct Entry {
 }
 
 /// A command that all replicas apply at the same position of the total order.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Command {
     /// First command of each daemon: the commands that run on its node.
@@ -83,7 +90,7 @@ pub enum Command {
 }
 
 /// Commands on a node that hold locks.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
     /// Boot id of the kernel.
@@ -120,22 +127,30 @@ impl Shared for Table {
     }
 
     fn on_command(&mut self, from: u32, command: Command) {
+        let mut only = None;
         match command {
             Command::Report(report) => self.report(from, report),
             Command::Request(request) => {
-                let known = |entry: &Entry| (entry.node, &entry.request.id) == (from, &request.id);
+                only = Some(request.lock.clone());
                 let reported = self.nodes.get(&from).is_some_and(|node| node.reported);
-                if reported && !self.entries.iter().any(known) {
+                if reported && self.entry(from, &request.id).is_none() {
                     self.entries.push(Entry { node: from, request, number: 0 });
                 }
             }
             Command::Release { id } => {
-                self.entries.retain(|entry| (entry.node, &entry.request.id) != (from, &id));
+                let is_its = |entry: &Entry| entry.node == from && entry.request.id == id;
+                let position = self.entries.iter().position(is_its);
+                only = position.map(|position| self.entries.remove(position).request.lock);
             }
             Command::Stopped { node, boot } => self.stopped(node, &boot),
             Command::Nodes(names) => self.list(names),
         }
-        self.grant();
+        self.grant(only.as_deref());
+    }
+
+    fn snapshot_interval(&self) -> Duration {
+        let count = u32::try_from(self.entries.len()).unwrap_or(u32::MAX);
+        BATCH_TIME.saturating_mul(count).min(MAX_BATCH_TIME)
     }
 }
 
@@ -161,7 +176,7 @@ impl Table {
     /// The request with this id on a node.
     #[must_use]
     pub fn entry(&self, node: u32, id: &str) -> Option<&Entry> {
-        self.entries.iter().find(|entry| (entry.node, &*entry.request.id) == (node, id))
+        self.entries.iter().find(|entry| entry.node == node && entry.request.id == id)
     }
 
     /// Whether this daemon has reported the commands of its node.
@@ -247,18 +262,23 @@ impl Table {
     }
 
     /// Grants all requests that are first in their queue and compatible with the holders.
-    fn grant(&mut self) {
+    /// `only` is the lock whose queue has changed, if nothing else has.
+    fn grant(&mut self, only: Option<&str>) {
         let complete = self.listed && self.unproven().next().is_none();
         if !complete && !planted!(GrantsWithoutProof) {
             return;
         }
         // Locks that are held, and whether their holders are shared ones.
         let mut held: BTreeMap<&str, bool> = BTreeMap::new();
-        for Entry { request, .. } in self.entries.iter().filter(|entry| entry.number > 0) {
+        let is_changed =
+            |(_, entry): &(usize, &Entry)| only.is_none_or(|it| it == entry.request.lock);
+        let changed: Vec<(usize, &Entry)> =
+            self.entries.iter().enumerate().filter(is_changed).collect();
+        for (_, Entry { request, .. }) in changed.iter().filter(|(_, entry)| entry.number > 0) {
             held.insert(&request.lock, request.shared);
         }
         let (mut queued, mut granted) = (BTreeSet::new(), Vec::new());
-        for (index, Entry { request, number, .. }) in self.entries.iter().enumerate() {
+        for (index, Entry { request, number, .. }) in changed {
             let lock = &*request.lock;
             if *number > 0 || queued.contains(lock) {
                 continue;

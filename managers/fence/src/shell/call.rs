@@ -1,6 +1,8 @@
 //! Calls a fence agent, with a timeout derived from its metadata and attributes.
 
-use agents::{Call, Ended, Outcome, run};
+use std::time::Duration;
+
+use agents::{Call, Ended, Outcome, Output, is_secret, run};
 
 use crate::plan::{Agents, Device};
 
@@ -40,7 +42,35 @@ impl Called {
 
 /// Runs the agent of `device`. Without an `action`, the agent uses its default.
 pub async fn call(device: &Device, action: Option<&str>, agents: &Agents) -> Called {
+    // Agents read one line for each value. A device may lock the account after a wrong password.
+    let is_cut = |(name, value): &&(String, String)| {
+        is_secret(name) && value.trim_end().contains(['\n', '\r'])
+    };
+    if let Some((name, _)) = device.arguments.iter().find(is_cut) {
+        let why = format!("{name} contains a line break, which a fence agent cannot receive");
+        let (stdout, stderr, took) = (Output::new(0), Output::new(0), Duration::ZERO);
+        return Called(Outcome { ended: Ended::Impossible(why), stdout, stderr, took });
+    }
     let program = if device.agent.is_empty() { "none" } else { &device.agent };
     let input = device.input(action).into_bytes();
     Called(run(&Call { input, limit: agents.timeout(device), ..Call::new(program) }).await)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Agents, Device, call};
+
+    async fn output(password: &str) -> (bool, String) {
+        let arguments = vec![("passwd".to_owned(), password.to_owned())];
+        let device = Device { name: String::new(), agent: "cat".into(), arguments, action: None };
+        let called = call(&device, None, &Agents::default()).await;
+        (called.worked(), called.reason())
+    }
+
+    #[tokio::test]
+    async fn an_agent_gets_the_whole_password_or_does_not_run() {
+        assert_eq!(output("s3cret\n").await, (true, "passwd=(hidden)".to_owned()));
+        let why = "passwd contains a line break, which a fence agent cannot receive";
+        assert_eq!(output("s3\ncret").await, (false, why.to_owned()));
+    }
 }

@@ -60,7 +60,7 @@ impl Journal {
 
     fn keep(&self, text: &str) {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.extend(format!("{} {text}\n", unix_time()).as_bytes());
+        kept.extend(format!("{} {}\n", unix_time(), text::printable(text)).as_bytes());
         let surplus = kept.len().saturating_sub(DEBUG_BUFFER);
         kept.drain(..surplus);
     }
@@ -131,7 +131,8 @@ impl Journal {
                 let text = format!(
                     "{} may still run: it is tried again. If you have made sure that it is off: \
                      fence_tool confirm {}",
-                    record.name, record.name,
+                    record.name,
+                    text::quote(&record.name),
                 );
                 self.log_node(record.victim, &text);
             }

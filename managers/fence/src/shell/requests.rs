@@ -115,6 +115,8 @@ impl Fenced {
             Some(part) if part.acts() && part.state.shared.is_new() => {
                 part.node_agent.announce_restart(self.began.elapsed());
                 part.restarting.push(answer);
+                // Several units announce the same restart, and only the first changes the state.
+                self.answer_restart();
                 return self.step(Input::Nothing);
             }
             Some(part) if part.acts() => OLD_RELEASE,
@@ -123,6 +125,21 @@ impl Fenced {
         };
         // The tool may have closed the connection.
         let _ = answer.send(Answer::Refused(refusal.to_owned()));
+    }
+
+    /// Whether the domain waits for a restart of this node.
+    pub(super) fn is_restarting(&self) -> bool {
+        let me = self.part.as_ref().and_then(|part| part.state.shared.nodes().get(&self.me));
+        me.is_some_and(|node| node.restart_grace > 0)
+    }
+
+    /// Replies to the clients that have announced a restart, if the domain has accepted it.
+    pub(super) fn answer_restart(&mut self) {
+        if self.is_restarting()
+            && let Some(part) = &mut self.part
+        {
+            part.restarting.drain(..).for_each(|tool| drop(tool.send(Answer::Done)));
+        }
     }
 
     /// Sends a command to the domain for a tool or another manager, which resends it if necessary.

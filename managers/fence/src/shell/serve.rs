@@ -1,7 +1,9 @@
 //! Process of `fenced`: control socket, readiness notification and signals.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
+use common::control::{RESERVED_DESCRIPTORS, listen_with_reserve};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
@@ -10,15 +12,20 @@ use super::{End, Fenced, Options, Setup, control};
 use crate::tools::HostPaths;
 use crate::watchdog::Watchdog;
 
+/// Number of descriptors that tools leave free. The fence agent `fenced_watchdog` may use some of
+/// them, because it connects to a socket with a smaller reserve.
+pub(crate) const RESERVE: u64 = RESERVED_DESCRIPTORS + 64;
+
 /// Runs `fenced` on this node until SIGTERM or SIGINT.
 ///
 /// # Errors
 /// The cluster daemon is not running or has exited, or another `fenced` is running.
 pub async fn serve(options: Options) -> Result<(), Box<dyn std::error::Error>> {
+    common::descriptors::raise_limit();
     let paths = HostPaths::of_process();
-    let mut requests = common::control::listen(paths.run_dir.join(control::SOCKET)).await?;
+    let mut requests = listen_with_reserve(paths.run_dir.join(control::SOCKET), RESERVE).await?;
     let watchdog = Arc::new(Watchdog::new(paths.clone()));
-    let setup = Setup { paths, options, watchdog };
+    let setup = Setup { paths, options, watchdog, restarts: Arc::default() };
     let mut fenced = Fenced::start(&setup).await?;
     // Fails without a service manager, which is harmless.
     let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
@@ -44,6 +51,9 @@ pub async fn serve(options: Options) -> Result<(), Box<dyn std::error::Error>> {
             }
         }
     };
-    setup.watchdog.stop().await;
+    // If a restart fails, only the watchdog may be able to prove that this node has stopped.
+    if !setup.restarts.load(Ordering::Relaxed) {
+        setup.watchdog.stop().await;
+    }
     ended
 }

@@ -157,7 +157,10 @@ async fn check_node(plan: &Plan, node: &NodePlan, alive: bool, agents: &Agents) 
             Finding::Fails(text) => (false, true, text),
             Finding::Unknown(text) if proven => (true, false, text),
             Finding::Unknown(text) => {
-                let hint = format!("no other method works; 'fence_node {}' tries it", node.name);
+                let hint = format!(
+                    "no other method works; to try it: fence_node {}",
+                    text::quote(&node.name)
+                );
                 (false, false, format!("{text}, and {hint}"))
             }
         };

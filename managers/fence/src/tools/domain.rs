@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use client::Change;
+use common::terminal::Printable;
 use lexopt::prelude::*;
 use serde_json::json;
 
@@ -81,6 +82,7 @@ pub async fn run(
     out: &mut impl Write,
     err: &mut impl Write,
 ) -> u8 {
+    let err = &mut Printable(err);
     match execute(arguments, paths, out, err).await {
         Ok(()) => 0,
         Err(Failure(text)) => {
@@ -163,7 +165,7 @@ async fn execute(
         "dump" => {
             let answer = fenced()?.look(&Ask::Dump)?;
             let Answer::Dump(text) = answer else { return Err(unexpected(&answer)) };
-            Ok(out.write_all(text.as_bytes())?)
+            Ok(Printable(out).write_all(text.as_bytes())?)
         }
         "join" => {
             let mut fenced = fenced()?;
@@ -275,7 +277,7 @@ fn history(view: &View, options: &Options, out: &mut impl Write) -> Result<(), F
             )
         };
         let (name, why) = (&record.name, record.why.text());
-        writeln!(out, "{at}  {name} {why}: {result} by {by}{how}  {words}")?;
+        writeln!(Printable(&mut *out), "{at}  {name} {why}: {result} by {by}{how}  {words}")?;
     }
     Ok(())
 }
@@ -302,7 +304,8 @@ fn confirm(fenced: &mut Asker, options: &Options, err: &mut impl Write) -> Resul
     match node.or_else(with_id) {
         None => Err(Failure(format!("{NAME}: {}\n", unknown(&view, name)))),
         Some((_, node)) if node.member => Err(Failure(format!(
-            "{NAME}: {name} is a member of the cluster and runs; to stop it: fence_node {name}\n"
+            "{NAME}: {name} is a member of the cluster and runs; to stop it: fence_node {}\n",
+            text::quote(name)
         ))),
         // The confirmation of an operator takes precedence over the recorded state.
         Some((&node, _)) => {
@@ -436,7 +439,7 @@ async fn checked(
                 (true, false) => "unknown",
                 (true, true) => "ok     ",
             };
-            writeln!(out, "{mark} {node} {method} {device}: {finding}")?;
+            writeln!(Printable(&mut *out), "{mark} {node} {method} {device}: {finding}")?;
         }
     }
     if works { Ok(()) } else { Err(Failure(String::new())) }

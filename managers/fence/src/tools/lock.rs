@@ -7,18 +7,20 @@ mod command;
 mod follower;
 mod list;
 mod options;
+mod signals;
 
 use std::ffi::OsString;
-use std::io::IsTerminal;
+use std::io::{ErrorKind, IsTerminal, Write};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::sleep;
 
 use self::follower::{Follower, News};
 use self::options::{Call, Options};
+use self::signals::Signals;
 use super::HostPaths;
-use crate::locks::control::{Answer, Ask, Asker, State};
+use crate::locks::MAX_COMMAND_LEN;
+use crate::locks::control::{Answer, Ask, Asker, Line, State};
 use crate::locks::record::Record;
 use crate::locks::table::Request;
 
@@ -26,6 +28,9 @@ const NAME: &str = "cluster-lock";
 
 /// Exit status if the lock service is not available, as `EX_UNAVAILABLE` of `flock(1)`.
 const UNAVAILABLE: u8 = 69;
+
+/// Exit status if the cluster cannot grant any lock at present (`EX_TEMPFAIL`).
+const BLOCKED: u8 = 75;
 
 /// Exit status after wrong options, as `EX_USAGE` of `flock(1)`.
 const USAGE_ERROR: u8 = 64;
@@ -52,9 +57,14 @@ pub async fn run(arguments: Vec<OsString>, paths: &HostPaths) -> u8 {
         Err(why) => Err((USAGE_ERROR, format!("{why}\nTry '{NAME} --help'."))),
     };
     result.unwrap_or_else(|(status, why)| {
-        eprintln!("{NAME}: {why}");
+        eprintln!("{NAME}: {}", text::printable_lines(&why));
         status
     })
+}
+
+/// Prints a line on standard error, which may be a terminal that has gone.
+fn report(line: impl std::fmt::Display) {
+    let _ = writeln!(std::io::stderr(), "{NAME}: {}", text::printable(&line.to_string()));
 }
 
 /// Exit status and reason of a failure.
@@ -71,27 +81,29 @@ async fn locked(options: &Options, paths: &HostPaths) -> Result<u8, Failure> {
         id: format!("{}-{}", std::process::id(), now.as_nanos()),
         lock: options.name.clone(),
         shared: options.shared,
-        command: words.join(" "),
+        command: words.join(" ").chars().take(MAX_COMMAND_LEN).collect(),
         at: u64::try_from(now.as_millis()).unwrap_or_default(),
     };
     let mut signals = Signals::new().map_err(unavailable)?;
     let connected = Asker::open(&paths.run_dir)
         .map_err(|why| unavailable(format!("fenced does not answer ({why}): is it running?")))?;
-    let record = Record::create(&paths.run_dir, &request.id)
-        .map_err(|why| unavailable(format!("{}: {why}", paths.run_dir.display())))?;
+    let record = Record::create(&paths.run_dir, &request.id).map_err(|why| {
+        if why.kind() == ErrorKind::PermissionDenied {
+            return unavailable("only root may lock");
+        }
+        unavailable(format!("{}: {why}", paths.run_dir.display()))
+    })?;
     let id = request.id.clone();
     let mut follower = Follower::start(connected, paths.run_dir.clone(), request);
     let granted = tokio::select! {
-        granted = wait(options, &mut follower) => granted,
-        signal = signals.next() => Err((128 + signal.number, "interrupted".to_owned())),
+        granted = wait(options, paths, &mut follower) => granted,
+        signal = signals.next() => {
+            Err((128 + u8::try_from(signal.as_raw()).unwrap_or_default(), "interrupted".to_owned()))
+        }
     };
     let result = match granted {
         Ok(number) => {
-            let (status, record) =
-                command::supervise(options, number, record, &mut follower, &mut signals).await;
-            // From now on, only processes that the command has left keep the lock.
-            drop(record);
-            Ok(status)
+            Ok(command::supervise(options, number, record, &mut follower, &mut signals).await)
         }
         Err(why) => {
             record.remove();
@@ -103,27 +115,30 @@ async fn locked(options: &Options, paths: &HostPaths) -> Result<u8, Failure> {
 }
 
 /// Waits for the lock, and returns the number of the grant.
-async fn wait(options: &Options, follower: &mut Follower) -> Result<u64, Failure> {
+async fn wait(
+    options: &Options,
+    paths: &HostPaths,
+    follower: &mut Follower,
+) -> Result<u64, Failure> {
     let began = Instant::now();
     let limit = options.wait.map(|limit| if limit.is_zero() { PENDING_TIMEOUT } else { limit });
     let end = limit.map(|limit| began + limit);
     let fails = options.wait.is_some_and(|limit| limit.is_zero());
     let mut reason = "the cluster has not answered".to_owned();
+    let failure = |(status, why)| (status, format!("{}: {why}", text::printable(&options.name)));
     loop {
         let news = tokio::select! {
             news = follower.next() => news,
-            () = until(end) => {
-                return Err((options.conflict, format!("{}: {reason}", options.name)));
-            }
+            () = until(end) => return Err(failure(refusal(options, paths).unwrap_or((BLOCKED, reason)))),
         };
         match news {
             News::State(State::Granted(number)) => return Ok(number),
-            News::State(State::Waiting(why)) if fails => {
-                return Err((options.conflict, format!("{}: {why}", options.name)));
-            }
             News::State(State::Waiting(why)) => {
+                if fails && let Some(refusal) = refusal(options, paths) {
+                    return Err(failure(refusal));
+                }
                 if why != reason && std::io::stderr().is_terminal() {
-                    eprintln!("{NAME}: waiting: {why}");
+                    report(format_args!("waiting: {why}"));
                 }
                 reason = why;
             }
@@ -134,6 +149,20 @@ async fn wait(options: &Options, follower: &mut Follower) -> Result<u64, Failure
     }
 }
 
+/// Finds out why a request waits. Only another request for the same lock is a conflict: a caller
+/// concludes from that status that the command runs elsewhere. `None` if no reason is known.
+fn refusal(options: &Options, paths: &HostPaths) -> Option<Failure> {
+    let list = list::read(paths).ok()?;
+    if let Some(obstacle) = list.obstacles.into_iter().next() {
+        return Some((BLOCKED, obstacle));
+    }
+    // A single request may be this one, which has just been granted.
+    let requests: Vec<&Line> = list.locks.iter().filter(|line| line.name == options.name).collect();
+    let holder =
+        requests.iter().find(|line| line.number.is_some()).filter(|_| requests.len() > 1)?;
+    Some((options.conflict, format!("{} holds it: {}", holder.node, holder.command)))
+}
+
 /// Tells the cluster that the command has ended.
 fn release(paths: &HostPaths, id: String) {
     let answer = Asker::open(&paths.run_dir).and_then(|mut fenced| {
@@ -142,37 +171,7 @@ fn release(paths: &HostPaths, id: String) {
     });
     // Without an answer, `fenced` finds out by itself.
     if let Ok(Answer::Refused(why)) = answer {
-        eprintln!("{NAME}: {why}");
-    }
-}
-
-/// A signal that ends the command.
-struct Received {
-    number: u8,
-    signal: rustix::process::Signal,
-}
-
-/// Signals that are passed on to the command.
-struct Signals([Signal; 4]);
-
-impl Signals {
-    fn new() -> std::io::Result<Self> {
-        let kinds = [SignalKind::hangup(), SignalKind::interrupt()];
-        let [hangup, interrupt] = kinds.map(signal);
-        let [quit, terminate] = [SignalKind::quit(), SignalKind::terminate()].map(signal);
-        Ok(Self([hangup?, interrupt?, quit?, terminate?]))
-    }
-
-    async fn next(&mut self) -> Received {
-        use rustix::process::Signal;
-        let [hangup, interrupt, quit, terminate] = &mut self.0;
-        let (number, signal) = tokio::select! {
-            _ = hangup.recv() => (1, Signal::HUP),
-            _ = interrupt.recv() => (2, Signal::INT),
-            _ = quit.recv() => (3, Signal::QUIT),
-            _ = terminate.recv() => (15, Signal::TERM),
-        };
-        Received { number, signal }
+        report(why);
     }
 }
 

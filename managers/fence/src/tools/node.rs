@@ -77,6 +77,7 @@ pub async fn run(
     out: &mut impl Write,
     err: &mut impl Write,
 ) -> u8 {
+    let err = &mut common::terminal::Printable(err);
     match execute(arguments, paths, out, err).await {
         Ok(code) => code,
         Err(why) => {

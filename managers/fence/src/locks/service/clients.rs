@@ -1,15 +1,16 @@
 //! Replies of the lock service to `cluster-lock`.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
 
 use common::replica::Standing;
 use tokio::sync::watch;
 
 use super::Service;
+use crate::domain::Domain;
 use crate::locks::agent::{Agent, Status};
 use crate::locks::control::{Answer, Line, List, State};
 use crate::locks::record;
-use crate::locks::table::{Entry, Node, Request, Table};
+use crate::locks::table::{Entry, Request, Table};
 use crate::shell::control::View;
 
 /// Maximum number of requests of one node.
@@ -19,13 +20,21 @@ const MAX_REQUESTS: usize = 1000;
 const MAX_NAME_LEN: usize = 255;
 
 /// Maximum length of a displayed command line, in characters.
-const MAX_COMMAND_LEN: usize = 200;
+pub(crate) const MAX_COMMAND_LEN: usize = 200;
 
 /// Reason for waiting outside of the fence domain.
 const NOT_IN_DOMAIN: &str = "this node is not in the fence domain: fence_tool join";
 
 /// Reason for waiting without quorum.
 const NO_QUORUM: &str = "this node has no quorum";
+
+/// A connected `cluster-lock`.
+pub(super) struct Client {
+    states: watch::Sender<State>,
+    /// The client was notified that it waits for a holder. Later holders are not announced: every
+    /// release would wake the whole queue.
+    is_queued: bool,
+}
 
 impl Service {
     /// Adds a request, or continues one after a restart of this daemon.
@@ -36,8 +45,7 @@ impl Service {
         if request.lock.len() > MAX_NAME_LEN {
             return Answer::Refused(format!("the name is longer than {MAX_NAME_LEN} bytes"));
         }
-        let known = agent.requests().any(|(known, _)| known.id == request.id);
-        if !known && agent.requests().count() >= MAX_REQUESTS {
+        if !agent.contains(&request.id) && agent.count() >= MAX_REQUESTS {
             return Answer::Refused(format!("this node has {MAX_REQUESTS} requests already"));
         }
         request.command = request.command.chars().take(MAX_COMMAND_LEN).collect();
@@ -46,7 +54,7 @@ impl Service {
         self.unattended.remove(&id);
         let (states, follower) = watch::channel(State::Pending);
         let (client, closed) = (states.clone(), self.closed.0.clone());
-        self.clients.insert(id.clone(), states);
+        self.clients.insert(id.clone(), Client { states, is_queued: false });
         tokio::spawn(async move {
             client.closed().await;
             // Fails only if the service has ended.
@@ -56,32 +64,57 @@ impl Service {
     }
 
     /// A `cluster-lock` has closed its connection, or has ended.
-    pub(super) fn disconnected(&mut self, id: String) {
+    pub(super) fn disconnected(&mut self, id: &str) {
         // It may have connected again.
-        if self.clients.get(&id).is_some_and(watch::Sender::is_closed) {
-            self.clients.remove(&id);
-            self.unattended.insert(id);
-            self.check_at = Duration::ZERO;
+        if self.clients.get(id).is_some_and(|client| client.states.is_closed()) {
+            self.detach(id);
         }
+    }
+
+    /// Continues a request without its `cluster-lock`, until its command has ended.
+    pub(super) fn detach(&mut self, id: &str) {
+        self.clients.remove(id);
+        self.unattended.insert(id.to_owned());
+        self.unchecked.insert(id.to_owned());
     }
 
     /// Sends the state of the requests to their clients.
     pub(super) fn inform(&mut self, agent: &Agent, domain: &View) {
-        for (id, client) in &self.clients {
-            let state = self.state_of(agent, domain, id);
-            client.send_if_modified(|known| {
-                let changed = *known != state;
-                *known = state;
-                changed
-            });
+        let (table, acts, outside) = (&self.state.shared, self.acts(), self.outside(domain));
+        let own = table.entries().iter().filter(|entry| entry.node == self.me);
+        let own: BTreeMap<&str, &Entry> = own.map(|entry| (&*entry.request.id, entry)).collect();
+        let holders = table.entries().iter().rev().filter(|entry| entry.number > 0);
+        let holders: BTreeMap<&str, &Entry> = holders.map(|it| (&*it.request.lock, it)).collect();
+        let obstacle = obstacles(table, &domain.domain).next();
+        for (id, client) in &mut self.clients {
+            let entry = own.get(&**id).copied();
+            let was_queued = std::mem::take(&mut client.is_queued);
+            let state = match (agent.status_with(id, table, entry), outside, &obstacle) {
+                (Some(Status::Lost(why)), ..) => State::Lost(why),
+                (_, Some(why), _) => State::Waiting(why.to_owned()),
+                (Some(Status::Queued), _, Some(why)) => State::Waiting(why.clone()),
+                (Some(Status::Queued), ..) => {
+                    client.is_queued = true;
+                    if was_queued {
+                        continue;
+                    }
+                    let holder = entry.and_then(|entry| holders.get(&*entry.request.lock));
+                    State::Waiting(holder.map_or_else(
+                        || "other requests wait before this one".to_owned(),
+                        |it| format!("{} holds it: {}", name(table, it.node), it.request.command),
+                    ))
+                }
+                (Some(Status::Held(number)), ..) if self.recorded.contains(id) => {
+                    State::Granted(number)
+                }
+                (Some(Status::Held(_) | Status::Pending) | None, ..) => State::Pending,
+            };
+            client.states.send_if_modified(|known| std::mem::replace(known, state) != *known);
         }
-        let table = &self.state.shared;
-        let (acts, me) = (self.acts(), self.me);
         for (id, answer) in std::mem::take(&mut self.releasing) {
-            let runs = agent.requests().any(|(request, _)| request.id == id);
-            let reply = if runs {
+            let reply = if agent.contains(&id) {
                 Answer::Refused("processes that the command has left keep the lock".to_owned())
-            } else if acts && table.entry(me, &id).is_some() {
+            } else if acts && own.contains_key(&*id) {
                 self.releasing.push((id, answer));
                 continue;
             } else {
@@ -92,20 +125,15 @@ impl Service {
         }
     }
 
-    fn state_of(&self, agent: &Agent, domain: &View, id: &str) -> State {
-        let table = &self.state.shared;
-        match agent.status(id, table) {
-            Some(Status::Lost(why)) => State::Lost(why),
-            _ if !domain.joined => State::Waiting(NOT_IN_DOMAIN.to_owned()),
-            _ if self.state.standing == Standing::Lost => State::Waiting(NO_QUORUM.to_owned()),
-            Some(Status::Queued) => State::Waiting(obstacle(table, self.me, id)),
-            Some(Status::Held(number)) if self.recorded.contains(id) => State::Granted(number),
-            Some(Status::Held(_) | Status::Pending) | None => State::Pending,
-        }
+    /// Why this node does not take part in the lock table.
+    fn outside(&self, domain: &View) -> Option<&'static str> {
+        let no_quorum = (self.state.standing == Standing::Lost).then_some(NO_QUORUM);
+        if domain.joined { no_quorum } else { Some(NOT_IN_DOMAIN) }
     }
 
-    /// Returns all holders and waiting requests.
-    pub(super) fn list(&self, domain: &View) -> List {
+    /// Returns all holders and waiting requests. Only a `trusted` client gets the arguments of the
+    /// commands, because they may contain passwords.
+    pub(super) fn list(&self, domain: &View, trusted: bool) -> List {
         let table = &self.state.shared;
         let line = |entry: &Entry| Line {
             name: entry.request.lock.clone(),
@@ -113,15 +141,15 @@ impl Service {
             mode: if entry.request.shared { "shared" } else { "exclusive" }.to_owned(),
             number: Some(entry.number).filter(|number| *number > 0),
             since: entry.request.at / 1000,
-            command: entry.request.command.clone(),
+            command: match entry.request.command.split_once(' ') {
+                Some((program, _)) if !trusted => format!("{program} ..."),
+                Some(_) | None => entry.request.command.clone(),
+            },
         };
-        let mut obstacles: Vec<String> =
-            table.unproven().map(|(id, node)| unproven(id, node)).collect();
-        if !domain.joined {
-            obstacles = vec![NOT_IN_DOMAIN.to_owned()];
-        } else if self.state.standing == Standing::Lost {
-            obstacles = vec![NO_QUORUM.to_owned()];
-        }
+        let obstacles = match self.outside(domain) {
+            Some(why) => vec![why.to_owned()],
+            None => obstacles(table, &domain.domain).collect(),
+        };
         let mut locks: Vec<Line> = table.entries().iter().map(line).collect();
         locks.sort_by(|one, other| one.name.cmp(&other.name));
         List { locks, obstacles, warnings: domain.domain.warnings() }
@@ -133,29 +161,39 @@ fn name(table: &Table, id: u32) -> String {
     name.filter(|name| !name.is_empty()).unwrap_or_else(|| format!("node {id}"))
 }
 
-/// Why no lock is granted because of this node, and what to do.
-fn unproven(id: u32, node: &Node) -> String {
-    let name = if node.name.is_empty() { format!("node {id}") } else { node.name.clone() };
-    if node.daemon != 0 {
-        return format!("{name} has not reported yet which commands run there");
-    }
-    let why = if node.boot.is_empty() {
-        "has not reported whether commands with locks run there: start fenced there"
-    } else {
-        "was lost, and is not proven to have stopped: wait until it is fenced"
-    };
-    format!("{name} {why}, or once you have made sure that it is off: fence_tool confirm {name}")
+/// For each node that keeps all locks from being granted: the reason, and what to do.
+fn obstacles(table: &Table, domain: &Domain) -> impl Iterator<Item = String> {
+    table.unproven().map(|(id, node)| {
+        let name = name(table, id);
+        let is_member = domain.nodes().get(&id).is_some_and(|node| node.member);
+        let word =
+            if node.name.is_empty() { id.to_string().into() } else { text::quote(&node.name) };
+        let confirm = format!("once you have made sure that it is off: fence_tool confirm {word}");
+        if node.daemon != 0 {
+            format!("{name} has not reported yet which commands run there")
+        } else if domain.present().any(|present| present == id) {
+            format!(
+                "the fenced of {name} takes no part in locks: it is still starting, or it is older \
+                 than release 0.3 and needs an upgrade"
+            )
+        } else if is_member {
+            format!(
+                "{name} is a member, but outside of the fence domain; on {name}: systemctl restart \
+                 fenced"
+            )
+        } else if node.boot.is_empty() {
+            format!(
+                "{name} has not reported whether commands with locks run there: start it, or \
+                 {confirm}"
+            )
+        } else {
+            format!(
+                "{name} was lost, and is not proven to have stopped: wait until it is fenced, or \
+                 {confirm}"
+            )
+        }
+    })
 }
 
-/// Why a request waits.
-fn obstacle(table: &Table, me: u32, id: &str) -> String {
-    if let Some((node, it)) = table.unproven().next() {
-        return unproven(node, it);
-    }
-    let lock = table.entry(me, id).map(|entry| &entry.request.lock);
-    let holds = |entry: &&Entry| entry.number > 0 && Some(&entry.request.lock) == lock;
-    table.entries().iter().find(holds).map_or_else(
-        || "other requests wait before this one".to_owned(),
-        |entry| format!("{} holds it: {}", name(table, entry.node), entry.request.command),
-    )
-}
+#[cfg(test)]
+mod tests;

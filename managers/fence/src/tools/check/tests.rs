@@ -91,7 +91,7 @@ async fn broken_devices_are_found_in_advance() {
             "",
             "",
             "kdump: cannot be checked: kdump has no action \"status\", and no other method works; \
-             'fence_node a' tries it",
+             to try it: fence_node a",
             "power: this method can never stop the node: the action \"on\" does not switch the \
              node off",
             "broken: no device of this method switches this port off: if it is the second power \

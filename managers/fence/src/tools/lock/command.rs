@@ -1,115 +1,194 @@
-//! Runs the command of `cluster-lock`, and ends it with its process group when the lock is lost.
+//! Runs the command of `cluster-lock`, and ends all its processes when the lock is lost.
+//!
+//! This process adopts orphans of the command (subreaper), so they stay its descendants. On a
+//! terminal the command stays in the process group of the caller, as under `flock(1)`: only that
+//! group may read the terminal, and gets its signals.
 
+use std::fs::File;
 use std::io::{self, ErrorKind};
-use std::os::unix::process::ExitStatusExt;
-use std::process::ExitStatus;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
-use tokio::process::{Child, Command};
-use tokio::time::sleep;
+use rustix::io::Errno;
+use rustix::process::{Pid, Signal, WaitOptions, getpgrp, getpid, set_child_subreaper, wait};
+use tokio::signal::unix::{self, SignalKind};
+use tokio::time::timeout;
 
 use super::follower::{Follower, News};
 use super::options::Options;
-use super::{NAME, RECONNECT_TIMEOUT, Signals, until};
+use super::{RECONNECT_TIMEOUT, Signals, report, until};
 use crate::locks::KILL_DELAY;
+use crate::locks::cgroup::Cgroup;
 use crate::locks::control::State;
+use crate::locks::processes::Processes;
 use crate::locks::record::Record;
 
-/// Interval for checking whether other processes of the group have ended. They are no children of
-/// this process, so no event reports it.
-const GROUP_INTERVAL: Duration = Duration::from_millis(50);
+/// Interval for repeating SIGKILL, for processes that were forked in the meantime.
+const KILL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Runs the command with a lock. Returns its exit status, and the record, which keeps the lock.
+/// Time for killed processes to end. `fenced` keeps the lock for those that hang in the kernel.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A running command.
+struct Job<'r> {
+    record: &'r Record,
+    /// The first process, and its exit status once it has ended.
+    first: Option<Pid>,
+    status: Option<u8>,
+    /// Whether the first process or an adopted one still runs.
+    has_children: bool,
+    exits: unix::Signal,
+}
+
+/// Runs the command with a lock, and returns its exit status. Afterwards, only processes that the
+/// command has left keep the lock.
 pub(super) async fn supervise(
     options: &Options,
     number: u64,
     mut record: Record,
     follower: &mut Follower,
     signals: &mut Signals,
-) -> (u8, Record) {
-    let mut child = match record.pass_on().and_then(|()| spawn(options, number)) {
-        Ok(child) => child,
+) -> u8 {
+    let mut job = match Job::start(options, number, &mut record) {
+        Ok(job) => job,
         Err(why) => {
             let name = options.command.first().map(|name| name.display().to_string());
-            eprintln!("{NAME}: {}: {why}", name.unwrap_or_default());
-            return (if why.kind() == ErrorKind::NotFound { 127 } else { 126 }, record);
+            report(format_args!("{}: {why}", name.unwrap_or_default()));
+            return if why.kind() == ErrorKind::NotFound { 127 } else { 126 };
         }
     };
-    let group = child.id().unwrap_or_default();
-    if let Err(why) = record.add_group(group) {
-        // Only matters if the command closes inherited files, and this process is killed.
-        eprintln!("{NAME}: {why}");
-    }
-    let group = i32::try_from(group).ok().and_then(Pid::from_raw);
     let mut reconnect: Option<Instant> = None;
-    loop {
-        let why = tokio::select! {
-            status = child.wait() => return (code(&status), record),
-            signal = signals.next() => {
-                send(group, signal.signal);
-                continue;
-            }
+    let why = loop {
+        tokio::select! {
+            () = job.reap() => if let Some(status) = job.status {
+                job.gather();
+                return status;
+            },
+            signal = signals.next() => job.forward(signal),
             news = follower.next() => match news {
-                News::State(State::Granted(now)) if now == number => {
-                    reconnect = None;
-                    continue;
-                }
+                News::State(State::Granted(now)) if now == number => reconnect = None,
                 News::State(State::Pending | State::Waiting(_)) | News::Disconnected => {
                     reconnect.get_or_insert_with(|| Instant::now() + RECONNECT_TIMEOUT);
-                    continue;
                 }
-                News::State(State::Granted(_)) => "another request has replaced it".to_owned(),
-                News::State(State::Lost(why)) | News::Refused(why) => why,
+                News::State(State::Granted(_)) => break "another request has replaced it".to_owned(),
+                News::State(State::Lost(why)) | News::Refused(why) => break why,
             },
-            () = until(reconnect) => format!("no sign of fenced for {RECONNECT_TIMEOUT:?}"),
+            () = until(reconnect) => break format!("no sign of fenced for {RECONNECT_TIMEOUT:?}"),
+        }
+    };
+    report(format_args!("the lock {} is lost, ending the command: {why}", options.name));
+    job.end().await;
+    job.gather();
+    // A command without its lock has not succeeded.
+    job.status.unwrap_or(1).max(1)
+}
+
+impl<'r> Job<'r> {
+    fn start(options: &Options, number: u64, record: &'r mut Record) -> io::Result<Self> {
+        let mut words = options.command.iter();
+        let mut command = Command::new(words.next().ok_or(ErrorKind::NotFound)?);
+        command.args(words).env("CLUSTER_LOCK", &options.name);
+        command.env("CLUSTER_LOCK_NUMBER", number.to_string());
+        let has_group = terminal().is_none();
+        if has_group {
+            command.process_group(0);
+        }
+        let exits = unix::signal(SignalKind::child())?;
+        set_child_subreaper(Some(getpid()))?;
+        record.pass_on()?;
+        // The command inherits the cgroup, so this process enters it for the moment of the start.
+        // Without a cgroup, the inherited file and the process group still identify the command.
+        let own = Cgroup::own().filter(|own| record.enter_cgroup(own).is_ok());
+        let spawned = command.spawn();
+        if let Some(Err(why)) = own.map(|own| own.add(getpid())) {
+            report(format_args!("cannot leave the cgroup of the command: {why}"));
+        }
+        let first = spawned?.id();
+        if has_group && let Err(why) = record.add_group(first) {
+            // Only matters if the command closes inherited files, and this process is killed.
+            report(why);
+        }
+        let first = i32::try_from(first).ok().and_then(Pid::from_raw);
+        Ok(Self { record, first, status: None, has_children: true, exits })
+    }
+
+    /// Waits for the end of a child, and collects all that have ended.
+    async fn reap(&mut self) {
+        self.exits.recv().await;
+        loop {
+            match wait(WaitOptions::NOHANG) {
+                Ok(Some((child, status))) if Some(child) == self.first => {
+                    (self.first, self.status) =
+                        (None, Some(code(ExitStatus::from_raw(status.as_raw()))));
+                }
+                Ok(Some(_)) | Err(Errno::INTR) => {}
+                Ok(None) => return,
+                Err(_) => {
+                    self.has_children = false;
+                    return;
+                }
+            }
+        }
+    }
+
+    fn signal(&self, signals: &[Signal]) {
+        let processes = Processes::scan_descendants(&self.record.id);
+        for signal in signals {
+            processes.signal(&self.record.id, &self.record.scope, *signal);
+        }
+    }
+
+    /// Passes a signal on, unless the terminal has sent it to the command as well.
+    fn forward(&self, signal: Signal) {
+        let foreground = terminal().and_then(|terminal| rustix::termios::tcgetpgrp(terminal).ok());
+        if ![Signal::INT, Signal::QUIT].contains(&signal) || foreground != Some(getpgrp()) {
+            self.signal(&[signal]);
+        }
+    }
+
+    /// Ends all processes: first with SIGTERM, later with SIGKILL.
+    async fn end(&mut self) {
+        // A stopped process handles the signal when it continues.
+        self.signal(&[Signal::TERM, Signal::CONT]);
+        self.wait_for_all(KILL_DELAY).await;
+        let deadline = Instant::now() + EXIT_TIMEOUT;
+        while self.has_children && Instant::now() < deadline {
+            self.signal(&[Signal::KILL]);
+            self.wait_for_all(KILL_INTERVAL).await;
+        }
+    }
+
+    async fn wait_for_all(&mut self, limit: Duration) {
+        let all = async {
+            while self.has_children {
+                self.reap().await;
+            }
         };
-        eprintln!("{NAME}: the lock {} is lost, ending the command: {why}", options.name);
-        let status = end(&mut child, group).await;
-        // A command without its lock has not succeeded.
-        return (code(&status).max(1), record);
+        // The caller checks whether children are left.
+        let _ = timeout(limit, all).await;
     }
-}
 
-fn spawn(options: &Options, number: u64) -> io::Result<Child> {
-    let mut words = options.command.iter();
-    let mut command = Command::new(words.next().ok_or(ErrorKind::NotFound)?);
-    command.args(words).env("CLUSTER_LOCK", &options.name);
-    command.env("CLUSTER_LOCK_NUMBER", number.to_string()).process_group(0).spawn()
-}
-
-fn send(group: Option<Pid>, signal: Signal) {
-    // Fails if the group has just ended.
-    let _ = group.map(|group| kill_process_group(group, signal));
-}
-
-/// Ends the process group of the command: first with SIGTERM, later with SIGKILL.
-async fn end(child: &mut Child, group: Option<Pid>) -> io::Result<ExitStatus> {
-    send(group, Signal::TERM);
-    // A stopped process handles the signal when it continues.
-    send(group, Signal::CONT);
-    let end = Instant::now() + KILL_DELAY;
-    let mut ended = None;
-    while Instant::now() < end {
-        tokio::select! {
-            status = child.wait(), if ended.is_none() => ended = Some(status),
-            () = sleep(GROUP_INTERVAL) => {}
-        }
-        let runs = group.is_some_and(|group| test_kill_process_group(group).is_ok());
-        if ended.is_some() && !runs {
-            break;
+    /// Moves remaining processes that have left the cgroup back into it. Without this process as
+    /// their ancestor, `fenced` could not find them.
+    fn gather(&self) {
+        let Record { id, scope, .. } = self.record;
+        let Some(cgroup) = scope.cgroup.as_ref().filter(|_| self.has_children) else { return };
+        let (all, members) = (Processes::scan_descendants(id).of(id, scope), cgroup.members());
+        for process in all.into_iter().filter(|process| !members.contains(process)) {
+            // Fails if the process has just ended.
+            let _ = cgroup.add(process);
         }
     }
-    send(group, Signal::KILL);
-    match ended {
-        Some(status) => status,
-        None => child.wait().await,
-    }
+}
+
+/// The controlling terminal of this process.
+fn terminal() -> Option<File> {
+    File::open("/dev/tty").ok()
 }
 
 /// Exit status as a shell returns it.
-fn code(status: &io::Result<ExitStatus>) -> u8 {
-    let Ok(status) = status else { return 126 };
+fn code(status: ExitStatus) -> u8 {
     let number = status.code().or_else(|| status.signal().map(|signal| 128 + signal));
     number.and_then(|number| u8::try_from(number).ok()).unwrap_or(126)
 }

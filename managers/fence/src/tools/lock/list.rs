@@ -6,15 +6,17 @@ use super::{Failure, unavailable};
 use crate::locks::control::{Answer, Ask, Asker, Line, List};
 use crate::tools::HostPaths;
 
+pub(super) fn read(paths: &HostPaths) -> Result<List, Failure> {
+    match Asker::open(&paths.run_dir).and_then(|mut fenced| fenced.look(&Ask::List)) {
+        Ok(Answer::List(list)) => Ok(*list),
+        Ok(Answer::Refused(why)) => Err(unavailable(why)),
+        Ok(other) => Err(unavailable(format!("unexpected answer {other:?}"))),
+        Err(why) => Err(unavailable(format!("fenced does not answer ({why}): is it running?"))),
+    }
+}
+
 pub(super) fn print(paths: &HostPaths, json: bool) -> Result<u8, Failure> {
-    let answer = Asker::open(&paths.run_dir).and_then(|mut fenced| fenced.look(&Ask::List));
-    let list = match answer {
-        Ok(Answer::List(list)) => *list,
-        Ok(other) => return Err(unavailable(format!("unexpected answer {other:?}"))),
-        Err(why) => {
-            return Err(unavailable(format!("fenced does not answer ({why}): is it running?")));
-        }
-    };
+    let list = read(paths)?;
     if json {
         println!("{}", serde_json::json!(list));
     } else {
@@ -36,6 +38,7 @@ fn table(list: &List, zone: &TimeZone) -> String {
             since.strftime("%Y-%m-%d %H:%M:%S").to_string(),
             line.command.clone(),
         ]
+        .map(|cell| text::printable(&cell).into_owned())
     };
     let rows: Vec<[String; 6]> = std::iter::once(head).chain(list.locks.iter().map(row)).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
@@ -49,10 +52,10 @@ fn table(list: &List, zone: &TimeZone) -> String {
         text.push('\n');
     }
     for why in &list.obstacles {
-        text.push_str(&format!("No lock is granted now: {why}\n"));
+        text.push_str(&format!("No lock is granted now: {}\n", text::printable(why)));
     }
     for warning in &list.warnings {
-        text.push_str(&format!("Warning: {warning}\n"));
+        text.push_str(&format!("Warning: {}\n", text::printable(warning)));
     }
     text
 }
@@ -71,14 +74,14 @@ mod tests {
             mode: "exclusive".to_owned(),
             number,
             since: 86_400,
-            command: "rsync -a".to_owned(),
+            command: "rsync\x1b[2J\n-a".to_owned(),
         };
         let locks = vec![line("iscsi1", Some(17)), line("iscsi2", None)];
         let list = List { locks, obstacles: vec!["why".to_owned()], ..List::default() };
         let expected = "\
 NAME    NODE    MODE       NUMBER   SINCE                COMMAND
-backup  iscsi1  exclusive  17       1970-01-02 00:00:00  rsync -a
-backup  iscsi2  exclusive  waiting  1970-01-02 00:00:00  rsync -a
+backup  iscsi1  exclusive  17       1970-01-02 00:00:00  rsync\\x1b[2J\\n-a
+backup  iscsi2  exclusive  waiting  1970-01-02 00:00:00  rsync\\x1b[2J\\n-a
 No lock is granted now: why
 ";
         assert_eq!(table(&list, &TimeZone::UTC), expected);

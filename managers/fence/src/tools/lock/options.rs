@@ -7,6 +7,7 @@ use lexopt::prelude::*;
 
 const USAGE: &str = "\
 Usage: cluster-lock [options] <name> -- <command> [<argument> ...]
+  or:  cluster-lock [options] <name> -c <command line>
   or:  cluster-lock --list [--json]
 
 Runs a command while it holds a lock, on one node of the cluster at a time.
@@ -18,7 +19,9 @@ Options:
   -n, --nonblock     Fail if the lock is not free; --nowait and --nb are the same
   -w, --wait <secs>  Wait at most this long for the lock; --timeout is the same
   -E, --conflict-exit-code <number>
-                     Exit status if the lock was not free in time (default 1)
+                     Exit status if another request has the lock (default 1)
+  -c, --command <command line>
+                     Run the command line with $SHELL
   -l, --list         List holders and waiting requests of all nodes
   --json             Print one JSON value (--list)
   -V, --version      Print program version information, then exit
@@ -30,9 +33,10 @@ the node lost its quorum or leaves the fence domain.
 
 The exit status is that of the command, or
 
-  1     the lock was not free in time, or it was lost and the command ended with 0
+  1     another request has the lock, or it was lost and the command ended with 0
   64    wrong options
   69    the lock service does not work here: see standard error
+  75    no lock can be granted now, for example because a node is lost and not fenced
   126   the command cannot be run
   127   there is no such command
 
@@ -56,7 +60,7 @@ pub(super) struct Options {
     pub(super) shared: bool,
     /// Time limit for the lock; zero: fail at once.
     pub(super) wait: Option<Duration>,
-    /// Exit status if the lock is not free in time.
+    /// Exit status if another request has the lock.
     pub(super) conflict: u8,
     pub(super) command: Vec<OsString>,
 }
@@ -76,6 +80,11 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<Call, lexopt::Error> {
                 wait = Some(Duration::try_from_secs_f64(seconds).map_err(|why| why.to_string())?);
             }
             Short('E') | Long("conflict-exit-code") => conflict = parser.value()?.parse()?,
+            Short('c') | Long("command") if command.is_empty() => {
+                let shell = std::env::var_os("SHELL").filter(|shell| !shell.is_empty());
+                command =
+                    vec![shell.unwrap_or_else(|| "/bin/sh".into()), "-c".into(), parser.value()?];
+            }
             Short('l') | Long("list") => lists = true,
             Long("json") => json = true,
             Short('h') | Long("help") => return Ok(Call::Print(USAGE.to_owned())),
@@ -83,7 +92,7 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<Call, lexopt::Error> {
                 return Ok(Call::Print(format!("cluster-lock {}\n", env!("CARGO_PKG_VERSION"))));
             }
             Value(value) if name.is_none() && !lists => name = Some(value.string()?),
-            Value(value) if !lists => {
+            Value(value) if !lists && command.is_empty() => {
                 command.push(value);
                 command.extend(parser.raw_args()?);
             }
@@ -130,6 +139,7 @@ mod tests {
     #[test]
     fn incomplete_command_lines_are_refused() {
         assert!(words("").is_err() && words("backup --").is_err() && words("-w x a b").is_err());
+        assert!(words("backup -c").is_err() && words("backup -c true false").is_err());
         assert_eq!(words("--list --json").unwrap(), Call::List { json: true });
     }
 }

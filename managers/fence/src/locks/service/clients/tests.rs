@@ -1,0 +1,44 @@
+use std::process::Command as Shell;
+
+use common::replica::Shared;
+
+use super::obstacles;
+use crate::domain::{self, Domain, Host, Report, Seen};
+use crate::locks::table::{self, Command, Table};
+
+/// The obstacle of node 2, which takes no part in the lock table.
+fn obstacle(name: &str, is_member: bool, runs_fenced: bool) -> String {
+    let mut table = Table::default();
+    table.on_view([(1, 1)].into_iter());
+    table.on_command(1, Command::Nodes([(1, "one".to_owned()), (2, name.to_owned())].into()));
+    table.on_command(1, Command::Report(table::Report::default()));
+    let mut domain = Domain::default();
+    domain.on_view([(1, 1), (2, 1)].into_iter().take(1 + usize::from(runs_fenced)));
+    domain
+        .on_command(1, domain::Command::Join(Host { name: "one".into(), boot: "1".into(), at: 0 }));
+    let nodes =
+        [(1, true), (2, is_member)].map(|(id, member)| Seen { id, member, ..Seen::default() });
+    domain.on_command(
+        1,
+        domain::Command::Report(Report { nodes: nodes.into(), ..Report::default() }),
+    );
+    obstacles(&table, &domain).collect()
+}
+
+#[test]
+fn nobody_is_advised_to_confirm_that_a_member_is_off() {
+    assert!(obstacle("two", true, true).ends_with("older than release 0.3 and needs an upgrade"));
+    assert!(obstacle("two", true, false).ends_with("on two: systemctl restart fenced"));
+    assert!(obstacle("two", false, false).ends_with("off: fence_tool confirm two"));
+}
+
+#[test]
+fn a_pasted_remedy_gets_the_name_as_one_argument() {
+    for name in ["my node", "a$(echo b)", "it's; echo x", "`echo b`\n*"] {
+        let obstacle = obstacle(name, false, false);
+        let (_, remedy) = obstacle.split_once("it is off: ").unwrap();
+        let script = format!("fence_tool() {{ printf '[%s]' \"$@\"; }}; {remedy}");
+        let output = Shell::new("bash").args(["-c", &script]).output().unwrap().stdout;
+        assert_eq!(String::from_utf8(output).unwrap(), format!("[confirm][{name}]"));
+    }
+}
