@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use rustix::process::{Pid, RawPid, Signal, getpid, kill_process};
+use rustix::process::{Pid, RawPid, Signal, getpid, kill_process, kill_process_group};
 
 use super::cgroup::Cgroup;
 use super::record::{self, Scope};
@@ -20,12 +20,17 @@ pub(crate) struct Processes {
     groups: BTreeMap<RawPid, Vec<RawPid>>,
     /// The processes that share the lock on each record, by the id of the request.
     holders: BTreeMap<String, Vec<RawPid>>,
+    /// `/proc` is missing, or has the numbers of another PID namespace. The snapshot is empty.
+    is_blind: bool,
 }
 
 impl Processes {
     /// Reads all processes in `/proc`.
     pub(crate) fn scan() -> Self {
-        let mut all = Self::default();
+        let mut all = Self { is_blind: !has_own_proc(), ..Self::default() };
+        if all.is_blind {
+            return all;
+        }
         for entry in entries("/proc") {
             let Ok(process) = entry.file_name().to_string_lossy().parse() else { continue };
             let stat = fs::read(entry.path().join("stat")).unwrap_or_default();
@@ -46,7 +51,7 @@ impl Processes {
     /// Reads only the descendants of this process, the `cluster-lock` of the request `id`. All
     /// commands of a host may lose their locks at once, and must not read all processes each.
     pub(crate) fn scan_descendants(id: &str) -> Self {
-        if !Path::new("/proc/thread-self/children").exists() {
+        if !has_own_proc() || !Path::new("/proc/thread-self/children").exists() {
             return Self::scan();
         }
         let (mut all, mut next) = (Self::default(), vec![getpid().as_raw_pid()]);
@@ -83,11 +88,18 @@ impl Processes {
             // Fails if the process has just ended.
             let _ = kill_process(process, signal);
         }
+        if let Some(group) = scope.group.filter(|_| self.is_blind && scope.cgroup.is_none()) {
+            let _ = kill_process_group(group, signal);
+        }
         if let Some(cgroup) = scope.cgroup.as_ref().filter(|_| signal == Signal::KILL) {
             // With an older kernel, the caller repeats this until no process is left.
             let _ = cgroup.kill();
         }
     }
+}
+
+fn has_own_proc() -> bool {
+    fs::read_link("/proc/self").is_ok_and(|own| own == Path::new(&std::process::id().to_string()))
 }
 
 /// The entries of a directory of `/proc`. There are none if its process has ended.
