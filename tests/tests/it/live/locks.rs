@@ -1,9 +1,13 @@
 //! `cluster-lock` on real daemons: the lock of a host that lost its power is granted to another one
 //! only after the fence device has stopped it, and locks survive a restart of all `fenced`.
 
+mod commands;
+mod descriptors;
+
 use std::fs;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
+use std::process::Command;
 use std::time::Instant;
 
 use lab::power::Rack;
@@ -23,6 +27,18 @@ port=\"iscsi2\"/></method></fence></clusternode>
 port=\"iscsi3\"/></method></fence></clusternode>
 </clusternodes><fencedevices><fencedevice name=\"switch\" agent=\"fence_lab\"/></fencedevices>
 </cluster>";
+
+/// Removes the empty cgroups that commands of crashed hosts leave on this machine. Must be dropped
+/// after the lab.
+struct Cgroups;
+
+impl Drop for Cgroups {
+    fn drop(&mut self) {
+        let own = "$(findmnt -fnt cgroup2 -o TARGET)$(sed -n 's/^0:://p' /proc/self/cgroup)";
+        // Fails if there are none.
+        let _ = Command::new("sh").args(["-c", &format!("rmdir {own}/cluster-lock-*")]).output();
+    }
+}
 
 /// Waits until a file has this many lines with numbers, and returns them.
 fn numbers(lab: &Lab, file: &Path, count: usize) -> Vec<u64> {
@@ -64,6 +80,7 @@ fn restart_fenced(lab: &Lab, hosts: usize) {
 
 #[test]
 fn locks_survive_fenced_and_are_released_by_fencing() {
+    let _cgroups = Cgroups;
     let Some(lab) = Lab::new(&Setup::new(CONF, 4)) else { return };
     let rack = Rack::new(&lab);
     let file = lab.scratch().join("numbers");
@@ -78,8 +95,9 @@ fn locks_survive_fenced_and_are_released_by_fencing() {
 
     let is_busy = || {
         let busy = lab.run(0, "cluster-lock --nowait job -- true");
-        assert_eq!(busy.code, Some(1), "{busy:?}");
-        busy.stderr.contains("iscsi3 holds it: sh -c")
+        let is_held = busy.stderr.contains("iscsi3 holds it: sh -c");
+        assert_eq!(busy.code, Some(if is_held { 1 } else { 75 }), "{busy:?}");
+        is_held
     };
     assert!(is_busy());
     restart_fenced(&lab, 3);

@@ -16,6 +16,7 @@ mod no_fencing;
 mod outage;
 mod programs;
 mod removed;
+mod restarts;
 pub(super) mod units;
 
 use std::fs;
