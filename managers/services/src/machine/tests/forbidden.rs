@@ -1,8 +1,8 @@
 //! New configurations that forbid a running service on its node.
 
 use super::modes::{configure, maintain, new};
-use super::{WWW, arrive, ask, done, job};
-use crate::machine::{Code, Command, Job, LocalState, Outcome, Phase, Services, Wish};
+use super::{WWW, arrive, ask, done, job, running};
+use crate::machine::{Code, Command, Done, Job, LocalState, Outcome, Phase, Services, Wish};
 use crate::policy::{Domain, Policy};
 
 const DB: &str = "service:db";
@@ -129,7 +129,7 @@ fn a_service_makes_room_when_its_new_rival_has_started() {
     let mut services = running();
     services.on_rules(1);
     let mut policies = services.policies().clone();
-    let members = BTreeMap::from([(1, 0)]);
+    let members = [(1, 0)].into();
     policies
         .domains
         .insert("one".into(), Domain { restricted: true, members, ..Domain::default() });
