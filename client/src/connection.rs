@@ -359,6 +359,14 @@ impl Connection {
         if asked { Ok(()) } else { Err(unsolicited_reply(reply)) }
     }
 
+    /// Sends a later fragment of a large message, without a reply. Unlike [`Connection::post`] it
+    /// does not give up because of queued notices: most of them are the earlier fragments.
+    pub(crate) fn post_fragment(&mut self, part: proto::GroupMulticast) -> Result<(), Error> {
+        let deadline = self.reply_timeout.map(|timeout| Instant::now() + timeout);
+        let what = Some(request::What::GroupMulticast(part));
+        self.send(&proto::Request { id: 0, what }, deadline)
+    }
+
     fn send(&mut self, request: &proto::Request, deadline: Option<Instant>) -> Result<(), Error> {
         let most = usize::try_from(self.welcome.max_frame).unwrap_or(usize::MAX);
         let frame = frame::encode(request, most).map_err(too_large)?;

@@ -438,11 +438,7 @@ impl Ipc {
         // The end of a message is accepted if its beginning is already on the ring. If it were
         // refused, the program would send the whole message again, and concurrent senders would
         // never finish.
-        let ends = matches!(
-            &parked.incoming,
-            Incoming::Command { command: Command::Group(command), .. } if command.ends_message()
-        );
-        let behind = !ends && is_behind(&self.sessions, &self.routes, session);
+        let behind = !parked.ends_message() && is_behind(&self.sessions, &self.routes, session);
         if behind && !parked.unanswered {
             let text = "its queue is full: it must read before it sends more";
             self.answer(request, translate::refused(Reason::TryAgain, text.to_owned()));

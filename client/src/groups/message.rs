@@ -86,29 +86,29 @@ impl<'a> Outgoing<'a> {
 
     /// Sends the message in as many parts as needed. Returns when the daemon has accepted the last
     /// part. Only then is it certain that no member joined in between, which would have cancelled
-    /// the message.
+    /// the message. `deadline` applies to the first part, and the reply timeout to each later one.
     ///
     /// # Errors
-    /// As [`Connection::request`] and, for all parts except the last, [`Connection::post`].
+    /// As [`Connection::request`] and, for the first of several parts, [`Connection::post`].
     pub fn send(
         &self,
         daemon: &mut Connection,
         deadline: impl Fn() -> Option<Instant>,
     ) -> Result<(), Error> {
-        let whole = self.size <= MAX_PART_SIZE;
+        const ASKED: &str = "group multicast";
         let mut parts = self.parts().peekable();
+        let Some(first) = parts.next() else { return Ok(()) };
+        if parts.peek().is_none() {
+            return daemon.done_taking_notices(ASKED, &request::What::GroupMulticast(first));
+        }
+        let content = [IoSlice::new(&first.message)];
+        daemon.post(MULTICAST, &self.part(Bytes::new()), &content, deadline)?;
         while let Some(part) = parts.next() {
             if parts.peek().is_none() {
-                let (asked, what) = ("group multicast", request::What::GroupMulticast(part));
                 // The last part is never refused because of pending notices, so no retry is needed.
-                return if whole {
-                    daemon.done_taking_notices(asked, &what)
-                } else {
-                    daemon.request_done(asked, what)
-                };
+                return daemon.request_done(ASKED, request::What::GroupMulticast(part));
             }
-            let content = [IoSlice::new(&part.message)];
-            daemon.post(MULTICAST, &self.part(Bytes::new()), &content, &deadline)?;
+            daemon.post_fragment(part)?;
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Delays multicasts that need no reply until the ring has room for them (flow control), or until
-//! their client has read enough of its own messages.
+//! their client has read enough of its own messages. The last fragment of a large message waits for
+//! room too, although it gets a reply: a refusal would discard all earlier fragments.
 //!
 //! Later requests of the same client wait as well, so that the order is kept. Other clients are not
 //! delayed. The number of waiting requests is limited by the session ([`super::pipeline`]).
@@ -22,7 +23,7 @@ pub(in crate::ipc) struct DelayedRequest {
     pub(in crate::ipc) incoming: Incoming,
     /// Size of the frame in bytes.
     pub(in crate::ipc) size: usize,
-    /// Whether the request gets no reply, and is repeated if the ring has no room.
+    /// Whether the request gets no reply.
     pub(in crate::ipc) unanswered: bool,
 }
 
@@ -32,6 +33,26 @@ impl DelayedRequest {
     /// client cannot read until the last one is accepted.
     const fn may_wait_for_reader(&self) -> bool {
         self.unanswered && self.size <= MAX_DELAYED
+    }
+
+    /// Whether the request is the last fragment of a large message.
+    pub(in crate::ipc) fn ends_message(&self) -> bool {
+        matches!(
+            &self.incoming,
+            Incoming::Command { command: Command::Group(command), .. } if command.ends_message()
+        )
+    }
+
+    /// Whether the request is repeated, rather than refused, if the ring has no room.
+    fn waits_for_room(&self) -> bool {
+        self.unanswered || self.ends_message()
+    }
+
+    fn id(&self) -> Option<RequestId> {
+        match &self.incoming {
+            Incoming::Command { request, .. } | Incoming::ReopenLogs(request) => Some(*request),
+            Incoming::Gone(_) | Incoming::CaughtUp => None,
+        }
     }
 }
 
@@ -49,9 +70,9 @@ pub(in crate::ipc) enum Outcome {
 /// Waiting requests of all clients.
 #[derive(Debug, Default)]
 pub(in crate::ipc) struct DelayedRequests {
-    /// Multicasts without a reply that are being processed, oldest first. They usually finish in
-    /// this order.
-    processing: VecDeque<(RequestId, Command, usize)>,
+    /// Multicasts that are being processed and may have to be repeated, oldest first. They usually
+    /// finish in this order.
+    processing: VecDeque<DelayedRequest>,
     waiting: BTreeMap<SessionId, VecDeque<DelayedRequest>>,
     /// Sessions with waiting requests, in round-robin order.
     round_robin: VecDeque<SessionId>,
@@ -82,21 +103,20 @@ impl DelayedRequests {
     /// Processes the result of a request. `no_room` means that the ring had no room for the
     /// message.
     pub(in crate::ipc) fn answered(&mut self, request: RequestId, no_room: bool) -> Outcome {
-        let place = self.processing.iter().position(|(processed, ..)| *processed == request);
-        let Some((_, command, size)) = place.and_then(|place| self.processing.remove(place)) else {
+        let place = self.processing.iter().position(|parked| parked.id() == Some(request));
+        let Some(parked) = place.and_then(|place| self.processing.remove(place)) else {
             return Outcome::Reply;
         };
         if !no_room {
-            return Outcome::ReplyIfRefused;
+            return if parked.unanswered { Outcome::ReplyIfRefused } else { Outcome::Reply };
         }
         self.refused += 1;
         let session = request.session;
-        let incoming = Incoming::Command { request, command };
         let queue = self.waiting.entry(session).or_default();
         if queue.is_empty() {
             self.round_robin.push_back(session);
         }
-        queue.push_front(DelayedRequest { incoming, size, unanswered: true });
+        queue.push_front(parked);
         Outcome::Repeat
     }
 
@@ -108,7 +128,7 @@ impl DelayedRequests {
         behind: impl Fn(SessionId) -> bool,
     ) -> Option<Incoming> {
         let fits = |parked: &DelayedRequest| {
-            !parked.unanswered || parked.size <= room.saturating_add(FRAME_OVERHEAD)
+            !parked.waits_for_room() || parked.size <= room.saturating_add(FRAME_OVERHEAD)
         };
         let next = self.round_robin.iter().position(|session| {
             let front = self.waiting.get(session).and_then(VecDeque::front);
@@ -139,11 +159,13 @@ impl DelayedRequests {
     }
 
     fn start_processing(&mut self, parked: DelayedRequest) -> Incoming {
-        let DelayedRequest { incoming, size, unanswered } = parked;
-        if unanswered && let Incoming::Command { request, command } = &incoming {
-            self.processing.push_back((*request, command.clone(), size));
+        if parked.waits_for_room() {
+            self.processing.push_back(parked.clone());
+        } else if let Incoming::Gone(session) = parked.incoming {
+            // A last fragment gets its result only when it is delivered, and none after this.
+            self.processing.retain(|it| it.id().is_some_and(|id| id.session != session));
         }
-        incoming
+        parked.incoming
     }
 }
 
