@@ -2,7 +2,8 @@
 //!
 //! Notices are awaited on a separate socket. Requests block, so they run on the thread pool of the
 //! runtime, one after the other in the order of the calls. Cancelling a future never loses a
-//! notice.
+//! notice. One task may wait for changes and another for group events: each notice is kept until a
+//! call asks for its kind.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), client::Error> {
@@ -22,18 +23,25 @@
 //! # }
 //! ```
 
+mod queues;
+
+use std::future::poll_fn;
 use std::io;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::Poll;
 
 use tokio::io::Interest;
 use tokio::net::UnixStream;
+use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 
+use self::queues::Queues;
 use crate::connection::{Connection, REPLY_TIMEOUT};
 use crate::error::Error;
 use crate::events::Events;
-use crate::groups::{Assembly, GroupEvent};
+use crate::groups::GroupEvent;
 use crate::proto::notice;
 use crate::quorum::Change;
 
@@ -45,7 +53,9 @@ pub struct Daemon {
     notices: Events,
     /// The notice socket, registered with the runtime.
     readiness: UnixStream,
-    assembly: Mutex<Assembly>,
+    queues: Mutex<Queues>,
+    /// Wakes all waiting calls when one of them has queued a notice.
+    queued: Notify,
 }
 
 impl Daemon {
@@ -64,9 +74,8 @@ impl Daemon {
         let readiness = notices.stream().try_clone()?;
         readiness.set_nonblocking(true)?;
         let requests = Arc::new(tokio::sync::Mutex::new(requests));
-        let (readiness, assembly) =
-            (UnixStream::from_std(readiness)?, Mutex::new(Assembly::default()));
-        Ok(Self { requests, notices, readiness, assembly })
+        let readiness = UnixStream::from_std(readiness)?;
+        Ok(Self { requests, notices, readiness, queues: Mutex::default(), queued: Notify::new() })
     }
 
     /// Calls a method of [`Connection`], except those that wait for notices; these arrive here
@@ -83,52 +92,68 @@ impl Daemon {
         run_blocking(move || what(&mut requests)).await
     }
 
-    /// Waits for the next notice. Dropping the future loses none. A notice that has begun to arrive
-    /// is read to its end without yielding, because the daemon writes it without a pause.
+    /// Waits for the oldest notice of any kind. Dropping the future loses none. A notice that has
+    /// begun to arrive is read to its end without yielding, because the daemon writes it without a
+    /// pause.
     ///
     /// # Errors
-    /// The connection ended.
+    /// The connection ended, or [`Error::Overrun`]: notices were dropped because no call took them.
+    /// Up to 512 MiB of each kind are kept, and 16 MiB before the first call for that kind.
     pub async fn next(&self) -> Result<notice::What, Error> {
-        loop {
-            self.readiness.readable().await?;
-            let taken = self.readiness.try_io(Interest::READABLE, || match self.notices.here() {
-                Ok(None) => Err(io::ErrorKind::WouldBlock.into()),
-                Ok(Some(notice)) => Ok(Ok(notice)),
-                Err(why) => Ok(Err(why)),
-            });
-            match taken {
-                Err(why) if why.kind() == io::ErrorKind::WouldBlock => {}
-                Err(why) => return Err(why.into()),
-                Ok(taken) => return taken,
-            }
-        }
+        self.wait(Queues::notice).await
     }
 
-    /// Waits for the next change of the cluster, as [`Connection::change`]. Other notices are
-    /// skipped.
+    /// Waits for the next change of the cluster, as [`Connection::change`]. Other notices are kept
+    /// for the other methods.
     ///
     /// # Errors
     /// As [`Daemon::next`].
     pub async fn change(&self) -> Result<Change, Error> {
-        loop {
-            if let Some(change) = Change::of(self.next().await?)? {
-                return Ok(change);
-            }
-        }
+        self.wait(Queues::change).await
     }
 
     /// Waits for the next event of the process group, as [`Connection::group_event`]. Other notices
-    /// are skipped.
+    /// are kept for the other methods.
     ///
     /// # Errors
     /// As [`Daemon::next`].
     pub async fn group_event(&self) -> Result<GroupEvent, Error> {
+        self.wait(Queues::group_event).await
+    }
+
+    /// Queues notices from the socket until `take` has a result.
+    async fn wait<T>(
+        &self,
+        take: impl Fn(&mut Queues) -> Result<Option<T>, Error>,
+    ) -> Result<T, Error> {
         loop {
-            let notice = self.next().await?;
-            let mut assembly = self.assembly.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some(event) = assembly.take(notice)? {
-                return Ok(event);
+            let mut queued = pin!(self.queued.notified());
+            {
+                // The lock covers the socket too, so that the queues keep the order of arrival.
+                let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
+                if let Some(taken) = take(&mut queues)? {
+                    return Ok(taken);
+                }
+                if let Some(notice) = self.receive()? {
+                    queues.push(notice);
+                    self.queued.notify_waiters();
+                }
             }
+            let mut readable = pin!(self.readiness.readable());
+            poll_fn(|context| match queued.as_mut().poll(context) {
+                Poll::Ready(()) => Poll::Ready(Ok(())),
+                Poll::Pending => readable.as_mut().poll(context),
+            })
+            .await?;
+        }
+    }
+
+    /// Reads one notice if the socket has one.
+    fn receive(&self) -> Result<Option<notice::What>, Error> {
+        let read = || self.notices.here().transpose().ok_or(io::ErrorKind::WouldBlock.into());
+        match self.readiness.try_io(Interest::READABLE, read) {
+            Err(why) if why.kind() == io::ErrorKind::WouldBlock => Ok(None),
+            read => read?.map(Some),
         }
     }
 }

@@ -138,3 +138,45 @@ async fn a_lost_daemon_ends_pending_calls() {
     let nobody = Daemon::open("/nonexistent/socket", "test").await;
     assert!(matches!(nobody, Err(Error::NotRunning(_))));
 }
+
+fn group_message(payload: Vec<u8>) -> from_daemon::What {
+    let message = proto::GroupMessage { payload: payload.into(), ..proto::GroupMessage::default() };
+    from_daemon::What::Notice(proto::Notice { what: Some(notice::What::GroupMessage(message)) })
+}
+
+#[tokio::test]
+async fn tasks_that_wait_for_different_kinds_lose_nothing() {
+    let (daemon, _, mut daemon_side) = open().await;
+    let daemon = Arc::new(daemon);
+    let shared = Arc::clone(&daemon);
+    let changes = tokio::spawn(async move {
+        for number in 0..200 {
+            assert_eq!(present(shared.change().await.unwrap()), number);
+        }
+    });
+    thread::spawn(move || {
+        for number in 0..200 {
+            send(&mut daemon_side, group_message(vec![number]));
+            send(&mut daemon_side, quorum(number.into()));
+        }
+    });
+    let messages = async {
+        for number in 0..200 {
+            let event = daemon.group_event().await.unwrap();
+            assert!(matches!(&event, GroupEvent::Message(it) if it.payload[..] == [number]));
+        }
+        changes.await.unwrap();
+    };
+    tokio::time::timeout(REPLY_TIMEOUT, messages).await.expect("no task misses a wake-up");
+}
+
+#[tokio::test]
+async fn notices_that_nobody_takes_are_limited_and_their_loss_is_reported() {
+    let (daemon, _, mut daemon_side) = open().await;
+    thread::spawn(move || {
+        (0..20).for_each(|_| send(&mut daemon_side, group_message(vec![0; 1_000_000])));
+        send(&mut daemon_side, quorum(3));
+    });
+    assert_eq!(present(daemon.change().await.unwrap()), 3);
+    assert!(matches!(daemon.group_event().await, Err(Error::Overrun(20))));
+}
