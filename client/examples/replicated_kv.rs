@@ -8,7 +8,8 @@
 //! ```
 //!
 //! Commands on standard input: `set KEY VALUE`, `del KEY`, `sum` (number of commands and a checksum
-//! of the table), `dump`. Events are printed on standard output.
+//! of the table), `dump`, and `discard`, which gives up the table after a `conflict`. Events are
+//! printed on standard output.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -19,7 +20,7 @@ use std::time::Instant;
 
 use client::strict::{Event, Machine, Replica, Strict};
 use client::{Connection, Error, Member};
-use rustix::event::{PollFd, PollFlags, poll};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 // -- the state machine ----------------------------------------------------------------------------
 
@@ -70,9 +71,14 @@ fn main() -> Result<(), Error> {
     // Unbuffered, because poll does not report bytes that are already in a buffer.
     let mut input = BufReader::with_capacity(1, File::from(stdin().as_fd().try_clone_to_owned()?));
     let mut waiting: Option<String> = None;
+    let mut had_conflict = false;
     loop {
         while let Some(event) = replica.step(Some(Instant::now()))? {
             print_event(&replica, &event);
+        }
+        let has_conflict = replica.strict.has_conflict();
+        if !std::mem::replace(&mut had_conflict, has_conflict) && has_conflict {
+            println!("conflict: the others have begun a new table; dump this one, then discard it");
         }
         if let Some(line) = waiting.take_if(|_| replica.strict.is_open()) {
             match replica.strict.send(line.trim().as_bytes()) {
@@ -81,11 +87,15 @@ fn main() -> Result<(), Error> {
             }
             continue;
         }
+        if let Some(line) = waiting.take_if(|_| has_conflict) {
+            println!("refused {}", line.trim());
+        }
         // While a line waits for the next view, no further line is read.
         let reads = if waiting.is_some() { PollFlags::empty() } else { PollFlags::IN };
         let stdin = stdin();
         let mut fds = [PollFd::new(&replica.strict, PollFlags::IN), PollFd::new(&stdin, reads)];
-        poll(&mut fds, None).map_err(std::io::Error::from)?;
+        let timeout = replica.strict.retry_interval().and_then(|it| Timespec::try_from(it).ok());
+        poll(&mut fds, timeout.as_ref()).map_err(std::io::Error::from)?;
         if waiting.is_none() && !fds[1].revents().is_empty() {
             let mut line = String::new();
             if input.read_line(&mut line)? == 0 {
@@ -97,6 +107,7 @@ fn main() -> Result<(), Error> {
                     println!("sum {} {:016x}", table.commands, sum(table));
                 }
                 "dump" => print!("{}", String::from_utf8_lossy(&replica.machine.snapshot())),
+                "discard" => replica.strict.discard_state()?,
                 _ => waiting = Some(line),
             }
         }

@@ -13,6 +13,21 @@
 //! the previous view are delivered to the members that have this state, and the first of these
 //! sends a snapshot to the others. Messages are sent with the safe guarantee and carry the id of
 //! their view.
+//!
+//! # Members that hang
+//!
+//! After the flush timeout ([`Options::flush_timeout`]) the view is installed without the members
+//! that have not answered. [`Strict::waiting_for`] names them in the meantime. When such a member
+//! resumes, it gets [`Event::Suspended`] and rejoins. The wait does not end while a member is older
+//! than release 0.4.0, or if the hanging member may have the only current state.
+//!
+//! # Histories
+//!
+//! If no member of a quorate view has a state, a new *history* begins with the initial state of the
+//! first member, although a replica outside of the partition may still have the old one. When they
+//! meet, a history without messages gives way. If both have messages, the newer one continues, but
+//! does not replace the other: that replica stays suspended with [`Strict::has_conflict`], until
+//! the application has saved what it needs and calls [`Strict::discard_state`].
 
 mod core;
 mod message;
@@ -27,11 +42,47 @@ use self::core::{Action, Core};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::evs::Guarantee;
-use crate::groups::{Assembly, GroupEvent, MAX_PART_SIZE, Member};
+use crate::groups::{Assembly, GroupEvent, MAX_MESSAGE_SIZE, MAX_PART_SIZE, Member};
 use crate::proto::{Reason, notice};
 
 /// Delay before a fragmented snapshot without room is sent again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Default of [`Options::flush_timeout`].
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Behaviour of a member when replicas hang or lose their state. All members of a group should use
+/// the same options.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Options {
+    flush_timeout: Option<Duration>,
+    protects_history: bool,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { flush_timeout: Some(FLUSH_TIMEOUT), protects_history: true }
+    }
+}
+
+impl Options {
+    /// Sets how long a new view waits for a member, by default 10 s. `None` waits forever.
+    #[must_use]
+    pub const fn flush_timeout(self, timeout: Option<Duration>) -> Self {
+        Self { flush_timeout: timeout, ..self }
+    }
+
+    /// Lets a newer history replace the state without [`Strict::discard_state`]. This suits a state
+    /// that the members rebuild from their surroundings, such as a list of running services.
+    #[must_use]
+    pub const fn accept_new_histories(self) -> Self {
+        Self { protects_history: false, ..self }
+    }
+
+    const fn uses_extensions(self) -> bool {
+        self.protects_history || self.flush_timeout.is_some()
+    }
+}
 
 /// An event for a member.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -46,7 +97,8 @@ pub enum Event {
     Wanted,
     /// The state to continue with, which replaces the present one.
     State(Bytes),
-    /// The cluster is no longer quorate on this node. Views and messages follow when it is again.
+    /// This member has no view any more: its node is not quorate, it missed the flush timeout, or
+    /// it has a conflict ([`Strict::has_conflict`]). Views and messages follow when that has ended.
     Suspended,
 }
 
@@ -68,6 +120,11 @@ pub struct Strict {
     events: VecDeque<Event>,
     /// A snapshot that could not be sent yet.
     pending_snapshot: Option<Bytes>,
+    /// Name of the group and process id, for joining again.
+    membership: (Bytes, u32),
+    flush_timeout: Option<Duration>,
+    /// End of the wait for the flushes of the current view.
+    flush_deadline: Option<Instant>,
 }
 
 impl Strict {
@@ -76,31 +133,56 @@ impl Strict {
     ///
     /// # Errors
     /// As [`Connection::join_group`].
-    pub fn join(mut connection: Connection, group: &[u8], pid: u32) -> Result<Self, Error> {
+    pub fn join(connection: Connection, group: &[u8], pid: u32) -> Result<Self, Error> {
+        Self::join_with(connection, group, pid, Options::default())
+    }
+
+    /// Like [`Strict::join`], with other options than the defaults.
+    ///
+    /// # Errors
+    /// As [`Connection::join_group`].
+    pub fn join_with(
+        mut connection: Connection,
+        group: &[u8],
+        pid: u32,
+        options: Options,
+    ) -> Result<Self, Error> {
         // Subscribe before the query, so that no change between the two is missed.
         connection.watch(true)?;
         let status = connection.status()?;
         let me = Member { node: status.me.id, pid };
         connection.watch_ring(true)?;
         connection.join_group(group, pid, false)?;
-        let core = Core::new(me, status.quorum.quorate);
-        let (assembly, events) = (Assembly::default(), VecDeque::new());
-        Ok(Self { connection, assembly, core, events, pending_snapshot: None })
+        Ok(Self {
+            connection,
+            assembly: Assembly::default(),
+            core: Core::new(me, status.quorum.quorate, options),
+            events: VecDeque::new(),
+            pending_snapshot: None,
+            membership: (Bytes::copy_from_slice(group), pid),
+            flush_timeout: options.flush_timeout,
+            flush_deadline: None,
+        })
     }
 
     /// Waits for the next event, until `deadline` (`None`: forever); `Ok(None)` after the deadline.
     ///
     /// # Errors
-    /// The connection ended, or a member does not use this mode.
+    /// The connection ended, or a member does not use this mode. A joining member is refused with
+    /// [`Reason::TooLarge`] if the snapshot exceeds [`MAX_MESSAGE_SIZE`].
     pub fn event(&mut self, deadline: Option<Instant>) -> Result<Option<Event>, Error> {
         loop {
             if let Some(event) = self.events.pop_front() {
                 return Ok(Some(event));
             }
             self.send_pending_snapshot()?;
-            let retry_at = self.pending_snapshot.is_some().then(|| Instant::now() + RETRY_INTERVAL);
+            let retry_at = self.retry_interval().map(|interval| Instant::now() + interval);
             let until = [deadline, retry_at].into_iter().flatten().min();
             let Some(notice) = self.connection.notice(until)? else {
+                // All received flushes have been counted by now.
+                if self.flush_deadline.take_if(|end| *end <= Instant::now()).is_some() {
+                    self.execute(self.core.on_timeout())?;
+                }
                 if until == deadline {
                     return Ok(None);
                 }
@@ -110,18 +192,78 @@ impl Strict {
                 self.core.on_verdict(verdict.quorate)
             } else {
                 match self.assembly.take(notice)? {
-                    Some(GroupEvent::View(view)) => self.core.on_view(&view),
+                    Some(GroupEvent::View(view)) => {
+                        let end = |timeout| Instant::now().checked_add(timeout);
+                        self.flush_deadline = self.flush_timeout.and_then(end);
+                        self.core.on_view(&view)
+                    }
                     Some(GroupEvent::Message(message)) => self.core.on_message(message)?,
                     Some(GroupEvent::Ring(_)) => self.core.on_ring(),
                     None => Vec::new(),
                 }
             };
-            for action in actions {
-                match action {
-                    Action::Emit(event) => self.events.push_back(event),
-                    Action::Flush(bytes) => self.connection.group_post(Guarantee::Safe, &bytes)?,
+            if self.flush_deadline.is_some() && self.core.unflushed().is_empty() {
+                self.flush_deadline = None;
+            }
+            self.execute(actions)?;
+        }
+    }
+
+    fn execute(&mut self, actions: Vec<Action>) -> Result<(), Error> {
+        for action in actions {
+            match action {
+                Action::Emit(event) => self.events.push_back(event),
+                Action::Send(bytes) => self.connection.group_post(Guarantee::Safe, &bytes)?,
+                Action::Leave => self.connection.leave_group()?,
+                Action::Join => {
+                    let (group, pid) = &self.membership;
+                    self.connection.join_group(group, *pid, false)?;
+                }
+                Action::TooLarge(size) => {
+                    let text = format!(
+                        "cannot join: the state has {size} bytes, at most {MAX_MESSAGE_SIZE} can \
+                         be transferred"
+                    );
+                    return Err(Error::Refused { reason: Reason::TooLarge, text });
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Members that the next view waits for, ascending. Empty unless a flush is in progress.
+    #[must_use]
+    pub fn waiting_for(&self) -> Vec<Member> {
+        self.core.unflushed()
+    }
+
+    /// Whether the group continues another history than this member's. The member keeps its state,
+    /// and takes no part until [`Strict::discard_state`].
+    #[must_use]
+    pub const fn has_conflict(&self) -> bool {
+        self.core.has_conflict()
+    }
+
+    /// Consents to the loss of this member's state after a conflict; [`Event::State`] follows. Does
+    /// nothing without a conflict.
+    ///
+    /// # Errors
+    /// As [`Connection::leave_group`].
+    pub fn discard_state(&mut self) -> Result<(), Error> {
+        let actions = self.core.discard_state();
+        self.execute(actions)
+    }
+
+    fn why_closed(&self) -> String {
+        let name = |it: &Member| format!("process {} on node {}", it.pid, it.node);
+        let missing: Vec<String> = self.waiting_for().iter().map(name).collect();
+        if self.has_conflict() {
+            "the group has begun a new history: this member keeps its state until it is discarded"
+                .to_owned()
+        } else if missing.is_empty() {
+            "no view is in force here: try again after the next".to_owned()
+        } else {
+            format!("no view is in force here: the next waits for {}", missing.join(", "))
         }
     }
 
@@ -138,20 +280,24 @@ impl Strict {
     /// quorum, and before this member has the state.
     pub fn send(&mut self, payload: &[u8]) -> Result<(), Error> {
         let Some(message) = self.core.message(payload) else {
-            let text = "no view is in force here: try again after the next".to_owned();
-            return Err(Error::Refused { reason: Reason::TryAgain, text });
+            return Err(Error::Refused { reason: Reason::TryAgain, text: self.why_closed() });
         };
         self.connection.group_send(Guarantee::Safe, &message)
     }
 
     /// Sends the state that [`Event::Wanted`] has requested. If the ring has no room, it is stored
-    /// and sent by [`Strict::event`].
+    /// and sent by [`Strict::event`]. If it exceeds [`MAX_MESSAGE_SIZE`], the joining members get
+    /// the error, and this one continues.
     ///
     /// # Errors
     /// As [`Connection::group_send`], except for refusals after which the state is sent or
     /// requested again.
     pub fn give(&mut self, state: &[u8]) -> Result<(), Error> {
         self.pending_snapshot = self.core.snapshot(state).map(Bytes::from);
+        if self.pending_snapshot.take_if(|it| it.len() > MAX_MESSAGE_SIZE).is_some() {
+            let refusal = self.core.too_large(state.len());
+            return self.execute(refusal.into_iter().map(Action::Send).collect());
+        }
         self.send_pending_snapshot()
     }
 
@@ -182,10 +328,11 @@ impl Strict {
     }
 
     /// Time after which [`Strict::event`] must be called again even if the descriptor is not
-    /// readable: a snapshot could not be sent yet, and the joining members wait for it.
+    /// readable: a snapshot could not be sent yet, or the flush timeout expires.
     #[must_use]
     pub fn retry_interval(&self) -> Option<Duration> {
-        self.pending_snapshot.as_ref().map(|_| RETRY_INTERVAL)
+        let flush = self.flush_deadline.map(|end| end.saturating_duration_since(Instant::now()));
+        self.pending_snapshot.as_ref().map(|_| RETRY_INTERVAL).or(flush)
     }
 
     /// The underlying connection, for other requests.

@@ -2,14 +2,14 @@
 //! actions to carry out.
 //!
 //! Its decisions depend only on data that all members receive at the same position in the message
-//! order: views and flushes.
+//! order: views, flushes and the announcement of a flush timeout.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use super::message::{Message, StateId, ViewId};
-use super::{Event, StrictView};
+use super::message::{Extension, Message, StateId, ViewId};
+use super::{Event, Options, StrictView};
 use crate::error::Error;
 use crate::groups::{GroupMessage, Member, View, Why};
 
@@ -18,20 +18,47 @@ use crate::groups::{GroupMessage, Member, View, Why};
 pub(super) enum Action {
     Emit(Event),
     /// Send this message with the safe guarantee.
-    Flush(Vec<u8>),
+    Send(Vec<u8>),
+    /// Leave the group, in order to join it again as a newcomer.
+    Leave,
+    Join,
+    /// Report that the snapshot for this member has this many bytes, and cannot be sent.
+    TooLarge(u64),
+}
+
+/// Progress of the current view of the group.
+#[derive(Debug, Default)]
+struct Round {
+    /// The last flush of each member: quorate, and the id of its state.
+    flushed: BTreeMap<Member, (bool, Option<StateId>)>,
+    /// Members that have sent [`Extension::Hello`].
+    greeted: BTreeSet<Member>,
+    /// Members that missed the flush timeout.
+    excluded: BTreeSet<Member>,
+    /// Whether a message of an earlier view has arrived during the flush.
+    has_late_messages: bool,
 }
 
 /// Membership, view and state of one member.
 #[derive(Debug)]
 pub(super) struct Core {
     me: Member,
+    options: Options,
     quorate: bool,
     /// The client has been notified of the suspension, or has not got a view yet.
     suspended: bool,
     /// The view of the group, and its members.
     view: Option<(ViewId, Vec<Member>)>,
-    /// The last flush of each member in this view: quorate, and the id of its state.
-    flushed: BTreeMap<Member, (bool, Option<StateId>)>,
+    round: Round,
+    /// Members of an installed view that support the flush timeout, and have not left since. Their
+    /// state is not newer than this member's.
+    excludable: BTreeSet<Member>,
+    /// This member waits for the view that confirms its [`Action::Leave`].
+    is_leaving: bool,
+    /// Whether a message has ever changed the state.
+    is_written: bool,
+    /// The group continues another history, which must not replace the state.
+    has_conflict: bool,
     /// The installed view; `None` between two views.
     installed: Option<ViewId>,
     /// The previously installed view.
@@ -48,13 +75,18 @@ pub(super) struct Core {
 }
 
 impl Core {
-    pub(super) const fn new(me: Member, quorate: bool) -> Self {
+    pub(super) fn new(me: Member, quorate: bool, options: Options) -> Self {
         Self {
             me,
+            options,
             quorate,
             suspended: true,
             view: None,
-            flushed: BTreeMap::new(),
+            round: Round::default(),
+            excludable: BTreeSet::new(),
+            is_leaving: false,
+            is_written: false,
+            has_conflict: false,
             installed: None,
             last: None,
             state: None,
@@ -66,6 +98,47 @@ impl Core {
 
     pub(super) const fn is_open(&self) -> bool {
         self.installed.is_some() && !self.awaits_snapshot
+    }
+
+    pub(super) const fn has_conflict(&self) -> bool {
+        self.has_conflict
+    }
+
+    /// Members whose flush is missing.
+    pub(super) fn unflushed(&self) -> Vec<Member> {
+        let members = self.view.iter().flat_map(|(_, members)| members);
+        let Round { flushed, excluded, .. } = &self.round;
+        members.filter(|it| !flushed.contains_key(it) && !excluded.contains(it)).copied().collect()
+    }
+
+    /// Announces that the flush timeout has expired, if the view can safely continue: a member of
+    /// an older release would ignore the announcement, and an unknown one may have a newer state.
+    pub(super) fn on_timeout(&self) -> Vec<Action> {
+        let Some((view, members)) = &self.view else { return Vec::new() };
+        let unflushed = self.unflushed();
+        let is_known = |it: &Member| {
+            self.excludable.contains(it)
+                || self.round.greeted.contains(it) && !unflushed.contains(it)
+        };
+        let is_safe = self.state.is_some() && !self.has_conflict && members.iter().all(is_known);
+        let timeout = Message::Extension { view: *view, extension: Extension::Timeout };
+        let is_due = is_safe && !unflushed.is_empty();
+        is_due.then(|| Action::Send(timeout.encode())).into_iter().collect()
+    }
+
+    /// Gives up the state after a conflict, and asks for that of the group.
+    pub(super) fn discard_state(&mut self) -> Vec<Action> {
+        if !std::mem::take(&mut self.has_conflict) {
+            return Vec::new();
+        }
+        (self.state, self.is_written) = (None, false);
+        self.rejoin()
+    }
+
+    /// Encodes the refusal of a snapshot of `size` bytes.
+    pub(super) fn too_large(&self, size: usize) -> Option<Vec<u8>> {
+        let extension = Extension::TooLarge(u64::try_from(size).unwrap_or(u64::MAX));
+        Some(Message::Extension { view: self.installed?, extension }.encode())
     }
 
     /// Encodes a message, if one may be sent now.
@@ -95,16 +168,22 @@ impl Core {
 
     /// Handles a change of the members of the group.
     pub(super) fn on_view(&mut self, view: &View) -> Vec<Action> {
+        if self.is_leaving {
+            self.is_leaving = view.members.contains(&self.me);
+            return if self.is_leaving { Vec::new() } else { vec![Action::Join] };
+        }
         self.block();
         for (from, message) in std::mem::take(&mut self.transitional_messages) {
             // Messages of the previous view are kept. Its flushes and snapshots are obsolete.
             if let Message::Content { view, content } = message
                 && self.last == Some(view)
             {
+                self.is_written = true;
                 self.held_messages.push((from, content));
             }
         }
-        self.flushed.clear();
+        self.round = Round::default();
+        self.excludable.retain(|it| view.members.contains(it));
         let lost = view.left.iter().any(|(_, why)| *why == Why::NodeDown);
         if let (Some(state), true, Some(first)) = (&mut self.state, lost, view.members.first()) {
             state.partition = (view.generation, view.representative, first.node, first.pid);
@@ -113,7 +192,9 @@ impl Core {
         if !view.members.contains(&self.me) {
             return Vec::new();
         }
-        self.flush().into_iter().collect()
+        let hello = Message::Extension { view: ViewId::of(view), extension: Extension::Hello };
+        let hello = self.options.uses_extensions().then(|| Action::Send(hello.encode()));
+        hello.into_iter().chain(self.flush()).collect()
     }
 
     /// Handles a change of the ring. If no view preceded it, all members moved to the new ring with
@@ -130,6 +211,9 @@ impl Core {
     pub(super) fn on_message(&mut self, message: GroupMessage) -> Result<Vec<Action>, Error> {
         let GroupMessage { from, transitional, payload, .. } = message;
         let message = Message::decode(payload)?;
+        if self.is_leaving {
+            return Ok(Vec::new());
+        }
         if transitional {
             self.transitional_messages.push((from, message));
             return Ok(Vec::new());
@@ -140,13 +224,13 @@ impl Core {
     fn take(&mut self, from: Member, message: Message) -> Vec<Action> {
         match message {
             Message::Flush { view, quorate, state } => {
-                let current = self.view.as_ref().is_some_and(|(view_id, _)| *view_id == view);
-                if !current {
+                if !self.takes_part(from, view) {
                     return Vec::new();
                 }
-                self.flushed.insert(from, (quorate, state));
+                self.round.flushed.insert(from, (quorate, state));
                 self.decide()
             }
+            Message::Extension { view, extension } => self.on_extension(from, view, extension),
             Message::Content { view, content } => self.on_content(from, view, content),
             Message::Snapshot { view, content } => {
                 if !self.awaits_snapshot || self.installed != Some(view) {
@@ -162,11 +246,61 @@ impl Core {
         }
     }
 
+    /// Whether `view` is the current one, and has not excluded the sender.
+    fn takes_part(&self, from: Member, view: ViewId) -> bool {
+        self.view.as_ref().is_some_and(|(current, _)| *current == view)
+            && !self.round.excluded.contains(&from)
+    }
+
+    fn on_extension(&mut self, from: Member, view: ViewId, extension: Extension) -> Vec<Action> {
+        if !self.takes_part(from, view) {
+            return Vec::new();
+        }
+        match extension {
+            Extension::Hello => {
+                self.round.greeted.insert(from);
+                Vec::new()
+            }
+            // The id of a view can recur. An announcement from its earlier use precedes the flush.
+            Extension::Timeout if !self.round.flushed.contains_key(&from) => Vec::new(),
+            Extension::Timeout => {
+                let unflushed = self.unflushed();
+                if unflushed.contains(&self.me) {
+                    return self.rejoin();
+                }
+                if unflushed.is_empty() {
+                    return Vec::new();
+                }
+                self.round.excluded.extend(unflushed);
+                self.decide()
+            }
+            Extension::TooLarge(size) if self.awaits_snapshot => {
+                self.block();
+                vec![Action::TooLarge(size)]
+            }
+            Extension::TooLarge(_) => Vec::new(),
+        }
+    }
+
+    /// Leaves the group. Joining it again starts a new view, which transfers the state.
+    fn rejoin(&mut self) -> Vec<Action> {
+        (self.is_leaving, self.view) = (true, None);
+        self.excludable.clear();
+        self.transitional_messages.clear();
+        self.suspend().into_iter().chain([Action::Leave]).collect()
+    }
+
+    fn suspend(&mut self) -> Option<Action> {
+        (!std::mem::replace(&mut self.suspended, true)).then_some(Action::Emit(Event::Suspended))
+    }
+
     fn on_content(&mut self, from: Member, view: ViewId, content: Bytes) -> Vec<Action> {
+        self.round.has_late_messages |= self.installed.is_none();
         let of_last = self.installed.or(self.last) == Some(view);
         if !of_last {
             return Vec::new();
         }
+        self.is_written = true;
         if self.is_open() {
             return vec![notice(from, content)];
         }
@@ -181,6 +315,7 @@ impl Core {
             if std::mem::take(&mut self.awaits_snapshot) {
                 // Neither the snapshot nor the messages after it are complete.
                 self.state = None;
+                self.excludable.clear();
                 self.held_messages.clear();
                 self.last = None;
             }
@@ -189,21 +324,27 @@ impl Core {
 
     fn flush(&self) -> Option<Action> {
         let (view, quorate) = (self.view.as_ref()?.0, self.quorate);
-        Some(Action::Flush(Message::Flush { view, quorate, state: self.state }.encode()))
+        // A state that no message has changed gives way to every other one.
+        let is_initial = |state: &StateId| state.history() != 0 && !self.is_written;
+        let state = self.state.map(|state| StateId {
+            generation: if is_initial(&state) { 0 } else { state.generation },
+            ..state
+        });
+        Some(Action::Send(Message::Flush { view, quorate, state }.encode()))
     }
 
     /// Installs or suspends the view, once all members have sent a flush.
     fn decide(&mut self) -> Vec<Action> {
-        let Some((view_id, members)) = self.view.clone() else { return Vec::new() };
-        let flushed: Option<Vec<_>> =
-            members.iter().map(|it| self.flushed.get(it).map(|&(q, s)| (*it, q, s))).collect();
-        let Some(flushed) = flushed else { return Vec::new() };
+        let Some((view_id, _)) = self.view else { return Vec::new() };
+        if !self.unflushed().is_empty() {
+            return Vec::new();
+        }
+        let flushed: Vec<_> = self.round.flushed.iter().map(|(it, &(q, s))| (*it, q, s)).collect();
         if !flushed.iter().all(|(_, quorate, _)| *quorate) {
             self.block();
-            let mine = self.flushed.get(&self.me).is_some_and(|(quorate, _)| *quorate);
+            let mine = self.round.flushed.get(&self.me).is_some_and(|(quorate, _)| *quorate);
             // The node may be about to become quorate together with the others.
-            let known = mine || std::mem::replace(&mut self.suspended, true);
-            return if known { Vec::new() } else { vec![Action::Emit(Event::Suspended)] };
+            return if mine { Vec::new() } else { self.suspend().into_iter().collect() };
         }
         if self.installed.is_some() {
             return Vec::new();
@@ -227,13 +368,29 @@ impl Core {
         let members: Vec<Member> = flushed.iter().map(|(member, ..)| *member).collect();
         let newcomers: Vec<Member> =
             flushed.iter().filter(|it| !holds(it)).map(|(member, ..)| *member).collect();
+        let history = |state: Option<StateId>| state.map(StateId::history);
+        self.has_conflict = self.options.protects_history
+            && self.is_written
+            && self.state.is_some()
+            && history(self.state) != history(highest);
+        if self.has_conflict {
+            // The state and its id stay. They are the highest again if the other history ends.
+            self.excludable.clear();
+            return self.suspend().into_iter().collect();
+        }
+        self.excludable.extend(&self.round.greeted);
+        self.is_written = self.round.has_late_messages
+            || highest.is_some_and(|state| state.generation != 0)
+            || self.is_written && !newcomers.contains(&self.me);
         let mut done = Vec::new();
         let held_messages = std::mem::take(&mut self.held_messages);
         self.awaits_snapshot = newcomers.contains(&self.me);
         if !self.awaits_snapshot {
             done.extend(held_messages.into_iter().map(|(from, content)| notice(from, content)));
         }
-        let views = highest.map_or(0, |state| state.views) + 1;
+        let all_greeted = members.iter().all(|it| self.round.greeted.contains(it));
+        let initial = if all_greeted { view_id.new_history() } else { 0 };
+        let views = highest.map_or(initial, |state| state.views) + 1;
         // Two partitions can be quorate at the same time: in a cluster of two nodes, until one is
         // fenced. Their rings can have the same number, but not the same representative.
         let partition = (view_id.generation, view_id.representative, 0, 0);

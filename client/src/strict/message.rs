@@ -9,6 +9,10 @@
 //! | 1 | only flush: 1 if the node of the sender is quorate |
 //! | 1 + 36 | only flush: 1 if the sender has state, and the id of that state: see [`StateId`] |
 //! | … | otherwise the content |
+//!
+//! Releases before 0.4.0 reject other types, but ignore a snapshot of another view. An
+//! [`Extension`] is therefore encoded as a snapshot of a view that cannot exist, with the number of
+//! the extension in place of the hash. Its content begins with the real view.
 
 use bytes::{Buf, Bytes};
 
@@ -29,7 +33,7 @@ pub(super) struct ViewId {
 pub(super) struct StateId {
     /// Sequence number of the last ring with an installed view of this state.
     pub(super) generation: u64,
-    /// Number of installed views.
+    /// Number of installed views. The upper half is [`StateId::history`].
     pub(super) views: u64,
     /// Members that have the state together: the id of their ring and, if they have lost others
     /// since that view, the first of them. Release 0.2.0 has zeros while nobody was lost. In a view
@@ -42,11 +46,35 @@ pub(super) enum Message {
     Flush { view: ViewId, quorate: bool, state: Option<StateId> },
     Content { view: ViewId, content: Bytes },
     Snapshot { view: ViewId, content: Bytes },
+    Extension { view: ViewId, extension: Extension },
+}
+
+/// Messages since release 0.4.0.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Extension {
+    /// The sender supports extensions and history ids. Precedes its first flush in each view.
+    Hello,
+    /// The flush timeout has expired: the view continues with the members that have flushed.
+    Timeout,
+    /// There will be no snapshot, because it has this many bytes and exceeds the limit.
+    TooLarge(u64),
+}
+
+impl StateId {
+    /// Identifies the initial state that this one descends from. It is 0 if a member of the first
+    /// view did not support history ids. Older releases keep it, because they only add to `views`.
+    pub(super) const fn history(self) -> u64 {
+        self.views >> 32
+    }
 }
 
 const FLUSH: u8 = 1;
 const MESSAGE: u8 = 2;
 const SNAPSHOT: u8 = 3;
+
+const HELLO: u64 = 1;
+const TIMEOUT: u64 = 2;
+const TOO_LARGE: u64 = 3;
 
 impl ViewId {
     pub(super) fn of(view: &View) -> Self {
@@ -60,6 +88,23 @@ impl ViewId {
         }
         let (generation, representative) = (view.generation, view.representative);
         Self { generation, representative, members: sum }
+    }
+
+    /// The view under which the extension with this number travels. No node has the id 0.
+    const fn of_extension(number: u64) -> Self {
+        Self { generation: u64::MAX, representative: 0, members: number }
+    }
+
+    /// Initial value of [`StateId::views`] for a history that begins in this view.
+    pub(super) fn new_history(self) -> u64 {
+        let ring = (self.generation << 32) ^ u64::from(self.representative);
+        let hash = (self.members ^ ring).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        ((hash >> 33) | 1) << 32
+    }
+
+    fn read(bytes: &mut Bytes) -> Option<Self> {
+        let (generation, representative) = (bytes.try_get_u64().ok()?, bytes.try_get_u32().ok()?);
+        Some(Self { generation, representative, members: bytes.try_get_u64().ok()? })
     }
 
     fn put(self, kind: u8) -> Vec<u8> {
@@ -88,6 +133,15 @@ impl Message {
             }
             Self::Content { view, content } => [&view.put(MESSAGE), &content[..]].concat(),
             Self::Snapshot { view, content } => [&view.put(SNAPSHOT), &content[..]].concat(),
+            Self::Extension { view, extension } => {
+                let (number, value) = match extension {
+                    Extension::Hello => (HELLO, 0),
+                    Extension::Timeout => (TIMEOUT, 0),
+                    Extension::TooLarge(size) => (TOO_LARGE, *size),
+                };
+                let outer = ViewId::of_extension(number).put(SNAPSHOT);
+                [&outer, &view.put(0)[1..], &value.to_be_bytes()].concat()
+            }
         }
     }
 
@@ -103,9 +157,7 @@ impl Message {
 
     fn read(mut bytes: Bytes) -> Option<Self> {
         let kind = bytes.try_get_u8().ok()?;
-        let (generation, representative) = (bytes.try_get_u64().ok()?, bytes.try_get_u32().ok()?);
-        let members = bytes.try_get_u64().ok()?;
-        let view = ViewId { generation, representative, members };
+        let view = ViewId::read(&mut bytes)?;
         match kind {
             FLUSH => {
                 let (quorate, has) = (flag(&mut bytes)?, flag(&mut bytes)?);
@@ -118,9 +170,26 @@ impl Message {
                 bytes.is_empty().then_some(Self::Flush { view, quorate, state })
             }
             MESSAGE => Some(Self::Content { view, content: bytes }),
-            SNAPSHOT => Some(Self::Snapshot { view, content: bytes }),
+            SNAPSHOT => Some(
+                Self::read_extension(view, bytes.clone())
+                    .unwrap_or(Self::Snapshot { view, content: bytes }),
+            ),
             _ => None,
         }
+    }
+
+    fn read_extension(outer: ViewId, mut bytes: Bytes) -> Option<Self> {
+        if outer != ViewId::of_extension(outer.members) {
+            return None;
+        }
+        let (view, value) = (ViewId::read(&mut bytes)?, bytes.try_get_u64().ok()?);
+        let extension = match outer.members {
+            HELLO => Extension::Hello,
+            TIMEOUT => Extension::Timeout,
+            TOO_LARGE => Extension::TooLarge(value),
+            _ => return None,
+        };
+        Some(Self::Extension { view, extension })
     }
 }
 

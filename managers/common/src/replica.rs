@@ -22,7 +22,7 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use client::strict::{Event, Machine, Replica, Strict};
+use client::strict::{Event, Machine, Options, Replica, Strict};
 use client::{Connection, Error, Member};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
@@ -108,7 +108,11 @@ impl<S: Shared> ReplicaHandle<S> {
     /// The daemon is not running, or refuses the request.
     pub fn join(socket: &Path, group: &[u8], name: &str) -> Result<Self, Error> {
         let connection = Connection::open(socket, name)?;
-        let strict = Strict::join(connection, group, announce(std::process::id(), S::RULES))?;
+        // Managers rebuild their state from the hosts, so the quorate partition always wins. A
+        // manager that hangs stays a member, because its services and locks are still in use.
+        let options = Options::default().accept_new_histories().flush_timeout(None);
+        let pid = announce(std::process::id(), S::RULES);
+        let strict = Strict::join_with(connection, group, pid, options)?;
         let replica = Replica { strict, machine: JsonMachine(S::default()) };
         let (wake, wakes) = UnixStream::pair()?;
         wakes.set_nonblocking(true)?;

@@ -5,6 +5,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::evs::Guarantee;
 
+mod recovery;
+
 fn member(node: u32) -> Member {
     Member { node, pid: 1 }
 }
@@ -17,6 +19,9 @@ struct Cluster {
     in_flight: VecDeque<(u32, Vec<u8>)>,
     suspended: BTreeMap<u32, u32>,
     generation: u64,
+    options: Options,
+    /// Actions for the shell that the test executes itself.
+    other_actions: Vec<(u32, Action)>,
 }
 
 impl Cluster {
@@ -27,18 +32,23 @@ impl Cluster {
             in_flight: VecDeque::new(),
             suspended: BTreeMap::new(),
             generation: 0,
+            options: Options::default(),
+            other_actions: Vec::new(),
         }
     }
 
     fn start(&mut self, node: u32) {
-        self.cores.insert(node, Core::new(member(node), false));
+        self.cores.insert(node, Core::new(member(node), false, self.options));
         self.logs.insert(node, format!("{node}").into_bytes());
     }
 
     fn carry_out(&mut self, node: u32, done: Vec<Action>) {
         for action in done {
             match action {
-                Action::Flush(bytes) => self.in_flight.push_back((node, bytes)),
+                Action::Send(bytes) => self.in_flight.push_back((node, bytes)),
+                Action::Leave | Action::Join | Action::TooLarge(_) => {
+                    self.other_actions.push((node, action));
+                }
                 Action::Emit(Event::Message(_, content)) => {
                     self.log(node).extend_from_slice(&content);
                 }
@@ -304,6 +314,9 @@ fn partitions_without_quorum_converge_to_one_state() {
 fn quorate_partitions_converge_to_one_state() {
     for restarted in [false, true] {
         let mut cluster = Cluster::new();
+        if restarted {
+            cluster.options = cluster.options.accept_new_histories();
+        }
         cluster.start(1);
         cluster.start(2);
         cluster.ring(&[1, 2], &[1, 2], &[], true);
@@ -331,7 +344,7 @@ fn quorate_partitions_converge_to_one_state() {
 
 #[test]
 fn a_message_from_outside_strict_mode_is_an_error() {
-    let mut core = Core::new(member(1), true);
+    let mut core = Core::new(member(1), true, Options::default());
     let message = GroupMessage {
         from: member(2),
         guarantee: Guarantee::Safe,
@@ -371,6 +384,9 @@ proptest! {
             Message::Flush { view, quorate, state },
             Message::Content { view, content: content.clone() },
             Message::Snapshot { view, content },
+            Message::Extension { view, extension: Extension::Hello },
+            Message::Extension { view, extension: Extension::Timeout },
+            Message::Extension { view, extension: Extension::TooLarge(ring) },
         ] {
             prop_assert_eq!(Message::decode(message.encode().into()).ok(), Some(message));
         }

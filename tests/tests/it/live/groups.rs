@@ -20,6 +20,9 @@ use testbed::process::Process;
 
 use super::{THREE, figure, figure_of};
 
+mod recovery;
+mod slow_links;
+
 /// A replica of the table on a host.
 pub(super) struct KvReplica {
     process: Process,
