@@ -6,6 +6,7 @@
 
 use core::num::NonZeroU32;
 
+use confdb::cluster::ring::Key;
 use confdb::load::corosync::is_corosync;
 use confdb::{Configuration, diff};
 use totem::NodeId;
@@ -19,7 +20,15 @@ pub(super) fn read(current: &[u8], next: &[u8], me: Option<NodeId>) -> Result<()
     let name = if is_corosync("", next) { "corosync.conf" } else { "cluster.conf" };
     let next = confdb::load::configuration(name, next).map_err(|all| errors(&all))?;
     // The text in use was parsed before, so it is valid.
-    check(confdb::load::configuration(RUNNING, current).ok().as_ref(), &next, me)
+    let mut current = confdb::load::configuration(RUNNING, current).ok();
+    // A node that catches up is on the ring, so it has the key of the cluster. If its text names no
+    // key, it got the key at its start. The shell compares the keys themselves.
+    if let Some(Configuration { cluster, .. }) = current.as_mut().filter(|_| me.is_none())
+        && matches!(cluster.ring.key, Key::Name(_))
+    {
+        cluster.ring.key.clone_from(&next.cluster.ring.key);
+    }
+    check(current.as_ref(), &next, me)
 }
 
 /// As `read`, for a text that is already parsed, and for several nodes.
