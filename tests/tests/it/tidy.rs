@@ -22,6 +22,7 @@ const CRATES: &[&str] = &[
     "tests/testbed",
     "daemon",
     "daemon/ldap",
+    "clusterd",
     "tools",
     "tests",
     "tests/lab",

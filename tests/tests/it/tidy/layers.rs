@@ -52,6 +52,14 @@ fn the_stack_does_no_io_and_does_not_use_the_client_protocol() {
 }
 
 #[test]
+fn the_protocols_of_the_library_do_no_io() {
+    let words = ["std::fs", "std::net", "Instant", "SystemTime", "std::thread", "tokio", "host::"];
+    for name in ["clusterd/src/replication", "clusterd/src/leader/table"] {
+        nothing(&naming(&sources(), name, &words), "these state machines are pure");
+    }
+}
+
+#[test]
 fn quorum_uses_only_listed_types_of_totem() {
     let words = ["NodeId", "NodeSet", "RingId", "Configuration", "Instant"];
     let mut found = Vec::new();
@@ -127,6 +135,7 @@ fn crates_depend_only_on_lower_layers() {
         ("daemon/stack", &["confdb", "quorum", "totem"]),
         ("tests/testbed", &[]),
         ("daemon", &["client", "confdb", "quorum", "stack", "testbed", "totem"]),
+        ("clusterd", &["client", "confdb", "daemon", "totem"]),
         ("daemon/ldap", &["confdb", "daemon", "testbed"]),
         ("tools", &["client", "confdb", "health", "totem"]),
         // The lab and the simulator do not depend on each other, so that a change of one does not

@@ -1,0 +1,94 @@
+//! Starts etcd with its defaults, and calls `KV.Put` over gRPC. The client has only as much HTTP/2
+//! as one request at a time needs, so it takes almost no processor time from the servers.
+
+use std::io;
+use std::path::Path;
+use std::process::Stdio;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::process::{Child, Command};
+
+use crate::{IDS, host};
+
+const CLIENT_PORT: u16 = 23790;
+const PEER_PORT: u16 = 23800;
+
+// Frame types and flags of RFC 9113.
+const DATA: u8 = 0;
+const HEADERS: u8 = 1;
+const SETTINGS: u8 = 4;
+const PING: u8 = 6;
+const WINDOW_UPDATE: u8 = 8;
+const END_STREAM: u8 = 1;
+const ACK: u8 = 1;
+const END_HEADERS: u8 = 4;
+
+pub(crate) fn start(id: u32, dir: &Path) -> Child {
+    let url = |id, port| format!("http://{}:{port}", host(std::process::id(), id));
+    let cluster = IDS.map(|id| format!("{id}={}", url(id, PEER_PORT))).join(",");
+    let (clients, peers) = (url(id, CLIENT_PORT), url(id, PEER_PORT));
+    let mut command = Command::new("etcd");
+    command.args(["--name", &id.to_string(), "--initial-cluster", &cluster]);
+    command.args(["--listen-client-urls", &clients, "--advertise-client-urls", &clients]);
+    command.args(["--listen-peer-urls", &peers, "--initial-advertise-peer-urls", &peers]);
+    command.arg("--data-dir").arg(dir.join(format!("etcd{id}"))).stderr(Stdio::null());
+    command.kill_on_drop(true).spawn().expect("etcd is missing: apt-get install etcd-server")
+}
+
+pub(crate) struct Client {
+    socket: BufReader<TcpStream>,
+    output: Vec<u8>,
+    next_stream: u32,
+}
+
+impl Client {
+    pub(crate) async fn connect(id: u32) -> io::Result<Self> {
+        let socket = TcpStream::connect((host(std::process::id(), id), CLIENT_PORT)).await?;
+        socket.set_nodelay(true)?;
+        let output = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
+        let mut client = Self { socket: BufReader::new(socket), output, next_stream: 1 };
+        client.frame(SETTINGS, 0, 0, &[]);
+        client.frame(WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
+        Ok(client)
+    }
+
+    fn frame(&mut self, kind: u8, flags: u8, stream: u32, payload: &[u8]) {
+        let length = payload.len().to_be_bytes();
+        let head = [&length[length.len() - 3..], &[kind, flags], &stream.to_be_bytes()].concat();
+        self.output.extend([&head, payload].concat());
+    }
+
+    /// Returns whether the write has succeeded. Key and value have less than 128 bytes together.
+    pub(crate) async fn put(&mut self, key: &str, value: &str) -> io::Result<bool> {
+        let short = |bytes: &[u8]| [&[u8::try_from(bytes.len()).expect("short")], bytes].concat();
+        let (stream, mut headers) = (self.next_stream, vec![0x83, 0x86]);
+        self.next_stream += 2;
+        // HPACK: method POST and scheme http, then literals with the index of their name.
+        for (name, value) in
+            [(&[4][..], "/etcdserverpb.KV/Put"), (&[1], "etcd"), (&[15, 16], "application/grpc")]
+        {
+            headers.extend([name, &short(value.as_bytes())].concat());
+        }
+        self.frame(HEADERS, END_HEADERS, stream, &headers);
+        let put = [&[0x0a][..], &short(key.as_bytes()), &[0x12], &short(value.as_bytes())].concat();
+        self.frame(DATA, END_STREAM, stream, &[&[0; 4][..], &short(&put)].concat());
+        let mut has_reply = false;
+        loop {
+            self.socket.write_all(&std::mem::take(&mut self.output)).await?;
+            let mut head = [0; 9];
+            self.socket.read_exact(&mut head).await?;
+            let [_, high, low, kind, flags, id @ ..] = head;
+            let mut payload = vec![0; u16::from_be_bytes([high, low]).into()];
+            self.socket.read_exact(&mut payload).await?;
+            let is_ours = u32::from_be_bytes(id) == stream;
+            match kind {
+                SETTINGS if flags & ACK == 0 => self.frame(SETTINGS, ACK, 0, &[]),
+                PING if flags & ACK == 0 => self.frame(PING, ACK, 0, &payload),
+                DATA if is_ours => has_reply = true,
+                HEADERS if is_ours && flags & END_STREAM != 0 => return Ok(has_reply),
+                _ => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Settings for the start of an embedded node, and for the connection to a daemon.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use daemon::settings::KeySource;
+use daemon::shell::start::embedded::Setup;
+
+use crate::configuration::Configuration;
+use crate::host::system::System;
+use crate::{Error, Node};
+
+/// Limits for the length of a key, bytes. A daemon uses 128 bytes of its key file.
+const MIN_KEY: usize = 16;
+const MAX_KEY: usize = 128;
+
+/// Settings of an embedded node, from [`Node::builder`]. All except the directories must be the
+/// same on all nodes.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Builder {
+    configuration: Configuration,
+    key: KeySource,
+    duplicate: Option<u32>,
+    state_dir: Option<PathBuf>,
+    run_dir: Option<PathBuf>,
+}
+
+impl Builder {
+    pub(crate) fn new(cluster: &str, key: &[u8]) -> Self {
+        Self {
+            configuration: Configuration::new(cluster),
+            key: KeySource::Configured(key.to_vec()),
+            duplicate: None,
+            state_dir: None,
+            run_dir: None,
+        }
+    }
+
+    /// Adds nodes, including this one: an id from 1, and a host name or an IP address. Each node
+    /// needs an address of its own. Names may resolve late, and their addresses may change.
+    pub fn voters<H: Into<String>>(mut self, voters: impl IntoIterator<Item = (u32, H)>) -> Self {
+        for (id, host) in voters {
+            if self.configuration.voters.insert(id, host.into()).is_some() {
+                self.duplicate = Some(id);
+            }
+        }
+        self
+    }
+
+    /// Sets the UDP port of all nodes. They use the port below it, too. The default is 5405.
+    pub const fn port(mut self, port: u16) -> Self {
+        self.configuration.port = port;
+        self
+    }
+
+    /// Sets the time after which a silent node is removed from the view (the token timeout). Writes
+    /// pause for about this time when a host fails. Leases do not depend on it. The default is
+    /// 300 ms.
+    pub const fn failure_timeout(mut self, timeout: Duration) -> Self {
+        self.configuration.failure_timeout = timeout;
+        self
+    }
+
+    /// Keeps all replicas in this directory, so that acknowledged writes survive a power failure of
+    /// all nodes. Without it they are kept in memory. The directory may be deleted while the node
+    /// is stopped, but never copied to another node or reset to an earlier state.
+    pub fn state_dir(mut self, dir: impl Into<PathBuf>) -> Self {
+        self.state_dir = Some(dir.into());
+        self
+    }
+
+    /// Opens the socket `clusterd.sock` in this directory. Tools such as `cman_tool` use it if
+    /// `CLUSTER_RUN_DIR` names the directory.
+    pub fn run_dir(mut self, dir: impl Into<PathBuf>) -> Self {
+        self.run_dir = Some(dir.into());
+        self
+    }
+
+    /// Starts the voter with this id, as tasks of the current runtime. Waits until its own name
+    /// resolves, and not for other nodes.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a setting, and [`Error::Io`] if a port or directory cannot be used.
+    pub async fn start(self, id: u32) -> Result<Node, Error> {
+        let Self { configuration, key, duplicate, state_dir, run_dir } = self;
+        if let KeySource::Configured(key) = &key
+            && !(MIN_KEY..=MAX_KEY).contains(&key.len())
+        {
+            let text = format!("the key has {} bytes, and needs {MIN_KEY} to {MAX_KEY}", key.len());
+            return Err(Error::Invalid(text));
+        }
+        if let Some(id) = duplicate {
+            return Err(Error::Invalid(format!("two voters have the id {id}")));
+        }
+        let Some(name) = configuration.voters.get(&id).cloned() else {
+            return Err(Error::Invalid(format!("no voter has the id {id}")));
+        };
+        let text = configuration.text()?.into_bytes().into();
+        let system = System::embed(Setup { text, name, key, state_dir, run_dir }).await?;
+        Node::new(Arc::new(system), id, &configuration.cluster, None).await
+    }
+}
+
+/// Settings for the use of the daemon on this host, from [`Node::connect`].
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Connector {
+    application: String,
+    run_dir: Option<PathBuf>,
+    state_dir: Option<PathBuf>,
+}
+
+impl Connector {
+    pub(crate) fn new(application: &str) -> Self {
+        Self { application: application.to_owned(), run_dir: None, state_dir: None }
+    }
+
+    /// Sets the directory with the sockets of `clusterd` and `fenced`. By default, the variables
+    /// `CLUSTER_SOCKET` and `CLUSTER_RUN_DIR` apply, and then `/run/cluster`.
+    pub fn run_dir(mut self, dir: impl Into<PathBuf>) -> Self {
+        self.run_dir = Some(dir.into());
+        self
+    }
+
+    /// Like [`Builder::state_dir`].
+    pub fn state_dir(mut self, dir: impl Into<PathBuf>) -> Self {
+        self.state_dir = Some(dir.into());
+        self
+    }
+
+    /// Connects to the daemon. After that, the node connects again whenever the daemon restarts.
+    ///
+    /// # Errors
+    /// [`Error::Io`] if the daemon is not running or the directory cannot be used.
+    pub async fn start(self) -> Result<Node, Error> {
+        let variable = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
+        let socket = variable("CLUSTER_SOCKET").filter(|_| self.run_dir.is_none());
+        let run_dir = self.run_dir.or_else(|| variable("CLUSTER_RUN_DIR"));
+        let run_dir = run_dir.unwrap_or_else(|| "/run/cluster".into());
+        let socket = socket.unwrap_or_else(|| run_dir.join("clusterd.sock"));
+        let (system, id) = System::connect(socket, self.state_dir).await?;
+        Node::new(Arc::new(system), id, &self.application, Some(run_dir)).await
+    }
+}

@@ -1,0 +1,62 @@
+//! Errors of all calls, and the reasons why a replica waits.
+
+use thiserror::Error;
+
+/// Why a call failed. A command has no effect after any error except [`Error::OutcomeUnknown`].
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The request has timed out. It has no effect, now or later, and can be repeated.
+    #[error("not available: {0}")]
+    Unavailable(Wait),
+    /// The command was sent and has no result. It may have been applied, may be applied later, or
+    /// never. It is applied at most once.
+    #[error("the outcome is unknown: the command was sent, and no result arrived")]
+    OutcomeUnknown,
+    /// The key does not have the expected revision.
+    #[error("the key does not have the expected revision")]
+    Conflict,
+    /// The leadership has ended.
+    #[error("the leadership has ended")]
+    Lost,
+    /// An argument or a setting is invalid, or the cluster has refused it.
+    #[error("{0}")]
+    Invalid(String),
+    /// A value cannot be encoded or decoded. A replica that cannot decode a command or a snapshot
+    /// stops, because its state would differ from the others.
+    #[error("{0}")]
+    Encoding(String),
+    /// A socket or a file cannot be used. A replica that cannot write its state stops.
+    #[error("{0}")]
+    Io(String),
+    /// The node has left the cluster, or the state machine has panicked.
+    #[error("the node or the replica has stopped")]
+    Stopped,
+}
+
+/// Why a replica is not ready.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
+#[non_exhaustive]
+pub enum Wait {
+    /// The daemon is not running, or has refused the connection. The log has the reason.
+    #[error("there is no connection to the daemon")]
+    Connection,
+    /// Another process on this node uses the same application name.
+    #[error("another process on this node uses the same application name")]
+    InUse,
+    /// A majority of the voters must be reachable, and must have opened this name.
+    #[error("no majority of the voters responds under this name")]
+    Majority,
+    /// No reachable replica has a state. An absent one might, so the first start needs all voters.
+    #[error("the first start needs all voters: start the others, or call accept_loss")]
+    FirstStart,
+    /// Too few of the reachable replicas have kept their state. Writes may be missing in it.
+    #[error("too few voters have kept their state: start the others, or call accept_loss")]
+    StateLost,
+    /// The others have started empty without this replica, and would replace its state.
+    #[error("the others have started with an empty state: call accept_loss to replace this one")]
+    OtherHistory,
+    /// This replica is receiving the state, or the vote of its node.
+    #[error("this replica is catching up")]
+    CatchUp,
+}

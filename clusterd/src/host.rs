@@ -1,0 +1,80 @@
+//! Everything that a node needs from its environment: clocks, tasks, process groups and a disk.
+//!
+//! [`system`] implements it with the operating system, and the test kit with a simulation. All code
+//! above this interface is the same in both.
+
+mod database;
+mod socket;
+pub(crate) mod system;
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::mpsc;
+
+use crate::configuration::Proposal;
+use crate::replication::{Limits, Stored, Write};
+use crate::view::Publisher;
+use crate::{Error, Wait};
+
+pub(crate) type Task<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// Capacity of both queues of a [`Link`], messages.
+pub(crate) const LINK_QUEUE: usize = 4096;
+
+/// The byte before the payload of a group message that is not fragmented.
+pub(crate) const WHOLE: u8 = 3;
+
+pub(crate) trait Host: Send + Sync {
+    /// Monotonic time, including the time that the machine was suspended.
+    fn now(&self) -> Duration;
+    /// Unix time.
+    fn wall(&self) -> Duration;
+    /// Converts a time of [`Host::now`] for the timers of tokio.
+    fn instant(&self, at: Duration) -> tokio::time::Instant;
+    fn random(&self) -> Result<u64, Error>;
+    fn spawn(&self, task: Task<'static, ()>);
+    fn views(&self) -> &Publisher;
+    /// Joins a process group. A node has at most one member in each.
+    fn join(&self, group: &str) -> Link;
+    /// Stable storage for a replica; `None` if the node keeps its state in memory.
+    fn storage(&self, group: &str) -> Option<Arc<dyn Storage>>;
+    /// The text of the configuration in use.
+    fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>>;
+    /// Makes all nodes use another text.
+    fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>>;
+    /// Closes the storage, and makes an embedded node leave the cluster.
+    fn stop(&self) -> Task<'_, ()>;
+    fn limits(&self) -> Limits {
+        Limits::default()
+    }
+}
+
+pub(crate) trait Storage: Send + Sync {
+    fn load(&self) -> Task<'static, Result<Stored, Error>>;
+    /// Completes when the changes would survive a power failure.
+    fn write(&self, write: Write) -> Task<'static, Result<(), Error>>;
+}
+
+/// Membership in a process group. It ends when either side drops its channels.
+#[derive(Debug)]
+pub(crate) struct Link {
+    pub(crate) messages: mpsc::Sender<Bytes>,
+    pub(crate) events: mpsc::Receiver<Event>,
+}
+
+#[derive(Debug)]
+pub(crate) enum Event {
+    /// The nodes that have a member in the group, ascending.
+    Members(Vec<u32>),
+    /// The ring has changed, or a message was delivered in a transitional configuration.
+    Interrupted,
+    Message {
+        from: u32,
+        payload: Bytes,
+    },
+    /// The last event of a link, with a text for the log.
+    Closed(Wait, String),
+}

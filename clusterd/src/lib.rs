@@ -1,0 +1,55 @@
+//! A cluster node inside a tokio program: membership, leader election, locks and replicated state.
+//!
+//! A [`Node`] is either embedded ([`Node::builder`]) or uses the daemon of its host
+//! ([`Node::connect`]). It offers:
+//!
+//! | call | result |
+//! |---|---|
+//! | [`Node::views`] | the members and the quorum state, then every change |
+//! | [`Node::lead`] | a [`Leader`], or the holder of a lock, with a fencing token |
+//! | [`Node::map`] | a linearizable [`Map`] with compare-and-set and watch |
+//! | [`Node::replicate`] | a [`Replica`] of your own state [`Machine`] |
+//!
+//! The module `testing` runs an application on a simulated cluster.
+//!
+//! ```no_run
+#![doc = include_str!("../examples/leader.rs")]
+//! ```
+//!
+//! `docs/programs.md` in the repository is the guide, and lists the assumptions of each guarantee.
+
+mod builder;
+mod configuration;
+mod error;
+mod host;
+mod leader;
+mod map;
+mod node;
+mod planted;
+mod replica;
+mod replication;
+#[cfg(feature = "testing")]
+pub mod testing;
+mod view;
+
+pub use self::builder::{Builder, Connector};
+pub use self::error::{Error, Wait};
+pub use self::leader::{Holder, Leader, Safety};
+pub use self::map::{Change, Map, Versioned, Watch};
+pub use self::node::Node;
+pub use self::replica::{Data, Machine, Replica, Status};
+pub use self::view::{Member, View, Views};
+
+/// Locks a mutex. A panic of the application in another task does not make the data unusable here.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}
+
+/// The examples of the guide are tests.
+#[cfg(doctest)]
+#[doc = include_str!("../../docs/programs.md")]
+struct Guide;
+
+#[cfg(test)]
+#[cfg(feature = "testing")]
+mod tests;

@@ -1,0 +1,33 @@
+//! Deliberate bugs (mutation testing) that the simulated tests must reveal. They exist only in
+//! the unit tests of this crate.
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Bug {
+    AcksBeforeWrite,
+    EmptyReplicaVotes,
+    KeepsConflictingEntries,
+    LongestLogWins,
+    OneAckCommits,
+    ReadsLocally,
+    StartsWithoutConsent,
+    TimeoutMeansRefused,
+    LeaseIgnoresRenewal,
+    LeaseStartsAtReply,
+    NoWaitAfterLoss,
+    TokensRestart,
+}
+
+#[cfg(test)]
+thread_local! {
+    pub(crate) static PLANTED: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
+}
+
+#[cfg(test)]
+pub(crate) fn planted(bug: Bug) -> bool {
+    PLANTED.get() == Some(bug)
+}
+
+#[cfg(not(test))]
+pub(crate) const fn planted(_: Bug) -> bool {
+    false
+}

@@ -1,0 +1,229 @@
+//! Replicated state machines: the trait that applications implement, and the handle of a replica.
+
+mod driver;
+
+use std::fmt;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::futures::Notified;
+use tokio::sync::{Notify, OwnedMutexGuard, mpsc, oneshot};
+
+use self::driver::{Driver, Request};
+use crate::host::Host;
+use crate::replication::State;
+use crate::replication::wire::Ballot;
+use crate::{Error, Wait, lock};
+
+/// Maximum size of an encoded command, bytes.
+const MAX_COMMAND: usize = 512 << 10;
+
+/// Number of requests that wait for the task of the replica.
+const QUEUE: usize = 1024;
+
+/// A value that can be sent to other nodes and stored. The encoding is MessagePack with field
+/// names, so a struct can gain fields that have `#[serde(default)]`.
+pub trait Data: Serialize + DeserializeOwned + Send + 'static {}
+
+impl<T: Serialize + DeserializeOwned + Send + 'static> Data for T {}
+
+/// A state machine of which each node has a replica. It starts as `Default::default()`, and its
+/// serialized form is the snapshot for disks and for new replicas.
+pub trait Machine: Data + Default {
+    type Command: Data;
+    type Reply: Send + 'static;
+
+    /// Applies a committed command. All replicas apply the same commands in the same order, and a
+    /// replica applies them again after a restart. So the result must depend only on the state and
+    /// the command, and the function must have no other effect. It must not block or panic.
+    fn apply(&mut self, command: Self::Command) -> Self::Reply;
+}
+
+/// The condition of a replica.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Status {
+    /// Why the replica is not ready; `None` if it is.
+    pub waiting: Option<Wait>,
+    /// Nodes whose replicas have not responded for 2 to 4 seconds, although the nodes are members.
+    /// The others continue without them, and they catch up when they resume.
+    pub unresponsive: Vec<u32>,
+    /// The error that has stopped the replica.
+    pub stopped: Option<Error>,
+}
+
+/// The replica of a state machine on this node. Clones refer to the same replica, and it is closed
+/// when the last one is dropped.
+pub struct Replica<M: Machine> {
+    shared: Arc<Shared<M>>,
+    requests: mpsc::Sender<Request<M::Reply>>,
+    pub(crate) host: Arc<dyn Host>,
+    pub(crate) node: u32,
+}
+
+/// The exclusive right of this process to a group.
+pub(crate) struct Place {
+    pub(crate) host: Arc<dyn Host>,
+    pub(crate) node: u32,
+    pub(crate) group: String,
+    #[expect(dead_code, reason = "a lock is there to be held")]
+    pub(crate) guard: OwnedMutexGuard<()>,
+}
+
+/// Called where committed commands may be missing. A machine that has it accepts every loss.
+pub(crate) type LossHandler<M> = fn(&mut M, Ballot);
+
+struct Shared<M> {
+    machine: Mutex<M>,
+    status: Mutex<Status>,
+    /// Notified after a change of the machine or the status.
+    changed: Notify,
+    on_loss: Option<LossHandler<M>>,
+}
+
+impl<M: Machine> Replica<M> {
+    pub(crate) async fn open(place: Place, on_loss: Option<LossHandler<M>>) -> Result<Self, Error> {
+        let status = Status { waiting: Some(Wait::Majority), unresponsive: vec![], stopped: None };
+        let (machine, status) = (Mutex::default(), Mutex::new(status));
+        let shared = Arc::new(Shared { machine, status, changed: Notify::new(), on_loss });
+        let (requests, queue) = mpsc::channel(QUEUE);
+        let (host, node) = (Arc::clone(&place.host), place.node);
+        let driver = Driver::load(place, Arc::clone(&shared), queue).await?;
+        host.spawn(Box::pin(driver.run()));
+        Ok(Self { shared, requests, host, node })
+    }
+
+    /// Applies a command on all replicas, and returns its reply after a majority has stored it. The
+    /// command is repeated as needed when nodes fail, and is applied at most once. Dropping the
+    /// future does not withdraw it.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] or [`Error::OutcomeUnknown`] after 5 seconds, the second also if the
+    /// replica stops or takes over a snapshot. [`Error::Invalid`] above 512 KiB.
+    pub async fn submit(&self, command: M::Command) -> Result<M::Reply, Error> {
+        let encoded = encode(&command)?;
+        if encoded.len() > MAX_COMMAND {
+            let size = encoded.len();
+            let text = format!("the command has {size} bytes, at most {MAX_COMMAND} are possible");
+            return Err(Error::Invalid(text));
+        }
+        // A command that cannot be decoded would stop all replicas.
+        decode::<M::Command>("the command", &encoded)?;
+        self.request(Some(encoded)).await?.ok_or(Error::OutcomeUnknown)
+    }
+
+    /// Reads a state that contains every command that had returned on any node before this call (a
+    /// linearizable read). It costs as much as a command.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] after 5 seconds, or the error that has stopped the replica.
+    pub async fn read<T>(&self, read: impl FnOnce(&M) -> T) -> Result<T, Error> {
+        self.request(None).await?;
+        Ok(self.read_local(read))
+    }
+
+    /// Reads the state of this replica at once. It contains only committed commands, but may be of
+    /// any age, or still empty. The replica waits while `read` runs, so `read` must not call it.
+    pub fn read_local<T>(&self, read: impl FnOnce(&M) -> T) -> T {
+        read(&lock(&self.shared.machine))
+    }
+
+    #[must_use]
+    pub fn status(&self) -> Status {
+        lock(&self.shared.status).clone()
+    }
+
+    /// Waits until this replica is up to date and has the vote of its node. In a rolling restart,
+    /// wait for this before the next node stops.
+    ///
+    /// # Errors
+    /// The error that has stopped the replica.
+    pub async fn ready(&self) -> Result<(), Error> {
+        loop {
+            let changed = self.changed();
+            self.check()?;
+            if self.status().waiting.is_none() {
+                return Ok(());
+            }
+            changed.await;
+        }
+    }
+
+    /// Consents to continue with the most recent state among a majority of the voters, even if it
+    /// is empty or lacks acknowledged commands. It then replaces the state of all other replicas.
+    /// This ends [`Wait::FirstStart`], [`Wait::StateLost`] and [`Wait::OtherHistory`]. The consent
+    /// expires as soon as this replica is ready.
+    pub async fn accept_loss(&self) {
+        // Fails if the replica has stopped, which the next call reports.
+        let _ = self.requests.send(Request::AcceptLoss).await;
+    }
+
+    /// Completes at the next change of the state or the status after this call.
+    pub(crate) fn changed(&self) -> Notified<'_> {
+        self.shared.changed.notified()
+    }
+
+    /// Returns the error that has stopped the replica.
+    pub(crate) fn check(&self) -> Result<(), Error> {
+        lock(&self.shared.status).stopped.clone().map_or(Ok(()), Err)
+    }
+
+    async fn request(&self, command: Option<Bytes>) -> Result<Option<M::Reply>, Error> {
+        let stopped = || self.check().err().unwrap_or(Error::Stopped);
+        let ((reply, result), is_read) = (oneshot::channel(), command.is_none());
+        self.requests.send(Request::Submit(command, reply)).await.map_err(|_| stopped())?;
+        result.await.map_err(|_| if is_read { stopped() } else { Error::OutcomeUnknown })?
+    }
+}
+
+impl<M: Machine> Clone for Replica<M> {
+    fn clone(&self) -> Self {
+        let Self { shared, requests, host, node } = self;
+        Self { shared: shared.clone(), requests: requests.clone(), host: host.clone(), node: *node }
+    }
+}
+
+impl<M: Machine> fmt::Debug for Replica<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Replica").field("status", &self.status()).finish_non_exhaustive()
+    }
+}
+
+impl<M: Machine> State for Arc<Shared<M>> {
+    type Reply = M::Reply;
+
+    fn apply(&mut self, command: &[u8]) -> Result<M::Reply, Error> {
+        let command = decode("a command", command)?;
+        Ok(lock(&self.machine).apply(command))
+    }
+
+    fn after_loss(&mut self, epoch: Ballot) {
+        if let Some(on_loss) = self.on_loss {
+            on_loss(&mut lock(&self.machine), epoch);
+        }
+    }
+
+    fn save(&self) -> Result<Bytes, Error> {
+        encode(&*lock(&self.machine))
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), Error> {
+        *lock(&self.machine) = decode("a snapshot", snapshot)?;
+        Ok(())
+    }
+}
+
+fn encode<T: Serialize>(value: &T) -> Result<Bytes, Error> {
+    let failed =
+        |why| Error::Encoding(format!("cannot encode {}: {why}", std::any::type_name::<T>()));
+    rmp_serde::to_vec_named(value).map(Bytes::from).map_err(failed)
+}
+
+fn decode<T: DeserializeOwned>(what: &str, bytes: &[u8]) -> Result<T, Error> {
+    rmp_serde::from_slice(bytes).map_err(|why| {
+        let (name, why) = (std::any::type_name::<T>(), why.to_string());
+        Error::Encoding(format!("cannot decode {what} as {name}: {}", text::printable(&why)))
+    })
+}

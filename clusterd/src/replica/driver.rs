@@ -1,0 +1,265 @@
+//! The task of a replica: connects the protocol to its group, its storage, the clock and the
+//! callers. It decides nothing. All events that are ready are handled together, so that one write
+//! and one acknowledgement cover many commands.
+
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::sleep_until;
+use tracing::{error, info, warn};
+
+use super::{Machine, Place, Shared, Status};
+use crate::host::{Event, Link, Storage, Task};
+use crate::replication::wire::Position;
+use crate::replication::{Core, Outcome, Output};
+use crate::{Error, Views, Wait, lock};
+
+/// Resolution of the timeouts, and delay before the next attempt to join the group.
+const TICK: Duration = Duration::from_millis(100);
+
+/// Maximum number of events, and of requests, between two writes.
+const BATCH: usize = 512;
+
+/// Maximum number of requests without a result. Further callers wait.
+const MAX_PENDING: usize = 16 << 10;
+
+/// A reason to wait is logged after this time.
+const LOG_DELAY: Duration = Duration::from_secs(3);
+
+type Caller<R> = oneshot::Sender<Result<Option<R>, Error>>;
+
+pub(super) enum Request<R> {
+    /// A command, or a read barrier.
+    Submit(Option<Bytes>, Caller<R>),
+    AcceptLoss,
+}
+
+pub(super) struct Driver<M: Machine> {
+    place: Place,
+    shared: Arc<Shared<M>>,
+    core: Core<Arc<Shared<M>>>,
+    requests: mpsc::Receiver<Request<M::Reply>>,
+    callers: BTreeMap<u64, Caller<M::Reply>>,
+    views: Views,
+    link: Option<Link>,
+    /// Why this replica is not in its group, and the details for the log.
+    outside: Option<(Wait, String)>,
+    storage: Option<Arc<dyn Storage>>,
+    write: Option<Task<'static, Result<(), Error>>>,
+    published: Position,
+    waiting_since: Duration,
+    logged: Option<Wait>,
+}
+
+impl<M: Machine> Driver<M> {
+    pub(super) async fn load(
+        place: Place,
+        shared: Arc<Shared<M>>,
+        requests: mpsc::Receiver<Request<M::Reply>>,
+    ) -> Result<Self, Error> {
+        let host = &place.host;
+        let mut core = Core::new(place.node, Arc::clone(&shared), host.random()?, host.limits());
+        core.accept_loss(shared.on_loss.is_some());
+        let storage = host.storage(&place.group);
+        if let Some(storage) = &storage {
+            core.load(storage.load().await?)?;
+        }
+        Ok(Self {
+            shared,
+            core,
+            requests,
+            callers: BTreeMap::new(),
+            views: host.views().subscribe(),
+            link: Some(host.join(&place.group)),
+            outside: None,
+            storage,
+            write: None,
+            published: Position::default(),
+            waiting_since: host.now(),
+            logged: None,
+            place,
+        })
+    }
+
+    pub(super) async fn run(mut self) {
+        let Err(why) = self.serve().await;
+        if why != Error::Stopped {
+            error!(group = self.place.group, "the replica has stopped: {why}");
+        }
+        lock(&self.shared.status).stopped = Some(why);
+        self.link = None;
+        // The next replica under this name must find the final state on the disk.
+        if let Some(write) = self.write.take() {
+            let _ = write.await;
+        }
+    }
+
+    async fn serve(&mut self) -> Result<std::convert::Infallible, Error> {
+        let host = Arc::clone(&self.place.host);
+        let mut tick = std::pin::pin!(sleep_until(host.instant(host.now() + TICK)));
+        loop {
+            let (mut event, mut request) = (None, None);
+            tokio::select! {
+                biased;
+                view = self.views.next() => {
+                    let voters = view.ok_or(Error::Stopped)?.voters;
+                    self.core.set_nodes(voters.iter().map(|voter| voter.id).collect());
+                }
+                result = written(&mut self.write) => {
+                    self.write = None;
+                    result?;
+                    self.core.on_written();
+                }
+                () = &mut tick => {
+                    tick.as_mut().reset(host.instant(host.now() + TICK));
+                    self.link.get_or_insert_with(|| host.join(&self.place.group));
+                }
+                next = next_event(&mut self.link) => event = Some(next),
+                next = self.requests.recv(), if self.callers.len() < MAX_PENDING => {
+                    request = Some(next.ok_or(Error::Stopped)?);
+                }
+            }
+            self.core.set_time(host.now(), host.wall());
+            for _ in 0..BATCH {
+                let ready = || self.link.as_mut()?.events.try_recv().ok();
+                let Some(event) = event.take().or_else(ready) else { break };
+                self.on_event(event)?;
+            }
+            for _ in 0..BATCH.min(MAX_PENDING - self.callers.len()) {
+                let ready = || self.requests.try_recv().ok();
+                let Some(request) = request.take().or_else(ready) else { break };
+                self.on_request(request);
+            }
+            self.flush()?;
+        }
+    }
+
+    fn on_event(&mut self, event: Event) -> Result<(), Error> {
+        match event {
+            Event::Members(members) => {
+                self.outside = None;
+                self.core.set_members(members);
+            }
+            Event::Interrupted => self.core.interrupt(),
+            Event::Message { from, payload } => self.core.on_message(from, payload)?,
+            Event::Closed(wait, why) => self.close_link(wait, why),
+        }
+        Ok(())
+    }
+
+    fn on_request(&mut self, request: Request<M::Reply>) {
+        match request {
+            Request::Submit(command, caller) => {
+                self.callers.insert(self.core.submit(command), caller);
+            }
+            Request::AcceptLoss => self.core.accept_loss(true),
+        }
+    }
+
+    fn close_link(&mut self, wait: Wait, why: String) {
+        (self.link, self.outside) = (None, Some((wait, why)));
+        self.core.disconnect();
+    }
+
+    fn flush(&mut self) -> Result<(), Error> {
+        self.core.flush()?;
+        if let Some(storage) = &self.storage
+            && let Some(write) = self.core.next_write()
+        {
+            self.write = Some(storage.write(write));
+        }
+        while let Some(output) = self.core.next_output() {
+            match output {
+                Output::Send(message) => {
+                    let sent = self.link.as_ref().map(|link| link.messages.try_send(message));
+                    // A link that has ended reports the reason with its last event.
+                    if matches!(sent, Some(Err(mpsc::error::TrySendError::Full(_)))) {
+                        self.close_link(Wait::Connection, "it does not read".to_owned());
+                    }
+                }
+                Output::Done(id, outcome) => self.reply(id, outcome),
+            }
+        }
+        self.publish();
+        Ok(())
+    }
+
+    fn reply(&mut self, id: u64, outcome: Outcome<M::Reply>) {
+        let result = match outcome {
+            Outcome::Applied(reply) => Ok(reply),
+            Outcome::Refused(wait) => {
+                Err(Error::Unavailable(self.outside.as_ref().map_or(wait, |(wait, _)| *wait)))
+            }
+            Outcome::Unknown => Err(Error::OutcomeUnknown),
+        };
+        if let Some(caller) = self.callers.remove(&id) {
+            // Fails if the caller no longer waits.
+            let _ = caller.send(result);
+        }
+    }
+
+    /// Updates the status, and wakes the tasks that wait for a change.
+    fn publish(&mut self) {
+        let waiting = self.outside.as_ref().map(|(wait, _)| *wait).or_else(|| self.core.wait());
+        if waiting.is_none() {
+            self.core.accept_loss(self.shared.on_loss.is_some());
+        }
+        let new =
+            Status { waiting, unresponsive: self.core.unresponsive().to_vec(), stopped: None };
+        let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());
+        self.log(&old, &new);
+        let applied = self.core.applied();
+        if std::mem::replace(&mut self.published, applied) != applied || old != new {
+            self.shared.changed.notify_waiters();
+        }
+    }
+
+    fn log(&mut self, old: &Status, new: &Status) {
+        let group = &self.place.group;
+        for node in new.unresponsive.iter().filter(|node| !old.unresponsive.contains(node)) {
+            warn!(
+                group,
+                node, "the replica on node {node} does not respond: continuing without it"
+            );
+        }
+        let Some(wait) = new.waiting else {
+            if self.logged.take().is_some() {
+                info!(group, "the replica is ready");
+            }
+            return;
+        };
+        let now = self.place.host.now();
+        if old.waiting != new.waiting {
+            self.waiting_since = now;
+        }
+        if now >= self.waiting_since + LOG_DELAY && self.logged.replace(wait) != Some(wait) {
+            let cause = self.outside.as_ref().map(|(_, why)| why.as_str());
+            warn!(group, cause, "the replica is waiting: {wait}");
+        }
+    }
+}
+
+/// Also runs after a panic of the state machine, and when the runtime shuts down.
+impl<M: Machine> Drop for Driver<M> {
+    fn drop(&mut self) {
+        lock(&self.shared.status).stopped.get_or_insert(Error::Stopped);
+        self.shared.changed.notify_waiters();
+    }
+}
+
+async fn written(write: &mut Option<Task<'static, Result<(), Error>>>) -> Result<(), Error> {
+    match write {
+        Some(write) => write.await,
+        None => pending().await,
+    }
+}
+
+async fn next_event(link: &mut Option<Link>) -> Event {
+    let Some(link) = link else { return pending().await };
+    let closed = || Event::Closed(Wait::Connection, "the connection has ended".to_owned());
+    link.events.recv().await.unwrap_or_else(closed)
+}

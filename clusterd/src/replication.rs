@@ -1,0 +1,424 @@
+//! State machine replication over a process group, without I/O.
+//!
+//! # Protocol
+//!
+//! The ring orders the commands, and majorities make them durable. Time is divided into epochs:
+//!
+//! 1. After each change of the group or the ring, a replica sends `Prepare` with a new ballot.
+//!    Each replica stores the ballot, and sends a `Promise` with the end of its log.
+//! 2. The epoch starts when a majority has promised. It continues the most recent of their logs.
+//!    Replicas that lack a part of that log fetch it ([`catch_up`]).
+//! 3. Each replica appends the requests in the order of their delivery, stores them, and sends an
+//!    `Ack`. An entry is committed and applied when a majority has acknowledged it.
+//!
+//! A linearizable read is an entry without a command. No step waits for all replicas, so a replica
+//! that hangs delays nobody.
+//!
+//! # Safety
+//!
+//! **Order.** The only assumption about the ring is this: from a `Prepare` to the next change of
+//! the group, ring change or transitional message, the sequences of two replicas are prefixes of
+//! each other. Agreed delivery in a regular configuration guarantees that. A transitional
+//! configuration can have gaps, so a replica leaves its epoch at the first such message. Safe
+//! delivery would not replace the acknowledgements: it shows that the other nodes have received a
+//! message, not that their programs have stored it.
+//!
+//! **Commitment.** Within an epoch, all replicas therefore compute the same log, as if a leader had
+//! sent it. The argument of Raft (Ongaro and Ousterhout, 2014, section 5.4) applies: the majority
+//! that acknowledged an entry and the majority that promised a later ballot share a replica, so the
+//! most recent log contains the entry. Replicas acknowledge only logs that reach into the current
+//! epoch, so an old entry is committed only together with a new one. A minority can append entries,
+//! but never applies them. The quorum verdict of the cluster is not used: two-node mode, a quorum
+//! device or changed expected votes allow quorums that share no replica.
+//!
+//! **Crashes.** Promises and acknowledgements are sent after their write ([`durability`]). A write
+//! that a power failure loses was never counted, also if all nodes fail together.
+//!
+//! **Lost state.** A replica without a disk, or with a new one, has forgotten its promises. So
+//! votes belong to random replica ids, not to nodes, and the voters are part of the log. An empty
+//! replica has a new id. It gets the vote of its node after it has caught up, by joint consensus
+//! (section 6 of the paper). Nodes are added and removed in the same way. A disk that is reset to
+//! an earlier state breaks this argument.
+//!
+//! **Forced epochs.** Without a majority of the previous voters, an epoch starts in two cases only:
+//! all voting nodes are present and empty, or the application accepts the loss. Its first entry
+//! tells the state machine that entries may be missing. So does the first entry of an epoch that
+//! joins replicas from different forced epochs. A replica with a state never follows a history
+//! that began empty, unless an application has consented.
+
+mod catch_up;
+mod durability;
+mod election;
+mod epoch;
+mod log;
+mod requests;
+mod watchdog;
+pub(crate) mod wire;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message;
+
+use self::catch_up::{CatchUp, MAX_FETCH_TIMEOUT, MIN_FETCH_TIMEOUT, Offer};
+use self::durability::{Compaction, KEEP_LOG, Receipt};
+pub(crate) use self::durability::{Stored, Write};
+use self::election::Election;
+use self::epoch::Epoch;
+use self::log::Log;
+use self::requests::Queue;
+use self::watchdog::Watchdog;
+use self::wire::{Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Seat, Snapshot};
+use crate::planted::{Bug, planted};
+use crate::{Error, Wait};
+
+/// Time after which a request gets a result in any case.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// No requests are sent while this many entries wait for a majority.
+const MAX_UNCOMMITTED: u64 = 8192;
+
+/// The replicated state, with encoded commands and snapshots. An error ends the replica.
+pub(crate) trait State {
+    type Reply;
+    fn apply(&mut self, command: &[u8]) -> Result<Self::Reply, Error>;
+    /// Committed commands may be missing before this epoch.
+    fn after_loss(&mut self, epoch: Ballot);
+    fn save(&self) -> Result<Bytes, Error>;
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), Error>;
+}
+
+/// Sizes in bytes. Tests use small ones, so that short runs contain snapshots.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    /// Growth of the log between two compactions.
+    pub(crate) log: usize,
+    /// One part of a state transfer.
+    pub(crate) chunk: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { log: 4 << 20, chunk: 64 << 10 }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) enum Output<R> {
+    /// Multicast this message to the group, with agreed delivery.
+    Send(Bytes),
+    /// The request with this id has ended.
+    Done(u64, Outcome<R>),
+}
+
+#[derive(Debug)]
+pub(crate) enum Outcome<R> {
+    /// The reply to a command, or `None` for a read barrier.
+    Applied(Option<R>),
+    /// The request has no effect, now or later.
+    Refused(Wait),
+    Unknown,
+}
+
+#[derive(Debug)]
+enum Role {
+    Idle,
+    Electing(Election),
+    Behind(CatchUp),
+    Following,
+    /// The epoch belongs to another history, which must not replace the state of this replica.
+    Excluded,
+}
+
+/// One replica. The caller sets the time, passes events, calls [`Core::flush`], and then takes the
+/// outputs and the next write.
+pub(crate) struct Core<S: State> {
+    node: u32,
+    limits: Limits,
+    random: fastrand::Rng,
+    /// Monotonic time and Unix time.
+    now: Duration,
+    wall: Duration,
+    /// Voting nodes of the cluster, and nodes with a replica in the group, ascending.
+    nodes: Vec<u32>,
+    members: Vec<u32>,
+    outputs: VecDeque<Output<S::Reply>>,
+
+    state: S,
+    applied: Position,
+    meta: Meta,
+    log: Log,
+    requests: Queue,
+
+    role: Role,
+    epoch: Option<Epoch>,
+    prepare_at: Duration,
+    last_prepared: u64,
+    acknowledged: u64,
+    requested_seat: bool,
+    accepts_loss: bool,
+    was_disconnected: bool,
+    watchdog: Watchdog,
+
+    fetch_timeout: Duration,
+    offer: Option<Offer>,
+    served_at: Option<Duration>,
+
+    is_durable: bool,
+    unsaved: Option<Snapshot>,
+    writing: Option<Receipt>,
+    written: Receipt,
+    compaction: Compaction,
+}
+
+impl<S: State> Core<S> {
+    /// Creates an empty replica. No two replicas may have the same `seed`.
+    pub(crate) fn new(node: u32, state: S, seed: u64, limits: Limits) -> Self {
+        let mut random = fastrand::Rng::with_seed(seed);
+        Self {
+            node,
+            limits,
+            now: Duration::ZERO,
+            wall: Duration::ZERO,
+            nodes: Vec::new(),
+            members: Vec::new(),
+            outputs: VecDeque::new(),
+            state,
+            applied: Position::default(),
+            meta: Meta { id: random.u64(1..), ..Meta::default() },
+            log: Log::default(),
+            requests: Queue::new(random.u64(..)),
+            role: Role::Idle,
+            epoch: None,
+            prepare_at: Duration::ZERO,
+            last_prepared: 0,
+            acknowledged: 0,
+            requested_seat: false,
+            accepts_loss: false,
+            was_disconnected: false,
+            watchdog: Watchdog::default(),
+            fetch_timeout: MIN_FETCH_TIMEOUT,
+            offer: None,
+            served_at: None,
+            is_durable: false,
+            unsaved: None,
+            writing: None,
+            written: Receipt::default(),
+            compaction: Compaction::default(),
+            random,
+        }
+    }
+
+    pub(crate) const fn set_time(&mut self, now: Duration, wall: Duration) {
+        (self.now, self.wall) = (now, wall);
+    }
+
+    /// Sets the voting nodes of the cluster.
+    pub(crate) fn set_nodes(&mut self, nodes: Vec<u32>) {
+        self.nodes = nodes;
+    }
+
+    /// The group has other members.
+    pub(crate) fn set_members(&mut self, members: Vec<u32>) {
+        self.members = members;
+        self.interrupt();
+    }
+
+    /// This replica is no longer in the group.
+    pub(crate) fn disconnect(&mut self) {
+        self.was_disconnected |= self.meta.lineage != 0;
+        self.set_members(Vec::new());
+    }
+
+    /// Gives or withdraws the consent to continue without the state of a majority.
+    pub(crate) fn accept_loss(&mut self, accepts: bool) {
+        self.accepts_loss = accepts;
+        if accepts && matches!(self.role, Role::Excluded) {
+            self.interrupt();
+        }
+    }
+
+    /// Submits a command, or a read barrier. Exactly one [`Output::Done`] has the returned id.
+    pub(crate) fn submit(&mut self, command: Option<Bytes>) -> u64 {
+        let is_skipped = command.is_none() && planted(Bug::ReadsLocally);
+        let id = self.requests.push(command, self.now + REQUEST_TIMEOUT);
+        if is_skipped {
+            self.outputs.push_back(Output::Done(id, Outcome::Applied(None)));
+        }
+        id
+    }
+
+    /// Handles a message that was delivered in a regular configuration.
+    pub(crate) fn on_message(&mut self, from: u32, message: Bytes) -> Result<(), Error> {
+        // All replicas ignore an invalid message, so they still agree.
+        let Ok(Envelope { epoch, body: Some(body) }) = Envelope::decode(message) else {
+            return Ok(());
+        };
+        match body {
+            Body::Prepare(()) => self.on_prepare(epoch),
+            _ if epoch != self.meta.promised => {}
+            Body::Promise(promise) => self.on_promise(from, promise),
+            Body::Force(force) => self.on_force(&force),
+            Body::Requests(Requests { requests }) => {
+                for request in requests {
+                    self.append(|epoch| Some(epoch.on_request(request)));
+                }
+            }
+            Body::Ack(ack) => self.append(|epoch| epoch.on_ack(from, ack)),
+            Body::Seat(seat) => {
+                self.requested_seat &= from != self.node;
+                self.append(|epoch| epoch.on_seat(seat));
+            }
+            Body::Fetch(fetch) => {
+                self.watchdog.on_fetch(from);
+                if self.followed().is_some_and(|epoch| epoch.donor == self.node) {
+                    self.serve(from, fetch)?;
+                }
+            }
+            Body::Entries(entries) if entries.to == self.node => self.on_entries(entries.entries),
+            Body::Chunk(chunk) if chunk.to == self.node => self.on_chunk(&chunk)?,
+            Body::Entries(_) | Body::Chunk(_) => {}
+        }
+        self.apply(self.followed().map_or(0, |epoch| epoch.commit))
+    }
+
+    /// Handles timeouts, and sends the messages that the events since the last call require.
+    pub(crate) fn flush(&mut self) -> Result<(), Error> {
+        while let Some((id, is_unknown)) = self.requests.next_expired(self.now) {
+            let refused = Outcome::Refused(self.wait().unwrap_or(Wait::Majority));
+            let outcome = if is_unknown { Outcome::Unknown } else { refused };
+            self.outputs.push_back(Output::Done(id, outcome));
+        }
+        if self.served_at.take_if(|at| self.now > *at + KEEP_LOG).is_some() {
+            self.offer = None;
+        }
+        self.watchdog.check(self.now, self.epoch.as_ref(), &self.members);
+        match &self.role {
+            Role::Idle | Role::Electing(_) => self.elect(),
+            Role::Behind(progress) if progress.deadline <= self.now => {
+                // A donor that hangs sends no promise, so the next epoch has another one.
+                self.fetch_timeout = MAX_FETCH_TIMEOUT.min(2 * self.fetch_timeout);
+                self.interrupt();
+                self.prepare();
+            }
+            Role::Behind(_) | Role::Excluded => {}
+            Role::Following => self.participate(),
+        }
+        self.compact()
+    }
+
+    pub(crate) fn next_output(&mut self) -> Option<Output<S::Reply>> {
+        self.outputs.pop_front()
+    }
+
+    /// Changes with the replicated state.
+    pub(crate) const fn applied(&self) -> Position {
+        self.applied
+    }
+
+    /// Nodes whose replicas are in the group and do not respond.
+    pub(crate) fn unresponsive(&self) -> &[u32] {
+        self.watchdog.unresponsive()
+    }
+
+    /// Why this replica is not ready; `None` if it is up to date and has the vote of its node.
+    pub(crate) fn wait(&self) -> Option<Wait> {
+        match (&self.role, &self.epoch) {
+            (Role::Electing(election), _) => Some(self.obstacle(election)),
+            (Role::Behind(_), _) => Some(Wait::CatchUp),
+            (Role::Excluded, _) => Some(Wait::OtherHistory),
+            (Role::Following, Some(epoch)) if epoch.commit > 0 => {
+                let is_seated = epoch.has_stable_voters() && self.own_seat(epoch).is_none();
+                (!is_seated).then_some(Wait::CatchUp)
+            }
+            (Role::Idle | Role::Following, _) => Some(Wait::Majority),
+        }
+    }
+
+    fn followed(&self) -> Option<&Epoch> {
+        self.epoch.as_ref().filter(|_| matches!(self.role, Role::Following))
+    }
+
+    /// Passes an event to the epoch, and keeps the entry that results from it.
+    fn append(&mut self, event: impl FnOnce(&mut Epoch) -> Option<Entry>) {
+        let Some(entry) = self.epoch.as_mut().and_then(event) else { return };
+        match &mut self.role {
+            Role::Following => self.log.push(entry),
+            Role::Behind(progress) => progress.keep(entry),
+            Role::Idle | Role::Electing(_) | Role::Excluded => {}
+        }
+    }
+
+    /// Applies the entries up to index `commit`.
+    fn apply(&mut self, commit: u64) -> Result<(), Error> {
+        while self.applied.index < commit
+            && let Some(entry) = self.log.get(self.applied.index + 1)
+        {
+            if entry.epoch != self.applied.epoch {
+                self.requests.resend_before(entry.epoch);
+            }
+            if entry.after_loss {
+                self.state.after_loss(entry.epoch);
+            }
+            if let Some(request) = &entry.request {
+                let command = request.command.as_deref();
+                let reply = command.map(|command| self.state.apply(command)).transpose()?;
+                if self.requests.complete(request) {
+                    self.outputs.push_back(Output::Done(request.id, Outcome::Applied(reply)));
+                }
+            }
+            self.applied = Position { epoch: entry.epoch, index: self.applied.index + 1 };
+            self.compaction.applied_bytes += entry.size();
+        }
+        Ok(())
+    }
+
+    /// Sends the acknowledgement, a change of the voters, and new requests.
+    fn participate(&mut self) {
+        let Some(epoch) = &self.epoch else { return };
+        let ballot = epoch.ballot;
+        let has_room = epoch.head - epoch.commit.max(epoch.base.index) < MAX_UNCOMMITTED;
+        let seat = self.own_seat(epoch).or_else(|| self.obsolete_seat(epoch));
+        let seat = seat.filter(|seat| !self.requested_seat && epoch.changed_by(*seat).is_some());
+        let stored = self.durable().last.filter(|last| last.epoch == ballot);
+        if let Some(Position { index, .. }) = stored.filter(|it| it.index > self.acknowledged) {
+            self.acknowledged = index;
+            self.send(Body::Ack(Ack { id: self.meta.id, index }));
+        }
+        if let Some(seat) = seat.filter(|_| self.acknowledged > 0) {
+            self.requested_seat = true;
+            self.send(Body::Seat(seat));
+        }
+        while has_room && let Some(requests) = self.requests.next_batch(ballot) {
+            self.send(Body::Requests(Requests { requests }));
+        }
+    }
+
+    /// The change that makes the vote of this replica agree with the configuration of its node.
+    fn own_seat(&self, epoch: &Epoch) -> Option<Seat> {
+        let wanted = self.nodes.contains(&self.node).then_some(self.meta.id);
+        let differs = epoch.voters.current.get(&self.node).copied() != wanted;
+        differs.then_some(Seat { node: self.node, id: wanted.unwrap_or(0) })
+    }
+
+    /// The change that removes a voter that has left the configuration and cannot do so itself.
+    fn obsolete_seat(&self, epoch: &Epoch) -> Option<Seat> {
+        let is_gone = |node: &&u32| !self.nodes.contains(node) && !self.members.contains(node);
+        epoch.voters.current.keys().find(is_gone).map(|&node| Seat { node, id: 0 })
+    }
+
+    /// A random number that is neither 0 nor 1, which have special meanings.
+    fn nonce(&mut self) -> u64 {
+        self.random.u64(2..)
+    }
+
+    fn send(&mut self, body: Body) {
+        self.send_in(self.meta.promised, body);
+    }
+
+    fn send_in(&mut self, epoch: Ballot, body: Body) {
+        let message = Envelope { epoch, body: Some(body) }.encode_to_vec();
+        self.outputs.push_back(Output::Send(message.into()));
+    }
+}

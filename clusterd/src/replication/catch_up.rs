@@ -1,0 +1,165 @@
+//! State transfer: a replica that lacks a part of the log fetches it from the donor of the epoch.
+//!
+//! The donor sends entries if its log has them, and otherwise a snapshot in chunks. The receiver
+//! requests each part after the previous one, so the transfer adapts to the speed of the link and
+//! leaves room for other messages. The other replicas continue. The receiver keeps the latest of
+//! their entries, and follows the epoch as soon as the fetched part reaches them.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use prost::Message;
+
+use super::log::Log;
+use super::wire::{Body, Chunk, Entries, Entry, Fetch, Position, Snapshot};
+use super::{Core, Outcome, Output, Role, State};
+use crate::Error;
+use crate::planted::{Bug, planted};
+
+/// Maximum size of the recent entries that a replica keeps while it catches up, bytes.
+const MAX_RECENT: usize = 16 << 20;
+
+/// First timeout for a reply of the donor. It doubles with each failure, for slow links.
+pub(super) const MIN_FETCH_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const MAX_FETCH_TIMEOUT: Duration = Duration::from_secs(64);
+
+/// Progress of a replica that is behind.
+#[derive(Debug, Default)]
+pub(super) struct CatchUp {
+    /// The next request continues here.
+    cursor: Position,
+    /// The last entries of the epoch, without gaps.
+    recent: VecDeque<Entry>,
+    recent_bytes: usize,
+    transfer: u64,
+    chunks: BytesMut,
+    pub(super) deadline: Duration,
+}
+
+impl CatchUp {
+    pub(super) fn at(cursor: Position) -> Self {
+        Self { cursor, ..Self::default() }
+    }
+
+    pub(super) fn keep(&mut self, entry: Entry) {
+        self.recent_bytes += entry.size();
+        self.recent.push_back(entry);
+        while self.recent_bytes > MAX_RECENT
+            && let Some(oldest) = self.recent.pop_front()
+        {
+            self.recent_bytes -= oldest.size();
+        }
+    }
+}
+
+/// A snapshot that other replicas are fetching.
+#[derive(Debug)]
+pub(super) struct Offer {
+    position: Position,
+    transfer: u64,
+    encoded: Bytes,
+}
+
+impl<S: State> Core<S> {
+    /// Requests the next part from the donor.
+    pub(super) fn fetch(&mut self) {
+        let Role::Behind(progress) = &mut self.role else { return };
+        progress.deadline = self.now + self.fetch_timeout;
+        let offset = u64::try_from(progress.chunks.len()).unwrap_or(u64::MAX);
+        let fetch = Fetch { after: progress.cursor, transfer: progress.transfer, offset };
+        self.send(Body::Fetch(fetch));
+    }
+
+    /// Replies to a request, as the donor.
+    pub(super) fn serve(&mut self, to: u32, fetch: Fetch) -> Result<(), Error> {
+        self.served_at = Some(self.now);
+        if self.log.contains(fetch.after) {
+            let mut size = 0;
+            let entries = self.log.entries_after(fetch.after.index).take_while(|entry| {
+                let has_room = size < self.limits.chunk;
+                size += entry.size();
+                has_room
+            });
+            let entries = entries.cloned().collect();
+            self.send(Body::Entries(Entries { to, entries }));
+            return Ok(());
+        }
+        let offer = match self.offer.take().filter(|offer| self.log.contains(offer.position)) {
+            Some(offer) => offer,
+            None => {
+                let snapshot = self.snapshot()?;
+                let encoded = snapshot.encode_to_vec().into();
+                Offer { position: snapshot.position, transfer: self.nonce(), encoded }
+            }
+        };
+        let Offer { transfer, ref encoded, .. } = offer;
+        let offset = if fetch.transfer == transfer { fetch.offset } else { 0 };
+        let start = usize::try_from(offset).unwrap_or(usize::MAX).min(encoded.len());
+        let end = encoded.len().min(start + self.limits.chunk);
+        let (data, is_last) = (encoded.slice(start..end), end == encoded.len());
+        self.send(Body::Chunk(Chunk { to, transfer, data, is_last }));
+        self.offer = Some(offer);
+        Ok(())
+    }
+
+    pub(super) fn on_entries(&mut self, entries: Vec<Entry>) {
+        let Role::Behind(progress) = &mut self.role else { return };
+        for entry in entries {
+            let previous = progress.cursor.index;
+            progress.cursor = Position { epoch: entry.epoch, index: previous + 1 };
+            let has_any = planted(Bug::KeepsConflictingEntries) && previous < self.log.last().index;
+            // Equal entries stay, and so do those after them: they may be committed.
+            if !self.log.contains(progress.cursor) && !has_any {
+                self.log.truncate(previous);
+                self.log.push(entry);
+            }
+        }
+        self.continue_catch_up();
+    }
+
+    pub(super) fn on_chunk(&mut self, chunk: &Chunk) -> Result<(), Error> {
+        let Role::Behind(progress) = &mut self.role else { return Ok(()) };
+        if std::mem::replace(&mut progress.transfer, chunk.transfer) != chunk.transfer {
+            progress.chunks.clear();
+        }
+        progress.chunks.extend_from_slice(&chunk.data);
+        if !chunk.is_last {
+            self.fetch();
+            return Ok(());
+        }
+        let snapshot = Snapshot::decode(std::mem::take(&mut progress.chunks))
+            .map_err(|why| Error::Encoding(format!("a snapshot is invalid: {why}")))?;
+        (progress.cursor, progress.transfer) = (snapshot.position, 0);
+        if snapshot.position.index < self.applied.index || !self.log.contains(snapshot.position) {
+            self.install(&snapshot)?;
+            let abandoned = self.requests.abandon_sent().into_iter();
+            self.outputs.extend(abandoned.map(|id| Output::Done(id, Outcome::Unknown)));
+            self.requests.resend_before(snapshot.position.epoch);
+            self.unsaved = self.is_durable.then_some(snapshot);
+        }
+        self.continue_catch_up();
+        Ok(())
+    }
+
+    /// Replaces the state and the log.
+    pub(super) fn install(&mut self, snapshot: &Snapshot) -> Result<(), Error> {
+        self.state.restore(&snapshot.state)?;
+        self.log = Log::after(snapshot.position, snapshot.voters.clone());
+        self.applied = snapshot.position;
+        self.compaction.restart(snapshot.position.index, snapshot.state.len());
+        self.offer = None;
+        Ok(())
+    }
+
+    /// Follows the epoch if the fetched part reaches the recent entries, or fetches more.
+    fn continue_catch_up(&mut self) {
+        let (Role::Behind(progress), Some(epoch)) = (&mut self.role, &self.epoch) else { return };
+        let missing = epoch.head.saturating_sub(progress.cursor.index);
+        let missing = usize::try_from(missing).unwrap_or(usize::MAX);
+        let Some(known) = progress.recent.len().checked_sub(missing) else { return self.fetch() };
+        self.log.truncate(progress.cursor.index);
+        progress.recent.drain(known..).for_each(|entry| self.log.push(entry));
+        self.follow();
+    }
+}

@@ -1,0 +1,169 @@
+//! Decisions of one epoch: when it starts, the index of each entry, what is committed, who votes.
+//!
+//! In Raft, a leader makes these decisions. Here they depend only on the messages since the
+//! `Prepare`, which all replicas receive in the same order. So each replica computes them itself,
+//! and no replica is a leader whose failure would stop the others.
+
+use std::collections::BTreeMap;
+
+use super::wire::{Ack, Ballot, Entry, Force, Position, Promise, Request, Seat, Seats, Voters};
+use crate::planted::{Bug, planted};
+
+/// The promises for a ballot, by node.
+pub(super) type Promises = BTreeMap<u32, Promise>;
+
+/// Whether `is_present` holds for more than half of the nodes.
+pub(super) fn is_majority(nodes: &[u32], is_present: impl Fn(&u32) -> bool) -> bool {
+    2 * nodes.iter().filter(|node| is_present(node)).count() > nodes.len()
+}
+
+/// The highest index that a majority of the seats has reached. `reached` returns the id and the
+/// index of the replica on a node. A replica with another id does not count.
+fn majority_index(seats: &Seats, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
+    let index = |(&node, &id)| {
+        let counts = |ack: &Ack| ack.id == id || planted(Bug::EmptyReplicaVotes);
+        reached(node).filter(counts).map_or(0, |ack| ack.index)
+    };
+    let mut indexes: Vec<u64> = seats.iter().map(index).collect();
+    indexes.sort_unstable_by(|a, b| b.cmp(a));
+    indexes.get(seats.len() / 2).copied().unwrap_or(0)
+}
+
+impl Voters {
+    fn majority_index(&self, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
+        let current = majority_index(&self.current, reached);
+        if self.next.is_empty() {
+            current
+        } else {
+            current.min(majority_index(&self.next, reached))
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Epoch {
+    pub(super) ballot: Ballot,
+    /// End of the log that the epoch continues.
+    pub(super) base: Position,
+    /// The node that had this log.
+    pub(super) donor: u32,
+    /// Index of the last entry.
+    pub(super) head: u64,
+    /// Index of the last committed entry; 0 until the first entry of this epoch is committed.
+    pub(super) commit: u64,
+    /// The latest voters, committed or not.
+    pub(super) voters: Voters,
+    voters_index: u64,
+    acks: BTreeMap<u32, Ack>,
+}
+
+/// The promise with the most recent log.
+fn best(promises: &Promises) -> Option<(&u32, &Promise)> {
+    if planted(Bug::LongestLogWins) {
+        return promises.iter().max_by_key(|(_, promise)| promise.last.index);
+    }
+    promises.iter().max_by_key(|(_, promise)| promise.last)
+}
+
+impl Epoch {
+    /// Starts the epoch if a majority of the voters in the most recent log has promised. Returns
+    /// its first entry, too.
+    pub(super) fn start(ballot: Ballot, promises: &Promises) -> Option<(Self, Entry)> {
+        let (&donor, best) = best(promises)?;
+        let promised = |node| promises.get(&node).map(|it| Ack { id: it.id, index: 1 });
+        if best.voters.majority_index(&promised) == 0 {
+            return None;
+        }
+        let is_foreign = |promise: &Promise| ![0, best.voters.lineage].contains(&promise.lineage);
+        let (epoch, entry) = Self::begin(ballot, donor, best.last, best.voters.clone());
+        Some((epoch, Entry { after_loss: promises.values().any(is_foreign), ..entry }))
+    }
+
+    /// Starts the epoch with the replicas that have promised as voters. Absent nodes keep a seat,
+    /// so that a majority of the seats is a majority of the nodes.
+    pub(super) fn force(
+        ballot: Ballot,
+        promises: &Promises,
+        force: &Force,
+    ) -> Option<(Self, Entry)> {
+        let (&donor, best) = best(promises)?;
+        let id = |node: &u32| {
+            let previous = || best.voters.current.get(node).copied();
+            promises.get(node).map(|promise| promise.id).or_else(previous).unwrap_or(0)
+        };
+        let voters = Voters {
+            current: force.nodes.iter().map(|node| (*node, id(node))).collect(),
+            next: Seats::new(),
+            lineage: ballot.nonce,
+            origin: if force.consented { 0 } else { ballot.nonce },
+        };
+        let (epoch, entry) = Self::begin(ballot, donor, best.last, voters);
+        Some((epoch, Entry { after_loss: true, ..entry }))
+    }
+
+    fn begin(ballot: Ballot, donor: u32, base: Position, voters: Voters) -> (Self, Entry) {
+        let mut epoch = Self {
+            ballot,
+            base,
+            donor,
+            head: base.index,
+            commit: 0,
+            voters: Voters::default(),
+            voters_index: 0,
+            acks: BTreeMap::new(),
+        };
+        let entry = epoch.set_voters(voters);
+        (epoch, entry)
+    }
+
+    fn set_voters(&mut self, voters: Voters) -> Entry {
+        self.head += 1;
+        self.voters_index = self.head;
+        self.voters.clone_from(&voters);
+        Entry { epoch: self.ballot, voters: Some(Box::new(voters)), ..Entry::default() }
+    }
+
+    pub(super) fn on_request(&mut self, request: Request) -> Entry {
+        self.head += 1;
+        Entry { epoch: self.ballot, request: Some(request), ..Entry::default() }
+    }
+
+    /// Advances the commit index. Returns the entry that completes a change of the voters.
+    pub(super) fn on_ack(&mut self, node: u32, ack: Ack) -> Option<Entry> {
+        self.acks.insert(node, ack);
+        let stored = self.voters.majority_index(&|node| self.acks.get(&node).copied());
+        let stored = if planted(Bug::OneAckCommits) { ack.index } else { stored };
+        self.commit = self.commit.max(stored.min(self.head));
+        (!self.voters.next.is_empty() && self.commit >= self.voters_index).then(|| {
+            let current = self.voters.next.clone();
+            self.set_voters(Voters { current, next: Seats::new(), ..self.voters })
+        })
+    }
+
+    /// Returns the entry that begins a change of the voters, if the change is possible now.
+    pub(super) fn on_seat(&mut self, seat: Seat) -> Option<Entry> {
+        let next = self.changed_by(seat)?;
+        Some(self.set_voters(Voters { next, ..self.voters.clone() }))
+    }
+
+    /// The seats after a change. `None` while another change is in progress, and if the replicas
+    /// that follow this epoch would not be a majority afterwards.
+    pub(super) fn changed_by(&self, seat: Seat) -> Option<Seats> {
+        let mut next = self.voters.current.clone();
+        match seat.id {
+            0 => next.remove(&seat.node),
+            id => next.insert(seat.node, id),
+        };
+        let works = majority_index(&next, &|node| self.acks.get(&node).copied()) > 0;
+        (self.has_stable_voters() && works && next != self.voters.current).then_some(next)
+    }
+
+    pub(super) fn has_stable_voters(&self) -> bool {
+        self.voters.next.is_empty() && self.commit >= self.voters_index
+    }
+
+    /// The highest index that the replica on a node has acknowledged.
+    pub(super) fn acknowledged(&self, node: u32) -> u64 {
+        self.acks.get(&node).map_or(0, |ack| ack.index)
+    }
+}

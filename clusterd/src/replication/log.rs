@@ -1,0 +1,106 @@
+//! The recent entries of the replicated log, in memory, and the part of them that is not on disk.
+
+use std::collections::VecDeque;
+
+use super::wire::{Entry, Position, Voters};
+
+/// Approximate size of an entry without its command, bytes.
+const OVERHEAD: usize = 96;
+
+impl Entry {
+    pub(super) fn size(&self) -> usize {
+        let command = self.request.as_ref().and_then(|request| request.command.as_ref());
+        OVERHEAD + command.map_or(0, |command| command.len())
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Log {
+    /// Position before the first entry.
+    base: Position,
+    base_voters: Voters,
+    entries: VecDeque<Entry>,
+    bytes: usize,
+    /// The lowest index that has changed since the last write.
+    changed_from: Option<u64>,
+}
+
+impl Log {
+    pub(super) fn after(base: Position, base_voters: Voters) -> Self {
+        Self { base, base_voters, changed_from: Some(base.index + 1), ..Self::default() }
+    }
+
+    pub(super) const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn last(&self) -> Position {
+        let epoch = self.entries.back().map_or(self.base.epoch, |entry| entry.epoch);
+        let count = u64::try_from(self.entries.len()).unwrap_or(u64::MAX);
+        Position { epoch, index: self.base.index + count }
+    }
+
+    /// Number of entries up to and including `index`.
+    fn count(&self, index: u64) -> usize {
+        let count = usize::try_from(index.saturating_sub(self.base.index)).unwrap_or(usize::MAX);
+        count.min(self.entries.len())
+    }
+
+    pub(super) fn get(&self, index: u64) -> Option<&Entry> {
+        self.entries.get(usize::try_from(index.checked_sub(self.base.index + 1)?).ok()?)
+    }
+
+    pub(super) fn position(&self, index: u64) -> Option<Position> {
+        if index == self.base.index {
+            return Some(self.base);
+        }
+        self.get(index).map(|entry| Position { epoch: entry.epoch, index })
+    }
+
+    /// Two logs that contain the same position are equal up to it.
+    pub(super) fn contains(&self, position: Position) -> bool {
+        self.position(position.index) == Some(position)
+    }
+
+    pub(super) fn entries_after(&self, index: u64) -> impl Iterator<Item = &Entry> {
+        self.entries.range(self.count(index)..)
+    }
+
+    pub(super) fn voters_at(&self, index: u64) -> &Voters {
+        let mut entries = self.entries.range(..self.count(index)).rev();
+        entries.find_map(|entry| entry.voters.as_deref()).unwrap_or(&self.base_voters)
+    }
+
+    pub(super) fn push(&mut self, entry: Entry) {
+        self.changed_from.get_or_insert(self.last().index + 1);
+        self.bytes += entry.size();
+        self.entries.push_back(entry);
+    }
+
+    /// Removes the entries after `index`.
+    pub(super) fn truncate(&mut self, index: u64) {
+        if index < self.last().index {
+            let removed = self.entries.drain(self.count(index)..);
+            self.bytes -= removed.map(|entry| entry.size()).sum::<usize>();
+            self.changed_from = Some(self.changed_from.unwrap_or(u64::MAX).min(index + 1));
+        }
+    }
+
+    /// Forgets the entries up to `index`.
+    pub(super) fn trim(&mut self, index: u64) {
+        let Some(base) = self.position(index) else { return };
+        self.base_voters = self.voters_at(index).clone();
+        let removed = self.entries.drain(..self.count(index));
+        self.bytes -= removed.map(|entry| entry.size()).sum::<usize>();
+        self.base = base;
+    }
+
+    pub(super) const fn has_changed(&self) -> bool {
+        self.changed_from.is_some()
+    }
+
+    /// Returns the lowest index to write, and regards the log as written.
+    pub(super) fn take_changes(&mut self) -> u64 {
+        self.changed_from.take().unwrap_or(self.last().index + 1)
+    }
+}

@@ -1,0 +1,111 @@
+//! Requests of the local application, from submission to result.
+//!
+//! A request is sent with the ballot of an epoch, and enters the log only in that epoch. Epochs
+//! never decrease along the log. So a request that has not been applied when an entry of a later
+//! epoch is applied can never take effect, and is sent again. Each command is applied at most once,
+//! without a table of duplicates.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::wire::{Ballot, Request};
+use crate::planted::{Bug, planted};
+
+/// Maximum size of the requests that are sent and have no result, bytes.
+const MAX_IN_FLIGHT: usize = 4 << 20;
+
+/// A message takes no further request when it has this size, bytes.
+const BATCH: usize = 64 << 10;
+
+#[derive(Debug)]
+struct Pending {
+    command: Option<Bytes>,
+    sent_in: Option<Ballot>,
+    deadline: Duration,
+}
+
+impl Pending {
+    fn size(&self) -> usize {
+        32 + self.command.as_ref().map_or(0, Bytes::len)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Queue {
+    session: u64,
+    last_id: u64,
+    pending: BTreeMap<u64, Pending>,
+    unsent: BTreeSet<u64>,
+    in_flight: usize,
+}
+
+impl Queue {
+    pub(super) fn new(session: u64) -> Self {
+        Self { session, ..Self::default() }
+    }
+
+    /// Adds a request and returns its id. Deadlines must not decrease.
+    pub(super) fn push(&mut self, command: Option<Bytes>, deadline: Duration) -> u64 {
+        self.last_id += 1;
+        self.pending.insert(self.last_id, Pending { command, sent_in: None, deadline });
+        self.unsent.insert(self.last_id);
+        self.last_id
+    }
+
+    /// Takes the requests for the next message.
+    pub(super) fn next_batch(&mut self, epoch: Ballot) -> Option<Vec<Request>> {
+        let (mut batch, limit) = (Vec::new(), MAX_IN_FLIGHT.min(self.in_flight + BATCH));
+        while self.in_flight < limit
+            && let Some(id) = self.unsent.pop_first()
+            && let Some(pending) = self.pending.get_mut(&id)
+        {
+            pending.sent_in = Some(epoch);
+            self.in_flight += pending.size();
+            batch.push(Request { session: self.session, id, command: pending.command.clone() });
+        }
+        (!batch.is_empty()).then_some(batch)
+    }
+
+    /// Removes a request that has been applied. Returns whether a local caller waits for it.
+    pub(super) fn complete(&mut self, request: &Request) -> bool {
+        request.session == self.session && self.remove(request.id).is_some()
+    }
+
+    /// Removes a request. Returns whether it is a command that may still take effect.
+    fn remove(&mut self, id: u64) -> Option<bool> {
+        let pending = self.pending.remove(&id)?;
+        self.unsent.remove(&id);
+        self.in_flight -= pending.sent_in.map_or(0, |_| pending.size());
+        Some(pending.sent_in.is_some() && pending.command.is_some())
+    }
+
+    /// Queues the requests of earlier epochs again.
+    pub(super) fn resend_before(&mut self, epoch: Ballot) {
+        for (id, pending) in &mut self.pending {
+            if pending.sent_in.take_if(|sent_in| *sent_in < epoch).is_some() {
+                self.in_flight -= pending.size();
+                self.unsent.insert(*id);
+            }
+        }
+    }
+
+    /// Removes the commands that were sent, because a snapshot may contain their effect.
+    pub(super) fn abandon_sent(&mut self) -> Vec<u64> {
+        let is_sent = |pending: &Pending| pending.sent_in.is_some() && pending.command.is_some();
+        let sent = self.pending.iter().filter(|(_, pending)| is_sent(pending));
+        let ids: Vec<u64> = sent.map(|(id, _)| *id).collect();
+        for id in &ids {
+            self.remove(*id);
+        }
+        ids
+    }
+
+    /// Removes the oldest request if its deadline has passed. Returns its id, and whether it may
+    /// still take effect.
+    pub(super) fn next_expired(&mut self, now: Duration) -> Option<(u64, bool)> {
+        let (&id, _) = self.pending.first_key_value().filter(|(_, it)| it.deadline <= now)?;
+        Some((id, self.remove(id)? && !planted(Bug::TimeoutMeansRefused)))
+    }
+}

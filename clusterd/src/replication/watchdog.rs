@@ -1,0 +1,43 @@
+//! Names the replicas that hang: they are members of the group, but neither acknowledge entries
+//! nor fetch any. The result is only reported. The protocol never waits for a particular replica.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::epoch::Epoch;
+
+/// Time in which a replica must acknowledge an entry. It is named after at most twice this time.
+const ACK_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Default)]
+pub(super) struct Watchdog {
+    /// Start of the current interval, and the last index at that time.
+    since: Duration,
+    head: u64,
+    fetching: BTreeSet<u32>,
+    unresponsive: Vec<u32>,
+}
+
+impl Watchdog {
+    pub(super) fn restart(&mut self, now: Duration, head: u64) {
+        (self.since, self.head) = (now, head);
+        self.fetching.clear();
+    }
+
+    pub(super) fn on_fetch(&mut self, node: u32) {
+        self.fetching.insert(node);
+    }
+
+    pub(super) fn check(&mut self, now: Duration, epoch: Option<&Epoch>, members: &[u32]) {
+        self.unresponsive.retain(|node| members.contains(node));
+        let Some(epoch) = epoch.filter(|_| now >= self.since + ACK_TIMEOUT) else { return };
+        let hangs =
+            |node: &u32| epoch.acknowledged(*node) < self.head && !self.fetching.contains(node);
+        self.unresponsive = members.iter().copied().filter(hangs).collect();
+        self.restart(now, epoch.head);
+    }
+
+    pub(super) fn unresponsive(&self) -> &[u32] {
+        &self.unresponsive
+    }
+}

@@ -1,0 +1,215 @@
+//! Messages between replicas, and the records on their disks, as Protocol Buffers.
+//!
+//! All replicas must draw the same conclusions from a message. A change of that kind needs a new
+//! protocol number in the group name. Field numbers are never used again.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use prost::{Message, Oneof};
+
+/// Identifies an epoch, like a term of Raft or a ballot of Paxos. Later epochs compare as greater.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
+pub(crate) struct Ballot {
+    /// At least the Unix time of the proposer in microseconds.
+    #[prost(uint64, tag = "1")]
+    pub(crate) number: u64,
+    /// A random number that makes the ballot unique.
+    #[prost(fixed64, tag = "2")]
+    pub(crate) nonce: u64,
+}
+
+/// Identifies a log entry, and with it all entries before. The empty log has index 0.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
+pub(crate) struct Position {
+    #[prost(message, required, tag = "1")]
+    pub(crate) epoch: Ballot,
+    #[prost(uint64, tag = "2")]
+    pub(crate) index: u64,
+}
+
+/// The replica id of each voting node.
+pub(crate) type Seats = BTreeMap<u32, u64>;
+
+/// The replicas whose votes count.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Voters {
+    #[prost(btree_map = "uint32, fixed64", tag = "1")]
+    pub(crate) current: Seats,
+    /// Not empty during a change (joint consensus), which needs a majority of both sets.
+    #[prost(btree_map = "uint32, fixed64", tag = "2")]
+    pub(crate) next: Seats,
+    /// Nonce of the last forced epoch.
+    #[prost(fixed64, tag = "3")]
+    pub(crate) lineage: u64,
+    /// Nonce of the first epoch; 0 after the application has accepted a loss.
+    #[prost(fixed64, tag = "4")]
+    pub(crate) origin: u64,
+}
+
+/// A request of an application.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Request {
+    /// Random number that the replica of the caller chose when it was opened.
+    #[prost(fixed64, tag = "1")]
+    pub(crate) session: u64,
+    #[prost(uint64, tag = "2")]
+    pub(crate) id: u64,
+    /// The encoded command; `None` for the barrier of a linearizable read.
+    #[prost(bytes = "bytes", optional, tag = "3")]
+    pub(crate) command: Option<Bytes>,
+}
+
+/// An entry of the log: a request, a change of the voters, or the first entry of an epoch.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Entry {
+    #[prost(message, required, tag = "1")]
+    pub(crate) epoch: Ballot,
+    #[prost(message, optional, tag = "2")]
+    pub(crate) request: Option<Request>,
+    #[prost(message, optional, boxed, tag = "3")]
+    pub(crate) voters: Option<Box<Voters>>,
+    /// Set in the first entry of an epoch if committed entries may be missing before it.
+    #[prost(bool, tag = "4")]
+    pub(crate) after_loss: bool,
+}
+
+/// The state of the application after all entries up to a position.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Snapshot {
+    #[prost(message, required, tag = "1")]
+    pub(crate) position: Position,
+    #[prost(message, required, tag = "2")]
+    pub(crate) voters: Voters,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub(crate) state: Bytes,
+}
+
+/// The durable state of a replica, apart from snapshot and log.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct Meta {
+    /// Random id, never 0. A replica that loses its state gets another one.
+    #[prost(fixed64, tag = "1")]
+    pub(crate) id: u64,
+    #[prost(message, required, tag = "2")]
+    pub(crate) promised: Ballot,
+    /// Lineage of the last epoch that this replica has followed; 0 before the first one.
+    #[prost(fixed64, tag = "3")]
+    pub(crate) lineage: u64,
+    /// Entries up to this index are committed. Later ones may be, too.
+    #[prost(uint64, tag = "4")]
+    pub(crate) committed: u64,
+}
+
+/// A message to the group.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Envelope {
+    #[prost(message, required, tag = "1")]
+    pub(super) epoch: Ballot,
+    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    pub(super) body: Option<Body>,
+}
+
+#[derive(Clone, PartialEq, Oneof)]
+pub(super) enum Body {
+    #[prost(message, tag = "2")]
+    Prepare(()),
+    #[prost(message, tag = "3")]
+    Promise(Promise),
+    #[prost(message, tag = "4")]
+    Force(Force),
+    #[prost(message, tag = "5")]
+    Requests(Requests),
+    #[prost(message, tag = "6")]
+    Ack(Ack),
+    #[prost(message, tag = "7")]
+    Seat(Seat),
+    #[prost(message, tag = "8")]
+    Fetch(Fetch),
+    #[prost(message, tag = "9")]
+    Entries(Entries),
+    #[prost(message, tag = "10")]
+    Chunk(Chunk),
+}
+
+/// The sender will not acknowledge entries of earlier epochs.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Promise {
+    #[prost(fixed64, tag = "1")]
+    pub(super) id: u64,
+    #[prost(message, required, tag = "2")]
+    pub(super) last: Position,
+    /// The latest voters in the log of the sender.
+    #[prost(message, required, tag = "3")]
+    pub(super) voters: Voters,
+    #[prost(fixed64, tag = "4")]
+    pub(super) lineage: u64,
+}
+
+/// Starts the epoch without a majority of the previous voters.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Force {
+    /// The voting nodes of the cluster.
+    #[prost(uint32, repeated, tag = "1")]
+    pub(super) nodes: Vec<u32>,
+    /// Whether the application accepts a loss. Otherwise this is the first start.
+    #[prost(bool, tag = "2")]
+    pub(super) consented: bool,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Requests {
+    #[prost(message, repeated, tag = "1")]
+    pub(super) requests: Vec<Request>,
+}
+
+/// The sender has stored the log of this epoch up to `index`.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(super) struct Ack {
+    #[prost(fixed64, tag = "1")]
+    pub(super) id: u64,
+    #[prost(uint64, tag = "2")]
+    pub(super) index: u64,
+}
+
+/// Gives the vote of a node to a replica, or removes it if `id` is 0.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(super) struct Seat {
+    #[prost(uint32, tag = "1")]
+    pub(super) node: u32,
+    #[prost(fixed64, tag = "2")]
+    pub(super) id: u64,
+}
+
+/// Requests the entries after a position from the donor, or the next chunk of a snapshot.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(super) struct Fetch {
+    #[prost(message, required, tag = "1")]
+    pub(super) after: Position,
+    #[prost(fixed64, tag = "2")]
+    pub(super) transfer: u64,
+    #[prost(uint64, tag = "3")]
+    pub(super) offset: u64,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Entries {
+    #[prost(uint32, tag = "1")]
+    pub(super) to: u32,
+    #[prost(message, repeated, tag = "2")]
+    pub(super) entries: Vec<Entry>,
+}
+
+/// A part of an encoded [`Snapshot`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Chunk {
+    #[prost(uint32, tag = "1")]
+    pub(super) to: u32,
+    /// Identifies the snapshot. Another id starts the transfer again.
+    #[prost(fixed64, tag = "2")]
+    pub(super) transfer: u64,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub(super) data: Bytes,
+    #[prost(bool, tag = "4")]
+    pub(super) is_last: bool,
+}

@@ -1,0 +1,156 @@
+//! The host of a simulated node: its view of the world from one start to the next crash.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep};
+
+use super::process::Process;
+use super::world::Shared;
+use crate::Error;
+use crate::configuration::Proposal;
+use crate::host::{Host, LINK_QUEUE, Link, Storage, Task};
+use crate::replication::{Limits, Stored, Write};
+use crate::view::Publisher;
+
+/// Unix time at the start of a simulation.
+const START: Duration = Duration::from_secs(1_800_000_000);
+
+#[derive(Clone)]
+pub(super) struct SimulatedHost {
+    shared: Arc<Shared>,
+    id: u32,
+    process: Arc<Process>,
+    views: Arc<Publisher>,
+}
+
+impl SimulatedHost {
+    pub(super) fn boot(shared: &Arc<Shared>, id: u32) -> Self {
+        let (process, views) = (Process::new(&shared.panicked), Arc::new(Publisher::new()));
+        shared.world().boot(id, Arc::clone(&process), Arc::clone(&views));
+        Self { shared: Arc::clone(shared), id, process, views }
+    }
+
+    fn check(&self) -> Result<(), Error> {
+        if self.process.is_dead() { Err(Error::Stopped) } else { Ok(()) }
+    }
+}
+
+impl Host for SimulatedHost {
+    fn now(&self) -> Duration {
+        self.shared.peek().local_time(self.id)
+    }
+
+    /// Wall clocks differ by up to 50 ms, and do not drift.
+    fn wall(&self) -> Duration {
+        START + self.shared.peek().elapsed() + Duration::from_millis(u64::from(self.id) * 17 % 50)
+    }
+
+    fn instant(&self, at: Duration) -> Instant {
+        self.shared.peek().instant(self.id, at)
+    }
+
+    fn random(&self) -> Result<u64, Error> {
+        Ok(self.shared.peek().random.u64(..))
+    }
+
+    fn spawn(&self, task: Task<'static, ()>) {
+        self.process.spawn(task);
+    }
+
+    fn views(&self) -> &Publisher {
+        &self.views
+    }
+
+    fn join(&self, group: &str) -> Link {
+        let (messages, mut outgoing) = mpsc::channel::<bytes::Bytes>(LINK_QUEUE);
+        let (incoming, events) = mpsc::channel(LINK_QUEUE);
+        if self.check().is_ok() {
+            let session = self.shared.world().on_node(self.id, |node| node.join(group, incoming));
+            let Self { shared, id, .. } = self.clone();
+            self.spawn(Box::pin(async move {
+                while let Some(message) = outgoing.recv().await {
+                    shared.world().on_node(id, |node| node.multicast(session, &message));
+                }
+                shared.world().on_node(id, |node| node.close(session));
+            }));
+        }
+        Link { messages, events }
+    }
+
+    fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {
+        let is_durable = self.shared.peek().settings.is_durable;
+        let disk = Disk { host: self.clone(), group: group.to_owned() };
+        if is_durable { Some(Arc::new(disk)) } else { None }
+    }
+
+    fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>> {
+        Box::pin(async {
+            self.check()?;
+            Ok(self.shared.world().on_node(self.id, |node| node.text()))
+        })
+    }
+
+    fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>> {
+        Box::pin(async move {
+            self.check()?;
+            let result = self.shared.world().on_node(self.id, |node| node.propose(proposal));
+            result.await.unwrap_or(Err(Error::OutcomeUnknown))
+        })
+    }
+
+    fn stop(&self) -> Task<'_, ()> {
+        Box::pin(async {
+            if self.check().is_ok() {
+                self.shared.world().on_node(self.id, |node| node.leave());
+            }
+        })
+    }
+
+    fn limits(&self) -> Limits {
+        self.shared.peek().settings.limits
+    }
+}
+
+#[derive(Clone)]
+struct Disk {
+    host: SimulatedHost,
+    group: String,
+}
+
+impl Storage for Disk {
+    fn load(&self) -> Task<'static, Result<Stored, Error>> {
+        let stored = self.host.shared.peek().disk(self.host.id, &self.group).clone();
+        Box::pin(std::future::ready(Ok(stored)))
+    }
+
+    /// The data reaches the disk at some time during the write. One write in twenty is slow.
+    fn write(&self, write: Write) -> Task<'static, Result<(), Error>> {
+        let Self { host, group } = self.clone();
+        let (before, after) = {
+            let random = &mut host.shared.peek().random;
+            let longest = if random.u8(..20) == 0 { 100 } else { 3 };
+            (random.u64(..=longest), random.u64(..=1))
+        };
+        let delay = host.shared.peek().disk_delays.get(&host.id).copied().unwrap_or_default();
+        Box::pin(async move {
+            sleep(delay + Duration::from_millis(before)).await;
+            host.check()?;
+            store(host.shared.peek().disk(host.id, &group), write);
+            sleep(Duration::from_millis(after)).await;
+            Ok(())
+        })
+    }
+}
+
+fn store(stored: &mut Stored, write: Write) {
+    let covered = |it: &Stored| it.snapshot.as_ref().map_or(0, |snapshot| snapshot.position.index);
+    let first = covered(stored) + 1;
+    stored.meta = Some(write.meta);
+    stored.snapshot = write.snapshot.or(stored.snapshot.take());
+    let (kept, mut indexes) = (covered(stored) + 1..write.from, first..);
+    stored.entries.retain(|_| indexes.next().is_some_and(|index| kept.contains(&index)));
+    assert_eq!(stored.entries.len(), kept.count(), "a write leaves a gap in the log");
+    stored.entries.extend(write.entries);
+}

@@ -1,0 +1,278 @@
+//! A shell around the protocol stack of one simulated node: it turns the effects of the stack into
+//! packets, group events and views, as the shell of the daemon and the socket code do.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use confdb::cluster::local::LocalNode;
+use daemon::settings::{Overrides, Settings, settings};
+use daemon::stack::command::{
+    Command, GroupCommand, ManageCommand, RequestId, SessionId, ViewParts, Wanted,
+};
+use daemon::stack::effect::{Effect, FileJob, GroupNotice, Notice, Refusal, Reply};
+use daemon::stack::{self, Stack, StoredConfiguration};
+use tokio::sync::{mpsc, oneshot};
+use totem::{Destination, Guarantee, Input, Instant, NodeId, RingSeq};
+
+use super::CLUSTER;
+use crate::configuration::{Configuration, Proposal, SOURCE};
+use crate::host::Event;
+use crate::testing::process::Process;
+use crate::view::Publisher;
+use crate::{Error, Member, View};
+
+/// The session for views and for changes of the configuration.
+const OWN: SessionId = SessionId(0);
+
+/// Request number of multicasts.
+const MULTICAST: u64 = 1;
+
+/// Evaluates a configuration for node `id`. Names need no addresses here.
+fn evaluate(id: u32, text: &[u8]) -> Result<Settings, String> {
+    let loaded = confdb::load::configuration(SOURCE, text);
+    let cluster = loaded.map_err(|problems| format!("{problems:?}"))?.cluster;
+    let node = cluster.nodes.iter().find(|node| node.id.get() == id);
+    let node = node.ok_or_else(|| format!("node {id} is running, and is not in this version"))?;
+    let address = IpAddr::V4(Ipv4Addr::from_bits(0x0a00_0000 + id));
+    let me = LocalNode { id: node.id, name: node.name.clone(), address };
+    settings(&cluster, &me, &BTreeMap::new(), &Overrides::default()).map_err(|why| why.to_string())
+}
+
+/// The default settings of an embedded node.
+pub(super) fn config(
+    id: u32,
+    voters: impl Iterator<Item = u32>,
+    boot: u64,
+    seed: u64,
+    last: RingSeq,
+) -> (NodeId, stack::Config) {
+    let voters = voters.map(|id| (id, format!("node{id}"))).collect();
+    let text = Configuration { voters, ..Configuration::new(CLUSTER) }.text();
+    let text = text.expect("the names are plain").into_bytes();
+    let settings = evaluate(id, &text).unwrap_or_else(|why| panic!("node {id}: {why}"));
+    let held = StoredConfiguration { text: text.into(), ..StoredConfiguration::default() };
+    (settings.me, settings.stack(boot, seed, last, held).expect("the settings are checked"))
+}
+
+/// A member of a group.
+struct Session {
+    events: mpsc::Sender<Event>,
+    prefix: Bytes,
+    /// Messages that the ring has not accepted yet.
+    unsent: VecDeque<Bytes>,
+}
+
+pub(in crate::testing) struct Running {
+    pub(super) id: NodeId,
+    pub(super) process: Arc<Process>,
+    pub(super) views: Arc<Publisher>,
+    /// The stored ring sequence.
+    pub(super) ring: RingSeq,
+    pub(super) deadline: Option<Duration>,
+    stack: Stack,
+    now: Instant,
+    sessions: BTreeMap<SessionId, Session>,
+    last_session: u64,
+    /// Members and quorum state of the last view.
+    members: (Vec<u32>, bool),
+    proposal: Option<(String, oneshot::Sender<Result<(), Error>>)>,
+    packets: Vec<(Destination, Bytes)>,
+}
+
+impl Running {
+    pub(super) fn new(
+        id: NodeId,
+        config: stack::Config,
+        now: Duration,
+        process: Arc<Process>,
+        views: Arc<Publisher>,
+    ) -> Self {
+        let mut node = Self {
+            id,
+            process,
+            views,
+            ring: config.last,
+            deadline: None,
+            stack: Stack::new(config, instant(now)),
+            now: instant(now),
+            sessions: BTreeMap::new(),
+            last_session: 0,
+            members: (Vec::new(), false),
+            proposal: None,
+            packets: Vec::new(),
+        };
+        node.command(OWN, Command::Watch { on: true, objects: false });
+        let track = ManageCommand::Track { on: true, current: true, parts: ViewParts::One };
+        node.command(OWN, Command::Manage(track));
+        node
+    }
+
+    pub(super) fn set_time(&mut self, now: Duration) {
+        self.now = instant(now).max(self.now + Duration::from_nanos(1));
+    }
+
+    pub(super) fn handle(&mut self, input: Input) {
+        // The daemon ignores an invalid packet, too.
+        let _ = self.stack.handle(self.now, input);
+    }
+
+    fn command(&mut self, session: SessionId, command: Command) {
+        self.stack.command(self.now, RequestId { session, number: 0 }, command);
+    }
+
+    pub(in crate::testing) fn join(
+        &mut self,
+        group: &str,
+        events: mpsc::Sender<Event>,
+    ) -> SessionId {
+        self.last_session += 1;
+        let session = SessionId(self.last_session);
+        let member = Session { events, prefix: Bytes::new(), unsent: VecDeque::new() };
+        self.sessions.insert(session, member);
+        self.command(session, Command::Group(GroupCommand::WatchRing(true)));
+        let group = Bytes::copy_from_slice(group.as_bytes());
+        self.command(session, Command::Group(GroupCommand::Join { group, pid: 0, ring: false }));
+        session
+    }
+
+    pub(in crate::testing) fn multicast(&mut self, session: SessionId, payload: &[u8]) {
+        if let Some(member) = self.sessions.get_mut(&session) {
+            member
+                .unsent
+                .push_back([&member.prefix, &[crate::host::WHOLE][..], payload].concat().into());
+        }
+    }
+
+    pub(in crate::testing) fn close(&mut self, session: SessionId) {
+        if self.sessions.remove(&session).is_some() {
+            self.stack.remove_session(self.now, session);
+        }
+    }
+
+    pub(in crate::testing) fn leave(&mut self) {
+        self.command(OWN, Command::Stop);
+    }
+
+    pub(in crate::testing) fn text(&self) -> Vec<u8> {
+        self.stack.text().to_vec()
+    }
+
+    pub(in crate::testing) fn propose(
+        &mut self,
+        proposal: Proposal,
+    ) -> oneshot::Receiver<Result<(), Error>> {
+        let (sender, result) = oneshot::channel();
+        self.proposal = Some((proposal.text, sender));
+        self.command(OWN, Command::Reload(Wanted { force: proposal.force, ..Wanted::default() }));
+        result
+    }
+
+    /// Executes all effects, sends the messages that the ring accepts, and returns the packets.
+    pub(super) fn drain(&mut self) -> Vec<(Destination, Bytes)> {
+        self.execute();
+        let waiting = self.sessions.iter().filter(|(_, member)| !member.unsent.is_empty());
+        for session in waiting.map(|(session, _)| *session).collect::<Vec<_>>() {
+            while let Some(message) = self.sessions.get(&session).and_then(|it| it.unsent.front()) {
+                let (guarantee, message) = (Guarantee::Agreed, message.clone());
+                let command = Command::Group(GroupCommand::Multicast { guarantee, message });
+                self.stack.command(self.now, RequestId { session, number: MULTICAST }, command);
+                if !self.execute() {
+                    break;
+                }
+            }
+        }
+        std::mem::take(&mut self.packets)
+    }
+
+    /// Returns `false` if the ring had no room for a message.
+    fn execute(&mut self) -> bool {
+        let mut has_room = true;
+        loop {
+            match self.stack.poll() {
+                Effect::Send { to, packet } => self.packets.push((to, packet)),
+                Effect::Store(ring) => {
+                    self.ring = ring;
+                    self.handle(Input::Stored(ring));
+                }
+                Effect::Reply { to, reply } if to.number == MULTICAST => {
+                    has_room = reply != Reply::Refused(Refusal::TryAgain);
+                    let member = self.sessions.get_mut(&to.session).filter(|_| has_room);
+                    member.map(|member| member.unsent.pop_front());
+                }
+                Effect::Reply { to, reply } => self.on_reply(to.session, reply),
+                Effect::Notify { to, notice } => self.on_notice(to, &notice),
+                Effect::NotifyAll { to, notice } => {
+                    to.iter().for_each(|session| self.on_notice(*session, &notice));
+                }
+                Effect::File(job) => self.on_file_job(job),
+                Effect::Exit(_) => self.views.close(),
+                Effect::Report(_) | Effect::Debug(_) | Effect::Admit(_) => {}
+                Effect::Wait(deadline) => {
+                    self.deadline = deadline.map(|it| Duration::from_nanos(it.at.as_nanos()));
+                    return has_room;
+                }
+            }
+        }
+    }
+
+    fn on_reply(&mut self, session: SessionId, reply: Reply) {
+        if let Reply::JoinedGroup(prefix) = reply {
+            self.sessions.entry(session).and_modify(|member| member.prefix = prefix);
+        } else if let Reply::Nodes(nodes) = reply {
+            let row =
+                |it: stack::effect::Node| (Member { id: it.id.get(), name: it.name }, it.votes > 0);
+            let table: Vec<_> = nodes.into_iter().map(row).collect();
+            self.views.publish(View::new(&table, &self.members.0, self.members.1));
+        } else if let Reply::Reload(result) = reply {
+            let result = result.map(drop).map_err(|why| Error::Invalid(why.to_string()));
+            self.proposal.take().map(|(_, caller)| caller.send(result));
+        } else if let Reply::Refused(_) = reply {
+            self.close(session);
+        }
+    }
+
+    fn on_notice(&mut self, session: SessionId, notice: &Notice) {
+        if let Notice::View(view) = notice {
+            self.members = (view.members.iter().map(|node| node.get()).collect(), view.quorate);
+        }
+        if matches!(notice, Notice::View(_) | Notice::ConfigUpdate { .. }) {
+            self.command(OWN, Command::Nodes);
+        }
+        let Notice::Group(notice) = notice else { return };
+        let event = match notice {
+            GroupNotice::View(view) => {
+                Event::Members(view.members.iter().map(|member| member.node.get()).collect())
+            }
+            GroupNotice::Message { from, payload, transitional: false, .. } => {
+                Event::Message { from: from.node.get(), payload: payload.clone() }
+            }
+            GroupNotice::Message { .. } | GroupNotice::Ring(_) => Event::Interrupted,
+        };
+        // The daemon disconnects a program that does not read, too.
+        if self.sessions.get(&session).is_some_and(|it| it.events.try_send(event).is_err()) {
+            self.close(session);
+        }
+    }
+
+    fn on_file_job(&mut self, job: FileJob) {
+        let (id, now) = (self.id.get(), self.now);
+        let check = |text: &[u8]| evaluate(id, text).map(|new| Box::new(new.reconfiguration(0)));
+        match job {
+            FileJob::Fetch(request) => {
+                let text = self.proposal.as_ref().map(|(text, _)| text.clone().into_bytes());
+                self.stack.fetched(now, request, Ok((SOURCE.to_owned(), text.unwrap_or_default())));
+            }
+            FileJob::Try { request, text } => self.stack.tried(now, request, check(&text)),
+            FileJob::Stage { ticket, text, .. } => self.stack.staged(now, ticket, check(&text)),
+            FileJob::Unstage(_) => {}
+            FileJob::Activate { ticket, .. } => self.stack.activated(now, ticket, Ok(())),
+        }
+    }
+}
+
+fn instant(time: Duration) -> Instant {
+    Instant::from_nanos(daemon::shell::clock::nanos_of(time))
+}

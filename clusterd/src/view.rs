@@ -1,0 +1,107 @@
+//! Views: the members of the cluster and its quorum state, for any number of subscribers.
+
+use std::sync::Mutex;
+
+use tokio::sync::broadcast::{self, error::RecvError};
+
+use crate::lock;
+
+/// Number of views that a subscriber can be behind without missing one.
+const BACKLOG: usize = 1024;
+
+/// The cluster as one node sees it. A view informs, and does not exclude: a paused node still has
+/// its old one. Use [`Node::lead`](crate::Node::lead) for work that only one node may do.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct View {
+    /// The nodes that are in contact, by ascending id. Empty while the daemon is not running.
+    pub members: Vec<Member>,
+    /// The configured nodes that have a vote, present or not, by ascending id.
+    pub voters: Vec<Member>,
+    /// Whether the members have quorum.
+    pub quorate: bool,
+}
+
+/// A node of the cluster.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Member {
+    pub id: u32,
+    /// Host name or address, as configured.
+    pub name: String,
+}
+
+impl View {
+    /// Builds a view from the node table, whose rows say whether a node has a vote.
+    pub(crate) fn new(table: &[(Member, bool)], members: &[u32], quorate: bool) -> Self {
+        let member = |id: &u32| {
+            let known = table.iter().find(|(node, _)| node.id == *id);
+            known.map_or(Member { id: *id, name: String::new() }, |(node, _)| node.clone())
+        };
+        let voters = table.iter().filter(|(_, votes)| *votes).map(|(node, _)| node.clone());
+        Self { members: members.iter().map(member).collect(), voters: voters.collect(), quorate }
+    }
+}
+
+/// A subscription to the views of a node.
+#[derive(Debug)]
+pub struct Views {
+    current: Option<View>,
+    changes: broadcast::Receiver<View>,
+}
+
+impl Views {
+    /// Returns the view at the time of the subscription, then waits for each later one. Returns
+    /// `None` after the node has left. A subscriber that is 1024 views behind skips the oldest.
+    /// Cancel safe.
+    pub async fn next(&mut self) -> Option<View> {
+        if let Some(current) = self.current.take() {
+            return Some(current);
+        }
+        loop {
+            match self.changes.recv().await {
+                Ok(view) => return Some(view),
+                Err(RecvError::Lagged(_)) => {}
+                Err(RecvError::Closed) => return None,
+            }
+        }
+    }
+}
+
+/// The current view and its subscribers. There is no sender after the node has left.
+#[derive(Debug)]
+pub(crate) struct Publisher(Mutex<(View, Option<broadcast::Sender<View>>)>);
+
+impl Publisher {
+    pub(crate) fn new() -> Self {
+        Self(Mutex::new((View::default(), Some(broadcast::Sender::new(BACKLOG)))))
+    }
+
+    pub(crate) fn publish(&self, view: View) {
+        let (current, changes) = &mut *lock(&self.0);
+        if let Some(changes) = changes.as_ref().filter(|_| *current != view) {
+            current.clone_from(&view);
+            // Fails without subscribers.
+            let _ = changes.send(view);
+        }
+    }
+
+    /// Publishes a view without members.
+    pub(crate) fn disconnect(&self) {
+        let voters = lock(&self.0).0.voters.clone();
+        self.publish(View { voters, ..View::default() });
+    }
+
+    /// Ends all subscriptions, and with them all replicas of the node.
+    pub(crate) fn close(&self) {
+        self.disconnect();
+        lock(&self.0).1 = None;
+    }
+
+    pub(crate) fn subscribe(&self) -> Views {
+        let (current, changes) = &*lock(&self.0);
+        let closed = || broadcast::channel(1).1;
+        let changes = changes.as_ref().map_or_else(closed, broadcast::Sender::subscribe);
+        Views { current: Some(current.clone()), changes }
+    }
+}

@@ -1,0 +1,125 @@
+//! The library together with real daemons, on hosts in network namespaces. Needs root and
+//! `CLUSTER_LIVE=1`.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use clusterd::{Error, Leader, Node, Safety};
+use lab::power::Rack;
+use lab::{Lab, Setup, TIMEOUT};
+use tokio::time::timeout;
+
+const KEY: &str = "the key of these tests";
+
+fn configuration(nodes: &[&str]) -> String {
+    let node = |(name, id): (&&str, u32)| {
+        format!(
+            "<clusternode name=\"{name}\" nodeid=\"{id}\"><fence><method name=\"1\">\
+             <device name=\"switch\" port=\"{name}\"/></method></fence></clusternode>"
+        )
+    };
+    format!(
+        "<cluster name=\"shop\" config_version=\"2\"><cman transport=\"udpu\"/>\
+         <totem token=\"1000\" key=\"{KEY}\"/><fence_daemon post_join_delay=\"30\"/>\
+         <clusternodes>{}</clusternodes><fencedevices>\
+         <fencedevice name=\"switch\" agent=\"fence_lab\"/></fencedevices></cluster>",
+        nodes.iter().zip(1..).map(node).collect::<String>()
+    )
+}
+
+/// Repeats a command until its output contains a text.
+fn until_printed(lab: &Lab, host: usize, command: &str, text: &str) {
+    let end = Instant::now() + TIMEOUT;
+    loop {
+        let ran = lab.run(host, command);
+        if ran.stdout.contains(text) {
+            return;
+        }
+        assert!(Instant::now() < end, "{ran:?}\n{}", lab.log(host));
+    }
+}
+
+async fn connect(lab: &Lab, host: usize) -> Node {
+    Node::connect("shop").run_dir(lab.home(host).dir()).start().await.expect("the daemon runs")
+}
+
+#[tokio::test]
+async fn an_embedded_node_and_a_daemon_form_one_cluster() {
+    let hosts = ["iscsi1", "iscsi2"];
+    let Some(mut lab) = Lab::new(&Setup::new(&configuration(&hosts), 2)) else { return };
+    lab.start(0, &[]);
+    let example = std::env::current_exe().unwrap().with_file_name("../examples/leader");
+    let mut command = Command::new(example);
+    let mut embedded =
+        lab.spawn(1, command.arg("2").args(hosts).env("KEY", KEY).stdout(Stdio::piped()));
+    until_printed(&lab, 0, "cman_tool status", "Total votes: 2");
+    let node = connect(&lab, 0).await;
+    // The lease needs the replicas of both nodes.
+    let mut lines = BufReader::new(embedded.take_stdout().unwrap()).lines();
+    let line = timeout(TIMEOUT, tokio::task::spawn_blocking(move || lines.next())).await;
+    assert!(line.unwrap().unwrap().unwrap().unwrap().starts_with("node 2 leads"));
+    let view = node.views().next().await.unwrap();
+    assert!(view.voters.iter().map(|member| &member.name).eq(hosts), "{view:?}");
+    assert!(matches!(node.add_voter(3, "iscsi3").await, Err(Error::Invalid(_))));
+}
+
+#[tokio::test]
+async fn the_next_leader_waits_for_the_proof_of_fenced() {
+    let hosts = ["iscsi1", "iscsi2", "iscsi3"];
+    let Some(lab) = Lab::new(&Setup::new(&configuration(&hosts), 4)) else { return };
+    let rack = Rack::new(&lab);
+    rack.on(&[0, 1, 2]);
+    for host in [0, 2] {
+        until_printed(&lab, host, "cluster-lock free -- echo granted", "granted");
+    }
+    let (first, third) = (connect(&lab, 0).await, connect(&lab, 2).await);
+    let lead = async |node: &Node, limit| -> Option<Leader> {
+        timeout(limit, node.lead("job", Safety::Fenced)).await.ok().map(Result::unwrap)
+    };
+    lead(&first, TIMEOUT).await.unwrap().resign().await;
+    let old = lead(&third, TIMEOUT).await.unwrap();
+    assert_eq!(lab.run(0, "cluster-lock --nowait job -- true").code, Some(1));
+
+    rack.set_device(Some("fails=1"));
+    let _ = rack.crash(2);
+    until_printed(&lab, 0, "cman_tool status", "Total votes: 2");
+    assert!(lead(&first, Duration::from_secs(2)).await.is_none());
+    assert_eq!(lab.run(0, "fence_tool confirm iscsi3").code, Some(0));
+    assert!(lead(&first, TIMEOUT).await.unwrap().token() > old.token());
+}
+
+#[tokio::test]
+async fn cman_tool_shows_an_embedded_node() {
+    let Some(programs) = lab::programs() else { return };
+    let (dir, pid) = (tempfile::tempdir().unwrap(), std::process::id());
+    let host = format!("127.{}.{}.1", 1 + pid / 256 % 250, pid % 256);
+    let node = Node::builder("shop", KEY).voters([(1, &host)]).run_dir(dir.path()).start(1).await;
+    let mut views = node.as_ref().unwrap().views();
+    while !views.next().await.unwrap().quorate {}
+    let mut command = tokio::process::Command::new(programs.join("cman_tool"));
+    let output = command.arg("status").env_clear().env("CLUSTER_RUN_DIR", dir.path()).output();
+    let text = String::from_utf8(output.await.unwrap().stdout).unwrap();
+    assert!(text.contains("Cluster Name: shop") && text.contains(&host), "{text}");
+}
+
+#[tokio::test]
+async fn embedded_nodes_wait_for_a_name_that_appears_late() {
+    let hosts = ["iscsi1", "late"];
+    let Some(lab) = Lab::new(&Setup::new(&configuration(&hosts), 2)) else { return };
+    let example = std::env::current_exe().unwrap().with_file_name("../examples/leader");
+    let (output, input) = std::io::pipe().unwrap();
+    let _nodes = [1, 0].map(|host: usize| {
+        let mut command = Command::new(&example);
+        command.arg((host + 1).to_string()).args(hosts).env("KEY", KEY);
+        lab.spawn(host, command.stdout(input.try_clone().unwrap()))
+    });
+    drop(input);
+    // Port 5405 is open.
+    until_printed(&lab, 0, "cat /proc/net/udp", ":151D ");
+    let file = lab.scratch().join("hosts");
+    let names = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(file, names.replace("iscsi2", "iscsi2 late")).unwrap();
+    let line = tokio::task::spawn_blocking(|| BufReader::new(output).lines().next());
+    assert!(timeout(TIMEOUT, line).await.unwrap().unwrap().unwrap().unwrap().contains("leads"));
+}

@@ -1,0 +1,182 @@
+//! Real nodes on sockets and disks: embedded in this process, behind a daemon's socket, and as
+//! unprivileged processes. Each test has loopback addresses of its own.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use clusterd::{Builder, Error, Map, Node, Views, Wait};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::{Child, Command};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+const KEY: &str = "the key of these tests";
+
+/// Only a test that has failed waits this long.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+fn host(test: u32, id: u32) -> String {
+    let pid = std::process::id();
+    format!("127.{}.{}.{}", 1 + pid / 256 % 250, pid % 256, 8 * test + id)
+}
+
+fn builder(test: u32, voters: u32) -> Builder {
+    let builder = Node::builder("tests", KEY).failure_timeout(Duration::from_secs(3));
+    builder.voters((1..=voters).map(|id| (id, host(test, id))))
+}
+
+async fn limited<T>(work: impl Future<Output = T>) -> T {
+    timeout(TIMEOUT, work).await.expect("no result in time")
+}
+
+async fn open(node: &Node) -> Map<u32, String> {
+    node.map("words").await.expect("the map opens")
+}
+
+/// Repeats a write that a loaded machine has delayed.
+async fn put(map: &Map<u32, String>, key: u32, value: &str) {
+    limited(async { while map.put(key, value.to_owned()).await.is_err() {} }).await;
+}
+
+async fn get(map: &Map<u32, String>, key: u32) -> Option<String> {
+    limited(async {
+        loop {
+            if let Ok(entry) = map.get(&key).await {
+                return entry.map(|entry| entry.value);
+            }
+        }
+    })
+    .await
+}
+
+async fn until_members(views: &mut Views, count: usize) {
+    limited(async { while views.next().await.expect("it runs").members.len() != count {} }).await;
+}
+
+#[tokio::test]
+async fn three_nodes_in_one_process_keep_their_state_across_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    for is_restart in [false, true] {
+        let (mut nodes, mut maps) = (Vec::new(), Vec::new());
+        for id in 1..=3 {
+            let builder = builder(1, 3).state_dir(dir.path().join(id.to_string()));
+            nodes.push(builder.start(id).await.unwrap());
+            maps.push(open(nodes.last().unwrap()).await);
+        }
+        if !is_restart {
+            put(&maps[0], 1, "tea").await;
+        }
+        assert_eq!(get(&maps[1], 1).await.as_deref(), Some("tea"));
+        for node in nodes {
+            limited(node.leave()).await;
+        }
+        assert_eq!(maps[0].get(&0).await, Err(Error::Stopped));
+    }
+}
+
+#[tokio::test]
+async fn a_voter_is_added_and_removed_at_run_time() {
+    let first = builder(2, 1).start(1).await.unwrap();
+    let (map, mut views) = (open(&first).await, first.views());
+    put(&map, 1, "tea").await;
+    limited(async { while !views.next().await.unwrap().quorate {} }).await;
+    first.add_voter(2, &host(2, 2)).await.unwrap();
+    let second = builder(2, 2).start(2).await.unwrap();
+    let copy = open(&second).await;
+    assert_eq!(get(&copy, 1).await.as_deref(), Some("tea"));
+    until_members(&mut views, 2).await;
+    assert!(matches!(first.add_voter(2, &host(2, 3)).await, Err(Error::Invalid(_))));
+    first.add_voter(3, &host(2, 3)).await.unwrap();
+    limited(async { while views.next().await.unwrap().voters.len() != 3 {} }).await;
+    first.remove_voter(3).await.unwrap();
+    limited(async { while views.next().await.unwrap().voters.len() != 2 {} }).await;
+    assert_eq!(first.views().next().await.unwrap().voters[1].name, host(2, 2));
+    put(&copy, 2, "milk").await;
+}
+
+#[tokio::test]
+async fn a_program_connects_again_after_a_restart_of_the_daemon() {
+    let dir = tempfile::tempdir().unwrap();
+    let connect = || Node::connect("shop").run_dir(dir.path()).start();
+    assert!(matches!(connect().await, Err(Error::Io(_))));
+    let daemon = builder(3, 1).run_dir(dir.path()).start(1).await.unwrap();
+    let node = connect().await.unwrap();
+    let (map, mut views) = (open(&node).await, node.views());
+    put(&map, 1, "tea").await;
+    until_members(&mut views, 1).await;
+    limited(daemon.leave()).await;
+    until_members(&mut views, 0).await;
+    let _daemon = builder(3, 1).run_dir(dir.path()).start(1).await.unwrap();
+    until_members(&mut views, 1).await;
+    assert_eq!(get(&map, 1).await.as_deref(), Some("tea"));
+    let second = open(&connect().await.unwrap()).await;
+    assert_eq!(second.get(&1).await, Err(Error::Unavailable(Wait::InUse)));
+}
+
+#[tokio::test]
+async fn wrong_settings_are_errors() {
+    let invalid = async |builder: Builder, id, part: &str| {
+        let result = builder.start(id).await;
+        assert!(matches!(&result, Err(Error::Invalid(why)) if why.contains(part)), "{result:?}");
+    };
+    invalid(Node::builder("tests", "short").voters([(1, host(4, 1))]), 1, "5 bytes").await;
+    invalid(builder(4, 1), 2, "no voter has the id 2").await;
+    invalid(builder(4, 1).voters([(1, host(4, 2))]), 1, "two voters").await;
+    invalid(builder(4, 1).voters([(0, host(4, 2))]), 1, "nodeid").await;
+    invalid(builder(4, 1).failure_timeout(Duration::ZERO), 1, "token").await;
+    let _first = builder(4, 1).start(1).await.unwrap();
+    assert!(matches!(builder(4, 1).start(1).await, Err(Error::Io(_))));
+}
+
+/// Starts the example as `nobody` if this test is root, and forwards its reports of leadership.
+fn candidate(program: &Path, id: u32, leaders: &mpsc::UnboundedSender<(u32, u64)>) -> Child {
+    let mut command = Command::new(program);
+    command.arg(id.to_string()).args((1..=3).map(|id| host(5, id))).env_clear().env("KEY", KEY);
+    if rustix::process::geteuid().is_root() {
+        command.uid(65534).gid(65534);
+    }
+    let child = command.current_dir("/").stdout(Stdio::piped()).kill_on_drop(true).spawn();
+    let mut child = child.expect("the example starts");
+    let mut lines = BufReader::new(child.stdout.take().expect("a pipe")).lines();
+    let leaders = leaders.clone();
+    tokio::spawn(async move {
+        while let Ok(Some(line)) = lines.next_line().await {
+            let token = line.rsplit(' ').next().and_then(|token| token.parse().ok());
+            let _ = leaders.send((id, token.expect("the line ends with a token")));
+        }
+    });
+    child
+}
+
+#[tokio::test]
+async fn three_unprivileged_processes_replace_a_killed_leader() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::set_permissions(dir.path(), std::fs::Permissions::from_mode(0o755)).unwrap();
+    let built = std::env::current_exe().unwrap().with_file_name("../examples/leader");
+    let program = dir.path().join("leader");
+    // A copy by another process leaves no descriptor open here, which would make the file busy.
+    let copied = Command::new("install").args([&built, &program]).status().await.unwrap();
+    assert!(copied.success(), "build the example first: cargo test -p clusterd");
+    let (sender, mut leaders) = mpsc::unbounded_channel();
+    let mut processes: Vec<_> = (1..=3).map(|id| (id, candidate(&program, id, &sender))).collect();
+    let (mut leader, mut token) = limited(leaders.recv()).await.unwrap();
+    for _ in 0..2 {
+        let (_, process) = processes.iter_mut().find(|(id, _)| *id == leader).unwrap();
+        process.kill().await.unwrap();
+        let killed = leader;
+        while leader == killed {
+            let (id, next) = limited(leaders.recv()).await.unwrap();
+            assert!(next > token, "token {next} after {token}");
+            (leader, token) = (id, next);
+        }
+        *process = candidate(&program, killed, &sender);
+    }
+}
+
+#[test]
+fn the_readme_shows_the_example() {
+    let (_, example) = include_str!("../examples/leader.rs").split_once("\n\n").unwrap();
+    assert!(include_str!("../../README.md").contains(example));
+}
