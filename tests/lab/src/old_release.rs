@@ -14,8 +14,12 @@ const NO_HISTORY: i32 = 3;
 /// format.
 pub const FIRST: &str = "0.1.0";
 
+/// The first release with managers. Its packages replaced those of Corosync, and its `rgmanager` has
+/// the first version of the rules.
+pub const SECOND: &str = "0.2.0";
+
 /// The last release before the current version.
-pub const LAST: &str = "0.2.0";
+pub const LAST: &str = "0.3.0";
 
 #[derive(Clone, Debug)]
 pub struct OldRelease {

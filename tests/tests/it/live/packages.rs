@@ -20,7 +20,7 @@ use testbed::scratch::Scratch;
 /// Root of the source tree.
 pub(in crate::live) const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// Tested packages of release 0.2.0. Release 0.1.0 had the programs of the first two.
+/// Tested packages of older releases. Release 0.1.0 had the programs of the first two.
 const FORMER: [&str; 4] = ["clusterd", "libcluster1", "cluster-monitor", "fenced"];
 
 /// All tested packages.

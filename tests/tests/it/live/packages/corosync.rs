@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use lab::old_release::former;
+use lab::old_release::{SECOND, built};
 use lab::programs;
 use lab::systemd::{Image, Machines};
 use testbed::scratch::Scratch;
@@ -106,8 +106,7 @@ fn packages_never_stop_corosync_or_pacemaker() {
 #[test]
 fn a_pacemaker_node_of_an_earlier_release_is_migrated_without_a_stop() {
     let Some(programs) = programs() else { return };
-    // The first release had no packages.
-    let Some(former) = former().filter(|former| !former.is_first()) else { return };
+    let Some(former) = built(SECOND) else { return };
     let scratch = Scratch::new("cluster-migrated").expect("the temporary directory is writable");
     let image = with_former(Image::default(), &former, &programs, scratch.path());
     let image = image.with("/etc/cluster/cluster.conf", LISTING1, 0o644);

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use lab::old_release::former;
+use lab::old_release::{SECOND, built};
 use lab::programs;
 use lab::systemd::{Image, Machines};
 use testbed::scratch::Scratch;
@@ -89,7 +89,7 @@ fn cluster_upgrade_installs_packages_on_one_node_after_the_other() {
     let unit = |name| format!("/etc/systemd/system/{name}.service");
     let mut image =
         Image::default().with(&unit("page"), PAGE, 0o644).with(&unit("other"), PAGE, 0o644);
-    let former = former().filter(|former| !former.is_first());
+    let former = built(SECOND);
     if let Some(former) = &former {
         image = image.copy(&former.programs.join("rgmanager"), "/usr/sbin/rgmanager.old");
     }

@@ -2,7 +2,7 @@
 //!
 //! The hosts have no fence devices, so the test decides when a lost node is proven to be off.
 
-use lab::old_release::former;
+use lab::old_release::{SECOND, built};
 use lab::programs;
 use lab::systemd::Machines;
 use testbed::scratch::Scratch;
@@ -242,7 +242,7 @@ fn removal(site: &Site) {
 #[test]
 fn clones_wait_until_all_managers_support_them() {
     let Some(programs) = programs() else { return };
-    let Some(former) = former().filter(|former| !former.is_first()) else { return };
+    let Some(former) = built(SECOND) else { return };
     let Some(image) = managed(SERVICE) else { return };
     let image = image
         .copy(&programs.join("rg_test"), "/usr/sbin/rg_test")

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use lab::old_release::{LAST, built, first_release};
+use lab::old_release::{LAST, SECOND, built, first_release};
 use lab::{Lab, Setup, programs};
 
 use super::{ALL, next_version};
@@ -19,11 +19,15 @@ fn messages(lab: &Lab, releases: &[&Path; 3], round: &str) {
 
 #[test]
 fn nodes_of_all_releases_form_one_cluster() {
+    [SECOND, LAST].into_iter().for_each(between_first_and_current);
+}
+
+fn between_first_and_current(release: &str) {
     let Some(now) = programs() else { return };
     let Some(first) = first_release() else { return };
-    let Some(last) = built(LAST) else { return };
+    let Some(middle) = built(release) else { return };
     let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
-    let releases = [&*first.programs, &*last.programs, &*now];
+    let releases = [&*first.programs, &*middle.programs, &*now];
     ALL.into_iter().for_each(|host| lab.install(host, releases[host]));
     lab.start_all();
     messages(&lab, &releases, "all");

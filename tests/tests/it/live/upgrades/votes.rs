@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use lab::old_release::former;
+use lab::old_release::{FIRST, SECOND, former};
 use lab::{Lab, Setup, programs};
 
 /// Returns a configuration with `first` votes for the first node, and one for each other node.
@@ -57,9 +57,11 @@ fn members_of_two_releases_agree_on_a_change_of_votes() {
         let shown = format!("Expected votes: {all}\nTotal votes: {all}\nQuorum: {needed}  \n");
         assert_eq!(votes(&lab), shown);
     }
-    // The earlier release has no message for this.
-    let forced = lab.run(2, "cman_tool expected -e 99 -f");
-    assert!(forced.stderr.contains("only while all members run release 0.3.0"), "{forced:?}");
+    if [FIRST, SECOND].contains(&former.release.as_str()) {
+        // These releases have no message for this.
+        let forced = lab.run(2, "cman_tool expected -e 99 -f");
+        assert!(forced.stderr.contains("only while all members run release 0.3.0"), "{forced:?}");
+    }
     assert_eq!(lab.run(2, "cman_tool expected -e 5").code, Some(0));
     assert_eq!(votes(&lab), "Expected votes: 5\nTotal votes: 5\nQuorum: 3  \n");
 }
