@@ -63,6 +63,8 @@ typedef enum {
 #define CMAN_SHUTDOWN_ANYWAY 1
 #define CMAN_SHUTDOWN_REMOVED 2
 
+/* Flags of cman_dispatch(). ONE or ALL: how many pending events to handle. BLOCKING: wait for an
+ * event. IGNORE_*: keep events of that kind for a later call. */
 #define CMAN_DISPATCH_ONE 0
 #define CMAN_DISPATCH_ALL 1
 #define CMAN_DISPATCH_BLOCKING 2
@@ -170,6 +172,8 @@ int cman_stop_notification(cman_handle_t handle);
 int cman_start_confchg(cman_handle_t handle, cman_confchgcallback_t callback);
 int cman_stop_confchg(cman_handle_t handle);
 int cman_get_fd(cman_handle_t handle);
+/* Runs the callbacks of pending events. Returns their number, or -1 with EHOSTDOWN if the daemon is
+ * gone. With CMAN_DISPATCH_ALL | CMAN_DISPATCH_BLOCKING, only a signal ends the call. */
 int cman_dispatch(cman_handle_t handle, int flags);
 int cman_replyto_shutdown(cman_handle_t handle, int yesno);
 

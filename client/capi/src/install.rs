@@ -39,7 +39,7 @@ const FILES: [&[u8]; 7] = [
 ];
 
 /// Additional files for building programs, with their paths relative to the libraries.
-const TO_BUILD: [(&str, &str); 13] = [
+const TO_BUILD: [(&str, &str); 15] = [
     ("include/libcman.h", include_str!("../include/libcman.h")),
     ("include/ccs.h", include_str!("../include/ccs.h")),
     ("include/corosync/corotypes.h", include_str!("../include/corosync/corotypes.h")),
@@ -48,6 +48,8 @@ const TO_BUILD: [(&str, &str); 13] = [
     ("include/corosync/votequorum.h", include_str!("../include/corosync/votequorum.h")),
     ("include/corosync/cmap.h", include_str!("../include/corosync/cmap.h")),
     ("include/corosync/cfg.h", include_str!("../include/corosync/cfg.h")),
+    ("pkgconfig/libcman.pc", include_str!("../pkgconfig/libcman.pc")),
+    ("pkgconfig/libccs.pc", include_str!("../pkgconfig/libccs.pc")),
     ("pkgconfig/libcpg.pc", include_str!("../pkgconfig/libcpg.pc")),
     ("pkgconfig/libquorum.pc", include_str!("../pkgconfig/libquorum.pc")),
     ("pkgconfig/libvotequorum.pc", include_str!("../pkgconfig/libvotequorum.pc")),
