@@ -33,6 +33,7 @@ mod finding;
 mod host_report;
 mod inspect;
 mod invite;
+mod key;
 mod live;
 mod memory_root;
 mod modes;
@@ -147,6 +148,7 @@ fn execute(options: &Options, streams: &mut Streams<'_>) -> io::Result<u8> {
         Command::Service(command) => session.service(command),
         Command::Fence(command) => session.fence(command),
         Command::Alert(command) => session.alert(command),
+        Command::Key(command) => session.key(command),
         Command::Config(command) => session.config(command),
         Command::Files { arguments } => Err(files::exec(arguments, options.json)),
         Command::MemoryRoot { arguments } => Err(memory_root::exec(arguments, options.json)),
@@ -312,14 +314,21 @@ impl Session<'_, '_, '_> {
             );
             return self.refuse(&[Finding::problem([node], what, remedy)]);
         }
-        let planned = plan::change::remove(&here, node, hosts.first());
+        let mut planned = plan::change::remove(&here, node, hosts.first());
+        // After an interruption, the node is not configured any more and may still have the key.
+        let keeps_secrets = hosts.iter().all(|host| host.report.conf.is_none())
+            && (conf.cluster.node(node).is_some() || (hosts.is_empty() && key::was_node(node)));
+        if let (Ok(stages), true) = (&mut planned, keeps_secrets) {
+            stages.push(Vec::from_iter(self.lock_out(&here)));
+        }
         // A node that is down can still be removed.
         let findings = unreached.into_iter().map(|it| {
             let remedy = "it is removed anyway; if it comes back, stop its clusterd";
             Finding { level: Level::Warning, remedy: remedy.to_owned(), ..it }
         });
         let planned = Planned { stages: planned, findings: findings.collect() };
-        self.apply(&remote, planned, change_options, conf)
+        let status = self.apply(&remote, planned, change_options, conf)?;
+        if keeps_secrets { self.warn_of_old_host(node, status) } else { Ok(status) }
     }
 
     /// Like `local_host`, for commands that change `cluster.conf`.

@@ -16,6 +16,7 @@ pub(crate) mod exposure;
 mod host;
 mod networks;
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -169,7 +170,8 @@ impl LoadedConfig {
         let text = read_file(path).map_err(|error| LoadError::File(file_error(path, &error)))?;
         let text = complete(path, text)?;
         Self::parse(&path.display().to_string(), &text).map_err(|mut error| {
-            if let (LoadError::Markup(problems), Some(kept)) = (&mut error, newest_kept(path))
+            if let (LoadError::Markup(problems), Some(kept)) =
+                (&mut error, kept_versions(path).pop())
                 && let Some(last) = problems.last_mut()
             {
                 let kept = text::quote(&kept.to_string_lossy()).into_owned();
@@ -277,15 +279,16 @@ impl LoadedConfig {
     }
 }
 
-/// The newest of the earlier versions that the daemon keeps beside a configuration.
-pub(crate) fn newest_kept(path: &Path) -> Option<PathBuf> {
-    let path = path.canonicalize().ok()?;
-    let prefix = format!("{}.", path.file_name()?.to_str()?);
-    let kept = path.parent()?.read_dir().ok()?.flatten().filter_map(|entry| {
+/// The earlier versions that the daemon keeps beside a configuration, the oldest first.
+pub(crate) fn kept_versions(path: &Path) -> Vec<PathBuf> {
+    let path = path.canonicalize().unwrap_or_default();
+    let prefix = format!("{}.", path.file_name().unwrap_or_default().to_string_lossy());
+    let entries = path.parent().and_then(|dir| dir.read_dir().ok()).into_iter().flatten().flatten();
+    let kept = entries.filter_map(|entry| {
         let number = version::parse(entry.file_name().to_str()?.strip_prefix(&prefix)?)?;
         Some((version::rank(number), entry.path()))
     });
-    kept.max().map(|(_, path)| path)
+    kept.collect::<BTreeMap<_, _>>().into_values().collect()
 }
 
 /// The configuration in an LDAP directory. `clusterd directory` selects the server by environment

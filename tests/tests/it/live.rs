@@ -29,6 +29,7 @@ mod hosts;
 mod identity;
 mod input;
 mod invalid_clients;
+mod keys;
 mod large;
 mod links;
 mod load;

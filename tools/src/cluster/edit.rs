@@ -80,6 +80,11 @@ impl Editor {
         confdb::load::parse(CONF, &self.original).tree
     }
 
+    /// The text in use.
+    pub(super) fn original(&self) -> &[u8] {
+        &self.original
+    }
+
     /// The text with all edits.
     pub(super) fn text(&self) -> String {
         self.document.text()

@@ -10,8 +10,7 @@ pub(super) mod options;
 mod plan;
 mod terminal;
 
-use std::fs;
-use std::io::{self, Read};
+use std::io;
 use std::path::Path;
 
 use serde_json::json;
@@ -20,6 +19,8 @@ use self::agent::{Agent, Parameter, Status};
 use self::options::{DeviceOptions, FenceCommand};
 use self::plan::{Target, arguments, uses};
 use self::terminal::Terminal;
+use confdb::error::MAX_VALUE_LEN;
+
 use super::Session;
 use super::edit::{Draft, findings, value};
 use super::finding::{Finding, list};
@@ -87,7 +88,11 @@ impl Session<'_, '_, '_> {
         dry_run: bool,
     ) -> io::Result<u8> {
         let here = draft.here.name.clone();
-        let refuses = |it: &confdb::Problem| it.misspelled || it.what.contains(SHARED_PORT);
+        let refuses = |it: &confdb::Problem| {
+            it.misspelled
+                || it.severity == confdb::Severity::Schema
+                || it.what.contains(SHARED_PORT)
+        };
         let mut all = findings(&draft.editor, &here, refuses);
         if !super::finding::any_problem(&all) {
             all.extend(test(remote, draft, request));
@@ -263,10 +268,9 @@ fn given(device: &DeviceOptions, agent: &Agent) -> Result<Vec<(String, String)>,
 
 fn read_password(file: &Path) -> io::Result<String> {
     if file == Path::new("-") {
-        let mut text = String::new();
-        return io::stdin().read_to_string(&mut text).map(|_| text);
+        return io::read_to_string(text::Limited::new(io::stdin(), MAX_VALUE_LEN));
     }
-    fs::read_to_string(file)
+    io::read_to_string(text::Limited::open(file, MAX_VALUE_LEN)?)
 }
 
 /// Asks for missing arguments and ports on the terminal. Without one, lists them.

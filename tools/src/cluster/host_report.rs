@@ -37,6 +37,10 @@ pub(super) struct HostReport {
     pub(super) names: BTreeMap<String, Vec<IpAddr>>,
     /// Content of `cluster.conf`.
     pub(super) conf: Option<String>,
+    /// Path of `cluster.conf`. Older releases do not report it.
+    pub(super) conf_path: Option<String>,
+    /// Whether it has passwords, and every user may read it.
+    pub(super) conf_exposed: bool,
     /// Whether the daemon uses exactly this content. Older releases do not report it.
     pub(super) conf_in_use: bool,
     /// Content of `corosync.conf`, if there is no `cluster.conf`.
@@ -222,6 +226,11 @@ pub(super) struct Host {
 }
 
 impl Host {
+    /// Path of `cluster.conf` on this host.
+    pub(super) fn conf_path(&self) -> &str {
+        self.report.conf_path.as_deref().unwrap_or(super::CONF)
+    }
+
     /// Names of the members that its daemon sees.
     pub(super) fn members(&self) -> Vec<String> {
         self.report.daemon.iter().flat_map(|daemon| &daemon.members).cloned().collect()

@@ -22,6 +22,7 @@ use super::host_report::{
 };
 use super::{KEY, NAME, engine, memory_root};
 use crate::cman::managers::is_served;
+use crate::loader::exposure::has_readable_secrets;
 use crate::loader::{Environment, interfaces, read_complete, read_file};
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -55,7 +56,14 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         addresses: interfaces().into_iter().map(|interface| interface.address).collect(),
         names: resolve(request),
         key: key_file(&key_path),
-        key_changed: daemon.is_some() && is_newer(Path::new(&key_path), &environment.socket),
+        // The daemon also reads the key for each new version.
+        key_changed: daemon.is_some()
+            && is_newer(Path::new(&key_path), &environment.socket)
+            && !(conf_in_use && is_newer(environment.file(), Path::new(&key_path))),
+        conf_path: Some(environment.file().display().to_string()),
+        conf_exposed: conf.as_ref().is_some_and(|text| {
+            has_readable_secrets(&confdb::load::parse("", text.as_bytes()).tree, environment.file())
+        }),
         next_key: request.next_key.as_deref().map(|path| key_file(path).unwrap_or_default()),
         conf,
         conf_in_use,

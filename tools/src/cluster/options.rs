@@ -12,6 +12,7 @@ use super::config::ConfigCommand;
 use super::engine::Engine;
 use super::fence::options::FenceCommand;
 use super::invite::Invitation;
+use super::key::KeyCommand;
 use super::operation::Operation;
 use super::replace::ReplaceOptions;
 use super::report::time;
@@ -168,6 +169,9 @@ pub(super) enum Command {
     /// Send each event of the cluster to programs and web addresses.
     #[command(subcommand)]
     Alert(AlertCommand),
+    /// Change or create the key of the cluster.
+    #[command(subcommand)]
+    Key(KeyCommand),
     /// List earlier versions of cluster.conf, and restore one of them or a backup.
     #[command(subcommand)]
     Config(ConfigCommand),

@@ -61,11 +61,18 @@ impl Session<'_, '_, '_> {
         }
         let ReplaceOptions { node, by, change_options, .. } = options;
         let new = by.as_ref().unwrap_or(node);
-        let is_blank = Cell::new(false);
+        let (is_blank, is_other_host) = (Cell::new(false), Cell::new(false));
+        let lock_out = self.local_host(&[]).ok().and_then(|(here, _)| self.lock_out(&here));
         let status = self.change(std::slice::from_ref(new), change_options, |here, hosts| {
             is_blank.set(hosts.iter().all(|host| host.report.conf.is_none()));
-            options.plan(here, hosts)
+            is_other_host.set(is_blank.get() || new != node);
+            let mut stages = options.plan(here, hosts)?;
+            stages.extend(lock_out.clone().filter(|_| is_other_host.get()).map(|task| vec![task]));
+            Ok(stages)
         })?;
+        if is_other_host.get() {
+            self.warn_of_old_host(node, status)?;
+        }
         if is_blank.get() && new == node && copies(node).is_dir() && !self.options.json {
             let command = format!("cluster replace {} --adopt", shell_quote(node));
             let text = format!("to give a new machine the packages and files of {node}");

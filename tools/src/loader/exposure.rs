@@ -16,7 +16,7 @@ pub(crate) fn warnings(config: &LoadedConfig, file: Option<&Path>) -> Vec<Proble
         && std::env::var_os("CMAN_KEYFILE").is_none_or(|path| path.is_empty())
         && Defaults::read().setting("--keyfile", &["CMAN_KEYFILE"]).is_none();
     let readable = file.filter(|file| has_readable_secrets(&config.tree, file)).map(|file| {
-        format!("every user of this host can read the passwords in it. {}", restriction(file))
+        format!("every user of this host can read its passwords. {}", restriction(file))
     });
     let warning = |what| Problem {
         severity: Severity::Warning,
@@ -44,7 +44,7 @@ pub(crate) fn has_readable_secrets(tree: &Tree, file: &Path) -> bool {
 }
 
 /// The remedy for a readable file. Its earlier versions have the same mode.
-fn restriction(file: &Path) -> String {
+pub(crate) fn restriction(file: &Path) -> String {
     format!(
         "Restrict it and its earlier versions: chmod o-r {}*",
         text::quote(&file.to_string_lossy())

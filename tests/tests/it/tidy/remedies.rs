@@ -55,9 +55,9 @@ const COMMANDS: [&str; 25] = [
 ];
 
 /// Subcommands of `cluster`.
-const SUBCOMMANDS: &str = "add adopt alert check config engine fence files invite join maintenance \
-                           reboot remove replace service setup standby start stop unstandby \
-                           upgrade witness";
+const SUBCOMMANDS: &str = "add adopt alert check config engine fence files invite join key \
+                           maintenance reboot remove replace service setup standby start stop \
+                           unstandby upgrade witness";
 
 /// The text of a remedy that a case runs, with the source files that the case names.
 struct Quote {

@@ -12,9 +12,9 @@ use confdb::load::corosync::is_corosync;
 use confdb::replica::Digest;
 
 use super::{group_by, has_known_cause, names_of, short_list, usual_and_others};
-use crate::cluster::KEY;
 use crate::cluster::finding::{Finding, Level};
 use crate::cluster::host_report::Host;
+use crate::loader::exposure::restriction;
 
 /// Checks keys and configurations.
 pub(in crate::cluster) fn files(hosts: &[Host]) -> Vec<Finding> {
@@ -149,10 +149,20 @@ fn unusable(text: &str, nodes: &[String]) -> Option<Finding> {
     Some(Finding::problem(nodes, errors.join("; "), remedy))
 }
 
+/// Warns of configurations with passwords that every user may read.
+fn exposed_passwords(hosts: &[Host]) -> Vec<Finding> {
+    let paths = group_by(hosts, |it| it.report.conf_exposed.then(|| it.conf_path().to_owned()));
+    let warning = |(path, nodes): (&String, &Vec<String>)| {
+        let what = format!("every user can read the passwords in {path}");
+        Finding::warning(nodes, what, restriction(std::path::Path::new(path)))
+    };
+    paths.iter().map(warning).collect()
+}
+
 /// Compares the key files. A node that was down while the key was changed also has an old
 /// configuration, so copying only the key would not help.
 pub(in crate::cluster) fn keys(hosts: &[Host]) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let mut findings = exposed_passwords(hosts);
     let Some((key, _)) = hosts.iter().filter_map(key_and_weight).max_by_key(|(_, weight)| *weight)
     else {
         return findings;
@@ -161,17 +171,14 @@ pub(in crate::cluster) fn keys(hosts: &[Host]) -> Vec<Finding> {
         if matches!(key, Key::Name(_)) {
             findings.push(Finding::warning(
                 names_of(hosts, |_| true),
-                "no key file is configured: everybody with access to the network can join the \
-                 cluster",
+                "no key file is configured: any host on the network can become root on all \
+                 nodes",
                 if hosts.iter().any(has_corosync_conf) {
                     "run corosync-keygen, copy /etc/corosync/authkey to all nodes, set \
                      crypto_cipher: aes256 and crypto_hash: sha256 in totem, and restart all nodes"
                         .to_owned()
                 } else {
-                    format!(
-                        "run cman_keygen, copy {KEY} to all nodes, and set it in cluster.conf as \
-                         next_keyfile, then in the next version as keyfile"
-                    )
+                    "create one: cluster key rotate".to_owned()
                 },
             ));
         }

@@ -11,7 +11,7 @@ use super::join::{self, Admission, key_and_witness};
 use super::{HostTask, PlanResult, Stages, shell_quote, wait_for_members, witness};
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::host_report::Host;
-use crate::cluster::{CONF, KEY};
+use crate::cluster::{CONF, key};
 
 const NODE_PATH: &str = "cluster.clusternodes.clusternode";
 
@@ -108,13 +108,7 @@ pub(in crate::cluster) fn remove(here: &Host, node: &str, host: Option<&Host>) -
         }
     }
     if let Some(host) = host.filter(|host| host.report.conf.is_some()) {
-        let key = key_and_witness(&running.conf).0.unwrap_or(KEY);
-        let next_key = running.conf.cluster.ring.next_key.as_deref();
-        let keys: String =
-            [key].into_iter().chain(next_key).map(|key| format!(" {}", shell_quote(key))).collect();
-        // Earlier versions contain the passwords of the fence devices.
-        let line = format!("mv {CONF} {CONF}.removed && rm -f{keys} {CONF}.[0-9]*");
-        stages.push(vec![HostTask::run(&host.name, line)]);
+        stages.extend(key::erase(host, &running.conf.cluster));
     }
     Ok(stages)
 }

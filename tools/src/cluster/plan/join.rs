@@ -95,8 +95,14 @@ pub(in crate::cluster) fn stages(
             files.push(HostTask::copy(&host.name, &from.name, key, key, KEY_MODE));
         }
         if admission.changes || host.report.conf != from.report.conf {
-            files.extend(own_file_of(&host.name, text));
-            files.push(HostTask::copy(&host.name, &from.name, CONF, CONF, CONF_MODE));
+            files.extend(own_file_of(host, text));
+            files.push(HostTask::copy(
+                &host.name,
+                &from.name,
+                from.conf_path(),
+                host.conf_path(),
+                CONF_MODE,
+            ));
         }
     }
     let mut stages = vec![files];
@@ -123,11 +129,14 @@ pub(in crate::cluster) fn stages(
 
 /// Writes the element `files` on a host, if the configuration has it in a file of its own. The
 /// daemon does not start without that file.
-fn own_file_of(host: &str, conf: &str) -> Option<HostTask> {
+fn own_file_of(host: &Host, conf: &str) -> Option<HostTask> {
     let Separated { name, part, .. } = own_file::separate(conf.as_bytes())?;
-    let path = std::path::Path::new(CONF).with_file_name(name).display().to_string();
+    let path = std::path::Path::new(host.conf_path()).with_file_name(name).display().to_string();
     let text = String::from_utf8_lossy(&part).into_owned();
-    Some(HostTask { host: host.to_owned(), action: Action::Write { path, mode: CONF_MODE, text } })
+    Some(HostTask {
+        host: host.name.clone(),
+        action: Action::Write { path, mode: CONF_MODE, text },
+    })
 }
 
 /// Restarts running daemons of hosts that are not members, because they use the old files.

@@ -68,6 +68,7 @@ impl Session<'_, '_, '_> {
             all_run = steps.dry_run || adoption.print_services(steps);
             Ok(())
         })?;
+        self.warn_of_old_host(node, status)?;
         Ok(if all_run { status } else { EXIT_PROBLEM })
     }
 }
@@ -163,6 +164,8 @@ impl<'a> Adoption<'a> {
         steps.run(host, "systemctl start --no-block cman.target")?;
         let manages = steps.ask(node, "systemctl is-enabled rgmanager || :")?.trim() == "enabled";
         wait_for_return(&self.cluster, node, manages, steps)?;
+        let here = self.planner.local_host(&[]).ok();
+        steps.run_all(here.and_then(|(here, _)| self.planner.lock_out(&here)).as_slice())?;
         if !self.was_standby {
             set_standby(&mut self.cluster, node, false, steps)?;
         }

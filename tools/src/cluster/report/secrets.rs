@@ -60,6 +60,11 @@ impl Secrets {
     }
 }
 
+/// A configuration without its secrets.
+pub(in crate::cluster) fn without_secrets(text: &str) -> String {
+    scan(text, &mut |_| {})
+}
+
 fn is_secret(name: &str, value: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let has = |parts: &[&str]| parts.iter().any(|part| name.contains(part));

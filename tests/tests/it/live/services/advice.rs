@@ -164,14 +164,8 @@ const PROBLEMS: [Problem; 16] = [
         cause: (0, ":"),
         shown: (0, CHECK),
         problem: "no key file is configured",
-        remedy: "run {}, copy /etc/cluster/key to all nodes, and set it in cluster.conf as \
-                 next_keyfile, then in the next version as keyfile",
-        typed: (
-            0,
-            "{} && scp -p /etc/cluster/key iscsi2:/etc/cluster && \
-             version 's,<cman ,<cman next_keyfile=\"/etc/cluster/key\" ,' && \
-             version 's/next_keyfile/keyfile/'",
-        ),
+        remedy: "create one: {}",
+        typed: (0, "{}"),
     },
     Problem {
         cause: (0, ":"),

@@ -6,6 +6,17 @@ type Row = (&'static str, &'static str);
 /// Live tests, with the remedies whose commands they run.
 pub(super) const TESTED: &[(&str, &[Row])] = &[
     (
+        "the_key_is_created_and_changed_whatever_step_is_interrupted",
+        &[
+            ("daemon/src/settings.rs", "cluster key rotate"),
+            ("health/src/access.rs", "cluster key rotate"),
+            ("cluster/key.rs", "cluster key rotate"),
+            ("cluster/key.rs", "cman_keygen -f {}"),
+            ("cluster/key.rs", "until ccs_config_dump"),
+        ],
+    ),
+    ("a_removed_node_is_erased_or_locked_out", &[("cluster/key.rs", "cluster replace {}")]),
+    (
         "every_recommended_command_resolves_its_problem",
         &[
             ("diagnosis/files.rs", "chmod 400 {path}"),
@@ -37,7 +48,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
             ("managers/health/src/modes.rs", "cluster unstandby {node}"),
             ("diagnosis.rs", "restart it: systemctl restart clusterd"),
             ("diagnosis.rs", "timedatectl set-ntp true"),
-            ("diagnosis/files.rs", "run cman_keygen, copy {KEY} to all nodes"),
+            ("diagnosis/files.rs", "create one: cluster key rotate"),
             ("diagnosis/members.rs", "systemctl start cman.target"),
         ],
     ),

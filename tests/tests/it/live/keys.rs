@@ -1,0 +1,167 @@
+//! `cluster key rotate`, and the removal of nodes, on hosts that each have a key directory of their
+//! own. A script takes the place of `ssh`.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+
+use lab::{Lab, Ran, Setup};
+
+use super::admission::conf;
+
+/// Runs a command with the files of its host at `$SHARED`, where all hosts expect theirs.
+const ENTER: &str = r#"#!/bin/sh
+export CLUSTER_CONF="$SHARED/cluster.conf"
+exec unshare -m sh -c 'mount --bind "$CLUSTER_RUN_DIR/etc" "$SHARED" && exec "$@"' sh "$@"
+"#;
+
+/// Runs a command on a host that is not `down`. Kills its caller at the call number `$INTERRUPT`.
+const SSH: &str = r#"#!/bin/sh
+while [ "$1" != -- ]; do shift; done
+home=$SHARED/../$2
+shift 2
+test ! -e "$home/down" || { echo "No route to host" >&2; exit 255; }
+echo >>"$SHARED/../calls"
+if [ "$(wc -l <"$SHARED/../calls")" -ge "${INTERRUPT:-9999}" ]; then kill -9 "$CALLER"; exit 255; fi
+export CLUSTER_RUN_DIR="$home" CLUSTER_LIB_DIR="$home/lib"
+export CLUSTER_LOG_DIR="$home/log" CMAN_NODENAME="${home##*/}"
+exec nsenter --net="$(cat "$home/net")" "$SHARED/../enter" sh -c "$*"
+"#;
+
+const DEVICES: &str =
+    r#"<fencedevices><fencedevice name="apc" agent="fence_apc" passwd="S3cret"/></fencedevices>"#;
+
+fn script(path: &Path, text: &str) {
+    fs::write(path, text).expect("the test owns it");
+    fs::set_permissions(path, Permissions::from_mode(0o755)).expect("the test owns it");
+}
+
+fn etc(lab: &Lab, host: usize) -> PathBuf {
+    lab.home(host).dir().join("etc")
+}
+
+/// Starts a cluster without a key.
+fn start(hosts: u32) -> Option<Lab> {
+    let nodes: Vec<(u32, u32)> = (1..=hosts).map(|id| (id, id)).collect();
+    let text = conf(1, "", &nodes).replace("</cluster>", &format!("{DEVICES}</cluster>"));
+    let mut lab = Lab::new(&Setup::new("", nodes.len()))?;
+    let (scratch, programs) = (lab.scratch().to_owned(), lab::programs()?);
+    let [shared, wrappers] = ["shared", "bin"].map(|name| scratch.join(name));
+    let with_shared = |text: &str| text.replacen('\n', &format!("\nexport SHARED={shared:?}\n"), 1);
+    [&shared, &wrappers].into_iter().for_each(|dir| fs::create_dir(dir).unwrap());
+    script(&scratch.join("enter"), &with_shared(ENTER));
+    script(&scratch.join("ssh"), &with_shared(SSH));
+    let daemon = format!("#!/bin/sh\nexec {scratch:?}/enter {programs:?}/clusterd \"$@\"\n");
+    script(&wrappers.join("clusterd"), &daemon);
+    for tool in ["cluster", "cman_tool", "cman_keygen", "ccs_config_dump", "corosync-objctl"] {
+        symlink(programs.join(tool), wrappers.join(tool)).unwrap();
+    }
+    for host in 0..lab.len() {
+        fs::create_dir(etc(&lab, host)).unwrap();
+        fs::write(etc(&lab, host).join("cluster.conf"), &text).unwrap();
+        fs::write(lab.home(host).dir().join("net"), lab.network(host).to_str().unwrap()).unwrap();
+        lab.install(host, &wrappers);
+    }
+    lab.start_all();
+    Some(lab)
+}
+
+/// Runs `cluster` on the first host. It is killed at the call of `ssh` with the number `interrupt`.
+fn cluster(lab: &Lab, words: &str, interrupt: u32) -> Ran {
+    let dir = lab.scratch().display();
+    let variables = format!("CLUSTER_SSH={dir}/ssh INTERRUPT={interrupt} CALLER=$$");
+    lab.run(0, &format!(": >{dir}/calls; {variables} exec {dir}/enter cluster {words} 2>&1"))
+}
+
+#[track_caller]
+fn succeed(lab: &Lab, words: &str) -> String {
+    let ran = cluster(lab, words, u32::MAX);
+    assert_eq!(ran.code, Some(0), "{words}: {}\n{}", ran.stdout, lab.log(0));
+    ran.stdout
+}
+
+/// The key that these hosts have, as their only one.
+#[track_caller]
+fn common_key(lab: &Lab, hosts: &[usize]) -> Vec<u8> {
+    let key = fs::read(etc(lab, hosts[0]).join("key")).expect("there is a key");
+    for &host in hosts {
+        let names = fs::read_dir(etc(lab, host)).unwrap().map(|it| it.unwrap().file_name());
+        let keys: Vec<_> = names.filter(|name| name.to_string_lossy().contains("key")).collect();
+        assert_eq!(keys, ["key"]);
+        assert_eq!(fs::read(etc(lab, host).join("key")).unwrap(), key);
+    }
+    key
+}
+
+fn restart(lab: &mut Lab, host: usize) {
+    lab.kill(host);
+    lab.start(host, &[]);
+}
+
+fn ring(lab: &Lab) -> u64 {
+    lab.connect(0).and_then(|mut daemon| daemon.status()).expect("the daemon runs").generation
+}
+
+#[test]
+fn the_key_is_created_and_changed_whatever_step_is_interrupted() {
+    let Some(mut lab) = start(2) else { return };
+    let before = ring(&lab);
+    assert!(succeed(&lab, "status").contains("Create one: cluster key rotate"));
+    assert!(succeed(&lab, "key rotate --dry-run").contains("next_keyfile"));
+    succeed(&lab, "key rotate");
+    let first = common_key(&lab, &[0, 1]);
+    assert!(!succeed(&lab, "status").contains("no key"));
+    assert_eq!(ring(&lab), before, "the membership has changed");
+
+    // Each run continues from the state that the previous one has left, and gets one step further.
+    let mut step = 1;
+    while cluster(&lab, "key rotate", step).code != Some(0) {
+        restart(&mut lab, 1);
+        lab.agree(&[0, 1]);
+        step += 1;
+        assert!(step < 20, "{}", cluster(&lab, "key rotate", u32::MAX).stdout);
+    }
+    assert!(step > 5, "only {step} steps");
+    assert_ne!(common_key(&lab, &[0, 1]), first);
+    restart(&mut lab, 0);
+    lab.agree(&[0, 1]);
+}
+
+#[test]
+fn a_removed_node_is_erased_or_locked_out() {
+    let Some(mut lab) = start(4) else { return };
+    succeed(&lab, "key rotate");
+    let first = common_key(&lab, &[0, 1, 2, 3]);
+    lab.kill(3);
+    fs::write(lab.home(3).dir().join("down"), "").unwrap();
+    lab.agree(&[0, 1, 2]);
+    let refused = cluster(&lab, "key rotate", u32::MAX);
+    assert!(refused.code == Some(3) && refused.stdout.contains("--force"), "{refused:?}");
+
+    let output = cluster(&lab, "remove iscsi4", u32::MAX).stdout;
+    assert!(output.contains("still knows these fence passwords: passwd of apc"), "{output}");
+    assert_ne!(common_key(&lab, &[0, 1, 2]), first, "{output}");
+    lab.start(3, &[]);
+    lab.logged(0, "packets with another key come from 192.168.10.14");
+
+    // A node that has missed a rotation gets the key, and a blank replacement causes another one.
+    lab.kill(2);
+    lab.agree(&[0, 1]);
+    assert!(succeed(&lab, "key rotate --force").contains("cluster replace iscsi3"));
+    let third = common_key(&lab, &[0, 1]);
+    let output = cluster(&lab, "replace iscsi3", u32::MAX).stdout;
+    assert_eq!(common_key(&lab, &[0, 1]), third, "{output}");
+    lab.agree(&[0, 1, 2]);
+    let _ = lab.run(2, "cman_tool -w leave; rm $CLUSTER_RUN_DIR/etc/*");
+    lab.agree(&[0, 1]);
+    let output = cluster(&lab, "replace iscsi3", u32::MAX).stdout;
+    let last = common_key(&lab, &[0, 1, 2]);
+    assert!(last != third && output.contains("passwd of apc"), "{output}");
+
+    // A host that can be reached is erased, and the key stays.
+    let output = cluster(&lab, "remove iscsi3", u32::MAX).stdout;
+    assert_eq!(common_key(&lab, &[0, 1]), last, "{output}");
+    let left: Vec<_> = fs::read_dir(etc(&lab, 2)).unwrap().map(|it| it.unwrap().path()).collect();
+    assert_eq!(left, [etc(&lab, 2).join("cluster.conf.removed")], "{output}");
+    assert!(!fs::read_to_string(&left[0]).unwrap().contains("S3cret"));
+}

@@ -1,0 +1,304 @@
+//! `cluster key rotate`: changes or creates the key of a running cluster. Also erases the secrets
+//! on a removed host, or locks it out.
+//!
+//! A daemon changes its key in two versions of the configuration, and only together with the name
+//! of the file. So the cluster first changes to a key in a temporary file, and then to another one
+//! in the usual file. No step writes a file that the configuration in use names, so every node can
+//! restart at any time. After an interruption, the command starts again from any of these states.
+
+use std::io;
+use std::path::Path;
+
+use clap::Subcommand;
+use confdb::cluster::ring::Key;
+use confdb::diff::is_secret;
+use confdb::edit::escaped;
+use confdb::{Cluster, Configuration, Handle};
+use text::quote;
+
+use super::edit::{Draft, Editor, descendants, value};
+use super::execute::FailedStep;
+use super::finding::{self, Finding, any_problem, list};
+use super::host_report::Host;
+use super::operation::StepOptions;
+use super::plan::{Action, CONF_MODE, HostTask, KEY_MODE, STEP_TIMEOUT, Stages, shell_quote};
+use super::remote::{Remote, RemoteError, in_parallel};
+use super::report::secrets::without_secrets;
+use super::{EXIT_REFUSED, KEY, Session, engine, node_names};
+use crate::loader::{Environment, kept_versions, read_file};
+
+/// Follows the name of the usual key file in the name of a temporary one.
+const TEMPORARY: &str = ".next-";
+
+const CMAN: &str = "cluster.cman";
+
+#[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
+pub(super) enum KeyCommand {
+    /// Change the key on all nodes, or create the first one. All nodes stay members.
+    Rotate {
+        /// Continue without the nodes that are down. They cannot join until they get the key.
+        #[arg(short, long)]
+        force: bool,
+        #[command(flatten)]
+        options: StepOptions,
+    },
+}
+
+/// One step of a rotation.
+enum Step {
+    /// Tasks that run in parallel.
+    Tasks(Vec<HostTask>),
+    /// A new version of the configuration. It is refused if somebody else has made that version.
+    Activate(Box<Editor>),
+}
+
+/// A planned rotation.
+struct Rotation {
+    draft: Draft,
+    members: Vec<String>,
+    steps: Vec<Step>,
+    /// The key file afterwards.
+    file: String,
+    findings: Vec<Finding>,
+}
+
+impl Session<'_, '_, '_> {
+    pub(super) fn key(&mut self, command: &KeyCommand) -> io::Result<u8> {
+        let KeyCommand::Rotate { force, options } = command;
+        let Rotation { mut draft, members, steps, file, findings } = match self.rotation(*force) {
+            Ok(rotation) if any_problem(&rotation.findings) => {
+                return self.refuse(&rotation.findings);
+            }
+            Ok(rotation) => rotation,
+            Err(problem) => return self.refuse(&[problem]),
+        };
+        finding::print(&findings, self.streams.err)?;
+        let way_out = "the cluster keeps running; to complete the change: cluster key rotate";
+        self.in_steps(&members, options, way_out, |runner| {
+            for step in steps {
+                let editor = match step {
+                    Step::Tasks(tasks) => {
+                        runner.run_plan(&vec![tasks])?;
+                        continue;
+                    }
+                    Step::Activate(editor) => editor,
+                };
+                let action = format!("activate version {} of cluster.conf", editor.next_version());
+                let failed =
+                    |why| FailedStep { host: draft.here.name.clone(), action: action.clone(), why };
+                if runner.dry_run {
+                    runner.print(editor.difference().map_err(failed)?.trim_end());
+                } else {
+                    runner.print(&action);
+                    editor.activate(&mut draft.daemon).map_err(failed)?;
+                }
+            }
+            if !runner.dry_run {
+                runner.print(format_args!("the new key of {} is in {file}", list(&members)));
+            }
+            Ok(())
+        })
+    }
+
+    fn rotation(&self, force: bool) -> Result<Rotation, Finding> {
+        let environment = Environment::from_env();
+        if engine::uses_directory(&environment) || environment.file_in_use() != environment.file() {
+            let name = nix::unistd::gethostname().unwrap_or_default();
+            let remedy = "see \"Change the key\" in /usr/share/doc/clusterd/docs/operations.md";
+            let what = "this cluster is not configured in cluster.conf";
+            return Err(Finding::problem([name.to_string_lossy()], what, remedy));
+        }
+        let (draft, (_, conf)) = (self.draft()?, self.local_host(&[])?);
+        let (here, file) = (&draft.here.name, usual_file(&conf.cluster, environment.file()));
+        let (members, missing): (Vec<String>, Vec<String>) =
+            node_names(&conf).into_iter().partition(|node| draft.here.members().contains(node));
+        let (obsolete, mut findings) = leftovers(&self.remote(&members), &members, &file);
+        findings.extend(missing.iter().map(|node| locked_out(node, force)));
+        let steps = steps(&draft.editor, here, &members, &file, obsolete)
+            .map_err(|why| Finding::problem([here], why, "make this change with a text editor"))?;
+        Ok(Rotation { draft, members, steps, file, findings })
+    }
+
+    /// The step that locks out a host whose key could not be erased. `None` if there is no key.
+    pub(super) fn lock_out(&self, here: &Host) -> Option<HostTask> {
+        let cluster = confdb::load::configuration("", here.report.conf.as_ref()?.as_bytes());
+        let options = self.options;
+        let ssh = (options.ssh != "ssh").then(|| format!(" --ssh {}", shell_quote(&options.ssh)));
+        let sudo = if options.sudo { " --sudo" } else { "" };
+        let line = format!("cluster key rotate --force{}{sudo}", ssh.unwrap_or_default());
+        let has_key = !matches!(cluster.ok()?.cluster.ring.key, Key::Name(_));
+        has_key.then(|| HostTask::run(&here.name, line))
+    }
+
+    /// Warns of the consequences if the old host of a node could not be erased. `status` is the
+    /// exit status of the command.
+    pub(super) fn warn_of_old_host(&mut self, node: &str, status: u8) -> io::Result<u8> {
+        if let (Ok((here, conf)), true) = (self.local_host(&[]), status != EXIT_REFUSED) {
+            let has_key = !matches!(conf.cluster.ring.key, Key::Name(_));
+            let is_missing = |it: &String| has_key && it != node && !here.members().contains(it);
+            let missing = node_names(&conf).into_iter().filter(is_missing);
+            let mut findings: Vec<Finding> = missing.map(|it| locked_out(&it, true)).collect();
+            findings.extend(known_passwords(node, &conf));
+            finding::print(&findings, self.streams.err)?;
+        }
+        Ok(status)
+    }
+}
+
+/// The steps that give the `members` a new key in the file `usual`. `current` has no edits yet.
+fn steps(
+    current: &Editor,
+    here: &str,
+    members: &[String],
+    usual: &str,
+    mut obsolete: Vec<String>,
+) -> Result<Vec<Step>, String> {
+    let on_all =
+        |line: &str| Step::Tasks(members.iter().map(|it| HostTask::run(it, line)).collect());
+    let temporary = format!("{usual}{TEMPORARY}{}-{}", current.next_version(), std::process::id());
+    let (mut version, mut text) = (current.next_version() - 1, current.original().to_vec());
+    let mut steps = Vec::new();
+    for file in [&temporary, usual] {
+        steps.extend(distribute(here, members, file));
+        for edit in [announce, activate] {
+            let mut editor = Editor::new(version, &text)?;
+            edit(&mut editor, file)?;
+            (version, text) = (editor.next_version(), editor.text().into_bytes());
+            steps.push(Step::Activate(Box::new(editor)));
+        }
+        steps.push(on_all(&wait_until_used(file)));
+    }
+    obsolete.extend([temporary, format!("{usual}.old")]);
+    let obsolete: Vec<String> = obsolete.iter().map(|file| shell_quote(file)).collect();
+    steps.push(on_all(&format!("rm -f {}", obsolete.join(" "))));
+    Ok(steps)
+}
+
+/// The key file of a cluster, apart from a rotation.
+fn usual_file(cluster: &Cluster, conf: &Path) -> String {
+    match &cluster.ring.key {
+        Key::File(path) => path.rsplit_once(TEMPORARY).map_or(&**path, |(usual, _)| usual).into(),
+        Key::Name(_) | Key::Configured(_) => {
+            let name = Path::new(KEY).file_name().unwrap_or_default();
+            conf.with_file_name(name).display().to_string()
+        }
+    }
+}
+
+/// Temporary key files of interrupted rotations, and a problem for each member that `ssh` does not
+/// reach.
+fn leftovers(remote: &Remote, members: &[String], usual: &str) -> (Vec<String>, Vec<Finding>) {
+    let prefix = format!("{usual}{TEMPORARY}");
+    let line = format!("ls -d {}* 2>/dev/null || :", shell_quote(&prefix));
+    let listed = in_parallel(members, |member| remote.run(member, &line, &[], STEP_TIMEOUT));
+    let (mut files, mut problems) = (Vec::new(), Vec::new());
+    for (member, listed) in members.iter().zip(listed) {
+        match listed {
+            Ok(listed) => {
+                let listed = String::from_utf8_lossy(&listed);
+                files.extend(listed.lines().filter(|it| it.starts_with(&prefix)).map(String::from));
+            }
+            Err(RemoteError::Unreachable(why) | RemoteError::Failed(_, why)) => {
+                let what = format!("the key cannot be copied to it: {}", why.trim());
+                let remedy =
+                    "allow ssh from here: see /usr/share/doc/clusterd/docs/first-cluster.md";
+                problems.push(Finding::problem([member], what, remedy));
+            }
+        }
+    }
+    files.sort();
+    files.dedup();
+    (files, problems)
+}
+
+/// Generates a key on this host, and copies it to the other members.
+fn distribute(here: &str, members: &[String], file: &str) -> [Step; 2] {
+    let others = members.iter().filter(|member| *member != here);
+    let copies = others.map(|member| HostTask::copy(member, here, file, file, KEY_MODE));
+    let generate = HostTask::run(here, format!("cman_keygen -f {}", shell_quote(file)));
+    [Step::Tasks(vec![generate]), Step::Tasks(copies.collect())]
+}
+
+/// The first version: all nodes accept the key.
+fn announce(editor: &mut Editor, file: &str) -> Result<(), String> {
+    if editor.find(CMAN).is_empty() {
+        let attribute = ("next_keyfile".to_owned(), file.to_owned());
+        return editor.add("cluster", "cman", &[attribute]).map(drop);
+    }
+    editor.set(CMAN, "next_keyfile", file)
+}
+
+/// The second version: all nodes encrypt with the key, and no other one is configured.
+fn activate(editor: &mut Editor, file: &str) -> Result<(), String> {
+    editor.set(CMAN, "keyfile", file)?;
+    let others = [(CMAN, "next_keyfile"), ("cluster.totem", "keyfile"), ("cluster.totem", "key")];
+    others.into_iter().try_for_each(|(path, key)| editor.set(path, key, ""))
+}
+
+/// A command that waits until a node would start with this key, and refuses the previous one.
+fn wait_until_used(file: &str) -> String {
+    let attribute = format!(" keyfile=\"{}\"", escaped(file).unwrap_or_default());
+    format!(
+        "until ccs_config_dump | grep -qF {} && ! cman_tool status --ring | grep -q '^Old key'; \
+         do sleep 0.2; done",
+        shell_quote(&attribute)
+    )
+}
+
+fn locked_out(node: &str, force: bool) -> Finding {
+    let what = "it is not a member, and cannot join after a change of the key";
+    if force {
+        Finding::warning([node], what, format!("when it is back: cluster replace {}", quote(node)))
+    } else {
+        Finding::problem([node], what, "start it first, or accept that with --force")
+    }
+}
+
+/// Whether an earlier version of the configuration of this host has a node with this name.
+pub(super) fn was_node(name: &str) -> bool {
+    kept_versions(Environment::from_env().file()).iter().rev().any(|path| {
+        let read = confdb::load::configuration("", &read_file(path).unwrap_or_default());
+        read.is_ok_and(|read| read.cluster.node(name).is_some())
+    })
+}
+
+/// The steps that erase all keys and passwords on a removed host. Its last configuration is kept
+/// without them. The file in use is removed last, so an interrupted command finds the host again.
+pub(super) fn erase(host: &Host, cluster: &Cluster) -> Stages {
+    let (path, text) = (host.conf_path(), host.report.conf.as_deref().unwrap_or_default());
+    let beside = |name: &str| Path::new(path).with_file_name(name).display().to_string();
+    let mut files = vec![usual_file(cluster, Path::new(path)), beside("key")];
+    files.extend(cluster.ring.next_key.clone());
+    files.extend(confdb::edit::own_file::separate(text.as_bytes()).map(|it| beside(&it.name)));
+    files.dedup();
+    // Earlier versions and backups have a suffix.
+    let with_suffixes = |file: &String| format!("{0} {0}.* {0}[0-9] ", shell_quote(file));
+    let (files, conf): (String, _) = (files.iter().map(with_suffixes).collect(), shell_quote(path));
+    // cluster-files keeps the secret files of the other hosts there.
+    let copies = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/files/hosts";
+    let (path, text) = (format!("{path}.removed"), without_secrets(text));
+    let keep = Action::Write { path, mode: CONF_MODE, text };
+    vec![
+        vec![HostTask::run(&host.name, format!("rm -f {files}{conf}.* && rm -rf {copies}"))],
+        vec![HostTask { host: host.name.clone(), action: keep }],
+        vec![HostTask::run(&host.name, format!("rm -f {conf}"))],
+    ]
+}
+
+/// Names the fence devices whose passwords stay on a host that could not be erased.
+fn known_passwords(node: &str, conf: &Configuration) -> Option<Finding> {
+    let tree = &conf.tree;
+    let mut passwords: Vec<String> = descendants(tree, Handle::ROOT)
+        .into_iter()
+        .filter(|object| ["fencedevice", "device"].contains(&tree.name(*object)))
+        .flat_map(|device| {
+            let keys = tree.keys(device).iter().filter(|key| is_secret(&key.name));
+            keys.map(move |key| format!("{} of {}", key.name, value(tree, device, "name")))
+        })
+        .collect();
+    passwords.sort();
+    passwords.dedup();
+    let what = format!("its old host still knows these fence passwords: {}", passwords.join(", "));
+    let remedy = "erase its disk, or change them in the devices and in cluster.conf";
+    (!passwords.is_empty()).then(|| Finding::warning([node], what, remedy))
+}
