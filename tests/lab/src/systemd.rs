@@ -53,6 +53,10 @@ pub struct Image {
     pub managers: bool,
     /// Whether these and `pcs`, `crm` and the server of quorum devices are installed.
     pub administration: bool,
+    /// Whether sbd is installed in addition to all of these.
+    pub sbd: bool,
+    /// Whether the managers, `rpm` and `dnf` are installed.
+    pub rpm: bool,
     /// Whether the managers are installed, and `nginx` and `memcached` can be installed without a
     /// network, from the repository `/srv/repository`.
     pub repository: bool,

@@ -1,16 +1,18 @@
 //! `cluster upgrade`: upgrades the packages of the cluster, one node after the other. The services
 //! of a node move before, and the next node follows when this one is back in service.
 
+mod packages;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use self::packages::{Manager, QUERY_FORMAT};
 use super::drain::{has_manager, move_services, objections, wait_for_return};
 use super::execute::FailedStep;
 use super::finding::{Finding, any_problem};
 use super::live::LiveCluster;
 use super::operation::AbsenceOptions;
-use super::plan::shell_quote;
 use super::steps::{StepResult, Steps};
 use super::{NAME, Session};
 
@@ -28,20 +30,6 @@ pub(super) const FOLDER: &str = "/var/cache/cluster-upgrade";
 
 /// Removes that directory.
 pub(super) const CLEAN: &str = "rm -rf /var/cache/cluster-upgrade";
-
-/// Shell command that lists the pending package upgrades, or installs them.
-fn upgrade(files: &[String], simulate: bool) -> String {
-    let what = if files.is_empty() {
-        let installed = "dpkg-query -W -f '${db:Status-Status} ${Package}\\n'";
-        format!("$({installed} {PACKAGES} 2>/dev/null | sed -n 's/^installed //p')")
-    } else {
-        let path = |name: &String| format!("{FOLDER}/{}", shell_quote(name));
-        files.iter().map(path).collect::<Vec<_>>().join(" ")
-    };
-    let options = if simulate { " -s" } else { "" };
-    let after = if simulate { " | sed -n 's/^Inst //p'" } else { "" };
-    format!("{APT}{options} install --only-upgrade {what}{after}")
-}
 
 impl Session<'_, '_, '_> {
     pub(super) fn upgrade(
@@ -79,8 +67,10 @@ impl Session<'_, '_, '_> {
 pub(super) fn read(files: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, Finding> {
     let one = |path: &PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let is_package = Path::new(&name).extension().is_some_and(|end| end == "deb");
-        let problem = |what: String| Finding::problem([NAME], what, "name files that end in .deb");
+        let is_package =
+            Path::new(&name).extension().is_some_and(|end| end == "deb" || end == "rpm");
+        let problem =
+            |what: String| Finding::problem([NAME], what, "name files that end in .deb or .rpm");
         if !is_package {
             return Err(problem(format!("{} is not a package", path.display())));
         }
@@ -93,12 +83,13 @@ pub(super) fn read(files: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, Finding>
 /// Upgrades one node, unless it has the newest packages.
 fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'_>) -> StepResult {
     let host = [name.to_owned()];
+    let manager = Manager::of(&steps.ask(name, QUERY_FORMAT)?);
     if files.is_empty() {
-        steps.run(&host, "apt-get -q update")?;
+        steps.run(&host, &manager.refresh())?;
     }
     // In a dry run, the files have not been copied.
     if files.is_empty() || !steps.dry_run {
-        let new = steps.ask(name, &upgrade(files, true))?;
+        let new = steps.ask(name, &manager.pending(files))?;
         if new.trim().is_empty() {
             steps.print(format_args!("{name}: up to date"));
             return if files.is_empty() { Ok(()) } else { steps.run(&host, CLEAN) };
@@ -114,7 +105,7 @@ fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'_>) -> Step
     }
     let manages = has_manager(steps, name)?;
     move_services(&cluster, name, steps)?;
-    steps.run(&host, &upgrade(files, false))?;
+    steps.run(&host, &manager.upgrade(files))?;
     if !files.is_empty() {
         steps.run(&host, CLEAN)?;
     }

@@ -1,5 +1,5 @@
 //! Root file systems of the hosts, built with the Debian release of this machine, because the
-//! programs under test were built here.
+//! programs under test were built here. `CLUSTER_DEBIAN` names a later one, such as `trixie`.
 //!
 //! A tree is built under a temporary name and renamed when it is complete. It is kept below the
 //! `target` directory and built again after `cargo clean`.
@@ -22,6 +22,9 @@ const MANAGERS: &str = "pacemaker pacemaker-cli-utils corosync-qdevice corosync-
 
 /// Packages that administrators use to set up Corosync clusters and quorum devices.
 const ADMINISTRATION: &str = "pcs crmsh csync2 corosync-qnetd";
+
+/// Packages that install and check RPM packages.
+const RPM: &str = "rpm dnf secilc";
 
 /// Script that builds a tree, or an additional layer on top of one.
 const MAKE: &str = include_str!("make.sh");
@@ -47,7 +50,8 @@ pub(super) struct Trees {
 impl Trees {
     /// Finds existing trees or builds new ones.
     pub(super) fn find(image: &Image) -> Result<Self, String> {
-        let release = release()?;
+        let own_release = release()?;
+        let release = std::env::var("CLUSTER_DEBIAN").unwrap_or_else(|_| own_release.clone());
         let own = std::env::current_exe().map_err(|why| why.to_string())?;
         // `target/debug/deps/it-0123456789abcdef`
         let target = own.ancestors().nth(3).ok_or("a test runs below the target folder")?;
@@ -55,7 +59,7 @@ impl Trees {
         fs::create_dir_all(&dir).map_err(|why| format!("{}: {why}", dir.display()))?;
         let lock = File::create(dir.join("lock")).map_err(|why| why.to_string())?;
         flock(&lock, FlockOperation::LockExclusive).map_err(|why| why.to_string())?;
-        let mirror = mirror(&release).unwrap_or_default();
+        let mirror = mirror(&own_release).unwrap_or_default();
         let make = |layer: &Path, tree: &Path, packages: &str| {
             let mut command = script(MAKE);
             command.args([layer, tree]).args([&release, &mirror]).arg(packages);
@@ -64,10 +68,12 @@ impl Trees {
         let plain = dir.join(&release);
         whole(&plain, |part| make(part, Path::new(""), PLAIN))?;
         let mut layers = vec![plain.join("own")];
-        let &Image { managers, administration, repository, .. } = image;
+        let &Image { managers, administration, repository, sbd, rpm, .. } = image;
         let more = [
-            (managers || administration || repository, "corosync", MANAGERS),
-            (administration, "pcs", ADMINISTRATION),
+            (managers || administration || repository || sbd || rpm, "corosync", MANAGERS),
+            (administration || sbd, "pcs", ADMINISTRATION),
+            (sbd, "sbd", "sbd"),
+            (rpm, "rpm", RPM),
         ];
         for (_, name, packages) in more.into_iter().filter(|(is_wanted, ..)| *is_wanted) {
             let layer = dir.join(format!("{release}-{name}"));

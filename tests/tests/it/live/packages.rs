@@ -3,6 +3,7 @@
 
 pub(super) mod corosync;
 mod rolling;
+mod rpm;
 
 use std::ffi::OsStr;
 use std::fs::{self, File};

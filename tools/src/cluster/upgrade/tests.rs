@@ -17,7 +17,8 @@ fn run(files: &[String], simulate: bool) -> String {
     }
     std::os::unix::fs::symlink("/usr/bin/sed", scratch.path().join("sed")).expect("it is ours");
     // The real programs are out of reach.
-    let line = format!("PATH={}; {}", scratch.path().display(), upgrade(files, simulate));
+    let command = if simulate { Manager::Apt.pending(files) } else { Manager::Apt.upgrade(files) };
+    let line = format!("PATH={}; {command}", scratch.path().display());
     let ran = Command::new("sh").args(["-c", &line]).output().expect("there is a shell");
     String::from_utf8(ran.stdout).expect("it is text")
 }

@@ -1,0 +1,218 @@
+# packaging/rpm builds this from the files that packaging/stage has installed. The scriptlets follow the
+# maintainer scripts in debian/, except that an installation starts nothing, as is usual with RPM.
+
+%define _build_name_fmt %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm
+%define _build_id_links none
+%define debug_package %{nil}
+%define __os_install_post %{nil}
+
+# Programs for Corosync still require its libraries, so that the way back is open.
+%define __provides_exclude_from ^/usr/lib64/clusterd/
+%define __requires_exclude_from ^/usr/(share|lib64/pkgconfig)/|\\.so$
+
+%define reload_units [ ! -d /run/systemd/system ] || systemctl daemon-reload || :
+
+# Fails the removal of a package while Pacemaker or a corosync.conf runs on clusterd.
+%define refuse_while_used %{expand:
+if [ "$1" = 0 ] && [ -d /run/systemd/system ] &&
+    grep -aqs '^/usr/sbin/clusterd' "/proc/$(systemctl show corosync.service -P MainPID)/cmdline" &&
+    { [ "$(systemctl show corosync.service -P Id)" = corosync.service ] ||
+        systemctl --quiet is-active pacemaker.service; }; then
+    echo 'clusterd: not removed, because the cluster on this host runs on it. Switch back to Corosync first:' >&2
+    echo '  cluster engine corosync       # or stop the cluster here: systemctl stop corosync' >&2
+    exit 1
+fi}
+
+Name: clusterd
+Version: %{cluster_version}
+Release: 1
+Summary: Cluster membership, ordering and quorum
+License: MIT OR Apache-2.0
+Requires: libcluster1 >= %{version}
+Recommends: corosync
+
+%description
+Gives all nodes of a high-availability cluster the same view of membership and
+quorum. Programs for Corosync, such as Pacemaker, run on it unmodified. Corosync
+stays installed, and keeps running until "cluster engine clusterd" replaces it.
+
+%package -n fenced
+Summary: Prove that lost cluster nodes have stopped
+Requires: clusterd >= %{version}
+Recommends: fence-agents-all, ipmitool
+
+%description -n fenced
+Powers lost nodes off with the fence agents of cluster.conf, or waits for their
+watchdogs. cluster-lock runs a command on one node at a time.
+
+%package -n qdiskd
+Summary: Quorum disk for a cluster
+Requires: clusterd >= %{version}
+
+%description -n qdiskd
+Shared storage that adds votes to one part of a cluster.
+
+%package -n cluster-files
+Summary: Identical files on all nodes of a cluster
+Requires: clusterd >= %{version}, diffutils
+
+%description -n cluster-files
+Shows which files differ between nodes, and distributes changes to all nodes or
+none. Imports the configuration of csync2.
+
+%package -n cluster-monitor
+Summary: Web page, Prometheus metrics and hooks for a cluster
+Requires: clusterd >= %{version}
+Recommends: ca-certificates
+
+%description -n cluster-monitor
+Shows members, votes, network and fencing, and sends events to programs and web
+addresses. The web page runs only when it is enabled.
+
+%package -n rgmanager
+Summary: Services that survive their machine
+Requires: fenced >= %{version}
+Recommends: resource-agents, iputils, psmisc
+
+%description -n rgmanager
+Runs the services of cluster.conf, each on one node of the cluster.
+
+%package -n libcluster1
+Summary: Corosync's and CMAN's client libraries for clusterd
+
+%description -n libcluster1
+Programs linked with libcman or libccs use these libraries. Programs for
+Corosync use them while clusterd is selected.
+
+%package -n libcluster-devel
+Summary: Headers of Corosync's and CMAN's client libraries
+Requires: libcluster1 = %{version}-%{release}
+Conflicts: corosynclib-devel
+
+%description -n libcluster-devel
+Needed to build programs that use libcpg, libquorum, libvotequorum, libcmap,
+libcfg, libcman or libccs.
+
+%install
+for root in %{stage}/*/; do
+    cp -a "$root." %{buildroot}
+done
+
+%post
+if selinuxenabled 2>/dev/null; then
+    semodule --priority 200 --install /usr/share/selinux/packages/clusterd.cil &&
+        restorecon -Ri /usr/sbin/clusterd* /usr/lib/systemd/system /run/cluster /var/log/cluster || :
+fi
+# Enabling clusterd.service would replace corosync.service.
+[ "$1" != 1 ] || systemctl --quiet --no-reload enable cman-quorum.service cman.target || :
+%{reload_units}
+
+# The daemon restarts when all packages are upgraded, unless that would stop Pacemaker.
+%posttrans
+[ -d /run/systemd/system ] || exit 0
+if systemctl --quiet is-active clusterd.service && ! systemctl --quiet is-active pacemaker.service; then
+    systemctl restart clusterd.service || :
+elif grep -aqs '^/usr/sbin/clusterd' "/proc/$(systemctl show corosync.service -P MainPID)/cmdline"; then
+    echo 'clusterd: the running daemon was not restarted, because programs on this host depend on it.'
+    echo 'To use the new release, restart both when services may stop: systemctl restart corosync'
+fi
+
+%preun
+%{refuse_while_used}
+if [ "$1" = 0 ]; then
+    [ ! -d /run/systemd/system ] || systemctl stop cman.target clusterd.service || :
+    systemctl --quiet --no-reload disable cman-quorum.service cman.target || :
+fi
+
+# From now on, corosync.service starts Corosync, and programs use its libraries.
+%postun
+if [ "$1" = 0 ]; then
+    unit=/etc/systemd/system/corosync.service
+    case $(readlink "$unit") in */clusterd.service) rm -f "$unit" ;; esac
+    rm -f "$unit.d/clusterd.conf" "$unit.d/corosync" /etc/ld.so.conf.d/00-clusterd.conf
+    rmdir "$unit.d" 2>/dev/null || :
+    ldconfig
+    ! selinuxenabled 2>/dev/null || semodule --priority 200 --remove clusterd || :
+    %{reload_units}
+fi
+
+%post -n libcluster1
+ldconfig
+
+# RPM continues with the other packages after a refusal.
+%preun -n libcluster1
+%{refuse_while_used}
+
+%postun -n libcluster1
+ldconfig
+
+# enable_once UNIT, stop_at_removal UNITS, restart_at_upgrade UNITS
+%define enable_once() [ "$1" != 1 ] || systemctl --quiet --no-reload enable %* || :; %{reload_units}
+%define stop_at_removal() [ "$1" != 0 ] || systemctl --quiet disable --now %* || :
+%define restart_at_upgrade() [ "$1" = 0 ] || [ ! -d /run/systemd/system ] || systemctl try-restart %* || :
+
+%post -n fenced
+%enable_once fenced.service
+
+%preun -n fenced
+%stop_at_removal fenced.service cluster-memory-root.service
+
+%postun -n fenced
+%restart_at_upgrade fenced.service cluster-memory-root.service
+
+%post -n qdiskd
+%enable_once qdiskd.service
+
+%preun -n qdiskd
+%stop_at_removal qdiskd.service
+
+%post -n cluster-files
+%enable_once cluster-files.service
+
+%preun -n cluster-files
+%stop_at_removal cluster-files.service
+
+%postun -n cluster-files
+%restart_at_upgrade cluster-files.service
+
+%post -n cluster-monitor
+%enable_once cluster-alerts.service
+
+%preun -n cluster-monitor
+%stop_at_removal cluster-monitor.service cluster-actions.service cluster-alerts.service
+
+%postun -n cluster-monitor
+%restart_at_upgrade cluster-monitor.service cluster-actions.service cluster-alerts.service
+
+%post -n rgmanager
+%enable_once rgmanager.service
+# The new program adopts the running services without interrupting them.
+if [ "$1" != 1 ] && systemctl --quiet is-active rgmanager.service; then
+    systemctl reload rgmanager.service || :
+fi
+
+%preun -n rgmanager
+%stop_at_removal rgmanager.service
+
+# Units and virtual machines that rgmanager kept from starting start again as configured.
+%postun -n rgmanager
+if [ "$1" = 0 ]; then
+    for file in /etc/systemd/system/*.d/50-rgmanager*.conf; do
+        [ -e "$file" ] || continue
+        rm -f "$file"
+        rmdir --ignore-fail-on-non-empty "$(dirname "$file")"
+    done
+    for link in /etc/libvirt/qemu/autostart/*.xml.rgmanager; do
+        [ ! -h "$link" ] || mv "$link" "${link%%.rgmanager}"
+    done
+    %{reload_units}
+fi
+
+%files -f %{stage}/clusterd.files
+%files -n fenced -f %{stage}/fenced.files
+%files -n qdiskd -f %{stage}/qdiskd.files
+%files -n cluster-files -f %{stage}/cluster-files.files
+%files -n cluster-monitor -f %{stage}/cluster-monitor.files
+%files -n rgmanager -f %{stage}/rgmanager.files
+%files -n libcluster1 -f %{stage}/libcluster1.files
+%files -n libcluster-devel -f %{stage}/libcluster-dev.files
