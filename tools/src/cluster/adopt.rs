@@ -1,29 +1,44 @@
 //! `cluster adopt`: moves a running cluster from Corosync to `clusterd` while its services keep
 //! running, or back.
 //!
-//! The engines cannot communicate, so all nodes switch at the same time. In the meantime Pacemaker
-//! is in maintenance mode: it stops and starts without touching its resources. Each node waits for
-//! all others before it starts Pacemaker. Without them, it returns to its old engine. The HA
-//! manager of Proxmox VE is disarmed during the switch.
+//! The engines cannot communicate, so all nodes switch at the same time, in the phases of
+//! [`transaction`]. If a node does not come back, all return to the old engine. After an
+//! interruption, another run finishes the work.
 
 mod differences;
+mod journal;
 mod pacemaker;
 pub(super) mod proxmox;
+mod step;
+mod transaction;
+mod watchdogs;
 
-use std::io;
-use std::time::Instant;
+use std::fs::File;
+use std::io::{self, Write};
+use std::time::{Duration, Instant};
 
 use confdb::load::{Configuration, configuration};
+use nix::sys::signal::{SigSet, Signal};
+use rustix::fs::FlockOperation::NonBlockingLockExclusive;
+use rustix::fs::flock;
+use rustix::io::Errno;
+use text::printable_lines;
 
-use super::engine::{COROSYNC_CONF, Engine};
+pub(super) use self::journal::PATH as JOURNAL;
+use self::step::Step;
+use self::transaction::{Failure, Hosts, Outcome, Reports};
+use super::engine::{COROSYNC_CONF, Engine, PACEMAKER, hostname};
 use super::finding::{Finding, any_problem, print};
-use super::host_report::{EngineReport, Host};
+use super::host_report::{Host, ReportRequest};
 use super::remote::{Remote, RemoteError, in_parallel};
-use super::{Session, check, collect, diagnosis, node_names};
+use super::{EXIT_PROBLEM, NAME, Session, check, collect, diagnosis, node_names};
 
-/// Time for a node to stop Pacemaker, to switch, to wait for the others, and to return if they are
-/// missing, seconds.
-const SWITCH_TIMEOUT: u32 = 600;
+/// Held while the command runs on this host.
+const LOCK: &str = "/run/cluster-adopt.lock";
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+const HOW_TO_FINISH: &str = "finish it: cluster adopt; or return to Corosync: cluster adopt --back";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Adoption {
@@ -32,157 +47,168 @@ pub(super) struct Adoption {
     pub(super) check: bool,
 }
 
+/// Findings for `cluster check`: an unfinished switch, and timeouts that exceed a watchdog.
+pub(super) fn findings(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
+    let mut findings = watchdogs::findings(hosts, &conf.cluster.ring.timers);
+    let nodes = with_journal(hosts);
+    if !nodes.is_empty() {
+        let what = "a switch of the engine is unfinished, so services may not fail over";
+        findings.push(Finding::problem(nodes, what, HOW_TO_FINISH));
+    }
+    findings
+}
+
+fn with_journal(hosts: &[Host]) -> Vec<&String> {
+    let has = |host: &&Host| host.report.engine.as_ref().is_some_and(|it| it.journal.is_some());
+    hosts.iter().filter(has).map(|host| &host.name).collect()
+}
+
 impl Session<'_, '_, '_> {
-    pub(super) fn adopt(&mut self, adoption: Adoption) -> io::Result<u8> {
+    pub(super) fn adopt(&mut self, Adoption { to, check }: Adoption) -> io::Result<u8> {
         let conf = match corosync_conf() {
             Ok(conf) => conf,
             Err(finding) => return self.refuse(&[finding]),
         };
         let nodes = node_names(&conf);
         let remote = self.remote(&nodes).with_addresses(&conf.cluster.nodes);
-        let (mut hosts, mut findings) = collect::reports(&remote, &nodes, &check::request(&conf));
-        check::apply_corosync_conf(&mut hosts, &conf);
-        findings.extend(diagnosis::programs(&hosts));
-        findings.extend(diagnosis::names::names(&hosts, &nodes));
-        findings.extend(diagnosis::disks(&hosts));
-        findings.extend(diagnosis::clocks(&hosts));
-        findings.extend(differences::differences(&hosts, nodes.len(), adoption.to));
-        if adoption.check {
+        if check {
+            let (hosts, mut findings) = inspect(&remote, &conf, to);
+            findings.extend(self::findings(&hosts, &conf));
             return self.report(nodes.len(), |show| {
                 show(check::News::Findings(&findings));
                 findings
             });
         }
+        // A user without access to the file takes no lock here. The steps still take theirs.
+        let lock = File::create(LOCK).ok();
+        if lock
+            .as_ref()
+            .is_some_and(|it| flock(it, NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK))
+        {
+            let what = "this command is already running there";
+            return self.refuse(&[Finding::problem([hostname()], what, "wait until it has ended")]);
+        }
+        // The inspection reports the nodes that do not answer.
+        let idle = Step::AwaitIdle;
+        in_parallel(&nodes, |node| remote.run(node, &idle.line(), &[], idle.timeout()).is_ok());
+        let (hosts, mut findings) = inspect(&remote, &conf, to);
+        findings.extend(watchdogs::findings(&hosts, &conf.cluster.ring.timers));
         if any_problem(&findings) {
             return self.refuse(&findings);
         }
         print(&findings, self.streams.err)?;
-        let name = adoption.to.name();
-        let runs = |host: &Host| {
-            host.report.engine.as_ref().is_some_and(|it| it.running.as_deref() == Some(name))
-        };
-        if hosts.iter().all(runs) {
-            self.print(&format!("all {} nodes already run {name}", nodes.len()));
-            return Ok(0);
-        }
-        let any = |has: fn(&EngineReport) -> bool| {
-            hosts.iter().any(|host| host.report.engine.as_ref().is_some_and(has))
-        };
-        let paused = match pause(&remote, &nodes, any(|it| it.pacemaker), any(|it| it.proxmox_ha)) {
-            Ok(paused) => paused,
-            Err(why) => return self.failed(&format!("{why}\nnothing was changed")),
-        };
-        self.move_all(&remote, &nodes, adoption.to, &paused)
-    }
-
-    /// Prints a step. A closed pipe must not stop the command half-way.
-    fn print(&mut self, line: &str) {
-        if !self.options.json {
-            let out = &mut self.streams.out;
-            let _ = writeln!(out, "{line}").and_then(|()| out.flush());
-        }
-    }
-
-    fn move_all(
-        &mut self,
-        remote: &Remote,
-        nodes: &[String],
-        to: Engine,
-        paused: &Paused,
-    ) -> io::Result<u8> {
-        let begin = Instant::now();
-        let services = match paused {
-            Paused { maintenance: Some(_), .. } => {
-                "; Pacemaker is in maintenance mode, and services keep running"
+        handle_signals();
+        let out = (!self.options.json).then_some(&mut *self.streams.out);
+        let mut ssh = Ssh { remote: &remote, nodes: &nodes, start: Instant::now(), out };
+        let outcome = transaction::adopt(&mut ssh, &reports(hosts), to);
+        let (name, count, seconds) = (to.name(), nodes.len(), ssh.start.elapsed().as_secs());
+        let (why, state) = match outcome {
+            Outcome::AlreadyDone => {
+                ssh.print(&format!("all {count} nodes already run {name}"));
+                return Ok(0);
             }
-            Paused { proxmox: Some(_), .. } => {
-                "; the HA manager is disarmed, and guests keep running"
+            Outcome::Done => {
+                ssh.print(&format!("{count} nodes run {name}, after {seconds} s"));
+                if self.options.json {
+                    let done =
+                        serde_json::json!({ "engine": to, "nodes": nodes, "seconds": seconds });
+                    writeln!(self.streams.out, "{done}")?;
+                }
+                return Ok(0);
             }
-            Paused { maintenance: None, proxmox: None } => "",
+            Outcome::Unchanged(why) => (why, "nothing was changed".to_owned()),
+            Outcome::RolledBack(why) => (why, format!("all nodes run {}", to.other().name())),
+            Outcome::Unfinished(why) => (why, unfinished()),
         };
-        self.print(&format!("moving {} nodes to {}{services}", nodes.len(), to.name()));
-        let line = format!("cluster engine {} --members {}", to.name(), nodes.len());
-        let failed = on_all(remote, nodes, &line);
-        let mut why = failed.join("\n");
-        if !failed.is_empty() {
-            let from = to.other();
-            self.print(&format!("not all nodes have switched: returning to {}", from.name()));
-            let line = format!("cluster engine {}", from.name());
-            let stuck = on_all(remote, nodes, &line);
-            why = [why, stuck.join("\n")].join("\n").trim().to_owned();
-        }
-        if let Err(more) = paused.resume(remote, nodes) {
-            why = [why, more].join("\n").trim().to_owned();
-        }
-        if !why.is_empty() {
-            return self.failed(&why);
-        }
-        let seconds = begin.elapsed().as_secs();
-        self.print(&format!("{} nodes run {}, after {seconds} s", nodes.len(), to.name()));
-        if self.options.json {
-            let done = serde_json::json!({ "engine": to, "nodes": nodes, "seconds": seconds });
-            writeln!(self.streams.out, "{done}")?;
-        }
-        Ok(0)
+        self.failed(&format!("{}\n{state}", printable_lines(&why)))
     }
 }
 
-/// Managers of services that were paused for the switch.
-struct Paused {
-    /// Previous value of Pacemaker's maintenance mode, if Pacemaker runs.
-    maintenance: Option<Option<String>>,
-    /// The HA manager of Proxmox VE, if it runs.
-    proxmox: Option<proxmox::Disarmed>,
+fn unfinished() -> String {
+    format!("the switch is unfinished, so services may not fail over; {HOW_TO_FINISH}")
 }
 
-/// Pauses the managers of services, so that they neither stop services nor reset hosts.
-fn pause(
-    remote: &Remote,
-    nodes: &[String],
-    has_pacemaker: bool,
-    has_proxmox: bool,
-) -> Result<Paused, String> {
-    let proxmox = if has_proxmox { Some(proxmox::disarm(remote, nodes)?) } else { None };
-    let mut paused = Paused { maintenance: None, proxmox };
-    if has_pacemaker {
-        match pacemaker::begin_maintenance() {
-            Ok(before) => paused.maintenance = Some(before),
-            Err(why) => {
-                let more = paused.resume(remote, nodes).err().unwrap_or_default();
-                return Err([why, more].join("\n").trim().to_owned());
+/// The reports of all nodes, and the obstacles to a switch.
+fn inspect(remote: &Remote, conf: &Configuration, to: Engine) -> (Vec<Host>, Vec<Finding>) {
+    let nodes = node_names(conf);
+    let (mut hosts, mut findings) = collect::reports(remote, &nodes, &check::request(conf));
+    check::apply_corosync_conf(&mut hosts, conf);
+    findings.extend(diagnosis::programs(&hosts));
+    findings.extend(diagnosis::names::names(&hosts, &nodes));
+    findings.extend(diagnosis::disks(&hosts));
+    findings.extend(diagnosis::clocks(&hosts));
+    findings.extend(differences::differences(&hosts, nodes.len(), to));
+    if to == Engine::Clusterd {
+        findings.extend(differences::of_configuration(conf, &hostname()));
+    }
+    (hosts, findings)
+}
+
+fn reports(hosts: Vec<Host>) -> Reports {
+    let report = |Host { name, report, .. }| {
+        let mut engine = report.engine?;
+        // Earlier releases report no list.
+        engine.users.extend(engine.pacemaker.then(|| PACEMAKER.to_owned()));
+        Some((name, engine))
+    };
+    hosts.into_iter().filter_map(report).collect()
+}
+
+/// Continues when the terminal is closed. At Ctrl-C, ends with the way to finish the switch. The
+/// steps that are running inherit the blocked signals, and complete.
+fn handle_signals() {
+    if SigSet::from_iter([Signal::SIGHUP, Signal::SIGINT]).thread_block().is_ok() {
+        std::thread::spawn(|| {
+            if SigSet::from(Signal::SIGINT).wait().is_ok() {
+                // The main thread holds the lock of `io::stderr`.
+                let message = format!("{NAME}: interrupted: {}\n", unfinished());
+                let _ = rustix::io::write(io::stderr(), message.as_bytes());
+                std::process::exit(EXIT_PROBLEM.into());
             }
-        }
-    }
-    Ok(paused)
-}
-
-impl Paused {
-    fn resume(&self, remote: &Remote, nodes: &[String]) -> Result<(), String> {
-        let pacemaker = self.maintenance.as_ref();
-        let ended = [
-            pacemaker.map(|before| pacemaker::end_maintenance(before.as_deref(), nodes.len())),
-            self.proxmox.map(|disarmed| disarmed.arm(remote, nodes)),
-        ];
-        let failed: Vec<String> = ended.into_iter().flatten().filter_map(Result::err).collect();
-        if failed.is_empty() { Ok(()) } else { Err(failed.join("\n")) }
+        });
     }
 }
 
-/// Runs a command on all nodes in parallel. Returns their error messages.
-fn on_all(remote: &Remote, nodes: &[String], line: &str) -> Vec<String> {
-    let line = &format!("{line} >/dev/null");
-    let done = in_parallel(nodes, |node| {
-        remote.run(node, line, &[], SWITCH_TIMEOUT).err().map(|why| {
-            let (RemoteError::Unreachable(output) | RemoteError::Failed(_, output)) = why;
-            format!("{node}: {output}")
+struct Ssh<'a, 'o> {
+    remote: &'a Remote,
+    nodes: &'a [String],
+    start: Instant,
+    /// `None` with `--json`.
+    out: Option<&'a mut (dyn Write + 'o)>,
+}
+
+impl Hosts for Ssh<'_, '_> {
+    fn run(&mut self, steps: &[(String, Step)]) -> Vec<Result<String, String>> {
+        let remote = self.remote;
+        in_parallel(steps, |(node, step)| {
+            match remote.run(node, &step.line(), &step.input(), step.timeout()) {
+                Ok(output) => Ok(String::from_utf8_lossy(&output).trim().to_owned()),
+                Err(RemoteError::Unreachable(why) | RemoteError::Failed(_, why)) => Err(why),
+            }
         })
-    });
-    done.into_iter().flatten().collect()
+    }
+
+    fn inspect(&mut self) -> (Reports, Vec<Failure>) {
+        let request = ReportRequest { engine: true, ..ReportRequest::default() };
+        let (hosts, unreached) = collect::reports(self.remote, self.nodes, &request);
+        let failure = |it: Finding| format!("{}: {}", it.nodes.join(" "), it.what);
+        (reports(hosts), unreached.into_iter().map(failure).collect())
+    }
+
+    fn pause(&mut self) -> Duration {
+        std::thread::park_timeout(POLL_INTERVAL);
+        self.start.elapsed()
+    }
+
+    fn print(&mut self, line: &str) {
+        // A closed pipe must not stop the command half-way.
+        let _ = self.out.as_mut().map(|out| writeln!(out, "{line}").and_then(|()| out.flush()));
+    }
 }
 
 /// The `corosync.conf` of this host.
 fn corosync_conf() -> Result<Configuration, Finding> {
-    let here = nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned();
+    let here = hostname();
     let text = std::fs::read(COROSYNC_CONF).map_err(|why| {
         let remedy = "run this on a node of a Corosync cluster; pcs cluster setup creates one";
         Finding::problem([&here], format!("{COROSYNC_CONF}: {why}"), remedy)

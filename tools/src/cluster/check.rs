@@ -62,6 +62,7 @@ pub(super) fn all(
     report.add(diagnosis::members::members(&hosts, &configured, &report.findings));
     report.add(diagnosis::clocks(&hosts));
     report.add(memory_root::findings(&hosts));
+    report.add(super::adopt::findings(&hosts, conf));
     let safety = diagnosis::safety::safety(&hosts, &conf.cluster, &conf.tree, &report.findings);
     report.add(safety);
     fence_devices(remote, &mut hosts, conf, &mut report);
@@ -101,6 +102,7 @@ pub(super) fn here(
     report.add(diagnosis::members::others(own, &configured));
     report.add(diagnosis::members::releases(own));
     report.add(memory_root::findings(&hosts));
+    report.add(super::adopt::findings(&hosts, conf));
     let safety = diagnosis::safety::safety(&hosts, &conf.cluster, &conf.tree, &report.findings);
     report.add(safety);
     fence_devices(remote, &mut hosts, conf, &mut report);

@@ -6,6 +6,7 @@
 
 mod files;
 mod host;
+mod users;
 
 use std::fs;
 use std::io;
@@ -13,13 +14,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use self::files::{Files, Selection};
 use self::host::{Membership, is_active};
-pub(super) use self::host::{run, will_run};
-use super::adopt::proxmox;
+pub(super) use self::host::{run, stop_line, will_run};
+use super::adopt::{JOURNAL, proxmox};
 use super::finding::{Finding, list};
 use super::host_report::EngineReport;
 use super::inspect::{corosync, fingerprint};
@@ -28,6 +29,17 @@ use crate::loader::Environment;
 
 pub(super) const COROSYNC_CONF: &str = "/etc/corosync/corosync.conf";
 const AUTHKEY: &str = "/etc/corosync/authkey";
+
+pub(super) const COROSYNC: &str = "corosync.service";
+pub(super) const PACEMAKER: &str = "pacemaker.service";
+pub(super) const SBD: &str = "sbd.service";
+
+/// The client of the witness.
+pub(super) const QDEVICE: &str = "corosync-qdevice.service";
+
+/// The cluster file system of Proxmox VE. It holds root's `authorized_keys`, so a host on which it
+/// has stopped refuses `ssh`. It survives a restart of the engine.
+pub(super) const PMXCFS: &str = "pve-cluster.service";
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -39,7 +51,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(100);
 /// Time for a started engine to form a cluster with the other nodes.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(60);
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Engine {
     Clusterd,
@@ -67,6 +79,10 @@ impl Engine {
             Selection::DropIn | Selection::Alias => Self::Clusterd,
         }
     }
+}
+
+pub(super) fn hostname() -> String {
+    nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned()
 }
 
 /// The files of this host.
@@ -136,7 +152,9 @@ pub(super) fn runs_proxmox_ha() -> bool {
 
 /// Collects the facts for moving this host to the other engine.
 pub(super) fn report(environment: &Environment) -> EngineReport {
-    let running = host::running(this_host().selection().unit());
+    let files = this_host();
+    let unit = files.selection().unit();
+    let running = host::running(unit);
     let now = running.and_then(|engine| host::membership(engine, &environment.socket).ok());
     let now = now.unwrap_or_default();
     // Corosync may have been started without its unit.
@@ -144,20 +162,38 @@ pub(super) fn report(environment: &Environment) -> EngineReport {
     let links = corosync.as_ref().map(|_| run("corosync-cfgtool", &["-n"], QUERY_TIMEOUT));
     let links = links.and_then(Result::ok).unwrap_or_default();
     let is_broken = |line: &&str| line.contains("LINK:") && !line.contains(" connected");
+    let other = running.map(|engine| selection(engine.other(), environment));
+    let unready = other.and_then(|other| ready(&files, other, true).err());
+    let read = |path| fs::read(path).map(|text| String::from_utf8_lossy(&text).into_owned());
     EngineReport {
+        votes: now.votes,
+        users: users::units(unit),
+        obstacles: users::obstacles().into_iter().chain(unready).collect(),
+        wrong_libraries: running.zip(host::libraries()).is_some_and(|(one, other)| one != other),
+        sbd_timeout: users::sbd_timeout(),
+        journal: read(JOURNAL).ok(),
         running: running.map(|engine| engine.name().to_owned()),
-        conf: fs::read(COROSYNC_CONF).ok().map(|text| String::from_utf8_lossy(&text).into_owned()),
+        conf: read(COROSYNC_CONF).ok(),
         has_cluster_conf: has_cluster_conf(environment),
         key: fs::read(AUTHKEY).ok().map(|key| fingerprint(&key)),
         members: now.members,
         quorate: now.quorate,
         broken_links: links.lines().filter(is_broken).map(|line| line.trim().to_owned()).collect(),
-        pacemaker: is_active("pacemaker.service"),
+        pacemaker: is_active(PACEMAKER),
         proxmox_ha: runs_proxmox_ha(),
         dlm: Path::new("/sys/kernel/dlm")
             .read_dir()
             .is_ok_and(|mut spaces| spaces.next().is_some()),
         corosync,
+    }
+}
+
+/// How an engine is selected on this host.
+fn selection(engine: Engine, environment: &Environment) -> Selection {
+    match engine {
+        Engine::Corosync => Selection::Corosync,
+        Engine::Clusterd if has_cluster_conf(environment) => Selection::Alias,
+        Engine::Clusterd => Selection::DropIn,
     }
 }
 
@@ -168,8 +204,14 @@ fn activate() -> Result<(), String> {
 }
 
 fn select(files: &Files, selection: Selection) -> Result<(), String> {
+    let from = files.selection();
     files.select(selection).map_err(|why| format!("cannot write the selection: {why}"))?;
-    activate()
+    activate()?;
+    if from == Selection::Alias && from != selection && host::is_enabled("cman.target") {
+        // The node still starts when the host boots.
+        let _ = run("systemctl", &["enable", selection.unit()], QUERY_TIMEOUT);
+    }
+    Ok(())
 }
 
 /// Prepares the start of `clusterd.service`, which calls this: `corosync.service` becomes an alias,
@@ -185,7 +227,7 @@ pub(super) fn claim() -> Result<(), String> {
     let unit = Selection::Corosync.unit();
     let is_used = is_active(unit) || host::is_enabled(unit);
     let conf = fs::read_to_string(COROSYNC_CONF).unwrap_or_default();
-    if is_used && (connects_hosts(&conf) || is_active("pacemaker.service")) {
+    if is_used && (connects_hosts(&conf) || is_active(PACEMAKER)) {
         return Err(format!(
             "not started, because this host runs its cluster in {unit}; to use cluster.conf \
              instead: cluster engine clusterd"
@@ -223,11 +265,12 @@ impl Switch<'_> {
     fn replace(&mut self, members: u32) -> Result<Membership, String> {
         let (from, to) = (self.from.unit(), self.to.unit());
         let mut units: Vec<&str> = self.dependents.iter().map(String::as_str).collect();
+        units.retain(|unit| *unit != PMXCFS);
         units.push(Engine::of(self.from).name());
         (self.log)(&format!("stopping {}", names(&units)));
         units.pop();
         units.push(from);
-        run("systemctl", &[&["stop"], &units[..]].concat(), STOP_TIMEOUT)?;
+        host::stop(&units, STOP_TIMEOUT)?;
         select(&self.files, self.to)?;
         let engine = Engine::of(self.to);
         (self.log)(&format!("starting {}", engine.name()));
@@ -255,6 +298,9 @@ impl Switch<'_> {
             return Ok(());
         }
         (self.log)(&format!("starting {}", names(&units)));
+        if units.contains(&PMXCFS) {
+            run("systemctl", &["restart", PMXCFS], START_TIMEOUT)?;
+        }
         start(&units)
     }
 
@@ -262,7 +308,7 @@ impl Switch<'_> {
     fn revert(&mut self) -> Result<(), String> {
         let (from, to) = (self.from.unit(), self.to.unit());
         (self.log)(&format!("returning to {}", Engine::of(self.from).name()));
-        run("systemctl", &["stop", to], STOP_TIMEOUT)?;
+        host::stop(&[to], STOP_TIMEOUT)?;
         select(&self.files, self.from)?;
         start(&[from])?;
         self.resume()
@@ -301,19 +347,18 @@ impl Session<'_, '_, '_> {
         let from = files.selection();
         let Some(engine) = engine else { return self.show_engine(from) };
         let environment = Environment::from_env();
-        let to = match engine {
-            Engine::Corosync => Selection::Corosync,
-            Engine::Clusterd if has_cluster_conf(&environment) => Selection::Alias,
-            Engine::Clusterd => Selection::DropIn,
-        };
-        if let Err(finding) = ready(&files, to) {
-            return self.refuse(&[finding]);
-        }
+        let to = selection(engine, &environment);
         let running = [from.unit(), to.unit()].into_iter().find_map(host::running);
-        if from == to && running.is_none_or(|running| running == engine) {
-            return self.show_engine(from);
+        let is_switch = running.is_some_and(|running| from != to || running != engine);
+        let obstacles = if is_switch { users::obstacles() } else { Vec::new() };
+        let obstacles = ready(&files, to, is_switch).err().into_iter().chain(obstacles);
+        let findings: Vec<_> =
+            obstacles.map(|(what, remedy)| Finding::problem([hostname()], what, remedy)).collect();
+        if !findings.is_empty() {
+            return self.refuse(&findings);
         }
-        if running.is_none() {
+        // Selecting the same engine completes a selection that was interrupted.
+        if !is_switch {
             if let Err(why) = select(&files, to) {
                 return self.failed(&why);
             }
@@ -332,9 +377,8 @@ impl Session<'_, '_, '_> {
     ) -> io::Result<u8> {
         let before = host::membership(Engine::of(from), &environment.socket).unwrap_or_default();
         if before.members > 1 && proxmox::may_reset() {
-            let here = nix::unistd::gethostname().unwrap_or_default();
             return self.refuse(&[Finding::problem(
-                [here.to_string_lossy()],
+                [hostname()],
                 "the HA manager of Proxmox VE could reset this host while it is not quorate",
                 format!(
                     "switch all nodes together, which disarms it: {}",
@@ -349,7 +393,7 @@ impl Session<'_, '_, '_> {
                 let _ = writeln!(out, "{line}").and_then(|()| out.flush());
             }
         };
-        let dependents = host::dependents(from.unit());
+        let dependents = users::units(from.unit()).into_iter().collect();
         let mut switch = Switch { files, environment, from, to, dependents, before, log: &mut log };
         let now = match switch.replace(members) {
             Ok(now) => now,
@@ -363,15 +407,7 @@ impl Session<'_, '_, '_> {
             }
         };
         let missing = switch.before.members.saturating_sub(now.members);
-        if from == Selection::Alias
-            && host::is_enabled("cman.target")
-            && !host::is_enabled(to.unit())
-        {
-            // The node still starts when the host boots.
-            let _ = run("systemctl", &["enable", to.unit()], QUERY_TIMEOUT);
-        }
-        let resumed = switch.resume();
-        if let Err(why) = resumed {
+        if let Err(why) = switch.resume() {
             return self.failed(&why);
         }
         if missing > 0 {
@@ -413,7 +449,7 @@ impl Session<'_, '_, '_> {
                 let other = other.name();
                 writeln!(self.streams.out, "{name}: selected, but {unit} still runs {other}")?;
             }
-            (Some(_), Some(Membership { members, quorate })) => {
+            (Some(_), Some(Membership { members, quorate, .. })) => {
                 let quorum = if quorate { "quorate" } else { "not quorate" };
                 writeln!(
                     self.streams.out,
@@ -426,10 +462,12 @@ impl Session<'_, '_, '_> {
     }
 }
 
-/// Checks that the engine can start on this host.
-fn ready(files: &Files, to: Selection) -> Result<(), Finding> {
-    let here = nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned();
-    let problem = |what: &str, remedy: &str| Err(Finding::problem([&here], what, remedy));
+/// Checks that an engine can be selected, and that it can start if it `starts` at once.
+///
+/// # Errors
+/// The obstacle and its remedy.
+fn ready(files: &Files, to: Selection, starts: bool) -> Result<(), (String, String)> {
+    let problem = |what: &str, remedy: &str| Err((what.to_owned(), remedy.to_owned()));
     if !rustix::process::geteuid().is_root() {
         return problem("only root can change the engine", "run this command with sudo");
     }
@@ -439,13 +477,14 @@ fn ready(files: &Files, to: Selection) -> Result<(), Finding> {
     if to == Selection::Alias {
         return Ok(());
     }
-    if !Path::new(COROSYNC_CONF).exists() {
-        return problem(
-            &format!("there is no {COROSYNC_CONF}"),
-            "pcs cluster setup writes one, and cluster setup a cluster.conf",
-        );
+    // `pcs` writes the file when the host joins a cluster.
+    let has_conf = Path::new(COROSYNC_CONF).exists();
+    if starts && !has_conf {
+        let remedy = "write one, or stop this node first";
+        return problem(&format!("there is no {COROSYNC_CONF}"), remedy);
     }
     if to == Selection::Corosync
+        && has_conf
         && let Err(why) = run("corosync", &["-t"], QUERY_TIMEOUT)
     {
         let what = format!("Corosync does not accept its configuration: {why}");

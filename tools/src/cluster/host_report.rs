@@ -105,6 +105,18 @@ pub(super) struct EngineReport {
     pub(super) proxmox_ha: bool,
     /// Whether the lock manager of GFS2 runs.
     pub(super) dlm: bool,
+    /// Votes of the members and of the witness.
+    pub(super) votes: u32,
+    /// Active units that use the engine.
+    pub(super) users: BTreeSet<String>,
+    /// Reasons why this host cannot switch to the other engine, with their remedies.
+    pub(super) obstacles: Vec<(String, String)>,
+    /// Whether new programs load the libraries of the engine that does not run.
+    pub(super) wrong_libraries: bool,
+    /// Watchdog timeout of sbd in seconds, if it runs.
+    pub(super) sbd_timeout: Option<u64>,
+    /// The journal of an unfinished `cluster adopt`.
+    pub(super) journal: Option<String>,
     /// State of the cluster as Corosync sees it, if that is running.
     pub(super) corosync: Option<Daemon>,
 }

@@ -3,10 +3,13 @@
 //! the HA manager of Proxmox VE.
 
 mod calls;
+mod interruptions;
+mod story;
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use lab::programs;
 use lab::systemd::{Image, Machines};
@@ -16,6 +19,9 @@ use super::packages::SOURCE;
 use super::packages::corosync::{COROSYNC_CONF, INSTALL, with_packages};
 
 const HOSTS: usize = 3;
+
+/// Time for commands that wait for Pacemaker on all hosts.
+const LIMIT: Duration = Duration::from_secs(400);
 
 /// The service, which writes the time every second. Pacemaker starts and stops it through systemd.
 const SERVICE: &str = "[Service]\nExecStart=/bin/sh -c \
@@ -85,8 +91,13 @@ fn processes(hosts: &Machines) -> Vec<(usize, String)> {
 
 /// Three hosts on Corosync, with the service running on one of them.
 fn cluster(scratch: &Path) -> Option<Machines> {
+    cluster_of(Image::default(), scratch, "true")
+}
+
+/// The same with more files, and with a command that each host runs before the cluster starts.
+fn cluster_of(image: Image, scratch: &Path, prepare: &str) -> Option<Machines> {
     let monitor = Path::new(SOURCE).join("managers/monitor/dist/cluster-monitor.service");
-    let image = with_packages(Image::default(), scratch)?
+    let image = with_packages(image, scratch)?
         .copy(&programs()?.join("cluster-monitor"), "/usr/sbin/cluster-monitor")
         .copy(&monitor, "/etc/systemd/system/cluster-monitor.service")
         .with("/etc/corosync/corosync.conf", three_nodes(), 0o644)
@@ -97,6 +108,7 @@ fn cluster(scratch: &Path) -> Option<Machines> {
     let mut hosts = Machines::new(&with_ssh(image, scratch), HOSTS)?;
     for host in 0..HOSTS {
         hosts.boot(host, &[]);
+        let _ = hosts.run_ok(host, prepare);
         let _ = hosts.run_ok(host, "systemctl start ssh corosync pacemaker");
         let _ = hosts.run_ok(host, INSTALL);
     }
@@ -114,10 +126,20 @@ fn cluster(scratch: &Path) -> Option<Machines> {
 /// Runs `cluster adopt` on the first host, which may take longer than other commands. Returns its
 /// exit status and output.
 fn adopt(hosts: &Machines, words: &str) -> (i32, String) {
-    let line = format!("(cluster adopt {words}; echo $?) >/root/output 2>&1 & echo $! >/root/pid");
+    start_adopt(hosts, words);
+    wait_for_adopt(hosts)
+}
+
+fn start_adopt(hosts: &Machines, words: &str) {
+    // The shell lets background commands ignore Ctrl-C.
+    let command = format!("env --default-signal=INT cluster adopt {words}");
+    let line = format!("({command}; echo $?) >/root/output 2>&1 & echo $! >/root/pid");
     let _ = hosts.run_ok(0, &line);
-    let wait = "timeout 50 tail --pid=$(cat /root/pid) -f /dev/null";
-    let ended = (0..6).any(|_| hosts.run(0, wait).code == Some(0));
+}
+
+fn wait_for_adopt(hosts: &Machines) -> (i32, String) {
+    let ended = hosts.run_within(0, "tail --pid=$(cat /root/pid) -f /dev/null", LIMIT).code;
+    let ended = ended == Some(0);
     let printed = hosts.run_ok(0, "cat /root/output");
     assert!(ended, "timeout: {printed}");
     let (printed, code) =

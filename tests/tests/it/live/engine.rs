@@ -64,3 +64,27 @@ fn one_command_replaces_corosync_and_another_brings_it_back() {
     hosts.until(0, WORKS);
     assert!(hosts.run_ok(0, "cluster engine").starts_with("corosync: running"));
 }
+
+#[test]
+fn a_blank_host_selects_clusterd_and_pcs_kills_it() {
+    let scratch = Scratch::new("cluster-blank").expect("the temporary directory is writable");
+    let mut image = Image::default();
+    image.sbd = true;
+    let Some(hosts) = host(image.with("/root/conf", COROSYNC_CONF, 0o644), scratch.path()) else {
+        return;
+    };
+    let _ = hosts.run_ok(0, &format!("{INSTALL} && rm /etc/corosync/corosync.conf"));
+    for engine in ["clusterd", "corosync", "clusterd"] {
+        let selected = hosts.run_ok(0, &format!("cluster engine {engine}"));
+        assert_eq!(selected, format!("{engine}: selected, not running (corosync.service)\n"));
+    }
+    let _ =
+        hosts.run_ok(0, "cp /root/conf /etc/corosync/corosync.conf && systemctl start corosync");
+    assert!(hosts.run_ok(0, "pidof clusterd && cluster engine").contains("clusterd: running"));
+
+    let refused = hosts.run(0, "systemctl enable sbd && cluster engine corosync");
+    assert!(refused.stderr.contains("disable it: systemctl disable sbd"), "{refused:?}");
+    let _ = hosts.run_ok(0, "systemctl disable sbd && cluster engine corosync");
+    let _ = hosts.run_ok(0, "cluster engine clusterd && pcs cluster kill");
+    hosts.until(0, "! pidof clusterd");
+}

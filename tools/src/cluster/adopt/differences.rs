@@ -1,6 +1,9 @@
 //! Finds obstacles to moving a cluster between Corosync and `clusterd`, in the reports of all
 //! nodes.
 
+use confdb::load::Configuration;
+use text::{printable, quote};
+
 use crate::cluster::diagnosis::engines::broken_links;
 use crate::cluster::diagnosis::{group_by, usual_and_others};
 use crate::cluster::engine::Engine;
@@ -10,29 +13,56 @@ use crate::cluster::host_report::{EngineReport, Host};
 /// Checks the nodes of a cluster with this many nodes.
 pub(super) fn differences(hosts: &[Host], nodes: usize, to: Engine) -> Vec<Finding> {
     let mut findings = files(hosts);
+    // An interrupted switch leaves nodes stopped or apart.
+    let is_resumed = !super::with_journal(hosts).is_empty();
     for host in hosts {
         let Some(engine) = &host.report.engine else {
             let remedy = format!("install release {} on it", env!("CARGO_PKG_VERSION"));
             findings.push(Finding::problem([&host.name], "its release cannot switch", remedy));
             continue;
         };
-        findings.extend(state(&host.name, engine, nodes, to));
+        findings.extend(obstacles(&host.name, engine, to));
+        if !is_resumed {
+            findings.extend(state(&host.name, engine, nodes, to));
+        }
         findings.extend(broken_links(host));
     }
     findings
+}
+
+/// The warnings of the reader of `corosync.conf`.
+pub(super) fn of_configuration(conf: &Configuration, here: &str) -> Vec<Finding> {
+    let remedy = "make sure that the cluster does not depend on it";
+    let warning = |what: String| Finding::warning([here], printable(&what), remedy);
+    conf.warnings.iter().map(|it| warning(it.to_string())).collect()
+}
+
+/// The lines of a `corosync.conf` that have an effect, with their numbers. If the nodes have
+/// addresses, `bindnetaddr` has none.
+fn settings(conf: &str) -> Vec<(usize, &str)> {
+    let has_key = |line: &str, key: &str| line.split(':').next().map(str::trim) == Some(key);
+    let has_addresses = conf.lines().any(|line| has_key(line, "ring0_addr"));
+    let has_effect = |(_, line): &(usize, &str)| {
+        !(line.is_empty() || line.starts_with('#') || has_addresses && has_key(line, "bindnetaddr"))
+    };
+    (1..).zip(conf.lines().map(str::trim)).filter(has_effect).collect()
 }
 
 /// Checks that all nodes have the same configuration and key.
 fn files(hosts: &[Host]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let engine = |host: &Host| host.report.engine.clone();
-    let confs = group_by(hosts, |host| engine(host)?.conf);
+    let texts = |conf: String| settings(&conf).iter().map(|(_, it)| (*it).to_owned()).collect();
+    let confs = group_by::<Vec<String>>(hosts, |host| engine(host)?.conf.map(texts));
     if let Some((usual, others)) = usual_and_others(hosts, &confs) {
         let from = confs.get(usual).and_then(|nodes| nodes.first()).map_or("", String::as_str);
-        for (conf, nodes) in others {
-            let lines = usual.lines().zip(conf.lines()).position(|(one, other)| one != other);
-            let line = lines.unwrap_or_else(|| usual.lines().count().min(conf.lines().count())) + 1;
-            let text = conf.lines().nth(line - 1).unwrap_or_default().trim();
+        for (lines, nodes) in others {
+            let same = usual.iter().zip(lines).take_while(|(one, other)| one == other).count();
+            let host = hosts.iter().find(|host| nodes.first() == Some(&host.name));
+            let conf = host.and_then(|host| engine(host)?.conf).unwrap_or_default();
+            let end = (conf.lines().count() + 1, "");
+            let (line, text) = settings(&conf).get(same).copied().unwrap_or(end);
+            let text = printable(text);
             findings.push(Finding::problem(
                 nodes,
                 format!(
@@ -50,7 +80,9 @@ fn files(hosts: &[Host]) -> Vec<Finding> {
         let from = keys.get(usual).and_then(|nodes| nodes.first()).map_or("", String::as_str);
         for (key, nodes) in others {
             let what = if key.is_empty() { "is missing" } else { "differs" };
-            let copy = |node| format!("scp -p /etc/corosync/authkey {node}:/etc/corosync/");
+            let copy = |node: &String| {
+                format!("scp -p /etc/corosync/authkey {}:/etc/corosync/", quote(node))
+            };
             let copies: Vec<String> = nodes.iter().map(copy).collect();
             findings.push(Finding::problem(
                 nodes,
@@ -62,8 +94,8 @@ fn files(hosts: &[Host]) -> Vec<Finding> {
     findings
 }
 
-/// Checks the state of a node.
-fn state(name: &str, engine: &EngineReport, nodes: usize, to: Engine) -> Vec<Finding> {
+/// Checks what a node needs in any state.
+fn obstacles(name: &str, engine: &EngineReport, to: Engine) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut problem =
         |what: String, remedy: &str| findings.push(Finding::problem([name], what, remedy));
@@ -76,13 +108,32 @@ fn state(name: &str, engine: &EngineReport, nodes: usize, to: Engine) -> Vec<Fin
             "rename the file: mv /etc/cluster/cluster.conf /etc/cluster/cluster.conf.old",
         );
     }
+    if engine.dlm {
+        problem(
+            "its DLM has lock spaces, which do not survive a restart of the engine".to_owned(),
+            "stop the file systems and programs that use them, such as GFS2 and clustered LVM",
+        );
+    }
+    findings
+}
+
+/// Checks that a node is a working member, and that its programs can restart.
+fn state(name: &str, engine: &EngineReport, nodes: usize, to: Engine) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut problem =
+        |what: String, remedy: &str| findings.push(Finding::problem([name], what, remedy));
+    if engine.conf.is_some() && engine.running.as_deref() != Some(to.name()) {
+        engine.obstacles.iter().for_each(|(what, remedy)| problem(what.clone(), remedy));
+    }
     let from = to.other().name();
     match engine.running.as_deref() {
         None => problem(
             format!("{from} does not run"),
-            &format!("start it: pcs cluster start {name}, or systemctl start corosync pacemaker"),
+            &format!(
+                "start it: pcs cluster start {}, or systemctl start corosync pacemaker",
+                quote(name)
+            ),
         ),
-        // An interrupted switch is completed.
         Some(running) if running == to.name() => {}
         Some(_) if usize::try_from(engine.members).is_ok_and(|members| members < nodes) => problem(
             format!("it sees only {} of {nodes} members", engine.members),
@@ -92,12 +143,6 @@ fn state(name: &str, engine: &EngineReport, nodes: usize, to: Engine) -> Vec<Fin
             problem("it is not quorate".to_owned(), "see corosync-quorumtool -s");
         }
         Some(_) => {}
-    }
-    if engine.dlm {
-        problem(
-            "its DLM has lock spaces, which do not survive a restart of the engine".to_owned(),
-            "stop the file systems and programs that use them, such as GFS2 and clustered LVM",
-        );
     }
     findings
 }

@@ -1,74 +1,61 @@
-//! Maintenance mode of Pacemaker, through its tools on this host.
+//! Maintenance mode of Pacemaker, in which it stops and starts without touching its resources, and
+//! fences nobody.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::cluster::engine::run;
+use super::step::{Step, UNSET};
+use super::transaction::{Failure, Hosts};
+use crate::cluster::engine::PACEMAKER;
 
-const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Time for Pacemaker to complete pending actions.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
+/// Time for a Pacemaker that has just started to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Time for all nodes to be online. An election alone takes 20 s.
 const ONLINE_TIMEOUT: Duration = Duration::from_secs(180);
 
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-const MAINTENANCE: [&str; 4] = ["--type", "crm_config", "--name", "maintenance-mode"];
-
-fn maintenance(words: &[&str]) -> Result<String, String> {
-    run("crm_attribute", &[&MAINTENANCE, words].concat(), QUERY_TIMEOUT)
+/// The value of `maintenance-mode`, once no action is pending; `None` if it is not set.
+pub(super) fn maintenance(hosts: &mut dyn Hosts, node: &str) -> Result<Option<String>, Failure> {
+    let busy = |why| format!("Pacemaker has pending actions, see crm_mon: {why}");
+    hosts.on(node, Step::Settle).map_err(busy)?;
+    Ok(Some(hosts.on(node, Step::QueryMaintenance)?).filter(|value| value != UNSET))
 }
 
-/// Waits until no action is pending.
-fn settle() -> Result<(), String> {
-    let seconds = (SETTLE_TIMEOUT.as_secs() - 5).to_string();
-    run("crm_resource", &["--wait", "--timeout", &seconds], SETTLE_TIMEOUT).map(drop)
+/// Turns maintenance mode on wherever Pacemaker runs. After an interruption, the nodes may be in
+/// several partitions, each with a configuration of its own.
+pub(super) fn begin_maintenance(hosts: &mut dyn Hosts) -> Result<(), Failure> {
+    hosts.retry(ANSWER_TIMEOUT, &mut |hosts| {
+        for (node, report) in hosts.inspect_all()? {
+            // With the wrong libraries, Pacemaker has not reached its engine.
+            let is_working = report.users.contains(PACEMAKER) && !report.wrong_libraries;
+            if is_working && hosts.on(&node, Step::QueryMaintenance)? != "true" {
+                hosts.on(&node, Step::SetMaintenance(Some("true".to_owned())))?;
+                hosts.on(&node, Step::Settle)?;
+            }
+        }
+        Ok(())
+    })
 }
 
-/// Turns maintenance mode on. Returns its previous value; `None` if it was not set.
-///
-/// # Errors
-/// Pacemaker does not respond or has pending actions. The previous value is in force.
-pub(super) fn begin_maintenance() -> Result<Option<String>, String> {
-    settle().map_err(|why| format!("Pacemaker has pending actions, see crm_mon: {why}"))?;
-    let before = maintenance(&["--query", "--quiet"]).ok().filter(|value| !value.is_empty());
-    maintenance(&["--update", "true"])?;
-    settle().or_else(|why| restore(before.as_deref()).and(Err(why)))?;
-    Ok(before)
-}
-
-fn restore(before: Option<&str>) -> Result<(), String> {
-    let done = match before {
-        Some(value) => maintenance(&["--update", value]),
-        None => maintenance(&["--delete"]),
-    };
-    done.map(drop)
-}
-
-/// Waits until all nodes are online and Pacemaker has probed their resources, and restores the
+/// Waits until Pacemaker is online on all `nodes` and has probed their resources, and restores the
 /// value from before the maintenance.
 ///
 /// # Errors
 /// Nodes are missing. Maintenance mode stays on, because Pacemaker would recover their resources.
-pub(super) fn end_maintenance(before: Option<&str>, nodes: usize) -> Result<(), String> {
-    let end = Instant::now() + ONLINE_TIMEOUT;
-    loop {
-        let state = run("crm_mon", &["--one-shot", "--output-as=xml"], QUERY_TIMEOUT);
-        let online = state.as_deref().map_or(0, online);
-        if online >= nodes {
-            break;
+pub(super) fn end_maintenance(
+    hosts: &mut dyn Hosts,
+    nodes: &[&String],
+    before: Option<&String>,
+) -> Result<(), Failure> {
+    let Some(first) = nodes.first() else { return Ok(()) };
+    hosts.retry(ONLINE_TIMEOUT, &mut |hosts| {
+        let (online, all) = (online(&hosts.on(first, Step::QueryPacemaker)?), nodes.len());
+        if online < all {
+            return Err(format!("Pacemaker is online on {online} of {all} nodes"));
         }
-        if Instant::now() >= end {
-            return Err(format!(
-                "Pacemaker is online on {online} of {nodes} nodes, and stays in maintenance mode; \
-                 start it on the others, then: crm_attribute -t crm_config -n maintenance-mode -D"
-            ));
-        }
-        std::thread::park_timeout(POLL_INTERVAL);
-    }
-    settle()?;
-    restore(before)
+        Ok(())
+    })?;
+    hosts.on(first, Step::Settle)?;
+    hosts.on(first, Step::SetMaintenance(before.cloned())).map(drop)
 }
 
 /// Number of nodes that are online, in the XML output of `crm_mon`.

@@ -9,11 +9,13 @@
 //! `ha-manager status` has a line `fencing` since release 9.2: `armed`, `standby` (no HA resources,
 //! and no watchdog), `disarming` or `disarmed`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use super::on_all;
+use serde::{Deserialize, Serialize};
+
+use super::step::Step;
+use super::transaction::{Failure, Hosts};
 use crate::cluster::engine::{run, runs_proxmox_ha};
-use crate::cluster::remote::Remote;
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -23,20 +25,15 @@ const DISARM_TIMEOUT: Duration = Duration::from_secs(300);
 /// Time for the cluster file system to be writable again, so that the command is accepted.
 const ARM_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The manager works in rounds of 10 s.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The services of the HA manager, in the order in which they stop.
+const SERVICES: [&str; 2] = ["pve-ha-lrm.service", "pve-ha-crm.service"];
 
-const MANAGER: &str = "ha-manager";
-const ARM: [&str; 2] = ["crm-command", "arm-ha"];
-
-/// How to activate the HA manager again.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::cluster) enum Disarmed {
-    /// It was not active.
-    Before,
-    /// By its command.
+/// How the HA manager is made to release its watchdogs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Disarm {
     ByCommand,
-    /// By starting its services.
+    /// By stopping its services.
     ByStop,
 }
 
@@ -62,78 +59,47 @@ fn parse(status: &str) -> State {
     }
 }
 
-fn state() -> Result<State, String> {
-    run(MANAGER, &["status"], QUERY_TIMEOUT).map(|status| parse(&status))
-}
-
-/// Whether this host is reset if it is not quorate for a minute.
+/// Whether this host may be reset if it is not quorate for a minute.
 pub(in crate::cluster) fn may_reset() -> bool {
-    runs_proxmox_ha() && matches!(state(), Ok(State::Armed | State::Old))
+    let state = || run("ha-manager", &["status"], QUERY_TIMEOUT).map(|status| parse(&status));
+    runs_proxmox_ha() && state() != Ok(State::Released)
 }
 
-/// Releases the watchdogs of all nodes.
-///
-/// # Errors
-/// The HA manager does not respond, or is busy. It is active as before.
-pub(in crate::cluster) fn disarm(remote: &Remote, nodes: &[String]) -> Result<Disarmed, String> {
-    match state()? {
-        State::Released => return Ok(Disarmed::Before),
-        State::Old => {
-            for service in ["pve-ha-lrm", "pve-ha-crm"] {
-                let failed = on_all(remote, nodes, &format!("systemctl stop {service}"));
-                if !failed.is_empty() {
-                    let more = Disarmed::ByStop.arm(remote, nodes).err();
-                    return Err(failed.into_iter().chain(more).collect::<Vec<_>>().join("\n"));
-                }
-            }
-            return Ok(Disarmed::ByStop);
-        }
-        State::Armed => {}
+impl Disarm {
+    /// Asks the HA manager on a node. Returns `None` if it holds no watchdog.
+    pub(super) fn select(hosts: &mut dyn Hosts, node: &str) -> Result<Option<Self>, Failure> {
+        Ok(match parse(&hosts.on(node, Step::QueryProxmox)?) {
+            State::Armed => Some(Self::ByCommand),
+            State::Old => Some(Self::ByStop),
+            State::Released => None,
+        })
     }
-    run(MANAGER, &["crm-command", "disarm-ha", "freeze"], QUERY_TIMEOUT)?;
-    let end = Instant::now() + DISARM_TIMEOUT;
-    while state() != Ok(State::Released) {
-        if Instant::now() >= end {
-            let seconds = DISARM_TIMEOUT.as_secs();
-            let why = format!(
-                "the HA manager has not released its watchdogs after {seconds} s; {MANAGER} status \
-                 shows what it waits for"
-            );
-            let more = Disarmed::ByCommand.arm(remote, nodes).err();
-            return Err([Some(why), more].into_iter().flatten().collect::<Vec<_>>().join("\n"));
-        }
-        std::thread::park_timeout(POLL_INTERVAL);
-    }
-    Ok(Disarmed::ByCommand)
-}
 
-impl Disarmed {
-    /// Activates the HA manager again, if it was active.
-    ///
-    /// # Errors
-    /// It does not accept the command. The guests keep running, without HA.
-    pub(in crate::cluster) fn arm(self, remote: &Remote, nodes: &[String]) -> Result<(), String> {
-        match self {
-            Self::Before => Ok(()),
-            Self::ByStop => {
-                let failed = on_all(remote, nodes, "systemctl start pve-ha-crm pve-ha-lrm");
-                if failed.is_empty() { Ok(()) } else { Err(failed.join("\n")) }
-            }
-            Self::ByCommand => {
-                let end = Instant::now() + ARM_TIMEOUT;
-                while let Err(why) = run(MANAGER, &ARM, QUERY_TIMEOUT) {
-                    if Instant::now() >= end {
-                        let command = ARM.join(" ");
-                        return Err(format!(
-                            "{why}\nthe HA manager is still off; when the cluster is quorate: \
-                             {MANAGER} {command}"
-                        ));
-                    }
-                    std::thread::park_timeout(POLL_INTERVAL);
-                }
-                Ok(())
-            }
-        }
+    /// Releases the watchdogs of all nodes.
+    pub(super) fn disarm(self, hosts: &mut dyn Hosts, nodes: &[String]) -> Result<(), Failure> {
+        let (Self::ByCommand, Some(first)) = (self, nodes.first()) else {
+            let stop = |unit: &str| hosts.on_each(nodes, &|_| Some(Step::Stop(vec![unit.into()])));
+            return SERVICES.into_iter().try_for_each(stop);
+        };
+        // The command cancels an `arm-ha` of an interrupted run that is still queued. It fails
+        // without quorum, which does not matter if that run has left the manager disarmed.
+        let sent = hosts.on(first, Step::DisarmProxmox);
+        let timeout = if sent.is_ok() { DISARM_TIMEOUT } else { Duration::ZERO };
+        let released = hosts.retry(timeout, &mut |hosts| {
+            let is_released = parse(&hosts.on(first, Step::QueryProxmox)?) == State::Released;
+            let why = "the HA manager has not released its watchdogs; ha-manager status shows what \
+                       it waits for";
+            is_released.then_some(()).ok_or_else(|| why.to_owned())
+        });
+        released.or_else(|why| sent.and(Err(why)))
+    }
+
+    /// Activates the HA manager again. After an error the guests keep running, without HA.
+    pub(super) fn arm(self, hosts: &mut dyn Hosts, nodes: &[String]) -> Result<(), Failure> {
+        let (Self::ByCommand, Some(first)) = (self, nodes.first()) else {
+            return hosts.on_each(nodes, &|_| Some(Step::Start(SERVICES.map(Into::into).into())));
+        };
+        hosts.retry(ARM_TIMEOUT, &mut |hosts| hosts.on(first, Step::ArmProxmox).map(drop))
     }
 }
 

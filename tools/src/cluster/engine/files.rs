@@ -7,15 +7,17 @@
 //! | [`Selection::Alias`] | an alias of `clusterd.service`, if there is a `cluster.conf` | ours |
 //!
 //! The linker prefers the directory of the first file in `/etc/ld.so.conf.d`. Every file is written
-//! under a temporary name and then renamed.
+//! under a temporary name, synced and then renamed.
 
-use std::fs;
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, Write};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 const UNIT: &str = "etc/systemd/system/corosync.service";
 const DROP_IN: &str = "etc/systemd/system/corosync.service.d/clusterd.conf";
+/// A link to the daemon, which gives its process the name `corosync`.
+const PROGRAM: &str = "etc/systemd/system/corosync.service.d/corosync";
 const LINKER: &str = "etc/ld.so.conf.d/00-clusterd.conf";
 const CLUSTERD_UNIT: &str = "clusterd.service";
 
@@ -69,7 +71,9 @@ impl Files {
     pub(super) fn library_directories(&self) -> Vec<PathBuf> {
         let lib = self.root.join("usr/lib");
         let inner = fs::read_dir(&lib).into_iter().flatten().flatten().map(|entry| entry.path());
-        let all = inner.chain([lib]).map(|directory| directory.join("clusterd"));
+        let all = inner
+            .chain([lib, self.root.join("usr/lib64")])
+            .map(|directory| directory.join("clusterd"));
         let mut found: Vec<PathBuf> =
             all.filter(|directory| directory.join("libcpg.so.4").exists()).collect();
         found.sort();
@@ -87,11 +91,12 @@ impl Files {
             };
             let lines: String = self.library_directories().iter().map(line).collect();
             if !lines.is_empty() {
-                replace(&self.root.join(LINKER), |path| fs::write(path, &lines))?;
+                replace(&self.root.join(LINKER), |path| write(path, &lines))?;
             }
         }
         if selection != Selection::DropIn {
             remove(&self.root.join(DROP_IN))?;
+            remove(&self.root.join(PROGRAM))?;
         }
         match selection {
             Selection::Alias => {
@@ -110,7 +115,8 @@ impl Files {
                     remove(&self.root.join(UNIT))?;
                 }
                 if selection == Selection::DropIn {
-                    replace(&self.root.join(DROP_IN), |path| fs::write(path, DROP_IN_TEXT))?;
+                    replace(&self.root.join(PROGRAM), |path| symlink("/usr/sbin/clusterd", path))?;
+                    replace(&self.root.join(DROP_IN), |path| write(path, DROP_IN_TEXT))?;
                 }
                 Ok(())
             }
@@ -122,8 +128,20 @@ impl Files {
 fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(why) if why.kind() != io::ErrorKind::NotFound => Err(why),
-        Ok(()) | Err(_) => Ok(()),
+        Err(_) => Ok(()),
+        Ok(()) => sync_directories(path),
     }
+}
+
+fn write(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = File::create(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()
+}
+
+/// Syncs the directory of a file, and the one above it, in which that directory may be new.
+fn sync_directories(path: &Path) -> io::Result<()> {
+    path.ancestors().skip(1).take(2).try_for_each(|directory| File::open(directory)?.sync_all())
 }
 
 /// Creates a file or link under a temporary name that neither systemd nor the linker reads, and
@@ -133,7 +151,8 @@ fn replace(path: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Resul
     let beside = path.with_extension("new");
     remove(&beside)?;
     make(&beside)?;
-    fs::rename(&beside, path)
+    fs::rename(&beside, path)?;
+    sync_directories(path)
 }
 
 #[cfg(test)]

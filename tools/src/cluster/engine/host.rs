@@ -1,6 +1,5 @@
 //! Units and processes of this host, and the membership of its node on either engine.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -16,10 +15,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Exit status of `timeout`.
 const TIMED_OUT: i32 = 124;
-
-/// Libraries through which programs use the engine.
-const LIBRARIES: [&str; 5] =
-    ["/libcfg.so.7", "/libcmap.so.4", "/libcpg.so.4", "/libquorum.so.5", "/libvotequorum.so.8"];
 
 /// Runs a program and returns its stdout.
 ///
@@ -42,7 +37,7 @@ pub(in crate::cluster) fn run(
     }
 }
 
-fn property(unit: &str, name: &str) -> String {
+pub(super) fn property(unit: &str, name: &str) -> String {
     run("systemctl", &["show", "-P", name, unit], super::QUERY_TIMEOUT).unwrap_or_default()
 }
 
@@ -61,39 +56,38 @@ pub(super) fn is_enabled(unit: &str) -> bool {
     run("systemctl", &["--quiet", "is-enabled", unit], super::QUERY_TIMEOUT).is_ok()
 }
 
-/// The engine that a unit is running.
+/// The engine that a unit is running. The process may have the name of the other one.
 pub(super) fn running(unit: &str) -> Option<Engine> {
     let process = property(unit, "MainPID");
-    match fs::read_to_string(format!("/proc/{process}/comm")).ok()?.trim() {
-        "clusterd" => Some(Engine::Clusterd),
-        "corosync" => Some(Engine::Corosync),
+    let command = fs::read(format!("/proc/{process}/cmdline")).ok()?;
+    match command.split(|byte| *byte == 0).next()?.rsplit(|byte| *byte == b'/').next()? {
+        b"clusterd" => Some(Engine::Clusterd),
+        b"corosync" => Some(Engine::Corosync),
         _ => None,
     }
 }
 
-/// Active units that require `unit`, and those of all programs that use a library of the engine.
-/// The units of `clusterd` itself are omitted: they stop with it, and cannot use Corosync.
-pub(super) fn dependents(unit: &str) -> Vec<String> {
-    let required = property(unit, "RequiredBy");
-    let mut units: BTreeSet<String> = required.split_whitespace().map(str::to_owned).collect();
-    for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        // A process may have ended by now.
-        let maps = fs::read_to_string(entry.path().join("maps")).unwrap_or_default();
-        if LIBRARIES.iter().any(|library| maps.contains(library)) {
-            let group = fs::read_to_string(entry.path().join("cgroup")).unwrap_or_default();
-            units.extend(service(&group));
-        }
-    }
-    let own = property("cman.target", "ConsistsOf");
-    units.retain(|it| it != "cman.target" && own.split_whitespace().all(|own| own != it));
-    units.retain(|it| !it.starts_with("corosync.") && !it.starts_with("clusterd."));
-    units.into_iter().filter(|unit| is_active(unit)).collect()
+/// The engine whose libraries new programs load; `None` if the linker does not know any.
+pub(super) fn libraries() -> Option<Engine> {
+    let cache = run("ldconfig", &["-p"], super::QUERY_TIMEOUT).ok()?;
+    let first = cache.lines().find(|line| line.trim_start().starts_with("libcpg.so.4 "))?;
+    Some(if first.contains("/clusterd/") { Engine::Clusterd } else { Engine::Corosync })
 }
 
-/// The system service of a control group.
-fn service(group: &str) -> Option<String> {
-    let (_, inside) = group.trim().split_once("system.slice/")?;
-    inside.split('/').find(|part| part.ends_with(".service")).map(str::to_owned)
+/// Stops units, and waits for sbd: it stops with the engine, in a job that `systemctl` does not
+/// wait for.
+pub(super) fn stop(units: &[&str], timeout: Duration) -> Result<(), String> {
+    run("sh", &["-c", &stop_line(units)], timeout).map(drop)
+}
+
+/// The shell command of [`stop`].
+pub(in crate::cluster) fn stop_line(units: &[impl AsRef<str>]) -> String {
+    let units: Vec<_> = units.iter().map(|unit| text::quote_for_script(unit.as_ref())).collect();
+    format!(
+        "systemctl stop {} && while systemctl list-jobs {} | grep -q ' stop '; do sleep 0.1; done",
+        units.join(" "),
+        super::SBD
+    )
 }
 
 /// Membership and quorum, as one node sees them.
@@ -101,6 +95,8 @@ fn service(group: &str) -> Option<String> {
 pub(super) struct Membership {
     pub(super) members: u32,
     pub(super) quorate: bool,
+    /// Votes of the members and of the witness.
+    pub(super) votes: u32,
 }
 
 /// The membership that the running engine reports.
@@ -122,7 +118,7 @@ fn clusterd_membership(daemon: &mut Connection) -> Result<Membership, String> {
     let status = daemon.status().map_err(|why| why.to_string())?;
     let is_member = status.me.state == NodeState::Member;
     let members = if is_member { status.members } else { 0 };
-    Ok(Membership { members, quorate: status.quorum.quorate })
+    Ok(Membership { members, quorate: status.quorum.quorate, votes: status.quorum.present })
 }
 
 fn parse_quorumtool(text: &str) -> Membership {
@@ -133,6 +129,7 @@ fn parse_quorumtool(text: &str) -> Membership {
     Membership {
         members: value("Nodes").and_then(|count| count.parse().ok()).unwrap_or(0),
         quorate: value("Quorate") == Some("Yes"),
+        votes: value("Total votes").and_then(|count| count.parse().ok()).unwrap_or(0),
     }
 }
 

@@ -141,6 +141,11 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         "a_cluster_moves_to_clusterd_and_back_while_its_service_keeps_running",
         &[("engine.rs", "cluster adopt")],
     ),
+    (
+        "an_interrupted_switch_of_a_cluster_with_sbd_is_finished_by_the_next_run",
+        &[("adopt.rs", "finish it: cluster adopt"), ("users.rs", "systemctl enable sbd")],
+    ),
+    ("a_blank_host_selects_clusterd_and_pcs_kills_it", &[("users.rs", "systemctl disable sbd")]),
     ("one_command_sends_the_events_of_all_nodes", &[("alert.rs", "scp -p {path}")]),
     (
         "an_invited_host_joins_a_cluster_with_a_witness",
@@ -202,12 +207,13 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("invite/join.rs", "copy the address as cluster invite has"),
     ("invite/join.rs", "another release of cluster invite"),
     // Steps that the program runs itself.
-    ("adopt.rs", "cluster engine {}"),
-    ("adopt/proxmox.rs", "systemctl st"),
+    ("adopt/step.rs", "cluster engine {}"),
+    ("adopt/step.rs", "systemctl "),
     ("alert.rs", "[ ! -d /run/systemd/system ]"),
     ("collect.rs", "fence_tool check --json"),
     ("drain.rs", "systemctl stop"),
     ("drain.rs", "systemctl is-active"),
+    ("engine/host.rs", "systemctl stop {}"),
     ("engine/host.rs", "corosync-quorumtool -s ||"),
     ("execute.rs", "systemctl start"),
     ("execute.rs", "journalctl -q"),

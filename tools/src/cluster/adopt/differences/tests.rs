@@ -3,12 +3,14 @@
 use super::*;
 use crate::cluster::host_report::HostReport;
 
+const CONF: &str = "totem {\n  version: 2\n  bindnetaddr: 10.0.0.1\n}\nring0_addr: a\n";
+
 fn cluster(change: impl Fn(&mut EngineReport)) -> Vec<Finding> {
     let mut hosts: Vec<Host> = (1..=3)
         .map(|number| {
             let engine = EngineReport {
                 running: Some("corosync".to_owned()),
-                conf: Some("totem {\n  version: 2\n}\n".to_owned()),
+                conf: Some(CONF.to_owned()),
                 key: Some("a".to_owned()),
                 members: 3,
                 quorate: true,
@@ -33,7 +35,9 @@ fn only(change: impl Fn(&mut EngineReport)) -> String {
 #[test]
 fn a_healthy_cluster_can_switch() {
     assert_eq!(cluster(|_| {}), []);
-    assert_eq!(cluster(|it| it.running = Some("clusterd".to_owned())), [], "it was interrupted");
+    assert_eq!(cluster(|it| it.running = Some("clusterd".to_owned())), []);
+    let own = CONF.replace("  bindnetaddr: 10.0.0.1", "# node3\n\tbindnetaddr: 10.0.0.3");
+    assert_eq!(cluster(|it| it.conf = Some(own.clone())), [], "these lines have no effect");
 }
 
 #[test]
@@ -51,7 +55,17 @@ fn each_difference_is_named() {
     assert_eq!(only(|it| it.running = None), "corosync does not run");
     assert_eq!(only(|it| it.members = 2), "it sees only 2 of 3 members");
     assert_eq!(only(|it| it.quorate = false), "it is not quorate");
+    assert_eq!(only(|it| it.obstacles = vec![("sbd".into(), "enable it".into())]), "sbd");
     assert!(only(|it| it.dlm = true).contains("DLM"));
     assert!(only(|it| it.has_cluster_conf = true).contains("cluster.conf"));
     assert!(only(|it| it.broken_links = vec!["LINK: 1".to_owned()]).ends_with("LINK: 1"));
+}
+
+#[test]
+fn the_warnings_of_the_reader_are_shown() {
+    let text = "totem {\nversion: 2\ncluster_name: c\nspeed: 9\n}\nnodelist {\nnode {\nnodeid: 1\n\
+                name: a\nring0_addr: a\n}\n}\n";
+    let conf = confdb::load::configuration("corosync.conf", text.as_bytes()).unwrap();
+    let findings = of_configuration(&conf, "a");
+    assert!(findings.iter().any(|it| it.what.contains("corosync.conf:4")), "{findings:?}");
 }

@@ -38,6 +38,7 @@ fn each_selection_is_read_back_and_leaves_nothing_of_the_last_one() {
         assert_eq!(linker, expected, "{selection:?}");
         let drop_in = scratch.path().join(DROP_IN).exists();
         assert_eq!(drop_in, selection == Selection::DropIn, "{selection:?}");
+        assert_eq!(scratch.path().join(PROGRAM).is_symlink(), drop_in, "{selection:?}");
         let alias = fs::read_link(scratch.path().join(UNIT)).ok();
         let unit = PathBuf::from("/lib/systemd/system/clusterd.service");
         assert_eq!(alias, (selection == Selection::Alias).then_some(unit), "{selection:?}");
@@ -54,4 +55,14 @@ fn a_unit_of_the_administrator_is_kept() {
         files.select(selection).unwrap();
         assert_eq!(fs::read_to_string(scratch.path().join(UNIT)).unwrap(), "[Service]\n");
     }
+}
+
+#[test]
+fn the_libraries_of_an_rpm_package_are_found() {
+    let scratch = Scratch::new();
+    let directory = scratch.path().join("usr/lib64/clusterd");
+    fs::create_dir_all(&directory).unwrap();
+    fs::write(directory.join("libcpg.so.4"), "").unwrap();
+    Files { root: scratch.path().to_owned() }.select(Selection::DropIn).unwrap();
+    assert_eq!(fs::read_to_string(scratch.path().join(LINKER)).unwrap(), "/usr/lib64/clusterd\n");
 }

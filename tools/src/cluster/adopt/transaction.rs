@@ -1,0 +1,306 @@
+//! The order of the steps of `cluster adopt`. A phase begins when all nodes have completed the one
+//! before.
+//!
+//! | phase | why here |
+//! |---|---|
+//! | write the journal | nothing has changed yet |
+//! | disarm Proxmox VE, begin Pacemaker's maintenance | guests and resources keep running |
+//! | stop Pacemaker and the other users | sbd resets a host whose Pacemaker loses quorum |
+//! | stop the engines, select and start the new ones | two engines never run at the same time |
+//! | wait for all members, and for the witness | |
+//! | start the users, end the maintenance, arm | |
+//! | remove the journal | nothing is left to do |
+//!
+//! No progress is recorded. Every run derives the remaining work from the state of the nodes and
+//! the journal, so it can follow an interruption at any point, in either direction.
+
+use std::time::Duration;
+
+use super::journal::Journal;
+use super::pacemaker;
+use super::proxmox::Disarm;
+use super::step::Step;
+use crate::cluster::engine::{COROSYNC, Engine, PACEMAKER, PMXCFS, QDEVICE};
+use crate::cluster::host_report::EngineReport;
+
+/// Time for started engines to form a cluster.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Why a phase has failed, for the user: one line for each node.
+pub(super) type Failure = String;
+
+/// The name and the state of each node.
+pub(super) type Reports = Vec<(String, EngineReport)>;
+
+/// Access to the nodes: `ssh`, or a model in the tests.
+pub(super) trait Hosts {
+    /// Runs steps on different nodes in parallel. Returns the output or the error of each.
+    fn run(&mut self, steps: &[(String, Step)]) -> Vec<Result<String, String>>;
+
+    /// The nodes that answer, and an error for each of the others.
+    fn inspect(&mut self) -> (Reports, Vec<Failure>);
+
+    /// Waits before the next attempt. Returns the time of a monotonic clock.
+    fn pause(&mut self) -> Duration;
+
+    /// Shows the progress to the user.
+    fn print(&mut self, line: &str);
+}
+
+impl dyn Hosts + '_ {
+    pub(super) fn on(&mut self, node: &str, step: Step) -> Result<String, Failure> {
+        let result = self.run(&[(node.to_owned(), step)]).pop().unwrap_or(Err(String::new()));
+        result.map_err(|why| format!("{node}: {why}"))
+    }
+
+    /// Runs a step on each node that has one.
+    pub(super) fn on_each(
+        &mut self,
+        nodes: &[String],
+        step: &dyn Fn(&str) -> Option<Step>,
+    ) -> Result<(), Failure> {
+        let steps: Vec<_> = nodes.iter().filter_map(|it| Some((it.clone(), step(it)?))).collect();
+        let results = steps.iter().zip(self.run(&steps));
+        none(results.filter_map(|((node, _), it)| Some(format!("{node}: {}", it.err()?))))
+    }
+
+    pub(super) fn inspect_all(&mut self) -> Result<Reports, Failure> {
+        let (reports, failures) = self.inspect();
+        none(failures).map(|()| reports)
+    }
+
+    /// Repeats an attempt until it succeeds. Returns its last error after `timeout`.
+    pub(super) fn retry(
+        &mut self,
+        timeout: Duration,
+        attempt: &mut dyn FnMut(&mut dyn Hosts) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let mut start = None;
+        while let Err(why) = attempt(self) {
+            let now = self.pause();
+            if now - *start.get_or_insert(now) >= timeout {
+                return Err(why);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Succeeds if there is no failure.
+fn none(failures: impl IntoIterator<Item = Failure>) -> Result<(), Failure> {
+    let failures: Vec<Failure> = failures.into_iter().collect();
+    if failures.is_empty() { Ok(()) } else { Err(failures.join("\n")) }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Outcome {
+    /// All nodes ran the engine before, and no work was left.
+    AlreadyDone,
+    Done,
+    /// The cluster is as it was.
+    Unchanged(Failure),
+    /// All nodes run the other engine, and their services are managed.
+    RolledBack(Failure),
+    /// The journal is still there: another run has to finish the work.
+    Unfinished(Failure),
+}
+
+/// The journal of an earlier run.
+///
+/// # Errors
+/// No node has a readable one. The state from before that run is unknown then.
+fn find_journal(reports: &Reports) -> Result<Option<Journal>, Failure> {
+    let texts = || reports.iter().filter_map(|(node, it)| Some((node, it.journal.as_ref()?)));
+    let journal = texts().find_map(|(_, text)| serde_json::from_str(text).ok());
+    match texts().next().filter(|_| journal.is_none()) {
+        None => Ok(journal),
+        Some((node, _)) => Err(format!(
+            "{node}: {} is damaged; delete it on all nodes, and check the maintenance mode of \
+             Pacemaker yourself",
+            super::journal::PATH
+        )),
+    }
+}
+
+/// Records the state of a cluster that no run has changed.
+fn new_journal(hosts: &mut dyn Hosts, reports: &Reports, to: Engine) -> Result<Journal, Failure> {
+    let mut journal = Journal { to, units: [].into(), maintenance: None, proxmox: None };
+    if let Some((node, _)) = reports.iter().find(|(_, it)| it.users.contains(PACEMAKER)) {
+        journal.maintenance = pacemaker::maintenance(hosts, node)?;
+    }
+    if let Some((node, _)) = reports.iter().find(|(_, it)| it.proxmox_ha) {
+        journal.proxmox = Disarm::select(hosts, node)?;
+    }
+    Ok(journal)
+}
+
+/// Whether a node runs an engine, with the libraries that belong to it.
+fn runs(report: &EngineReport, engine: Engine) -> bool {
+    report.running.as_deref() == Some(engine.name()) && !report.wrong_libraries
+}
+
+/// Moves all nodes to an engine. `reports` has the state of all of them.
+pub(super) fn adopt(hosts: &mut dyn Hosts, reports: &Reports, to: Engine) -> Outcome {
+    let (is_resumed, journal) = match find_journal(reports) {
+        Ok(None) if reports.iter().all(|(_, it)| runs(it, to)) => return Outcome::AlreadyDone,
+        Ok(None) => (false, new_journal(hosts, reports, to)),
+        Ok(Some(journal)) => (true, Ok(Journal { to, ..journal })),
+        Err(why) => (true, Err(why)),
+    };
+    let mut journal = match journal {
+        Ok(journal) => journal,
+        Err(why) => return Outcome::Unchanged(why),
+    };
+    // A node that was removed in the meantime is forgotten.
+    journal.units.retain(|name, _| reports.iter().any(|(node, _)| node == name));
+    for (node, report) in reports {
+        journal.units.entry(node.clone()).or_default().extend(report.users.iter().cloned());
+    }
+    let nodes = reports.iter().map(|(node, _)| node.clone()).collect();
+    let mut transaction = Transaction { hosts, nodes, journal, is_quiet: false };
+    transaction.announce(is_resumed);
+    let witness_votes = |(node, report): &(String, EngineReport)| {
+        (!is_resumed && report.users.contains(QDEVICE)).then(|| (node.clone(), report.votes))
+    };
+    let votes: Vec<_> = reports.iter().filter_map(witness_votes).collect();
+    let why = match transaction.switch(reports, &votes) {
+        Ok(()) => return transaction.finish().map_or_else(Outcome::Unfinished, |()| Outcome::Done),
+        // The nodes may run both engines, so there is no state to return to.
+        Err(why) if is_resumed && !transaction.is_quiet => return Outcome::Unfinished(why),
+        Err(why) => why,
+    };
+    match transaction.roll_back(to.other()) {
+        Ok(()) => Outcome::RolledBack(why),
+        Err(more) if more == why => Outcome::Unfinished(why),
+        Err(more) => Outcome::Unfinished(format!("{why}\n{more}")),
+    }
+}
+
+struct Transaction<'h> {
+    hosts: &'h mut dyn Hosts,
+    nodes: Vec<String>,
+    journal: Journal,
+    /// The users of the engine have stopped on all nodes, so that engines may stop.
+    is_quiet: bool,
+}
+
+impl Transaction<'_> {
+    fn announce(&mut self, is_resumed: bool) {
+        if is_resumed {
+            self.hosts.print("continuing a switch that was interrupted");
+        }
+        let services = if self.nodes.iter().any(|node| self.journal.has_unit(node, PACEMAKER)) {
+            "; Pacemaker is in maintenance mode, and services keep running"
+        } else if self.journal.proxmox.is_some() {
+            "; the HA manager is disarmed, and guests keep running"
+        } else {
+            ""
+        };
+        let (count, to) = (self.nodes.len(), self.journal.to.name());
+        self.hosts.print(&format!("moving {count} nodes to {to}{services}"));
+    }
+
+    /// Runs a step on each of `nodes` for those of its units that `select` accepts.
+    fn for_units(
+        &mut self,
+        nodes: &[String],
+        select: fn(&str) -> bool,
+        step: fn(Vec<String>) -> Step,
+    ) -> Result<(), Failure> {
+        let units = &self.journal.units;
+        self.hosts.on_each(nodes, &|node| {
+            let units: Vec<_> = units.get(node)?.iter().filter(|it| select(it)).cloned().collect();
+            (!units.is_empty()).then(|| step(units))
+        })
+    }
+
+    /// Makes all nodes members with the new engine. `votes` are those that a node has to count.
+    fn switch(&mut self, reports: &Reports, votes: &[(String, u32)]) -> Result<(), Failure> {
+        let (nodes, journal) = (self.nodes.clone(), self.journal.clone());
+        self.hosts.on_each(&nodes, &|_| Some(Step::WriteJournal(journal.clone())))?;
+        if !reports.iter().all(|(_, report)| runs(report, journal.to)) {
+            journal.proxmox.map_or(Ok(()), |it| it.disarm(self.hosts, &nodes))?;
+            pacemaker::begin_maintenance(self.hosts)?;
+            self.for_units(&nodes, is_user, Step::Stop)?;
+            self.is_quiet = true;
+            self.replace_engines(&nodes, journal.to)?;
+        }
+        self.connect(&nodes, journal.to, votes)
+    }
+
+    fn replace_engines(&mut self, nodes: &[String], to: Engine) -> Result<(), Failure> {
+        self.for_units(nodes, |unit| unit == QDEVICE, Step::Stop)?;
+        self.hosts.on_each(nodes, &|_| Some(Step::Stop(vec![COROSYNC.to_owned()])))?;
+        self.hosts.on_each(nodes, &|_| Some(Step::Select(to)))?;
+        self.hosts.on_each(nodes, &|_| Some(Step::Start(vec![COROSYNC.to_owned()])))
+    }
+
+    /// Waits until `nodes` are one quorate cluster.
+    fn connect(
+        &mut self,
+        nodes: &[String],
+        engine: Engine,
+        votes: &[(String, u32)],
+    ) -> Result<(), Failure> {
+        self.for_units(nodes, |unit| unit == QDEVICE, Step::Start)?;
+        // It has to load the other libraries, but is never stopped: it holds the keys for `ssh`.
+        self.for_units(nodes, |unit| unit == PMXCFS, |_| Step::Restart(PMXCFS.to_owned()))?;
+        let count = nodes.len();
+        self.hosts.retry(MEMBER_TIMEOUT, &mut |hosts| {
+            let (reports, _) = hosts.inspect();
+            none(nodes.iter().filter_map(|node| {
+                let Some((_, report)) = reports.iter().find(|(name, _)| name == node) else {
+                    return Some(format!("{node}: it does not answer"));
+                };
+                let before = votes.iter().find(|(name, _)| name == node).map_or(0, |it| it.1);
+                let what = if !runs(report, engine) {
+                    format!("{} does not run", engine.name())
+                } else if usize::try_from(report.members).is_ok_and(|members| members < count) {
+                    format!("{} of {count} nodes are members", report.members)
+                } else if !report.quorate {
+                    "it is not quorate".to_owned()
+                } else if report.votes < before {
+                    format!("the witness does not vote: {} of {before} votes", report.votes)
+                } else {
+                    return None;
+                };
+                Some(format!("{node}: {what}"))
+            }))
+        })
+    }
+
+    /// Hands the cluster back to its managers.
+    fn finish(&mut self) -> Result<(), Failure> {
+        let nodes = self.nodes.clone();
+        self.for_units(&nodes, is_user, Step::Start)?;
+        let journal = &self.journal;
+        let managed: Vec<_> = nodes.iter().filter(|it| journal.has_unit(it, PACEMAKER)).collect();
+        pacemaker::end_maintenance(self.hosts, &managed, journal.maintenance.as_ref())?;
+        journal.proxmox.map_or(Ok(()), |it| it.arm(self.hosts, &nodes))?;
+        self.hosts.on_each(&nodes, &|_| Some(Step::RemoveJournal))
+    }
+
+    /// Returns to the old engine. Nodes that answer get it even if others are lost.
+    fn roll_back(&mut self, from: Engine) -> Result<(), Failure> {
+        if self.is_quiet {
+            self.hosts.print(&format!("not all nodes have switched: returning to {}", from.name()));
+            let (reports, _) = self.hosts.inspect();
+            let nodes: Vec<String> = reports.iter().map(|(node, _)| node.clone()).collect();
+            // A host that has rebooted may have started them again.
+            self.for_units(&nodes, is_user, Step::Stop)?;
+            self.replace_engines(&nodes, from)?;
+            self.connect(&nodes, from, &[])?;
+        }
+        self.finish()
+    }
+}
+
+/// Whether a unit stops before any engine does, and starts when all nodes are members.
+fn is_user(unit: &str) -> bool {
+    unit != QDEVICE && unit != PMXCFS
+}
+
+#[cfg(test)]
+mod model;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,124 @@
+//! Interrupts the transaction at every step, on a model of the hosts. `live::adopt` does it at some
+//! steps on real ones.
+
+use super::model::{Fault, Model, NODES, Stack};
+use super::*;
+use crate::cluster::adopt::differences::differences;
+use crate::cluster::host_report::{Host, HostReport};
+
+const STACKS: [Stack; 5] = [
+    Stack::Pacemaker(None),
+    Stack::Pacemaker(Some("false")),
+    Stack::Pacemaker(Some("true")),
+    Stack::Proxmox(Disarm::ByCommand),
+    Stack::Proxmox(Disarm::ByStop),
+];
+
+const FAULTS: [Fault; 6] = [
+    Fault::Kill,
+    Fault::Disconnect(1),
+    Fault::Disconnect(2),
+    Fault::Power(0b001),
+    Fault::Power(0b100),
+    Fault::Power(0b111),
+];
+
+const ENGINES: [Engine; 2] = [Engine::Clusterd, Engine::Corosync];
+
+/// Runs the command, with its checks and with a fault after this many steps.
+fn run(model: &mut Model, to: Engine, fault: Option<(usize, Fault)>) -> Outcome {
+    let (reports, lost) = model.inspect();
+    assert!(lost.is_empty(), "ssh does not reach {lost:?}");
+    let host = |(name, engine): &(String, EngineReport)| Host {
+        name: name.clone(),
+        report: HostReport { engine: Some(engine.clone()), ..HostReport::default() },
+        ..Host::default()
+    };
+    assert_eq!(differences(&reports.iter().map(host).collect::<Vec<_>>(), NODES, to), []);
+    model.fault = fault;
+    adopt(model, &reports, to)
+}
+
+/// The repaired hosts after a run with this fault at each of its steps.
+fn interrupted(start: &Model, to: Engine, fault: Fault) -> Vec<Model> {
+    let mut models = Vec::new();
+    for steps in 0.. {
+        let mut model = start.clone();
+        let outcome = run(&mut model, to, Some((steps, fault)));
+        if model.fault.is_some() {
+            break;
+        }
+        for is_enabled in [false, true] {
+            let mut model = model.clone();
+            model.repair(is_enabled);
+            let context = || format!("{fault:?} at step {steps}: {outcome:?}\n{model:?}");
+            assert!(model.has_journal() || model.settled_engine().is_some(), "{}", context());
+            assert!(outcome != Outcome::Done || !model.has_journal(), "{}", context());
+            models.push(model);
+        }
+    }
+    models
+}
+
+fn assert_finishes(model: &Model) {
+    for to in ENGINES {
+        let mut after = model.clone();
+        let outcome = run(&mut after, to, None);
+        assert!(matches!(outcome, Outcome::Done | Outcome::AlreadyDone), "{outcome:?}\n{model:?}");
+        assert_eq!((after.settled_engine(), after.has_journal()), (Some(to), false), "{model:?}");
+    }
+}
+
+#[test]
+fn after_a_fault_at_any_step_another_run_finishes_in_either_direction() {
+    for (stack, to) in STACKS.into_iter().flat_map(|it| ENGINES.map(|to| (it, to))) {
+        for fault in FAULTS {
+            let models = interrupted(&Model::new(stack, to.other()), to, fault);
+            assert!(models.len() > 40, "{stack:?} has only {} steps", models.len() / 2);
+            models.iter().for_each(assert_finishes);
+        }
+    }
+}
+
+#[test]
+fn the_run_that_finishes_can_be_interrupted_too() {
+    let mut rng = fastrand::Rng::with_seed(1);
+    for _ in 0..1000 {
+        let mut model = Model::new(rng.choice(STACKS).unwrap(), rng.choice(ENGINES).unwrap());
+        for _ in 0..3 {
+            let fault = (rng.usize(..45), rng.choice(FAULTS).unwrap());
+            run(&mut model, rng.choice(ENGINES).unwrap(), Some(fault));
+            model.repair(rng.bool());
+        }
+        assert_finishes(&model);
+    }
+}
+
+#[test]
+fn a_node_that_does_not_start_or_a_silent_witness_returns_all_to_corosync() {
+    for (has_broken_node, reason) in [(true, "does not start"), (false, "witness does not vote")] {
+        let mut model = Model::new(Stack::Pacemaker(None), Engine::Corosync);
+        (model.has_broken_node, model.has_broken_witness) = (has_broken_node, !has_broken_node);
+        let start = model.clone();
+        let outcome = run(&mut model, Engine::Clusterd, None);
+        assert!(
+            matches!(&outcome, Outcome::RolledBack(why) if why.contains(reason)),
+            "{outcome:?}"
+        );
+        assert_eq!((model.settled_engine(), model.has_journal()), (Some(Engine::Corosync), false));
+        // The way back can be interrupted as well.
+        for mut model in interrupted(&start, Engine::Clusterd, Fault::Kill) {
+            run(&mut model, Engine::Corosync, None);
+            assert_eq!(model.settled_engine(), Some(Engine::Corosync));
+        }
+    }
+}
+
+#[test]
+fn a_damaged_journal_is_not_taken_for_a_missing_one() {
+    let mut model = Model::new(Stack::Pacemaker(None), Engine::Clusterd);
+    let (mut reports, _) = model.inspect();
+    reports[1].1.journal = Some("{".to_owned());
+    let outcome = adopt(&mut model, &reports, Engine::Clusterd);
+    assert!(matches!(&outcome, Outcome::Unchanged(why) if why.contains("damaged")), "{outcome:?}");
+}
