@@ -289,7 +289,10 @@ impl<'s> Patterns<'s> {
             let mut own = self.paths.iter().filter(|it| std::ptr::eq(it.token, token));
             let needs_marker = |it: &Location<'_>| {
                 // Without the marker, the path of a prefix is a pattern, too.
-                let is_special = |name: &Name| matches!(name, Name::Literal(name) if name.iter().any(|it| b"*?[{}\\".contains(it)));
+                let is_special = |name: &Name| match name {
+                    Name::Literal(name) => name.iter().any(|byte| b"*?[{}\\".contains(byte)),
+                    Name::Wildcard(_) => false,
+                };
                 it.include && self.hides(it) || it.names.iter().any(is_special)
             };
             let text = token.text.trim_end_matches('/');
