@@ -74,6 +74,7 @@ fn a_blank_host_selects_clusterd_and_pcs_kills_it() {
         return;
     };
     let _ = hosts.run_ok(0, &format!("{INSTALL} && rm /etc/corosync/corosync.conf"));
+    let _ = hosts.run_ok(0, "systemctl disable sbd");
     for engine in ["clusterd", "corosync", "clusterd"] {
         let selected = hosts.run_ok(0, &format!("cluster engine {engine}"));
         assert_eq!(selected, format!("{engine}: selected, not running (corosync.service)\n"));

@@ -73,11 +73,15 @@ fn an_interrupted_switch_of_a_cluster_with_sbd_is_finished_by_the_next_run() {
         .with("/etc/default/sbd", SBD, 0o644)
         .with("/usr/local/sbin/flock", TRAP, 0o755)
         .with("/etc/systemd/system/dlm.service.d/mock.conf", DLM, 0o644)
-        .with("/etc/systemd/system/sys-kernel-config.mount.d/a.conf", NO_CONFIGFS, 0o644)
         .with("/etc/systemd/system/pve-cluster.service", PMXCFS, 0o644);
     image.sbd = true;
-    let prepare = "systemctl enable sbd && cp /root/.ssh/authorized_keys /root/keys && \
-                   systemctl start dlm pve-cluster";
+    // Empty units are masked. These would slow down each boot.
+    for unit in ["pcsd", "pcsd-ruby", "corosync-qnetd"] {
+        image = image.with(&format!("/etc/systemd/system/{unit}.service"), "", 0o644);
+    }
+    // Debian enables sbd when it is installed.
+    let prepare = "systemctl disable sbd_remote && cp /root/.ssh/authorized_keys /root/keys && \
+                   systemctl start --no-block dlm pve-cluster";
     let Some(mut hosts) = cluster_of(image, scratch.path(), prepare) else { return };
     let service = processes(&hosts);
 
@@ -105,5 +109,3 @@ fn an_interrupted_switch_of_a_cluster_with_sbd_is_finished_by_the_next_run() {
     assert_unfinished(&hosts);
     finish(&hosts, "--back", "corosync", &service);
 }
-
-const NO_CONFIGFS: &str = "[Unit]\nConditionPathExists=/nonexistent\n";
