@@ -18,6 +18,8 @@ pub use self::effect::changes_address;
 use crate::error::{Problem, Severity, quoted};
 use crate::load::Configuration;
 use crate::path::Path;
+#[doc(hidden)]
+pub use crate::renamed::diff::*;
 use crate::tree::{Handle, Key, Tree};
 
 /// Maximum number of changes in the list. Further ones are only counted, except those that need a

@@ -22,6 +22,8 @@ use crate::dump::escape;
 use crate::error::{Problem, Severity, TreeError};
 use crate::load::text::{decode, is_xml_character};
 use crate::load::xml::{self, is_xml_name};
+#[doc(hidden)]
+pub use crate::renamed::edit_steps as steps;
 use crate::tree::{Handle, Tree};
 
 /// Optional byte order mark (BOM) at the start of a file.

@@ -10,6 +10,8 @@ use serde::Serialize;
 use thiserror::Error;
 
 use crate::path::Path;
+#[doc(hidden)]
+pub use crate::renamed::error::*;
 use crate::tree::Position;
 
 /// Maximum number of problems per severity. Further ones are only counted.

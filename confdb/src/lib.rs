@@ -41,6 +41,7 @@ pub mod link_overlap;
 pub mod load;
 pub mod overlay;
 pub mod path;
+mod renamed;
 pub mod replica;
 pub mod resources;
 pub mod spelling;
@@ -49,6 +50,10 @@ pub mod value;
 pub mod watch;
 pub mod xpath;
 
+#[doc(hidden)]
+pub use crate::renamed::query;
+#[doc(hidden)]
+pub use crate::renamed::words;
 pub use cluster::{Cluster, Reading};
 pub use error::{Problem, Severity, TreeError};
 pub use load::Configuration;

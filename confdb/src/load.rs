@@ -15,6 +15,8 @@ use crate::cluster::Cluster;
 use crate::edit::own_file;
 use crate::error::{Problem, Severity};
 use crate::overlay::Overlay;
+#[doc(hidden)]
+pub use crate::renamed::load_plain as plain;
 use crate::tree::Tree;
 
 /// The result of parsing, which can be incomplete.

@@ -36,6 +36,8 @@ pub use self::message::{Message, MessageError, ProposalOptions};
 pub use self::output::{Event, Outcome, Output, ProposalError};
 use self::proposal::{Announcement, Incoming, Proposal};
 pub use crate::load::text::MAX_TEXT_LEN;
+#[doc(hidden)]
+pub use crate::renamed::replica::*;
 
 /// Identifies a text that is being checked on this node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

@@ -16,6 +16,8 @@ use std::collections::BTreeMap;
 pub use self::change::{Change, ChangeKind, Edit};
 use crate::error::{MAX_VALUE_LEN, TreeError};
 use crate::path::{MAX_SEGMENTS, Path, is_name};
+#[doc(hidden)]
+pub use crate::renamed::tree::*;
 use crate::value::Value;
 
 /// Maximum number of objects in a tree.

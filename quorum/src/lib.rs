@@ -59,9 +59,12 @@ mod invariants;
 mod message;
 mod planted;
 mod quorum;
+mod renamed;
 mod rule;
 mod votes;
 
+#[doc(hidden)]
+pub use crate::renamed::root::*;
 pub use config::{Config, Rules};
 pub use device::{MAX_DEVICE_NAME, RegisteredDevice};
 pub use electorate::Voter;

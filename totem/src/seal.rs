@@ -49,6 +49,8 @@ use header::Header;
 use id_owner::IdOwners;
 use sender::Sender;
 
+#[doc(hidden)]
+pub use crate::renamed::seal::*;
 pub use duplex::Seal;
 pub use error::{Refusals, SealError};
 pub use header::Claim;

@@ -9,6 +9,8 @@ use core::str::FromStr;
 use thiserror::Error;
 
 use crate::error::quoted;
+#[doc(hidden)]
+pub use crate::renamed::directory_dn::*;
 
 /// Maximum length of a distinguished name in bytes.
 pub const MAX_DN_LEN: usize = 16 << 10;

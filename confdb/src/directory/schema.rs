@@ -68,6 +68,8 @@ const fn own_class(element: &'static str, may: &'static [&'static str]) -> Class
 
 mod lists;
 
+#[doc(hidden)]
+pub use crate::renamed::directory_schema::*;
 use lists::{ATTRIBUTES, CLASSES};
 
 /// Whether the schema contains an element and, if given, one of its keys. Every element has the key

@@ -4,6 +4,8 @@ use std::borrow::Cow;
 
 use super::encoding::{self, Decoded};
 use crate::error::Fault;
+#[doc(hidden)]
+pub use crate::renamed::load_text::*;
 use crate::tree::Position;
 
 /// Maximum length of a configuration in bytes. A cluster of 128 nodes with fencing and services

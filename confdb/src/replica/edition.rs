@@ -13,6 +13,8 @@ use sha2::{Digest as _, Sha256};
 use super::version::{has_revision, number, rank};
 use crate::dump;
 use crate::load::{corosync, xml};
+#[doc(hidden)]
+pub use crate::renamed::replica_edition::*;
 use crate::tree::Handle;
 
 /// SHA-256 of the objects and keys in document order, or of the text itself if it is not valid XML.

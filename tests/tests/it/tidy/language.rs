@@ -41,7 +41,8 @@ fn comments_use_the_terms_of_the_field() {
 #[test]
 fn limits_begin_with_max_or_min() {
     let mut found = Vec::new();
-    for source in sources() {
+    // The names of release 0.2.0 remain as aliases.
+    for source in sources().iter().filter(|source| !source.path.ends_with("/renamed.rs")) {
         for (number, line) in source.code() {
             let old = PREFIXES.iter().filter(|(old, _)| line.contains(&format!("const {old}")));
             found.extend(old.map(|(old, new)| format!("{}:{number}: {old} -> {new}", source.path)));
