@@ -21,6 +21,8 @@ pub const MAX_NODES: usize = 128;
 pub const MAX_NODE_NAME_LEN: usize = 254;
 /// Maximum number of votes of a node.
 pub const MAX_VOTES: u32 = 255;
+/// Maximum number of votes of a node in a `corosync.conf`. The sum of all nodes has 31 bits.
+pub(crate) const MAX_COROSYNC_VOTES: u32 = (1 << 24) - 1;
 
 /// A configured node.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -104,7 +106,9 @@ pub(super) fn read(reader: &mut Reader<'_>, cluster: Handle) -> Vec<ClusterNode>
 fn node(reader: &mut Reader<'_>, object: Handle) -> Option<ClusterNode> {
     let name = node_name(reader, object);
     let id = node_id(reader, object, name.as_deref());
-    let votes = reader.number(Some(object), "votes", 0..=MAX_VOTES);
+    let is_corosync = reader.tree().original().is_some();
+    let max = if is_corosync { MAX_COROSYNC_VOTES } else { MAX_VOTES };
+    let votes = reader.number(Some(object), "votes", 0..=max);
     if votes == Some(0) {
         let fault = Fault::new("\"0\": the node has no vote").expected("a number from 1 to 255");
         reader.violation(object, Some("votes"), fault);
@@ -113,7 +117,6 @@ fn node(reader: &mut Reader<'_>, object: Handle) -> Option<ClusterNode> {
     let altnames = altnames(reader, object);
     let name = name?;
     // Only a corosync.conf has this attribute. Older releases would ignore it in a cluster.conf.
-    let is_corosync = reader.tree().original().is_some();
     let address = reader.text(Some(object), "address").filter(|_| is_corosync);
     Some(ClusterNode {
         address,

@@ -254,8 +254,9 @@ fn grace(reader: &mut Reader<'_>, cman: Option<Handle>, token: Duration) -> Dura
     let row = &schema::cman::PAUSE_GRACE;
     let written = reader.text(cman, row.name).unwrap_or_default();
     let millis = written.strip_suffix("ms").and_then(|number| number.parse().ok());
-    let millis =
-        millis.filter(|millis| (1..=schema::cman::MAX_PAUSE_GRACE * 1000).contains(millis));
+    let is_corosync = reader.tree().original().is_some();
+    let max = if is_corosync { MAX_TIMEOUT } else { schema::cman::MAX_PAUSE_GRACE * 1000 };
+    let millis = millis.filter(|millis| (1..=max).contains(millis));
     let grace = match millis {
         Some(millis) => Duration::from_millis(millis.into()),
         None => match reader.number_or_default(cman, row) {

@@ -108,10 +108,13 @@ pub(super) fn read(
             .map_or(Duration::ZERO, |seconds| Duration::from_secs(u64::from(seconds))),
         max_queued: reader.number(cman, "max_queued", any).unwrap_or(128),
     };
-    if two_node {
-        check_two_node(reader, cman, nodes);
+    // The conversion of a corosync.conf has checked the combinations by Corosync's rules.
+    if reader.tree().original().is_none() {
+        if two_node {
+            check_two_node(reader, cman, nodes);
+        }
+        rules::check(reader, cman, &voting, nodes);
     }
-    rules::check(reader, cman, &voting, nodes);
     // Invalid nodes are missing in the list, which would cause misleading problems.
     if !reader.has_errors() {
         check_expected(reader, cman, &voting, sum);
@@ -178,7 +181,7 @@ fn check_expected(reader: &mut Reader<'_>, cman: Option<Handle>, voting: &Voting
         return;
     };
     if voting.two_node {
-        if expected != 1 {
+        if expected != 1 && reader.tree().original().is_none() {
             let what = format!("\"{expected}\" has no effect with two_node: one node is enough");
             reader.warning(cman, key, Fault::new(what).expected("1"));
         }

@@ -7,6 +7,8 @@
 //! Unknown keys cause a warning. Settings that a cluster may rely on and that `clusterd` does not
 //! support are errors, so that a node cannot start without them.
 
+mod details;
+pub mod differences;
 mod keys;
 mod lines;
 mod logging;
@@ -20,10 +22,12 @@ use std::borrow::Cow;
 
 use sha2::{Digest as _, Sha256};
 
+pub use self::details::{Details, IpVersion};
 use self::text::decode;
 use self::translation::Translation;
 use super::Loaded;
 use crate::error::{Location, Problem, Problems, Severity};
+use crate::replica::Digest;
 use crate::tree::{Handle, Tree};
 
 /// Default of `cluster_name`.
@@ -126,6 +130,16 @@ pub(crate) fn digest(bytes: &[u8]) -> [u8; 32] {
         }
     }
     hash.finalize().into()
+}
+
+/// Digest of the part of a file that all hosts share. It leaves out `bindnetaddr`, which some tools
+/// write per host and which has no effect.
+#[must_use]
+pub fn common_digest(bytes: &[u8]) -> Digest {
+    let text = decode(bytes).unwrap_or_default();
+    let is_common = |line: &&str| line.split(':').next().map(str::trim) != Some("bindnetaddr");
+    let lines: Vec<&str> = lines::significant(&text).filter(is_common).collect();
+    Digest::from_bytes(digest(lines.join("\n").as_bytes()))
 }
 
 /// Replaces the paths in problems by those of the `corosync.conf`, since users never see the

@@ -1,7 +1,8 @@
 //! Queries about the versions of the configuration on the nodes of the ring.
 
 use super::edition::{Digest, Edition, ReplicaState, VersionStatus};
-use super::{Replica, Ticket};
+use super::version::{has_revision, revised};
+use super::{Output, Replica, Ticket};
 
 impl Replica {
     /// Compares the version of a node with that of the cluster. `None` until the node has sent its
@@ -10,6 +11,18 @@ impl Replica {
     pub fn status(&self, node: u32) -> Option<VersionStatus> {
         let (held, target) = (self.ring.get(&node)?, self.target.as_ref()?);
         Some(VersionStatus::of(&held.edition, target))
+    }
+
+    /// Lets a node whose `corosync.conf` is ahead of the cluster announce the lowest version, so
+    /// that it receives the text in use and becomes a member. Does nothing on other nodes.
+    pub fn defer_to_cluster(&mut self) {
+        let Some(target) = self.target.filter(|target| has_revision(target.version)) else {
+            return;
+        };
+        if VersionStatus::of(&self.state.edition, &target) == VersionStatus::Ahead {
+            self.state.edition.version = revised(0, 0);
+            self.outputs.push_back(Output::Announce);
+        }
     }
 
     /// Nodes of the ring that use the version of the cluster.

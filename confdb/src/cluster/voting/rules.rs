@@ -82,8 +82,8 @@ fn tie_breaker(
         reader.error(cman, key, Fault::value(&text, "0, lowest, highest or ids of nodes"));
         return None;
     }
-    // Invalid nodes are missing in the list.
-    if !reader.has_errors() {
+    // Invalid nodes are missing in the list. Corosync accepts unknown ids.
+    if !reader.has_errors() && reader.tree().original().is_none() {
         for id in list.iter().filter(|id| !nodes.iter().any(|node| node.id == **id)) {
             let what = format!("\"{id}\" is not the id of a node");
             reader.error(cman, key, Fault::new(what));

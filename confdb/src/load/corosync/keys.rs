@@ -10,7 +10,7 @@ pub(super) const OBSOLETE: [&str; 7] =
     ["aisexec", "amf", "event", "pload", "qb", "service", "uidgid"];
 
 /// Keys of `totem` that are converted or have the same effect without conversion.
-pub(super) const TOTEM: [&str; 17] = [
+pub(super) const TOTEM: [&str; 18] = [
     "clear_node_high_bit",
     "cluster_name",
     "cluster_uuid",
@@ -19,6 +19,7 @@ pub(super) const TOTEM: [&str; 17] = [
     "crypto_cipher",
     "crypto_hash",
     "crypto_model",
+    "ip_dscp",
     "ip_version",
     "key",
     "keyfile",

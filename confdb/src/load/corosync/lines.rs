@@ -83,6 +83,12 @@ fn split(text: &str) -> impl Iterator<Item = &str> {
 
 impl Reader<'_> {
     fn line(&mut self, position: Position, line: &str) -> Result<(), Full> {
+        // Corosync also accepts `totem: {`.
+        let name = line.strip_suffix('{').map(|name| name.trim_end_matches([':', ' ', '\t']));
+        if let Some(name) = name.filter(|name| is_name(name) && !name.contains(':')) {
+            self.stray();
+            return self.section(position, name, "");
+        }
         let colon = line.find(':').unwrap_or(usize::MAX);
         if let Some(brace) = line.find('{').filter(|brace| *brace < colon) {
             let (name, rest) = line.split_at(brace);
@@ -125,17 +131,20 @@ impl Reader<'_> {
             self.error(position, Fault::new(what));
             self.open.clear();
         }
-        let parent = self.open.last().map_or(Handle::ROOT, |open| open.object);
-        let known = self.tree.children_named(parent, name).next();
-        let object = match known.filter(|_| !REPEATED.contains(&name)) {
-            Some(known) => known,
-            None => {
-                let created = self.tree.create(parent, name);
-                let object = created.map_err(|refused| self.full(position, &refused))?;
-                self.tree.set_position(object, position);
-                object
-            }
-        };
+        let mut object = self.open.last().map_or(Handle::ROOT, |open| open.object);
+        // `quorum.device {` is the section `device` in `quorum`.
+        for part in name.split('.').filter(|part| !part.is_empty()) {
+            let known = self.tree.children_named(object, part).next();
+            object = match known.filter(|_| !REPEATED.contains(&part)) {
+                Some(known) => known,
+                None => {
+                    let created = self.tree.create(object, part);
+                    let object = created.map_err(|refused| self.full(position, &refused))?;
+                    self.tree.set_position(object, position);
+                    object
+                }
+            };
+        }
         self.open.push(Open { object, name: name.to_owned(), line: position.line });
         Ok(())
     }

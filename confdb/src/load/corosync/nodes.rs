@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::keys::NODE;
 use super::ring::{PORT, link_number};
 use super::translation::{Translation, Written};
-use crate::cluster::nodes::{MAX_VOTES, is_node_name};
+use crate::cluster::nodes::{MAX_COROSYNC_VOTES, is_node_name};
 use crate::error::quoted;
 use crate::tree::{Handle, Position};
 
@@ -25,7 +25,7 @@ pub(super) const ADDRESSES: [&str; 8] = [
     "ring7_addr",
 ];
 
-/// Default of `knet_link_priority`.
+/// Default of `knet_link_priority`, which also replaces 0.
 const PRIORITY: u32 = 1;
 
 /// Settings that apply to all nodes.
@@ -64,11 +64,11 @@ impl Cluster {
         for interface in it.sections(totem, "interface") {
             let number = link_number(it, interface).and_then(|number| number.try_into().ok());
             let Some(number) = number else { continue };
-            if let Some(port) = it.text(Some(interface), "mcastport") {
-                ports.insert(number, port);
+            if let Some(port) = it.number(Some(interface), "mcastport", 2..=u16::MAX.into()) {
+                ports.insert(number, (port.to_string(), it.position(Some(interface), "mcastport")));
             }
             if let Some(priority) = it.number(Some(interface), "knet_link_priority", 0..=255) {
-                priorities.insert(number, priority);
+                priorities.insert(number, priority.max(PRIORITY));
             }
         }
         let is_there = |key: &str| nodes.iter().any(|node| it.text(Some(*node), key).is_some());
@@ -77,16 +77,22 @@ impl Cluster {
         for (number, _) in there {
             let usual = || {
                 let port = PORT.saturating_add(u16::try_from(number).unwrap_or_default());
-                is_knet.then(|| (port.to_string(), None))
+                (is_knet || links.is_empty()).then(|| (port.to_string(), None))
             };
-            links.push((number, ports.remove(&number).or_else(usual)));
+            let port = ports.remove(&number).or_else(usual);
+            links.push((number, port));
         }
+        if let Some((_, Some((port, position)))) = links.first() {
+            it.put(it.cman, "port", port.clone(), *position);
+        }
+        let numbers: Vec<String> = links.iter().map(|(number, _)| number.to_string()).collect();
+        it.put(it.cman, "link_numbers", numbers.join(" "), None);
         if !priorities.is_empty() {
             let of = |(link, _): &(usize, _)| priorities.get(link).unwrap_or(&PRIORITY).to_string();
             let list: Vec<String> = links.iter().map(of).collect();
             it.put(it.cman, "link_priorities", list.join(" "), None);
         }
-        let clears_high_bit = it.is_on(totem, "clear_node_high_bit") == Some(true);
+        let clears_high_bit = it.is(totem, "clear_node_high_bit", "yes");
         Self { links, has_derived_ids: !is_knet, clears_high_bit }
     }
 
@@ -132,12 +138,15 @@ fn node(
     let (name, named) = it.text(object, "name").unwrap_or_else(|| (address.clone(), position));
     it.put(copy, "name", name, named);
     it.put(copy, "address", address.clone(), position);
-    match it.number(object, "nodeid", 1..=u32::MAX).or(cluster.derived_id(Some(&address))) {
+    // Corosync treats the id 0 as none.
+    let has_id = it.text(object, "nodeid").is_some_and(|(id, _)| id.parse() != Ok(0_u32));
+    let id = has_id.then(|| it.number(object, "nodeid", 1..=u32::MAX)).flatten();
+    match id.or(cluster.derived_id(Some(&address))) {
         Some(id) => it.put(copy, "nodeid", id.to_string(), it.position(object, "nodeid")),
-        None if it.text(object, "nodeid").is_some() => {}
+        None if has_id => {}
         None => it.error(object, None, "this node has no nodeid: add one that no other node has"),
     }
-    if let Some(votes) = it.number(object, "quorum_votes", 0..=MAX_VOTES) {
+    if let Some(votes) = it.number(object, "quorum_votes", 0..=MAX_COROSYNC_VOTES) {
         it.put(copy, "votes", votes.to_string(), it.position(object, "quorum_votes"));
     }
     further(it, copy, written, addresses.get(1..).unwrap_or_default());

@@ -1,4 +1,5 @@
-//! Converts `quorum`. Votes are counted as documented in votequorum(5).
+//! Converts `quorum`. Votes are counted as documented in votequorum(5), and options that exclude
+//! each other are turned off as by Corosync.
 
 use super::keys::{DEVICE, QUORUM};
 use super::translation::Translation;
@@ -12,9 +13,11 @@ const DEVICE_TIMEOUT: &str = "10000";
 const PROVIDER: &str = "corosync_votequorum";
 
 /// Options of the section.
+#[derive(Clone)]
 struct Rules {
     two_node: bool,
-    auto_tie_breaker: bool,
+    /// `lowest`, `highest`, or node ids.
+    tie_breaker: Option<String>,
     last_man_standing: bool,
     allow_downscale: bool,
     /// `None` if the key is missing.
@@ -25,64 +28,130 @@ pub(super) fn translate(it: &mut Translation<'_>) {
     let quorum = it.section("quorum");
     it.check_keys(quorum, &[&QUORUM]);
     let is_on = |it: &mut Translation<'_>, key| it.is_on(quorum, key) == Some(true);
-    let rules = Rules {
+    let node = it.text(quorum, "auto_tie_breaker_node").map(|(node, _)| node);
+    let written = Rules {
         two_node: is_on(it, "two_node"),
-        auto_tie_breaker: is_on(it, "auto_tie_breaker"),
+        tie_breaker: is_on(it, "auto_tie_breaker").then(|| node.unwrap_or("lowest".to_owned())),
         last_man_standing: is_on(it, "last_man_standing"),
         allow_downscale: is_on(it, "allow_downscale"),
         wait_for_all: it.is_on(quorum, "wait_for_all"),
     };
-    device(it, quorum, &rules);
-    if rules.auto_tie_breaker {
-        let position = it.position(quorum, "auto_tie_breaker");
-        let node = it.text(quorum, "auto_tie_breaker_node");
-        let (node, position) = node.unwrap_or_else(|| ("lowest".to_owned(), position));
-        it.put(it.cman, "auto_tie_breaker", node, position);
+    if is_on(it, "expected_votes_tracking") {
+        let what = "no effect: the expected votes follow this file, which all members share";
+        it.warning(quorum, Some("expected_votes_tracking"), what);
     }
-    if rules.last_man_standing {
-        it.put(it.cman, "last_man_standing", "1", it.position(quorum, "last_man_standing"));
-        it.copy(quorum, "last_man_standing_window", it.cman, "last_man_standing_window");
-    }
-    if rules.allow_downscale {
-        it.put(it.cman, "allow_downscale", "1", it.position(quorum, "allow_downscale"));
-    }
-    let is_pair = is_pair(it) && !rules.auto_tie_breaker;
-    let has_provider = provider(it, quorum, is_pair);
+    let votes = votes(it);
+    let has_provider = provider(it, quorum, &votes);
+    former(it, &written, has_provider && votes == [1, 1]);
+    let mut rules = in_force(it, quorum, written, &votes);
     // Without a provider, Corosync treats every partition as quorate, as with two_node.
-    let two_node = is_pair && (rules.two_node || !has_provider);
-    if two_node {
-        it.put(it.cman, "two_node", "1", it.position(quorum, "two_node"));
-    } else if it.text(quorum, "expected_votes").is_some_and(|(votes, _)| votes != "0") {
-        it.copy(quorum, "expected_votes", it.cman, "expected_votes");
+    rules.two_node |= !has_provider && votes == [1, 1] && rules.tie_breaker.is_none();
+    if !has_provider {
+        rules.wait_for_all = it.is_on(quorum, "wait_for_all");
+        rules.two_node &= votes == [1, 1];
     }
-    if rules.two_node && !two_node {
-        let what = if rules.auto_tie_breaker {
-            "no effect beside auto_tie_breaker: remove one of the two"
-        } else {
-            "no effect: it is for exactly two nodes with one vote each"
-        };
-        it.warning(quorum, Some("two_node"), what);
+    device(it, quorum, &rules, votes.len());
+    for (key, on) in [
+        ("two_node", rules.two_node),
+        ("last_man_standing", rules.last_man_standing),
+        ("allow_downscale", rules.allow_downscale),
+        ("wait_for_all", rules.wait_for_all == Some(true)),
+    ] {
+        if on {
+            it.put(it.cman, key, "1", it.position(quorum, key));
+        }
     }
-    wait_for_all(it, quorum, &rules, two_node && has_provider);
+    if let Some(node) = rules.tie_breaker {
+        it.put(it.cman, "auto_tie_breaker", node, it.position(quorum, "auto_tie_breaker"));
+    }
+    let key = "last_man_standing_window";
+    if let Some(window) = it.number(quorum, key, 0..=u32::MAX).filter(|_| rules.last_man_standing) {
+        let window = window.clamp(1, i32::MAX.unsigned_abs());
+        it.put(it.cman, key, window.to_string(), it.position(quorum, key));
+    }
+    if let Some(expected) = it.positive(quorum, "expected_votes") {
+        let position = it.position(quorum, "expected_votes");
+        it.put(it.cman, "expected_votes", expected.to_string(), position);
+    }
 }
 
-/// Whether there are exactly two nodes with one vote each.
-fn is_pair(it: &Translation<'_>) -> bool {
+/// Votes of each node. Invalid numbers are reported with the nodes.
+fn votes(it: &Translation<'_>) -> Vec<u64> {
     let nodes = it.sections(it.section("nodelist"), "node");
-    let votes = |node: &Handle| it.text(Some(*node), "quorum_votes").map(|(votes, _)| votes);
-    nodes.len() == 2 && nodes.iter().all(|node| votes(node).is_none_or(|votes| votes == "1"))
+    let votes = |node: &Handle| it.text(Some(*node), "quorum_votes")?.0.parse::<u32>().ok();
+    nodes.iter().map(|node| votes(node).unwrap_or(1).into()).collect()
+}
+
+/// Stores the rules as release 0.3.0 reads them, which apply beside nodes of that release.
+fn former(it: &mut Translation<'_>, written: &Rules, is_pair: bool) {
+    let two_node = written.two_node && is_pair && written.tie_breaker.is_none();
+    let lowers = written.last_man_standing || written.allow_downscale;
+    if lowers || written.wait_for_all.unwrap_or(two_node) {
+        it.put(it.cman, "former_wait_for_all", "1", None);
+    }
+    if let Some(node) = &written.tie_breaker {
+        it.put(it.cman, "former_tie_breaker", node.clone(), None);
+    }
+}
+
+/// Turns off the options that Corosync turns off, and fills in `wait_for_all`.
+fn in_force(it: &mut Translation<'_>, quorum: Option<Handle>, all: Rules, votes: &[u64]) -> Rules {
+    let mut rules = all;
+    let waits = *rules.wait_for_all.get_or_insert(rules.two_node);
+    let mut warn = |key, what: &str| it.warning(quorum, Some(key), what);
+    if let Some(node) = rules.tie_breaker.take() {
+        rules.tie_breaker = tie_breaker(&node);
+        if rules.tie_breaker.is_none() {
+            let what = "auto_tie_breaker is off: write lowest, highest, or ids with blanks between";
+            warn("auto_tie_breaker_node", what);
+        }
+    }
+    if rules.two_node && rules.tie_breaker.is_some() {
+        rules.two_node = false;
+        warn("two_node", "no effect beside auto_tie_breaker: remove one of the two");
+    }
+    if rules.two_node && votes.len() > 2 {
+        let what = "there are more than two nodes: any one or two of them are quorate, also beside \
+                    the others. Remove two_node";
+        warn("two_node", what);
+    }
+    if votes.iter().sum::<u64>() % 2 == 1 && !waits && rules.tie_breaker.take().is_some() {
+        warn("auto_tie_breaker", "no effect with an odd number of votes: write wait_for_all: 1");
+    }
+    if rules.last_man_standing && votes.iter().any(|votes| *votes > 1) {
+        rules.last_man_standing = false;
+        warn("last_man_standing", "no effect: a node has more than one vote");
+    }
+    if rules.last_man_standing && !waits {
+        let what = "nodes that were left out can become quorate beside the others: write \
+                    wait_for_all: 1";
+        warn("last_man_standing", what);
+    }
+    rules
+}
+
+/// Parses `auto_tie_breaker_node`. As in Corosync, a list ends with the first character that is
+/// neither a digit nor a blank.
+fn tie_breaker(text: &str) -> Option<String> {
+    if matches!(text, "lowest" | "highest") {
+        return Some(text.to_owned());
+    }
+    let list = text.split(|c: char| !c.is_ascii_digit() && !c.is_whitespace()).next()?;
+    let ids = list.split_whitespace().map_while(|id| id.parse::<u32>().ok().filter(|id| *id > 0));
+    let ids: Vec<String> = ids.map(|id| id.to_string()).collect();
+    (!ids.is_empty()).then(|| ids.join(" "))
 }
 
 /// Converts the quorum device. Like Corosync, ignores a device without a model.
-fn device(it: &mut Translation<'_>, quorum: Option<Handle>, rules: &Rules) {
+fn device(it: &mut Translation<'_>, quorum: Option<Handle>, rules: &Rules, nodes: usize) {
     let Some(device) = it.sections(quorum, "device").first().copied() else { return };
-    if it.text(Some(device), "model").is_none() {
+    if it.text(Some(device), "model").is_none() || it.text(quorum, "provider").is_none() {
         return;
     }
     it.check_keys(Some(device), &[&DEVICE]);
     for (key, on) in [
         ("two_node", rules.two_node),
-        ("auto_tie_breaker", rules.auto_tie_breaker),
+        ("auto_tie_breaker", rules.tie_breaker.is_some()),
         ("last_man_standing", rules.last_man_standing),
         ("allow_downscale", rules.allow_downscale),
     ] {
@@ -93,7 +162,7 @@ fn device(it: &mut Translation<'_>, quorum: Option<Handle>, rules: &Rules) {
         }
     }
     let has_votes = it.text(Some(device), "votes").is_some();
-    if !has_votes && it.text(quorum, "expected_votes").is_some() {
+    if !has_votes && it.positive(quorum, "expected_votes").is_some() {
         let what = "the device has no votes, which it needs beside expected_votes: add votes, or \
                     remove expected_votes";
         it.error(Some(device), None, what);
@@ -101,15 +170,18 @@ fn device(it: &mut Translation<'_>, quorum: Option<Handle>, rules: &Rules) {
     let element = it.create(it.cluster, "quorum", quorum);
     let copy = it.create(element, "device", Some(device));
     it.copy_all(device, copy);
+    if !has_votes && nodes == 1 {
+        it.put(copy, "votes", "0", None);
+    }
     if it.text(Some(device), "timeout").is_none() {
         it.put(copy, "timeout", DEVICE_TIMEOUT, None);
     }
 }
 
 /// Whether a provider is configured, so that Corosync counts votes.
-fn provider(it: &mut Translation<'_>, quorum: Option<Handle>, is_pair: bool) -> bool {
+fn provider(it: &mut Translation<'_>, quorum: Option<Handle>, votes: &[u64]) -> bool {
     let Some((name, _)) = it.text(quorum, "provider") else {
-        if !is_pair && it.sections(it.section("nodelist"), "node").len() > 1 {
+        if votes != [1, 1] && votes.len() > 1 {
             let what = format!(
                 "there is no provider: votes are counted anyway, so a minority of the nodes has no \
                  quorum; write provider: {PROVIDER}"
@@ -123,19 +195,4 @@ fn provider(it: &mut Translation<'_>, quorum: Option<Handle>, is_pair: bool) -> 
         it.error(quorum, Some("provider"), what);
     }
     true
-}
-
-/// Converts `wait_for_all`. The default is the value of `two_node`. Options that lower the expected
-/// votes are only safe with `wait_for_all`, so they always turn it on.
-fn wait_for_all(it: &mut Translation<'_>, quorum: Option<Handle>, rules: &Rules, two_node: bool) {
-    let lowers = rules.last_man_standing || rules.allow_downscale;
-    if lowers && rules.wait_for_all != Some(true) {
-        let what = "last_man_standing and allow_downscale turn wait_for_all on: otherwise nodes \
-                    that were left out could have quorum beside the others. Write wait_for_all: 1";
-        it.warning(quorum, None, what);
-    }
-    if lowers || rules.wait_for_all.unwrap_or(two_node) {
-        let position = it.position(quorum, "wait_for_all").or(it.position(quorum, "two_node"));
-        it.put(it.cman, "wait_for_all", "1", position);
-    }
 }

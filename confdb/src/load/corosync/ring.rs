@@ -3,8 +3,7 @@
 //! Corosync removes a node that is silent for longer than `token` + `consensus`. So `pause_grace`
 //! is the sum of both, and a host can be paused as long as with Corosync.
 
-use core::net::IpAddr;
-
+use super::details::IpVersion;
 use super::keys::{INTERFACE, MEASURED, TOTEM};
 use super::nodes::ADDRESSES;
 use super::translation::Translation;
@@ -16,9 +15,9 @@ use crate::tree::Handle;
 const TOKEN: u32 = 3000;
 /// Default of `token_coefficient`, milliseconds. Each node beyond the second adds it to `token`.
 const TOKEN_COEFFICIENT: u32 = 650;
-/// Maximum pause grace, milliseconds. Message delivery stops during that time, and Proxmox VE
-/// resets a host after 60 seconds without a write.
-const MAX_GRACE: u32 = 10_000;
+/// Maximum pause grace of a file that sets no timeout, milliseconds. Message delivery stops during
+/// that time, and Proxmox VE resets a host after 60 seconds without a write.
+pub(super) const MAX_DEFAULT_GRACE: u32 = 10_000;
 /// Default of `keyfile`.
 const KEYFILE: &str = "/etc/corosync/authkey";
 /// Default of `mcastport` of link 0. With knet each further link has the next port.
@@ -27,7 +26,8 @@ pub(super) const PORT: u16 = 5405;
 pub(super) fn translate(it: &mut Translation<'_>) {
     let totem = it.section("totem");
     it.check_keys(totem, &[&TOTEM, &MEASURED]);
-    if let Some((version, _)) = it.text(totem, "version").filter(|(version, _)| version != "2") {
+    let version = it.text(totem, "version").map(|(version, _)| version);
+    if let Some(version) = version.filter(|version| version.parse() != Ok(2_u32)) {
         let what = format!("{} is not the version of this format: write 2", quoted(&version));
         it.error(totem, Some("version"), what);
     }
@@ -36,6 +36,7 @@ pub(super) fn translate(it: &mut Translation<'_>) {
     let is_knet = transport(it, totem);
     interfaces(it, totem, is_knet);
     selection(it, totem, is_knet);
+    dscp(it, totem);
     key(it, totem, is_knet);
 }
 
@@ -54,17 +55,21 @@ fn measured(it: &mut Translation<'_>, totem: Option<Handle>) {
 }
 
 fn times(it: &mut Translation<'_>, totem: Option<Handle>) {
-    let nodelist = it.section("nodelist");
-    let nodes = u32::try_from(it.sections(nodelist, "node").len()).unwrap_or(u32::MAX);
-    let token = it.number(totem, "token", MIN_TOKEN_TIMEOUT..=MAX_TIMEOUT).unwrap_or(TOKEN);
-    let each = it.number(totem, "token_coefficient", 0..=MAX_TIMEOUT);
+    // Corosync counts the nodes of link 0, so there is no coefficient without that link.
+    let nodes = it.sections(it.section("nodelist"), "node");
+    let nodes = nodes.iter().filter(|node| it.text(Some(**node), "ring0_addr").is_some()).count();
+    let nodes = u32::try_from(nodes).unwrap_or(u32::MAX);
+    let (token, consensus) = (it.positive(totem, "token"), it.positive(totem, "consensus"));
+    let each = it.number(totem, "token_coefficient", 0..=u32::MAX);
+    let is_default = token.is_none() && consensus.is_none() && each.is_none();
     let more = each.unwrap_or(TOKEN_COEFFICIENT).saturating_mul(nodes.saturating_sub(2));
-    let token = token.saturating_add(more).min(MAX_TIMEOUT);
-    let consensus = it.number(totem, "consensus", 1..=MAX_TIMEOUT);
-    let consensus = consensus.unwrap_or(token.saturating_add(token / 5));
+    let token = token.unwrap_or(TOKEN).saturating_add(more).clamp(MIN_TOKEN_TIMEOUT, MAX_TIMEOUT);
+    let consensus = consensus.unwrap_or(token + token / 5);
     let position = it.position(totem, "token");
     it.put(it.totem, "token", token.to_string(), position);
-    let grace = token.saturating_add(consensus).min(MAX_GRACE);
+    it.put(it.cman, "corosync_consensus", consensus.to_string(), None);
+    let max = if is_default { MAX_DEFAULT_GRACE } else { MAX_TIMEOUT };
+    let grace = token.saturating_add(consensus).min(max);
     if grace > token {
         let position = it.position(totem, "consensus").or(position);
         it.put(it.cman, "pause_grace", format!("{grace}ms"), position);
@@ -89,10 +94,9 @@ fn transport(it: &mut Translation<'_>, totem: Option<Handle>) -> bool {
     is_knet
 }
 
-/// The link number of a section `interface`.
+/// The link number of a section `interface`. Corosync 3 ignores `ringnumber`.
 pub(super) fn link_number(it: &mut Translation<'_>, interface: Handle) -> Option<u32> {
-    let object = Some(interface);
-    let key = if it.text(object, "linknumber").is_some() { "linknumber" } else { "ringnumber" };
+    let (object, key) = (Some(interface), "linknumber");
     if it.text(object, key).is_some() { it.number(object, key, 0..=7) } else { Some(0) }
 }
 
@@ -100,6 +104,12 @@ fn interfaces(it: &mut Translation<'_>, totem: Option<Handle>, is_knet: bool) {
     for interface in it.sections(totem, "interface") {
         let object = Some(interface);
         it.check_keys(object, &[&INTERFACE]);
+        if it.text(object, "ringnumber").is_some_and(|(number, _)| number != "0")
+            && it.text(object, "linknumber").is_none()
+        {
+            let what = "no effect, so this section applies to link 0: write linknumber";
+            it.warning(object, Some("ringnumber"), what);
+        }
         if it.text(object, "knet_transport").is_some_and(|(word, _)| word != "udp") {
             let what = "no effect: packets are always sent over UDP";
             it.warning(object, Some("knet_transport"), what);
@@ -107,42 +117,66 @@ fn interfaces(it: &mut Translation<'_>, totem: Option<Handle>, is_knet: bool) {
         if link_number(it, interface) != Some(0) {
             continue;
         }
-        it.copy(object, "mcastport", it.cman, "port");
         if is_knet || it.text(totem, "transport").is_some_and(|(word, _)| word == "udpu") {
             continue;
         }
-        if it.is_on(object, "broadcast") == Some(true) {
+        if it.is(object, "broadcast", "yes") {
             let position = it.position(object, "broadcast");
             it.put(it.cman, "transport", "udpb", position);
             continue;
         }
         let group = it.create(it.cman, "multicast", object);
         it.copy(object, "mcastaddr", group, "addr");
-        it.copy(object, "ttl", group, "ttl");
+        if let Some(ttl) = it.number(object, "ttl", 0..=255) {
+            it.put(group, "ttl", ttl.to_string(), it.position(object, "ttl"));
+        }
     }
 }
 
-/// Warns of `link_mode` and `ip_version`, which have no effect, if they have one on a Corosync with
-/// these nodes.
+/// Converts `ip_version`, and warns of a `link_mode` that has an effect on Corosync.
 fn selection(it: &mut Translation<'_>, totem: Option<Handle>, is_knet: bool) {
     let nodes = it.sections(it.section("nodelist"), "node");
-    let written = |key: &&str| nodes.iter().filter_map(|node| it.text(Some(*node), key)).collect();
-    let links: Vec<Vec<_>> =
-        ADDRESSES.iter().map(written).filter(|it: &Vec<_>| !it.is_empty()).collect();
-    let is_name = |(address, _): &(String, _)| address.parse::<IpAddr>().is_err();
-    let has_names = links.iter().flatten().any(is_name);
+    let is_used = |key: &&&str| nodes.iter().any(|node| it.text(Some(*node), key).is_some());
+    let links = ADDRESSES.iter().filter(is_used).count();
     let mode = it.text(totem, "link_mode").filter(|(mode, _)| mode != "passive");
-    if let Some((mode, _)) = mode.filter(|_| is_knet && links.len() > 1) {
+    if let Some((mode, _)) = mode.filter(|_| is_knet && links > 1) {
         let what = format!(
             "{} has no effect: messages use one link at a time, as with passive",
             quoted(&mode)
         );
         it.warning(totem, Some("link_mode"), what);
     }
-    if has_names && it.text(totem, "ip_version").is_some() {
-        let what = "no effect: a node uses the first address of its name. If a name has IPv4 and \
-                    IPv6 addresses, write the address itself in nodelist";
-        it.warning(totem, Some("ip_version"), what);
+    let default = if it.is(totem, "transport", "udp") { "ipv4" } else { "ipv6-4" };
+    let (version, position) = it.text(totem, "ip_version").unwrap_or((default.to_owned(), None));
+    if IpVersion::parse(&version).is_none() {
+        let what = format!("{} is none of ipv4, ipv6, ipv4-6 and ipv6-4", quoted(&version));
+        it.error(totem, Some("ip_version"), what);
+    }
+    it.put(it.cman, "ip_version", version, position);
+}
+
+/// Converts `ip_dscp`: a number, or the name of a code point (RFC 2474, 2597 and 3246).
+fn dscp(it: &mut Translation<'_>, totem: Option<Handle>) {
+    let Some((text, position)) = it.text(totem, "ip_dscp") else { return };
+    let lower = text.to_ascii_lowercase();
+    let value = match lower.as_bytes() {
+        b"ef" => Some(46),
+        [b'c', b's', class @ b'0'..=b'7'] => Some((class - b'0') << 3),
+        [b'a', b'f', class @ b'1'..=b'4', drop @ b'1'..=b'3'] => {
+            Some((class - b'0') << 3 | (drop - b'0') << 1)
+        }
+        _ => match lower.strip_prefix("0x") {
+            Some(digits) => u8::from_str_radix(digits, 16).ok(),
+            None => lower.parse().ok(),
+        },
+    };
+    match value.filter(|value| *value < 64) {
+        Some(value) => it.put(it.cman, "dscp", value.to_string(), position),
+        None => {
+            let names = "cs0 to cs7, af11 to af43, or ef";
+            let what = format!("{} is neither a number from 0 to 63 nor {names}", quoted(&text));
+            it.error(totem, Some("ip_dscp"), what);
+        }
     }
 }
 
@@ -166,10 +200,15 @@ fn key(it: &mut Translation<'_>, totem: Option<Handle>, is_knet: bool) {
         }
         return;
     }
-    let asked = ["crypto_cipher", "secauth", "crypto_hash"];
-    if let Some(asked) = asked.into_iter().find(|key| is_knet && it.text(totem, key).is_some()) {
-        let what = "packets are encrypted anyway, with a key that is derived from the cluster name \
-                    and is not secret: set crypto_cipher and crypto_hash to have a key file";
-        it.warning(totem, Some(asked), what);
+    if is_knet {
+        let keys = ["crypto_cipher", "secauth", "crypto_hash"];
+        let key = keys.into_iter().find(|key| it.text(totem, key).is_some());
+        let later = "; Corosync after 3.1.10 uses the key file without them";
+        let what = format!(
+            "packets are encrypted anyway, with a key that is derived from the cluster name and is \
+             not secret: set crypto_cipher and crypto_hash to have a key file{}",
+            if key.is_none() { later } else { "" }
+        );
+        it.warning(totem, key, what);
     }
 }

@@ -8,7 +8,6 @@ use super::*;
 use crate::cluster::ring::{Key, Transport};
 use crate::cluster::voting::TieBreaker;
 use crate::load::configuration;
-use crate::replica::Digest;
 use crate::{Cluster, Configuration};
 
 const PCS_TWO: &str = include_str!("../testdata/corosync/pcs-two.conf");
@@ -76,7 +75,7 @@ fn pcs_writes_three_nodes_with_two_links() {
     assert_eq!(warnings, [""; 0]);
     assert_eq!(nodes(&cluster)[2], "node3 3 1 192.168.10.13 192.168.11.13");
     assert_eq!(cluster.ring.timers.token, Duration::from_millis(5650));
-    assert_eq!(cluster.ring.timers.grace, Duration::from_secs(10), "at most");
+    assert_eq!(cluster.ring.timers.grace, Duration::from_millis(12_430), "token and consensus");
     assert!(cluster.voting.rules.wait_for_all && !cluster.voting.two_node);
     let ports: Vec<u16> = cluster.links.iter().map(|link| link.port).collect();
     assert_eq!(ports, [5406], "as with knet");
@@ -128,7 +127,10 @@ fn old_settings_cause_one_warning() {
     assert_eq!(cluster.name, "a-name-of-more-than-fifteen-bytes");
     assert_eq!((cluster.config_version, cluster.ring.port), (1_734_567_890, 5409));
     let timers = &cluster.ring.timers;
-    assert_eq!((timers.token, timers.grace), (Duration::from_millis(11_950), Duration::ZERO));
+    assert_eq!(
+        (timers.token, timers.grace),
+        (Duration::from_millis(11_950), Duration::from_millis(26_290))
+    );
 }
 
 #[test]
@@ -143,8 +145,7 @@ fn settings_of_libknet_are_reported_if_they_would_have_an_effect() {
     let one_link = active.replace("ring1_addr", "#ring1_addr");
     assert_eq!(about(&one_link), [""; 0]);
     let named = with(PVECM, "ring0_addr: 10.10.0.3", "ring0_addr: pve3");
-    assert_eq!(about(&named), ["totem.ip_version"]);
-    assert_eq!(about(&with(&named, "ip_version: ipv4-6", "")), [""; 0]);
+    assert_eq!(about(&named), [""; 0]);
 }
 
 #[test]
@@ -161,6 +162,7 @@ fn the_file_may_have_been_edited_anywhere() {
         PCS_TWO.replace(": ", ":\u{a0}").into_bytes(),
         PCS_TWO.replace(": ", "\t:").replace(" {", "{").into_bytes(),
         PCS_TWO.replace(" {", "\n{").into_bytes(),
+        PCS_TWO.replace(" {", ": {").into_bytes(),
         PCS_TWO.trim_end().as_bytes().to_vec(),
         latin1,
         mixed,
@@ -216,7 +218,7 @@ fn errors_name_line_cause_and_remedy() {
     let cases = [
         (
             ("token: 5000", "token: 5 s"),
-            "5: totem.token: \"5 s\" is not a number from 30 to 86400000",
+            "5: totem.token: \"5 s\" is not a number from 0 to 4294967295",
         ),
         (
             ("transport: knet", "transport: rdma"),
@@ -258,14 +260,14 @@ fn errors_name_line_cause_and_remedy() {
         assert_eq!(found, [format!("corosync.conf:{expected}")], "{new}");
     }
     let none = refusal("totem {\nversion: 2\n}\n");
-    assert!(none[0].contains("there are no nodes: add nodelist { node { ... } }"), "{none:?}");
+    assert!(none[1].contains("there are no nodes: add nodelist { node { ... } }"), "{none:?}");
 }
 
 #[test]
 fn a_comment_after_a_value_is_reported() {
     let problems = refusal(&with(PCS_THREE, "token: 5000", "token: 5000 # ms"));
     let expected = [
-        "totem.token: \"5000 # ms\" is not a number from 30 to 86400000",
+        "totem.token: \"5000 # ms\" is not a number from 0 to 4294967295",
         "warning: \"# ms\" is part of the value: comments need a line of their own",
     ];
     assert_eq!(problems, expected.map(|line| format!("corosync.conf:5: {line}")));
@@ -276,6 +278,8 @@ fn links_keep_their_priorities() {
     assert_eq!(read(PCS_THREE).0.ring.link_priorities, [1, 10]);
     let text = with(PCS_THREE, "knet_link_priority: 10", "");
     assert_eq!(read(&text).0.ring.link_priorities, [0; 0]);
+    let text = with(PCS_THREE, "knet_link_priority: 10", "knet_link_priority: 0");
+    assert_eq!(read(&text).0.ring.link_priorities, [1, 1], "0 is the default");
 }
 
 #[test]
@@ -284,18 +288,21 @@ fn votes_are_counted_as_documented() {
         let (cluster, warnings) = read(&with(PCS_THREE, "wait_for_all: 1", lines));
         (cluster.voting, warnings.len())
     };
-    let (voting, warnings) = rules("auto_tie_breaker: 1\nauto_tie_breaker_node: 1 3 2");
+    let (voting, warnings) =
+        rules("wait_for_all: 1\nauto_tie_breaker: 1\nauto_tie_breaker_node: 1 3 2");
     let TieBreaker::List(list) = voting.rules.tie_breaker.expect("it is on") else {
         panic!("ids were given")
     };
     assert_eq!((list.len(), warnings), (3, 0));
-    let (voting, _) = rules("auto_tie_breaker: 1");
+    let (voting, _) = rules("wait_for_all: 1\nauto_tie_breaker: 1");
     assert_eq!(voting.rules.tie_breaker, Some(TieBreaker::Lowest));
+    let (voting, warnings) = rules("auto_tie_breaker: 1");
+    assert_eq!((voting.rules.tie_breaker, warnings), (None, 1), "an odd number of votes");
     let (voting, warnings) = rules("last_man_standing: 1\nlast_man_standing_window: 20000");
     assert_eq!(voting.rules.last_man_standing, Some(Duration::from_secs(20)));
-    assert_eq!((voting.rules.wait_for_all, warnings), (true, 1));
+    assert_eq!((voting.rules.wait_for_all, warnings), (false, 1));
     let (voting, warnings) = rules("two_node: 1");
-    assert_eq!((voting.two_node, voting.rules.wait_for_all, warnings), (false, false, 1));
+    assert_eq!((voting.two_node, voting.rules.wait_for_all, warnings), (true, true, 1));
     let (voting, _) = rules("device {\nmodel: net\nnet {\nhost: q\n}\n}");
     assert_eq!((voting.device_votes, voting.expected_votes), (Some(2), 5));
     assert_eq!(voting.device_timeout, Some(Duration::from_secs(10)));
@@ -320,6 +327,7 @@ fn links_need_not_begin_with_0() {
     let text = PCS_THREE.replace("ring0_addr", "#");
     let (cluster, _) = read(&text);
     assert_eq!(nodes(&cluster)[1], "node2 2 1 192.168.11.12");
+    assert_eq!((cluster.ring.port, details(&text).link_numbers), (5406, vec![1]));
     let text = with(PCS_THREE, "ring1_addr: 192.168.11.12", "ring2_addr: 192.168.12.12");
     let (_, warnings) = read(&text);
     let what = "this link is not used: the node has no ring1_addr, add it";
@@ -327,6 +335,98 @@ fn links_need_not_begin_with_0() {
         warnings,
         [format!("corosync.conf:26: warning: nodelist.node[2].ring2_addr: {what}")]
     );
+}
+
+fn details(text: &str) -> Details {
+    let read = configuration("corosync.conf", text.as_bytes()).expect("it is valid");
+    Details::of(&read.tree, &read.cluster).expect("it is a corosync.conf")
+}
+
+/// The file of two nodes with more lines in `totem`.
+fn with_totem(lines: &str) -> String {
+    with(PCS_TWO, "version: 2", &format!("version: 2\n{lines}"))
+}
+
+#[test]
+fn timeouts_of_the_file_give_the_full_tolerance_for_pauses() {
+    let times = |lines: &str| {
+        let timers = read(&with_totem(lines)).0.ring.timers;
+        (timers.token.as_millis(), timers.grace.as_millis())
+    };
+    assert_eq!(times("token: 30000\nconsensus: 36000"), (30_000, 66_000));
+    assert_eq!(times("token: 200000"), (200_000, 440_000));
+    assert_eq!(times("consensus: 20000"), (3000, 23_000));
+    assert_eq!(times("token: 5000\nconsensus: 0"), (5000, 11_000), "0 is the default");
+    assert_eq!(times("token: 0"), (3000, 6600));
+}
+
+#[test]
+fn code_points_have_names_and_numbers() {
+    for (text, dscp) in [("ef", 46), ("cs5", 40), ("AF41", 34), ("af13", 14), ("63", 63)] {
+        let text = with_totem(&format!("ip_dscp: {text}"));
+        assert_eq!((details(&text).dscp, read(&text).1), (dscp, Vec::new()));
+    }
+    assert!(refusal(&with_totem("ip_dscp: 64"))[0].contains("neither a number from 0 to 63"));
+}
+
+#[test]
+fn options_that_corosync_runs_together_are_accepted() {
+    let pair = |lines: &str| read(&with(PCS_TWO, "two_node: 1", &format!("two_node: 1\n{lines}")));
+    let (cluster, warnings) = pair("last_man_standing: 1");
+    assert!(cluster.voting.two_node && cluster.voting.rules.last_man_standing.is_some());
+    assert_eq!(warnings, [""; 0]);
+    assert_eq!(pair("expected_votes: 1").0.voting.expected_votes, 1);
+    let (cluster, _) = pair("auto_tie_breaker: 1");
+    assert!(!cluster.voting.two_node && cluster.voting.rules.wait_for_all);
+    assert!(pair("expected_votes_tracking: 1").1[0].contains("no effect"));
+    let heavy = with(PCS_THREE, "nodeid: 3", "nodeid: 3\nquorum_votes: 300");
+    let (cluster, warnings) = read(&with(&heavy, "wait_for_all", "last_man_standing"));
+    assert_eq!(
+        (cluster.voting.expected_votes, cluster.voting.rules.last_man_standing),
+        (302, None)
+    );
+    assert!(warnings[0].contains("a node has more than one vote"), "{warnings:?}");
+}
+
+#[test]
+fn a_file_without_crypto_keys_causes_a_warning() {
+    let (_, warnings) = read(&PCS_TWO.replace("crypto_", "#"));
+    assert!(warnings[0].contains("Corosync after 3.1.10 uses the key file"), "{warnings:?}");
+}
+
+#[test]
+fn files_may_differ_in_bindnetaddr() {
+    let of =
+        |line: &str| common_digest(with_totem(&format!("interface {{\n{line}\n}}")).as_bytes());
+    assert_eq!(of("bindnetaddr: 10.0.0.1"), of("bindnetaddr: 10.0.0.2"));
+    assert_ne!(of("mcastport: 5405"), of("mcastport: 5407"));
+}
+
+#[test]
+fn differences_apply_by_the_file() {
+    let names = |text: &str| {
+        let read = configuration("corosync.conf", text.as_bytes()).expect("it is valid");
+        let specific = differences::applying(&read).into_iter().filter(|it| !it.is_general());
+        specific.map(|it| it.name).collect::<Vec<_>>()
+    };
+    assert_eq!(names(PCS_THREE), [""; 0]);
+    assert_eq!(names(&with(PCS_TWO, "two_node", "auto_tie_breaker")), ["tie-is-only-kept"]);
+    let five = with(ANSIBLE, "token: 10000", "").replace("consensus", "#");
+    assert!(names(&five).contains(&"default-pause") && !names(ANSIBLE).contains(&"default-pause"));
+}
+
+#[test]
+fn the_manual_has_the_table_of_differences() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/corosync-conf.md");
+    let page = std::fs::read_to_string(path).expect("the manual is beside the crate");
+    let table = differences::markdown();
+    let start = page.find(table.lines().next().expect("it has a head")).expect("the page has it");
+    let end = page[start..].find("\n\n").map_or(page.len(), |end| start + end + 1);
+    if std::env::var_os("REGENERATE").is_some() {
+        let page = format!("{}{table}{}", &page[..start], &page[end..]);
+        return std::fs::write(path, page).expect("the manual is writable");
+    }
+    assert_eq!(&page[start..end], table, "run tests/regenerate");
 }
 
 #[test]

@@ -10,9 +10,6 @@ use crate::tree::{Handle, Key, Position, Tree};
 use crate::value::Value;
 use crate::{boolean, spelling};
 
-/// Maximum of `config_version`. Corosync accepts 64 bits, `clusterd` 32.
-const MAX_VERSION: u32 = u32::MAX;
-
 /// A value and its position in the file.
 pub(super) type Written = (String, Option<Position>);
 
@@ -53,7 +50,13 @@ impl<'w> Translation<'w> {
             Some((name, position)) => self.put(self.cluster, "name", name, position),
             None => self.put(self.cluster, "name", NAMELESS, None),
         }
-        let version = self.number(totem, "config_version", 0..=MAX_VERSION).unwrap_or_default();
+        // Versions have 32 bits. Larger numbers count as equal, so their revisions order them.
+        let is_large = |(text, _): Written| text.parse::<u64>().is_ok_and(|it| it >> 32 > 0);
+        let version = if self.text(totem, "config_version").is_some_and(is_large) {
+            u32::MAX
+        } else {
+            self.number(totem, "config_version", 0..=u32::MAX).unwrap_or_default()
+        };
         let position = self.position(totem, "config_version");
         self.put(self.cluster, "config_version", version.to_string(), position);
         self.system();
@@ -132,11 +135,21 @@ impl<'w> Translation<'w> {
         let (text, _) = self.text(section, key)?;
         let number = text.parse().ok().filter(|number| range.contains(number));
         if number.is_none() {
-            let (least, most) = range.into_inner();
-            let what = format!("{} is not a number from {least} to {most}", quoted(&text));
+            let (min, max) = range.into_inner();
+            let what = format!("{} is not a number from {min} to {max}", quoted(&text));
             self.error(section, Some(key), what);
         }
         number
+    }
+
+    /// Parses a number that has its default if it is 0.
+    pub(super) fn positive(&mut self, section: Option<Handle>, key: &str) -> Option<u32> {
+        self.number(section, key, 0..=u32::MAX).filter(|number| *number > 0)
+    }
+
+    /// Whether a key has exactly this value.
+    pub(super) fn is(&self, section: Option<Handle>, key: &str, value: &str) -> bool {
+        self.text(section, key).is_some_and(|(text, _)| text == value)
     }
 
     /// Parses a boolean. Like Corosync, accepts any positive number as true.

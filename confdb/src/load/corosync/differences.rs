@@ -1,0 +1,266 @@
+//! The intended differences between `clusterd` and Corosync. Each of them is safer for the user.
+//!
+//! The differential test accepts no other difference. The table in `docs/corosync-conf.md` is
+//! generated from [`ALL`], and `cluster adopt --check` prints [`applying`].
+
+use core::fmt;
+
+use super::Details;
+use super::ring::MAX_DEFAULT_GRACE;
+use crate::Configuration;
+use crate::cluster::ring::Key;
+use crate::tree::Handle;
+
+/// A behaviour that differs from Corosync on purpose.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Difference {
+    /// Identifier in lower case, with hyphens.
+    pub name: &'static str,
+    /// The setting or event that it concerns.
+    pub subject: &'static str,
+    /// Behaviour of Corosync.
+    pub corosync: &'static str,
+    /// Behaviour of `clusterd`.
+    pub clusterd: &'static str,
+    /// Why this is safer.
+    pub reason: &'static str,
+    scope: Scope,
+}
+
+/// The clusters that a difference concerns.
+#[derive(Clone, Copy, Debug)]
+enum Scope {
+    /// All clusters.
+    All,
+    /// Clusters whose file meets this condition.
+    Files(fn(&Configuration) -> bool),
+    /// Files that are refused with an error.
+    Refused,
+}
+
+/// All intended differences.
+pub const ALL: &[Difference] = &[
+    Difference {
+        name: "no-provider",
+        subject: "no `quorum.provider`",
+        corosync: "every partition is quorate",
+        clusterd: "votes are counted; each of two nodes may continue alone",
+        reason: "a minority does not run resources beside the majority",
+        scope: Scope::Files(|it| written(it, &["quorum"], "provider").is_none()),
+    },
+    Difference {
+        name: "default-pause",
+        subject: "none of `token`, `token_coefficient` and `consensus`, with five or more nodes",
+        corosync: "a silent node stays a member for `token` + `consensus`",
+        clusterd: "for 10 s, or for `token` if that is longer",
+        reason: "a crash blocks writes for less time than a watchdog allows",
+        scope: Scope::Files(has_shorter_pause),
+    },
+    Difference {
+        name: "tie-is-only-kept",
+        subject: "`auto_tie_breaker`",
+        corosync: "half of the votes may also become quorate when nodes join, or form a new ring",
+        clusterd: "half of the votes only stay quorate",
+        reason: "with Corosync, both halves can be quorate",
+        scope: Scope::Files(|it| it.cluster.voting.rules.tie_breaker.is_some()),
+    },
+    Difference {
+        name: "last-man-votes",
+        subject: "`last_man_standing`, and a node with several votes",
+        corosync: "the option ends when that node has joined",
+        clusterd: "the option is off from the start",
+        reason: "all nodes count by the same rule",
+        scope: Scope::Files(|it| {
+            is_on(it, "last_man_standing") && it.cluster.voting.rules.last_man_standing.is_none()
+        }),
+    },
+    Difference {
+        name: "device-votes-expected",
+        subject: "a quorum device with `votes`, without `expected_votes`",
+        corosync: "expects these votes only as more nodes join",
+        clusterd: "expects them from the start",
+        reason: "the quorum does not depend on the order of the starts",
+        scope: Scope::Files(|it| {
+            let voting = &it.cluster.voting;
+            let has_votes = written(it, &["quorum", "device"], "votes").is_some();
+            has_votes && voting.device_votes.is_some() && voting.expected_votes_configured.is_none()
+        }),
+    },
+    Difference {
+        name: "expected-votes-tracking",
+        subject: "`expected_votes_tracking`, `allow_downscale`",
+        corosync: "each node expects the highest number that it has stored, instead of the file's",
+        clusterd: "all members expect the votes of the file that they share",
+        reason: "a stored number cannot keep the remaining nodes from a quorum, or lower it",
+        scope: Scope::Files(|it| {
+            is_on(it, "expected_votes_tracking") || is_on(it, "allow_downscale")
+        }),
+    },
+    Difference {
+        name: "large-quorum",
+        subject: "510 or more expected votes",
+        corosync: "keeps only 8 bits of the quorum",
+        clusterd: "needs more than half of the votes",
+        reason: "a minority is not quorate",
+        scope: Scope::Files(|it| {
+            let votes = it.cluster.nodes.iter().map(|node| node.votes);
+            votes.max().max(Some(it.cluster.voting.expected_votes)) >= Some(510)
+        }),
+    },
+    Difference {
+        name: "always-encrypted",
+        subject: "encryption is off",
+        corosync: "sends plain packets (after 3.1.10, no `crypto_cipher` means the key file)",
+        clusterd: "encrypts with a key that is derived from `cluster_name`, and is no secret",
+        reason: "damaged packets and those of other clusters are dropped",
+        scope: Scope::Files(|it| matches!(it.cluster.ring.key, Key::Name(_))),
+    },
+    Difference {
+        name: "secauth-yes",
+        subject: "`secauth: yes`, or `on` in capitals",
+        corosync: "ignores the key, and sends plain packets",
+        clusterd: "uses the key file",
+        reason: "the file asks for encryption",
+        scope: Scope::Files(|it| {
+            let is_secret = !matches!(it.cluster.ring.key, Key::Name(_));
+            let word = written(it, &["totem"], "secauth").filter(|word| word != "on");
+            let is_on = |word: String| ["on", "yes"].contains(&word.to_ascii_lowercase().as_str());
+            is_secret && word.is_some_and(is_on)
+        }),
+    },
+    Difference {
+        name: "measured-tuning",
+        subject: "`join`, `hold`, `max_messages`, `netmtu`, `link_mode`, `knet_transport` and others",
+        corosync: "uses the values",
+        clusterd: "measures the network, and uses one link at a time over UDP",
+        reason: "values for another network cannot stall the ring",
+        scope: Scope::Files(|it| {
+            let is_set = |key: &&str| written(it, &["totem"], key).is_some();
+            let is_active = written(it, &["totem"], "link_mode").is_some_and(|it| it != "passive");
+            is_active || super::keys::MEASURED.iter().any(is_set)
+        }),
+    },
+    Difference {
+        name: "one-file",
+        subject: "the files of the nodes differ",
+        corosync: "each node uses its own, and one with a lower `config_version` does not start",
+        clusterd: "all members use and store one file, with the highest `config_version`",
+        reason: "members never count by different votes or rules",
+        scope: Scope::All,
+    },
+    Difference {
+        name: "one-count",
+        subject: "partitions without quorum merge",
+        corosync: "each node keeps its own expected votes",
+        clusterd: "all members expect the highest number",
+        reason: "the members agree on whether they are quorate",
+        scope: Scope::All,
+    },
+    Difference {
+        name: "reload-keeps-quorum",
+        subject: "a reload that would cost the quorum, split the cluster, or give nodes different \
+                  keys",
+        corosync: "applies it, and discards votes that were set at runtime",
+        clusterd: "refuses it, or waits for the new node; keeps those votes unless the file \
+                   changes votes",
+        reason: "a mistake in the file stops no resources",
+        scope: Scope::All,
+    },
+    Difference {
+        name: "reload-applies-more",
+        subject: "a reload that changes quorum options, or addresses while another link works",
+        corosync: "ignores the options until a restart, and refuses the addresses",
+        clusterd: "applies both on all members at once",
+        reason: "a node that restarts has the same settings as the others",
+        scope: Scope::All,
+    },
+    Difference {
+        name: "unsupported-section",
+        subject: "`nozzle`, or `resources` with a watchdog",
+        corosync: "runs",
+        clusterd: "refuses the file",
+        reason: "a node does not run without a device that the cluster relies on",
+        scope: Scope::Refused,
+    },
+    Difference {
+        name: "id-from-name",
+        subject: "no `nodeid`, and a host name as `ring0_addr`",
+        corosync: "derives the id from the current address of the name",
+        clusterd: "refuses the file",
+        reason: "an answer of the name server cannot change the id of a node",
+        scope: Scope::Refused,
+    },
+    Difference {
+        name: "unusable-values",
+        subject: "nodes with the same name or address, no vote at all, 2^24 votes of a node, port 1",
+        corosync: "starts",
+        clusterd: "refuses the file",
+        reason: "the error appears before the start, not at the first failure",
+        scope: Scope::Refused,
+    },
+];
+
+/// The differences that concern a cluster with this `corosync.conf`; none for a `cluster.conf`.
+#[must_use]
+pub fn applying(configuration: &Configuration) -> Vec<&'static Difference> {
+    let applies = |difference: &&Difference| match difference.scope {
+        Scope::All => true,
+        Scope::Files(condition) => condition(configuration),
+        Scope::Refused => false,
+    };
+    ALL.iter().filter(|_| configuration.tree.original().is_some()).filter(applies).collect()
+}
+
+/// The table in Markdown.
+#[must_use]
+pub fn markdown() -> String {
+    let row = |Difference { name, subject, corosync, clusterd, reason, .. }: &Difference| {
+        format!("| {name} | {subject} | {corosync} | {clusterd} | {reason} |\n")
+    };
+    let rows: String = ALL.iter().map(row).collect();
+    format!(
+        "| name | case | Corosync | `clusterd` | why it is safer |\n|---|---|---|---|---|\n{rows}"
+    )
+}
+
+impl Difference {
+    /// Whether it concerns every cluster, regardless of its file.
+    #[must_use]
+    pub const fn is_general(&self) -> bool {
+        matches!(self.scope, Scope::All)
+    }
+}
+
+/// One line of plain text with the case and both behaviours.
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { subject, corosync, clusterd, .. } = self;
+        let line = format!("{subject}. Corosync: {corosync}. clusterd: {clusterd}");
+        f.write_str(&line.replace('`', ""))
+    }
+}
+
+/// The value of a key in the file.
+fn written(configuration: &Configuration, sections: &[&str], key: &str) -> Option<String> {
+    let tree = configuration.tree.original()?;
+    let child = |parent, name: &&str| tree.children_named(parent, name).next();
+    let section = sections.iter().try_fold(Handle::ROOT, child)?;
+    Some(tree.key(section, key)?.value.to_string()).filter(|value| !value.is_empty())
+}
+
+/// Whether an option of `quorum` is on in the file.
+fn is_on(configuration: &Configuration, key: &str) -> bool {
+    let value = written(configuration, &["quorum"], key);
+    value.is_some_and(|value| match value.parse::<u8>() {
+        Ok(number) => number > 0,
+        Err(_) => crate::boolean::parse_bool(&value) == Some(true),
+    })
+}
+
+fn has_shorter_pause(Configuration { tree, cluster, .. }: &Configuration) -> bool {
+    let timers = &cluster.ring.timers;
+    let pause = timers.token.max(timers.grace);
+    pause.as_millis() >= MAX_DEFAULT_GRACE.into()
+        && Details::of(tree, cluster).is_some_and(|it| pause < timers.token + it.consensus)
+}
