@@ -34,6 +34,8 @@ pub struct Config {
     derives_expected: bool,
     pub(crate) two_node: bool,
     pub(crate) rules: Rules,
+    /// Only for a `corosync.conf`: the rules of nodes that do not have Corosync's.
+    pub(crate) former_rules: Option<Rules>,
     pub(crate) device_timeout: Duration,
     pub(crate) sync_timeout: Duration,
     pub(crate) no_node_list: bool,
@@ -122,12 +124,38 @@ impl Config {
             derives_expected,
             two_node,
             rules: Rules::default(),
+            former_rules: None,
             device_timeout: DEVICE_TIMEOUT,
             sync_timeout: SYNC_TIMEOUT,
             no_node_list: false,
             #[cfg(feature = "planted")]
             planted: None,
         })
+    }
+
+    /// Counts votes as Corosync does, for a `corosync.conf`. Replaces two-node mode and the rules,
+    /// in any combination. `former` are the rules that release 0.3.0 reads from the same file.
+    /// They apply while a node runs that release.
+    #[must_use]
+    pub fn with_corosync_rules(self, two_node: bool, rules: Rules, former: Rules) -> Self {
+        Self { two_node, rules, former_rules: Some(former), ..self }
+    }
+
+    /// Whether this is the result of [`Config::with_corosync_rules`].
+    #[must_use]
+    pub const fn is_corosync(&self) -> bool {
+        self.former_rules.is_some()
+    }
+
+    /// Whether a node is configured.
+    #[must_use]
+    pub fn has(&self, node: NodeId) -> bool {
+        self.votes.contains_key(&node)
+    }
+
+    /// Digest of the rules, which is the same in all releases.
+    pub(crate) fn rules_digest(&self) -> u64 {
+        self.former_rules.as_ref().unwrap_or(&self.rules).digest()
     }
 
     /// Adds a quorum device with this many votes. They are expected in addition to those of the

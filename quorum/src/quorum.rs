@@ -5,8 +5,10 @@
 //! events for the caller are queued; [`Quorum::poll`] returns them.
 
 mod change;
+mod corosync;
 mod deferred;
 mod device;
+mod last_man;
 mod merge;
 mod verdict;
 pub(crate) mod what_if;
@@ -27,6 +29,7 @@ use crate::rule::{self, Conditions, DecidingRule, Decision, tie};
 use crate::votes::Votes;
 
 pub use self::change::Rivals;
+use self::corosync::Votequorum;
 use self::deferred::Deferred;
 pub use self::verdict::{Difference, Output, Verdict};
 
@@ -92,6 +95,7 @@ pub struct Quorum {
     lost_by_reconfiguration: bool,
     /// Vote settings that apply when waiting nodes have joined.
     deferred: Option<Deferred>,
+    votequorum: Votequorum,
     outputs: VecDeque<Output>,
 }
 
@@ -119,6 +123,7 @@ impl Quorum {
             cancels_wait: false,
             lost_by_reconfiguration: false,
             deferred: None,
+            votequorum: Votequorum::default(),
             outputs: VecDeque::new(),
             config: config.clone(),
         };
@@ -168,8 +173,8 @@ impl Quorum {
     /// Discards vote settings that operators changed at runtime. Call it directly only on a node
     /// that replays missed messages and already uses the configuration that took effect there.
     pub fn discard_runtime_settings(&mut self) {
+        self.mode.two_node = self.configured_two_node();
         let config = &self.config;
-        self.mode.two_node = config.two_node;
         self.mode.wait_for_all = config.rules.wait_for_all;
         self.mode.waiting &= config.rules.wait_for_all;
         self.mode.same_rules = true;
@@ -210,7 +215,7 @@ impl Quorum {
             losses: self.losses,
             floor: self.floor,
             present: self.electorate.count().total,
-            rules_digest: self.config.rules.digest(),
+            rules_digest: self.config.rules_digest(),
             last_quorate: self.last_quorate_digest(),
             vote_table: if quorate { self.electorate.vote_table() } else { BTreeMap::new() },
         }
@@ -235,7 +240,7 @@ impl Quorum {
             self.merge(&all_states, None);
         }
         self.recount(Lowering::Forbidden);
-        self.start_last_man_window(now);
+        self.review_last_man_window(now);
         self.end_wait_for_all();
     }
 
@@ -251,7 +256,7 @@ impl Quorum {
             let own = State { vote_table, two_node, ..self.state() };
             self.merge(states, Some(&own));
             self.recount(Lowering::Forbidden);
-            self.start_last_man_window(now);
+            self.review_last_man_window(now);
         } else {
             self.on_states(now, states);
         }
@@ -275,6 +280,7 @@ impl Quorum {
         self.electorate.set_losses(self.config.me, self.losses);
         self.electorate.depart(&gone.all);
         self.void_witness_votes(&gone.witness_votes);
+        self.review_tie();
         self.recount(Lowering::Forbidden);
         self.start_last_man_window(now);
     }
@@ -295,7 +301,9 @@ impl Quorum {
         let theirs = Votes::sum(left.iter().map(|&node| self.electorate.voter(node).votes));
         self.electorate.depart(&unexpected);
         let remaining = self.electorate.count().total;
-        let others = if removed.is_empty() { before.saturating_sub(theirs) } else { 0 };
+        let min =
+            if self.follows_corosync() { before.min(self.config.expected.to_u64()) } else { 0 };
+        let others = if removed.is_empty() { before.saturating_sub(theirs).max(min) } else { 0 };
         self.electorate.force_expected(Votes::saturated(remaining.max(others)));
         self.floor = self.decide(&self.electorate, Lowering::Allowed).floor;
     }
@@ -311,7 +319,7 @@ impl Quorum {
             Message::State(_) => Ok(()),
             // In CMAN only the node that received the request raises its expected votes, and they
             // drop again when it leaves.
-            Message::SetExpected(votes) => self.apply_request(|it| it.force_expected(*votes)),
+            Message::SetExpected(votes) => self.on_expected(*votes),
             Message::SetVotes { node, votes } => {
                 self.check_known(*node)?;
                 self.apply_request(|electorate| electorate.set_votes(*node, *votes))
@@ -358,7 +366,9 @@ impl Quorum {
         self.check_member()?;
         let mut trial = self.electorate.clone();
         trial.force_expected(votes);
-        self.check_votes(&trial)?;
+        if !self.only_replaces_expected(votes) {
+            self.check_votes(&trial)?;
+        }
         self.outputs.push_back(Output::Multicast(Message::SetExpected(votes)));
         Ok(())
     }
@@ -425,14 +435,7 @@ impl Quorum {
         if self.device.has_timed_out(now) {
             self.lose_device();
         }
-        if self.last_man_deadline.is_some_and(|at| at <= now) {
-            self.last_man_deadline = None;
-            // One member sends for all, because all have the same members and the same window.
-            if self.electorate.members().first() == Some(&self.config.me) {
-                let votes = self.electorate.votes_present();
-                self.outputs.push_back(Output::Multicast(Message::LastManStanding(votes)));
-            }
-        }
+        self.end_last_man_window(now);
     }
 
     /// The next message to send or event to report.
@@ -462,29 +465,6 @@ impl Quorum {
     #[must_use]
     pub fn voter(&self, node: NodeId) -> Voter {
         self.electorate.voter(node)
-    }
-
-    // // -- last man standing
-    // --------------------------------------------------------------------------
-
-    /// Restarts the `last_man_standing` window after a membership change.
-    fn start_last_man_window(&mut self, now: Instant) {
-        let window = self.config.rules.last_man_standing.filter(|_| self.may_lower_expected());
-        self.last_man_deadline = window.map(|window| now + window);
-    }
-
-    /// Whether quorate members expect absent votes, and `last_man_standing` may lower that.
-    fn may_lower_expected(&self) -> bool {
-        let in_force = self.mode.same_rules && self.config.rules.last_man_standing.is_some();
-        let missing = self.electorate.votes_present() < self.electorate.expected().to_u64();
-        in_force && missing && self.verdict.quorate
-    }
-
-    fn on_last_man_standing(&mut self, votes: u64) {
-        if self.may_lower_expected() && self.electorate.votes_present() == votes {
-            self.electorate.force_expected(Votes::saturated(votes));
-            self.recount(Lowering::Allowed);
-        }
     }
 
     // -- counting --------------------------------------------------------------------------------
@@ -528,6 +508,7 @@ impl Quorum {
         let conditions = Conditions {
             two_node: self.mode.two_node,
             has_tie_breaker: self.has_tie_breaker(electorate),
+            rounds_tie_down: self.follows_corosync(),
             waiting: self.mode.waiting,
             floor: match lowering {
                 Lowering::Allowed => 0,
@@ -548,7 +529,11 @@ impl Quorum {
         if planted!(self.config, TieOnBothSides) {
             return self.config.rules.tie_breaker.is_some();
         }
-        let in_force = self.config.rules.tie_breaker.as_ref().filter(|_| self.mode.same_rules);
+        if self.follows_corosync() {
+            return self.keeps_tie(electorate);
+        }
+        let rules = self.config.former_rules.as_ref().unwrap_or(&self.config.rules);
+        let in_force = rules.tie_breaker.as_ref().filter(|_| self.mode.same_rules);
         let last_quorate = self.mode.last_quorate_shared.then_some(&self.mode.last_quorate);
         in_force.is_some_and(|tie_breaker: &TieBreaker| {
             tie::is_on_this_side(
@@ -561,7 +546,8 @@ impl Quorum {
     }
 
     fn recount(&mut self, lowering: Lowering) {
-        self.mode.waiting &= !self.electorate.is_complete();
+        self.raise_expected();
+        self.mode.waiting &= !self.is_complete();
         let count = self.electorate.count();
         let mut decision = self.decide(&self.electorate, lowering);
         let lost = self.verdict.quorate && !decision.is_met_by(count.total);

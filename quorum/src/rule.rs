@@ -55,6 +55,8 @@ pub(crate) struct Conditions {
     pub(crate) two_node: bool,
     /// The tie-breaker node is a member, and ties may be broken.
     pub(crate) has_tie_breaker: bool,
+    /// Half of an odd number of votes is rounded down, so that it is a tie as well.
+    pub(crate) rounds_tie_down: bool,
     /// `wait_for_all` applies, and not all nodes have been present together yet.
     pub(crate) waiting: bool,
     /// The earlier quorum, which losses must not lower; zero if this change may lower it.
@@ -93,7 +95,7 @@ fn without_waiting(count: &Count, conditions: &Conditions) -> Decision {
     }
     let majority = majority(count.highest_expected, count.total);
     let floor = majority.max(conditions.floor);
-    if let Some(needed) = tie_breaker(conditions.has_tie_breaker, count, floor) {
+    if let Some(needed) = tie_breaker(conditions, count, floor) {
         return Decision { needed, floor, why: DecidingRule::TieBreaker };
     }
     let why = if floor > majority { DecidingRule::EarlierMajority } else { DecidingRule::Majority };
@@ -115,8 +117,10 @@ pub(crate) fn two_node(mode: bool, members: usize) -> Option<u64> {
 /// Half of the votes are enough for the side of the tie-breaker node. This does not apply if the
 /// earlier quorum was higher than the one for the present expected votes, because then half of
 /// those is less than half of all votes.
-pub(crate) fn tie_breaker(here: bool, count: &Count, floor: u64) -> Option<u64> {
-    let half = count.total > 0 && count.total.checked_mul(2) == Some(count.highest_expected);
+pub(crate) fn tie_breaker(conditions: &Conditions, count: &Count, floor: u64) -> Option<u64> {
+    let here = conditions.has_tie_breaker
+        && (count.highest_expected.is_multiple_of(2) || conditions.rounds_tie_down);
+    let half = count.total > 0 && count.total == count.highest_expected / 2;
     (here && half && floor == more_than_half(count.highest_expected)).then_some(count.total)
 }
 

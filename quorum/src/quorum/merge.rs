@@ -57,10 +57,12 @@ impl Quorum {
             self.electorate.set_losses(node, state.losses);
         }
         self.mode.wait_for_all = states.values().chain(running).any(|state| state.wait_for_all);
-        match running.or_else(|| leader(states)) {
+        let leader = running.or_else(|| leader(states));
+        match leader {
             Some(leader) => self.adopt_leader(leader, states),
             None => self.start_fresh(states),
         }
+        self.merge_votequorum(leader, states);
         let last_quorate = self.last_quorate_digest();
         let has_votes = |node: NodeId| self.electorate.voter(node).votes > Votes::ZERO;
         let mut voting = states.iter().filter(|&(&node, _)| has_votes(node));
@@ -86,7 +88,7 @@ impl Quorum {
         }
         self.floor = leader.floor;
         self.mode.two_node = leader.two_node;
-        self.mode.same_rules = leader.rules_digest == self.config.rules.digest();
+        self.mode.same_rules = leader.rules_digest == self.config.rules_digest();
         self.mode.waiting = false;
         self.mode.follows_quorate = true;
         self.report_differences(leader, &BTreeMap::new(), states);
@@ -97,7 +99,7 @@ impl Quorum {
         if !planted!(self.config, LocalVoteTableCounts) {
             self.reset_votes(states);
         }
-        let own = self.config.rules.digest();
+        let own = self.config.rules_digest();
         self.floor = states.values().map(|state| state.floor).max().unwrap_or(0).max(self.floor);
         self.mode.follows_quorate = false;
         self.mode.two_node = states.values().all(|state| state.two_node);

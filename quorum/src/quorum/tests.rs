@@ -7,6 +7,7 @@ use super::*;
 use crate::config::Rules;
 
 mod cluster;
+mod corosync;
 mod device;
 mod merge;
 mod reconfigure;

@@ -187,7 +187,7 @@ impl Quorum {
             lowers_expected: self.config.rules.lowers_expected(),
             highest_expected: self.config.expected,
             configured_expected: self.config.expected,
-            rules_digest: self.config.rules.digest(),
+            rules_digest: self.config.rules_digest(),
             ..State::default()
         }
     }

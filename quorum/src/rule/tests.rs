@@ -143,7 +143,8 @@ fn all_rules_together_match_the_naive_definition() {
                         let [two_node, has_tie_breaker, waiting] =
                             [1, 2, 4].map(|bit| bits & bit != 0);
                         let count = Count { members, total, highest_expected };
-                        let conditions = Conditions { two_node, has_tie_breaker, waiting, floor };
+                        let conditions =
+                            Conditions { has_tie_breaker, waiting, ..conditions(two_node, floor) };
                         let found = decide(&count, &conditions).is_met_by(total);
                         let expected = naively_quorate(&count, &conditions);
                         assert_eq!(found, expected, "{count:?} {conditions:?}");

@@ -1,0 +1,140 @@
+//! The rules of Corosync's votequorum, for a configuration from a `corosync.conf`. They apply only
+//! while all nodes support them. Differences from the rules of a `cluster.conf`:
+//!
+//! - The expected votes rise to the votes present. Joining nodes adopt those of a quorate
+//!   partition, and have the votes that they announce.
+//! - `wait_for_all` waits for the expected votes, not for the configured nodes.
+//! - Two-node mode applies to at most two members, however many nodes are configured.
+//! - The tie-breaker node is selected among the last quorate members. Half of an odd number of
+//!   votes is rounded down.
+//! - `allow_downscale` does not go below the expected votes of the file.
+//!
+//! Unlike in Corosync, a tie only keeps a quorum. The other nodes of an even split therefore cannot
+//! become quorate, whatever tie-breaker node they remember. With an odd number they may have a
+//! majority, so `wait_for_all` has to hold them back.
+
+use alloc::collections::BTreeMap;
+
+use totem::{NodeId, NodeSet};
+
+use super::{Lowering, Quorum};
+use crate::electorate::Electorate;
+use crate::error::Refused;
+use crate::message::State;
+use crate::rule::majority;
+use crate::rule::tie::is_on_this_side;
+use crate::votes::Votes;
+
+/// State of these rules.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(super) struct Votequorum {
+    /// A node runs a release without these rules.
+    is_suspended: bool,
+    /// Members and their votes at the last exchange of states. All of them have installed that
+    /// membership, so they select the same tie-breaker node.
+    synced: (NodeSet, u64),
+    /// Votes present and expected votes for which this partition may keep its quorum by a tie.
+    tie: Option<(u64, u64)>,
+}
+
+impl Quorum {
+    /// Sets whether all nodes support these rules. All members must pass the same value before each
+    /// exchange of states.
+    pub const fn set_corosync_rules_supported(&mut self, is_supported: bool) {
+        self.votequorum.is_suspended = !is_supported;
+    }
+
+    /// Whether Corosync's rules are in force.
+    pub(super) const fn follows_corosync(&self) -> bool {
+        self.config.is_corosync() && !self.votequorum.is_suspended
+    }
+
+    /// Whether two-node mode applies by the configuration of this node.
+    pub(super) fn configured_two_node(&self) -> bool {
+        let is_pair = || self.config.votes.values().eq(&[Votes::ONE; 2]);
+        self.config.two_node && (!self.config.is_corosync() || self.follows_corosync() || is_pair())
+    }
+
+    /// Whether `wait_for_all` has no more reason to wait.
+    pub(super) fn is_complete(&self) -> bool {
+        let count = self.electorate.count();
+        if self.follows_corosync() {
+            count.members > 0 && count.total >= count.highest_expected
+        } else {
+            self.electorate.is_complete()
+        }
+    }
+
+    /// Raises the expected votes to those present.
+    pub(super) fn raise_expected(&mut self) {
+        let count = self.electorate.count();
+        if self.follows_corosync() && count.total > count.highest_expected {
+            self.electorate.force_expected(Votes::saturated(count.total));
+        }
+    }
+
+    /// Determines whether the members that remain after a departure have the tie-breaker node.
+    pub(super) fn review_tie(&mut self) {
+        let (synced, synced_votes) = &self.votequorum.synced;
+        let count = self.electorate.count();
+        let expected = count.highest_expected;
+        let members = self.electorate.members();
+        let has_node = |rule| is_on_this_side(rule, synced, &members, Some(synced));
+        let keeps = self.verdict.quorate
+            && self.config.rules.tie_breaker.as_ref().is_some_and(has_node)
+            && synced_votes.saturating_sub(count.total) < majority(expected, 0)
+            && (expected.is_multiple_of(2) || self.mode.wait_for_all);
+        self.votequorum.tie = keeps.then_some((count.total, expected));
+    }
+
+    /// Whether this electorate keeps its quorum if it has half of the votes.
+    pub(super) fn keeps_tie(&self, electorate: &Electorate) -> bool {
+        let count = electorate.count();
+        self.votequorum.tie == Some((count.total, count.highest_expected))
+    }
+
+    /// Completes a merge. `leader` is the state of the quorate partition, if there is one.
+    pub(super) fn merge_votequorum(
+        &mut self,
+        leader: Option<&State>,
+        states: &BTreeMap<NodeId, State>,
+    ) {
+        if self.follows_corosync() && self.deferred.is_none() {
+            self.mode.two_node = self.config.two_node;
+            self.mode.wait_for_all = self.config.rules.wait_for_all;
+            self.mode.waiting &= self.mode.wait_for_all;
+            if let Some(leader) = leader {
+                let is_joining =
+                    |(node, state): &(&NodeId, &State)| !state.quorate && self.config.has(**node);
+                for (&node, state) in states.iter().filter(is_joining) {
+                    self.electorate.set_votes(node, state.votes);
+                }
+                self.electorate.force_expected(leader.highest_expected);
+            }
+        } else if self.config.is_corosync() && self.deferred.is_none() {
+            self.mode.two_node &= self.configured_two_node();
+        }
+        let has_rule = self.config.rules.tie_breaker.is_some();
+        let leader = leader.filter(|_| has_rule);
+        self.votequorum.tie = leader.map(|it| (it.present, it.highest_expected.to_u64()));
+        self.votequorum.synced = (self.electorate.members(), self.electorate.count().total);
+    }
+
+    /// Whether a new number of expected votes only replaces the old one. Corosync accepts a number
+    /// that is too high from members without quorum, and continues to wait for all votes. The
+    /// present number cancels `wait_for_all`.
+    pub(super) fn only_replaces_expected(&self, votes: Votes) -> bool {
+        let cancels = votes == self.electorate.expected() && self.mode.waiting;
+        self.follows_corosync() && !self.verdict.quorate && !cancels
+    }
+
+    /// Applies a number of expected votes from an operator.
+    pub(super) fn on_expected(&mut self, votes: Votes) -> Result<(), Refused> {
+        if !self.only_replaces_expected(votes) {
+            return self.apply_request(|electorate| electorate.force_expected(votes));
+        }
+        self.electorate.force_expected(votes);
+        self.recount(Lowering::Allowed);
+        Ok(())
+    }
+}
