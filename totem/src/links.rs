@@ -171,6 +171,23 @@ impl Links {
         self.update_cover();
     }
 
+    /// Replaces all links. Each new one continues the link with the given position, or starts with
+    /// the given paths. Without any new link, nothing changes.
+    pub fn rearrange(&mut self, links: Vec<(Option<usize>, Paths)>) {
+        if links.is_empty() {
+            return;
+        }
+        let mut old: Vec<Option<Link>> = self.links.drain(..).map(Some).collect();
+        let link = |(from, paths): (Option<usize>, Paths)| {
+            from.and_then(|from| old.get_mut(from)?.take()).unwrap_or_else(|| Link::new(paths))
+        };
+        self.links = links.into_iter().map(link).collect();
+        self.actions.retain(|action| !matches!(action, Action::Path(..) | Action::Report { .. }));
+        self.cover = LinkSet::FIRST;
+        self.suspect_loss(true);
+        self.update_cover();
+    }
+
     /// Removes all links from number `count` on. The first link always remains.
     pub fn truncate(&mut self, count: usize) {
         self.links.truncate(count.max(1));

@@ -33,6 +33,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use self::mtu::PathMtu;
 use self::peer::{COPIES_PROVE_LOSS, Peer};
 use self::postpone::Postponement;
+pub use self::quality::RoundTrips;
 use crate::ids::{NodeId, Seq};
 use crate::instant::Instant;
 use crate::node_set::NodeSet;

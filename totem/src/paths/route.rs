@@ -84,6 +84,12 @@ impl Paths {
         self.peers.values().map(Peer::mtu).min().unwrap_or(self.max_packet)
     }
 
+    /// Extremes of the round-trip times to a node.
+    #[must_use]
+    pub fn round_trips(&self, node: NodeId) -> super::RoundTrips {
+        self.peers.get(&node).map(|peer| peer.quality.extremes).unwrap_or_default()
+    }
+
     /// State of all paths. Includes only confirmed faults.
     pub fn status(&self) -> impl Iterator<Item = PathStatus> {
         let mtu = |peer: &Peer| {

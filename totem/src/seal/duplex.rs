@@ -12,6 +12,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::cipher::{Cipher, Portable};
 use super::epoch::{self, EpochSignal};
+use super::header::Header;
 use super::{
     Arrival, ClusterKey, KeyChange, KeyError, Keyring, Opened, Opener, Refusals, SealError, Sealer,
     Unsealable,
@@ -124,6 +125,26 @@ impl<C: Cipher> Seal<C> {
             | SealError::DuplicateId { .. }
             | SealError::TooManySenders { .. } => None,
         }
+    }
+
+    /// Adopts the cluster id of a packet, if the packet is authentic under the current key and
+    /// comes from an expected address of its sender. Returns the new id. This lets a node join a
+    /// cluster that was renamed while it ran.
+    pub fn follow_cluster_id(&mut self, packet: &[u8], source: IpAddr) -> Option<u32> {
+        let opener = &mut self.opener;
+        let header = Header::decode(packet).ok().filter(|it| it.cluster != opener.cluster)?;
+        let from = NodeId::new(header.sender).filter(|from| *from != opener.me)?;
+        let key = opener.keys.current();
+        if key.id() != header.key || !opener.id_owners.is_expected_address(from, source) {
+            return None;
+        }
+        let cipher: C = key.cipher(header.cluster, from, header.boot);
+        super::decrypt(&cipher, &header, &mut packet.to_vec()).ok()?;
+        (opener.cluster, self.sealer.next.cluster) = (header.cluster, header.cluster);
+        // The replay windows stay. The counter continues, so no nonce repeats.
+        opener.senders.values_mut().for_each(|sender| sender.ciphers.clear());
+        self.sealer.rekey(key);
+        Some(header.cluster)
     }
 
     /// Continues with another epoch, which must never have been used before.
