@@ -15,6 +15,7 @@
 pub mod address;
 mod address_changes;
 mod admission;
+mod arrangement;
 mod batch;
 mod binding;
 mod broadcast;
@@ -24,6 +25,7 @@ pub mod errors;
 pub(crate) mod host_addresses;
 pub(crate) mod identity;
 mod interfaces;
+mod keys;
 mod link;
 mod multicast;
 mod netlink;
@@ -34,6 +36,7 @@ mod relays;
 mod route;
 mod sending;
 mod socket;
+mod traffic;
 mod transmit;
 mod unicast;
 
@@ -49,7 +52,7 @@ use tokio::io::unix::AsyncFd;
 use tokio::io::{Interest, Ready};
 use totem::links::{LinkSet, Links};
 use totem::paths::{PacketOrigin, Paths, Port};
-use totem::seal::{self, ClusterKey, KeyError, KeyId, Keyring, Refusals, Seal};
+use totem::seal::{self, Refusals, Seal};
 use totem::{Instant, NodeId, NodeSet};
 use tracing::info;
 
@@ -158,6 +161,11 @@ pub struct Net {
     events: VecDeque<PathEvent>,
     /// Whether the state of the links may have changed.
     judged: bool,
+    /// Differentiated services code point of all packets.
+    dscp: u8,
+    follows_cluster_id: bool,
+    /// Whether the installed ring has no other member.
+    is_alone: bool,
 }
 
 impl Net {
@@ -206,6 +214,9 @@ impl Net {
             largest,
             events: VecDeque::new(),
             judged: false,
+            dscp: 0,
+            follows_cluster_id: false,
+            is_alone: true,
         };
         net.update_expected_addresses();
         Ok(net)
@@ -224,13 +235,9 @@ impl Net {
     /// Changes the addresses of the nodes on the first link. Frames that were collected before are
     /// sent to the old addresses.
     pub fn readdress(&mut self, addresses: Addresses) {
-        self.readdress_link(0, addresses);
-    }
-
-    fn readdress_link(&mut self, at: usize, addresses: Addresses) {
         self.flush();
-        self.choice.set_nodes(at, &addresses.nodes());
-        if let Some(link) = self.links.get_mut(at) {
+        self.choice.set_nodes(0, &addresses.nodes());
+        if let Some(link) = self.links.first_mut() {
             link.readdress(addresses);
         }
         self.update_expected_addresses();
@@ -257,52 +264,7 @@ impl Net {
     pub fn set_members(&mut self, members: &NodeSet) {
         self.seal.set_members(members);
         self.admission.set_members(members);
-    }
-
-    /// Encryption keys of the cluster.
-    #[must_use]
-    pub const fn keys(&self) -> &Keyring {
-        self.seal.keys()
-    }
-
-    /// Applies the current and the next key of a new configuration.
-    ///
-    /// # Errors
-    /// The change would cut off this node or others. The keys are unchanged in this case.
-    pub fn apply_configured_keys(
-        &mut self,
-        current: &ClusterKey,
-        next: Option<ClusterKey>,
-    ) -> Result<(), KeyError> {
-        let id = |key: Option<&ClusterKey>| key.map(ClusterKey::id);
-        let (known, expected) = (self.keys().current().id(), id(self.keys().next()));
-        self.seal.apply_keys(current, next)?;
-        self.note_key(known);
-        match (expected, id(self.keys().next())) {
-            (before, Some(next)) if before != Some(next) => {
-                info!(target: "TOTEM", "accepting key {next}, which will be the next one");
-            }
-            (Some(before), None) if self.keys().current().id() != before => {
-                info!(target: "TOTEM", "key {before} is no longer the next one");
-            }
-            (_, _) => {}
-        }
-        Ok(())
-    }
-
-    /// Deletes the previous key once all `members` encrypt with the new one.
-    pub fn retire_key(&mut self, members: &NodeSet) {
-        if self.seal.retire(members) {
-            let current = self.keys().current().id();
-            info!(target: "TOTEM", "all nodes encrypt with key {current}, deleted the old key");
-        }
-    }
-
-    fn note_key(&self, before: KeyId) {
-        let current = self.keys().current().id();
-        if current != before {
-            info!(target: "TOTEM", "now encrypting with key {current} (was {before})");
-        }
+        self.is_alone = members.len() <= 1;
     }
 
     /// Waits until [`Net::fetch`] may have something to read. Cancel safe.
@@ -407,6 +369,7 @@ impl Net {
             if !self.admits(now, &bytes, arrival.source) {
                 continue;
             }
+            self.follow_cluster_id(&bytes, arrival.source);
             let opened = self.seal.open_at(bytes, arrival);
             self.note_key(known);
             match opened {
@@ -417,6 +380,7 @@ impl Net {
                     self.admission.accept(now, from, &opened.bytes);
                     let origin = PacketOrigin { from, source, port };
                     if let Some(bytes) = self.choice.receive(now, link, origin, opened.bytes) {
+                        self.count_received(link, from, &bytes);
                         return Some(Arrival::Packet { from, bytes });
                     }
                 }

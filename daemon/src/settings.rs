@@ -9,6 +9,7 @@ mod addresses;
 mod links;
 mod map_keys;
 mod objects;
+mod voting;
 
 use core::net::{IpAddr, Ipv4Addr};
 use core::num::NonZeroU32;
@@ -21,9 +22,8 @@ use confdb::cluster::local::LocalNode;
 use confdb::cluster::logging::LogSettings;
 use confdb::cluster::nodes::{ClusterNode, MAX_VOTES};
 use confdb::cluster::ring::{self, Key};
-use confdb::cluster::voting::{Rules, TieBreaker};
+use confdb::load::corosync::Details;
 use confdb::{Cluster, Tree};
-use quorum::Votes;
 use thiserror::Error;
 use totem::links::MAX_LINKS;
 use totem::{Identity, Limits, NodeId, RingSeq, Timing, Tuning};
@@ -242,6 +242,17 @@ pub fn settings(
     resolved: &BTreeMap<String, Vec<IpAddr>>,
     overrides: &Overrides,
 ) -> Result<Settings, SettingsError> {
+    settings_with(cluster, None, me, resolved, overrides)
+}
+
+/// Like [`settings`], with the details of a `corosync.conf`.
+pub(crate) fn settings_with(
+    cluster: &Cluster,
+    details: Option<&Details>,
+    me: &LocalNode,
+    resolved: &BTreeMap<String, Vec<IpAddr>>,
+    overrides: &Overrides,
+) -> Result<Settings, SettingsError> {
     let most = totem::wire::MAX_MEMBERS;
     if cluster.nodes.len() > most {
         return Err(SettingsError::TooManyNodes { count: cluster.nodes.len(), most });
@@ -271,7 +282,7 @@ pub fn settings(
         timing: timing(&cluster.ring.timers),
         limits: limits(&cluster.ring.limits, me.address),
         link_priorities: links::priorities(&cluster.ring.link_priorities),
-        voting: voting(cluster, me, &nodes, overrides)?,
+        voting: voting::config(cluster, details, me, &nodes, overrides)?,
         disallowed: cluster.voting.disallowed,
         shutdown_timeout: cluster.voting.shutdown_timeout,
         network: network(cluster, me, overrides)?,
@@ -435,49 +446,6 @@ fn limits(limits: &ring::Limits, own: IpAddr) -> Limits {
     Limits { window, per_turn, accelerated: default.accelerated.min(per_turn / 2), ..default }
 }
 
-fn voting(
-    cluster: &Cluster,
-    me: &LocalNode,
-    nodes: &[NodeEntry],
-    overrides: &Overrides,
-) -> Result<quorum::Config, SettingsError> {
-    let too_many = |votes: &u32| *votes > MAX_VOTES;
-    if let Some(votes) = overrides.votes.filter(too_many) {
-        return Err(SettingsError::Votes(votes));
-    }
-    let votes = nodes.iter().map(|node| (node.id, Votes::new(node.votes))).collect();
-    let asked = if overrides.two_node { Some(1) } else { overrides.expected_votes };
-    let expected = asked.or(cluster.voting.expected_votes_configured).map(Votes::new);
-    let two_node = cluster.voting.two_node || overrides.two_node;
-    let config = quorum::Config::new(node_id(me.id), votes, expected, two_node)?;
-    let config = if overrides.unlisted { config.without_node_list() } else { config };
-    let config = match cluster.voting.device_votes {
-        Some(device) => config.with_device(Votes::new(device)),
-        None => config,
-    };
-    let timeout = cluster.voting.device_timeout.unwrap_or(cluster.ring.timers.token);
-    let config = config.with_rules(rules(&cluster.voting.rules))?.with_device_timeout(timeout);
-    let sync_timeout = cluster.voting.sync_timeout;
-    Ok(sync_timeout.map_or(config.clone(), |timeout| config.with_sync_timeout(timeout)))
-}
-
-fn rules(rules: &Rules) -> quorum::Rules {
-    let Rules { wait_for_all, tie_breaker, last_man_standing, allow_downscale } = rules;
-    let tie_breaker = tie_breaker.as_ref().map(|tie_breaker| match tie_breaker {
-        TieBreaker::Lowest => quorum::TieBreaker::Lowest,
-        TieBreaker::Highest => quorum::TieBreaker::Highest,
-        TieBreaker::List(list) => {
-            quorum::TieBreaker::List(list.iter().copied().map(node_id).collect())
-        }
-    });
-    quorum::Rules {
-        wait_for_all: *wait_for_all,
-        tie_breaker,
-        last_man_standing: *last_man_standing,
-        allow_downscale: *allow_downscale,
-    }
-}
-
 fn network(
     cluster: &Cluster,
     me: &LocalNode,
@@ -514,7 +482,7 @@ fn network(
     }
 }
 
-fn key(cluster: &Cluster, overrides: &Overrides) -> KeySource {
+pub(crate) fn key(cluster: &Cluster, overrides: &Overrides) -> KeySource {
     if let Some(file) = &overrides.keyfile {
         return KeySource::File(file.clone());
     }

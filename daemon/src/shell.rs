@@ -8,6 +8,7 @@
 mod addresses;
 pub mod alarm;
 pub mod clock;
+mod corosync;
 pub(crate) mod directory;
 mod directory_updates;
 pub mod disk;
@@ -24,33 +25,32 @@ mod rotation;
 pub mod signals;
 pub mod sources;
 pub mod start;
+mod versions;
 
 use std::time::Duration;
 
-use confdb::replica::{Edition, Ticket};
-use totem::{Input, Instant, NodeId, NodeSet};
+use confdb::replica::Edition;
+use totem::{Input, Instant, NodeId};
 use tracing::{Level, debug, error, info, warn};
 
 use self::clock::Clock;
+use self::corosync::Corosync;
 use self::directory::follower::Follower;
 use self::event::LoopEvent;
 use self::logging::Logging;
 use self::ready::Readiness;
-use self::reload::{Done, Reload, Text};
 use self::report::{Line, Reporter};
 use self::rotation::Rotation;
 use self::signals::Request;
 use self::sources::Sources;
-use self::start::evaluate::{Evaluation, first_addresses};
 use crate::ipc::Incoming;
 use crate::ipc::listener::ListeningSocket;
 use crate::ipc::translate::context::{NetworkStatus, ShellStatus};
 use crate::ipc::translate::history::LinkEvent;
 use crate::net::{Arrival, Limiter, Look, Net, PathEvent, Row};
 use crate::stack::Stack;
-use crate::stack::command::{Command, NodeEntry, RequestId, SessionId};
-use crate::stack::effect::{Effect, Exit, FileJob, LinkReport, Reply, Report};
-use crate::stack::reconfigure::Reconfiguration;
+use crate::stack::command::{Command, RequestId, SessionId};
+use crate::stack::effect::{Effect, Exit, LinkReport, Reply, Report};
 
 /// Session id for requests of the shell itself. No program has this id.
 const OWN: SessionId = SessionId(u64::MAX - 1);
@@ -89,6 +89,7 @@ pub struct Shell {
     proposed: Option<(Edition, Vec<u8>)>,
     errors: Limiter,
     rotation: Rotation,
+    corosync: Corosync,
     wall: Duration,
     end: Option<End>,
     stopping: Option<Instant>,
@@ -133,6 +134,7 @@ impl Shell {
             heap::keep_free_memory();
         }
         self.stack.expect_relays();
+        self.start_corosync();
         self.readiness.ready();
         self.sources.directory.set_pace(self.follower.pace());
         let now = self.clock.now();
@@ -201,109 +203,6 @@ impl Shell {
         }
     }
 
-    /// Handles the result of a job on a text of the configuration.
-    fn reloaded(&mut self, done: Done) {
-        let now = self.clock.now();
-        if let Done::Tried(_, Ok(new)) | Done::Staged(_, Ok(new)) = &done {
-            self.sources.net.expect_nodes(&new.settings.nodes);
-        }
-        match done {
-            Done::Fetched(request, fetched) => self.stack.fetched(now, request, fetched),
-            Done::Tried(request, evaluation) => {
-                let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));
-                let result = Reload::fitting(evaluation, self.sources.net.keys());
-                let result = result.map(|evaluation| Reload::reconfiguration(&evaluation));
-                let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
-                self.stack.tried(now, request, result);
-            }
-            Done::Staged(ticket, staged) => {
-                let separates = staged.as_ref().ok().and_then(|new| self.separation(new));
-                let keys = self.sources.net.keys();
-                let result = self.sources.reload.keep(ticket, staged, keys);
-                let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
-                self.stack.staged(now, ticket, result);
-            }
-            Done::Activated(ticket, result) => self.stack.activated(now, ticket, result),
-            // The managers of services may run without quorum, and stop first.
-            Done::Adopted(ticket, why) if self.stack.has_group_members() => {
-                let why = format!("{why}, which follows once fenced and rgmanager have stopped");
-                let result = self.sources.reload.keep(ticket, Err(why), self.sources.net.keys());
-                self.stack.staged(now, ticket, result);
-            }
-            Done::Adopted(_, why) => {
-                info!(target: "MAIN", "restarting to use the version of the cluster: {why}");
-                self.outgrown = true;
-                let request = RequestId { session: OWN, number: 0 };
-                self.stack.command(now, request, Command::Stop);
-            }
-            Done::Evaluation(Ok(evaluation)) => self.widen(*evaluation),
-            Done::Evaluation(Err(why)) => {
-                warn!(target: "TOTEM", "links stay as they are: {why}");
-            }
-        }
-        self.drain(now);
-    }
-
-    /// Why this node would lose the connection to members with another configuration.
-    fn separation(&self, new: &Evaluation) -> Option<String> {
-        let lost = self.sources.net.separated_by(&new.further);
-        let members = self.stack.ring_members();
-        let lost = |node: &&NodeEntry| lost.contains(&node.id) && members.contains(&node.id);
-        let names: Vec<&str> =
-            new.settings.nodes.iter().filter(lost).map(|node| node.name.as_str()).collect();
-        (!names.is_empty()).then(|| {
-            format!(
-                "this change would separate {} from {}: it removes or moves the only link that \
-                 works between them. Repair another link first: cman_tool links shows all of them. \
-                 To accept the separation, force the change: cman_tool version -r -f",
-                new.settings.name,
-                names.join(", "),
-            )
-        })
-    }
-
-    /// Starts a job on the configuration file.
-    fn file(&mut self, job: FileJob) {
-        match job {
-            FileJob::Fetch(request) => self.fetch(request),
-            FileJob::Try { request, text } => self.sources.reload.try_out(request, text),
-            FileJob::Stage { ticket, version, text, in_use } => {
-                self.sources.reload.stage(Text { ticket, version, text, in_use });
-            }
-            FileJob::Unstage(ticket) => self.sources.reload.unstage(ticket),
-            FileJob::Activate { ticket, from, staying } => self.activate(ticket, from, &staying),
-        }
-    }
-
-    /// Switches this node to the staged configuration.
-    fn activate(&mut self, ticket: Ticket, from: u64, staying: &NodeSet) {
-        let Some(evaluation) = self.sources.reload.activate(ticket, from) else { return };
-        self.sources.ipc.set_origins(evaluation.origins());
-        let Evaluation { settings, keys, further, names, postponed, .. } = *evaluation;
-        for what in postponed {
-            warn!(target: "confdb", "{what}: this takes effect after a restart of all nodes");
-        }
-        self.reporter.set_nodes(&settings.nodes);
-        self.apply_names(&settings, names);
-        self.sources.names.review();
-        if let Some(logging) = &self.logging {
-            logging.apply(settings.logging.clone(), settings.subsystems.clone());
-        }
-        self.follow(settings.following);
-        let net = &mut self.sources.net;
-        match net.addresses().changed(first_addresses(&settings), staying) {
-            Ok(addresses) => net.readdress(addresses),
-            Err(why) => error!(target: "TOTEM", "keeping the old addresses of the nodes: {why}"),
-        }
-        settings.further.1.iter().for_each(|why| warn!(target: "TOTEM", "{why}"));
-        net.follow(further, staying);
-        net.forget_expected_nodes();
-        net.set_priorities(settings.link_priorities);
-        if let Err(why) = net.apply_configured_keys(&keys.current, keys.next) {
-            error!(target: "TOTEM", "keeping the old key: {why}");
-        }
-    }
-
     /// Reads a bounded number of packet batches.
     fn network(&mut self, look: Look) {
         for _ in 0..BATCHES {
@@ -366,7 +265,7 @@ impl Shell {
         match incoming {
             Incoming::Command { request, command } => {
                 if command.shows_connections() || self.stack.lacks_session(request.session) {
-                    self.stack.connected(self.sources.ipc.connections());
+                    self.update_statistics();
                 }
                 self.stack.command(now, request, command);
             }
@@ -389,13 +288,18 @@ impl Shell {
 
     fn handle(&mut self, now: Instant, input: Input) {
         if self.stack.statistics_due(now) {
-            self.stack.connected(self.sources.ipc.connections());
+            self.update_statistics();
         }
         if let Err(why) = self.stack.handle(now, input)
             && let Some(held) = self.errors.pass(now, 1)
         {
             warn!(target: "TOTEM", "dropped a member's packet: {why} ({held} since last logged)");
         }
+    }
+
+    fn update_statistics(&mut self) {
+        self.stack.update_traffic(self.sources.net.traffic());
+        self.stack.connected(self.sources.ipc.connections());
     }
 
     /// Leaves the cluster. A second request ends the node at once.
@@ -451,6 +355,7 @@ impl Shell {
     /// Executes all pending effects of the stack, sends the collected frames and sets the alarm.
     fn drain(&mut self, now: Instant) {
         self.rotate(now);
+        self.follow_edit(now);
         loop {
             let (ring, paths) = (self.execute(now), self.maintain_paths(now));
             if !self.sources.net.take_judged() {
@@ -471,6 +376,7 @@ impl Shell {
             match self.stack.poll() {
                 Effect::Send { to, packet } => self.sources.net.send(to, &packet),
                 Effect::Store(seq) => self.sources.disk.store(seq),
+                Effect::Reply { to: corosync::PROPOSAL, reply } => self.on_edit_proposed(&reply),
                 Effect::Reply { to, reply } if to.session == OWN => self.answered(&reply),
                 Effect::Reply { to, reply } => {
                     // `Done` contains no times, and is sent for every message.

@@ -20,6 +20,8 @@ pub struct Addresses {
     scope: u32,
     /// Interface name in the configured address of this node (`fe80::1%eth1`).
     zone: Option<String>,
+    /// Number of the link in a `corosync.conf`, which may differ from its position.
+    link_number: Option<u8>,
     of: BTreeMap<NodeId, IpAddr>,
     who: BTreeMap<IpAddr, NodeId>,
     /// Nodes that are not configured. Their addresses come from received packets.
@@ -75,6 +77,7 @@ impl Addresses {
             port,
             scope: 0,
             zone: None,
+            link_number: None,
             of,
             who,
             learned: NodeSet::new(),
@@ -102,7 +105,7 @@ impl Addresses {
             }
         }
         let new = Self::new(self.me, self.port, of)?.with_scope(self.scope);
-        let mut new = new.with_interface_name(self.zone.clone());
+        let mut new = new.with_interface_name(self.zone.clone()).with_link_number(self.link_number);
         for node in &self.learned {
             if let Some(&address) = self.of.get(node) {
                 new.learn(*node, address);
@@ -132,6 +135,23 @@ impl Addresses {
     pub fn with_interface_name(mut self, interface: Option<String>) -> Self {
         self.zone = interface;
         self
+    }
+
+    /// Sets the number that operators know the link by, if that is not always its position.
+    #[must_use]
+    pub const fn with_link_number(mut self, number: Option<u8>) -> Self {
+        self.link_number = number;
+        self
+    }
+
+    /// The number that operators know the link at this position by.
+    pub(super) fn link_number(&self, position: usize) -> usize {
+        self.link_number.map_or(position, usize::from)
+    }
+
+    /// Takes the link number of another table.
+    pub(super) const fn numbered_like(self, other: &Self) -> Self {
+        self.with_link_number(other.link_number)
     }
 
     /// Interface name in the configured address of this node.

@@ -25,7 +25,7 @@ impl Net {
         let me = self.addresses().me();
         let away = self.links.iter().enumerate().filter(|(_, link)| link.away);
         let own = away.map(|(at, _)| (at, me));
-        let silent = self.rows().filter(|row| !row.way.answers && !row.way.inbound);
+        let silent = self.rows_by_position().filter(|row| !row.way.answers && !row.way.inbound);
         silent.map(|row| (row.link, row.way.node)).chain(own).collect()
     }
 

@@ -76,6 +76,11 @@ impl Admission {
         self.members.clone_from(members);
     }
 
+    /// Follows a change of the cluster id in packets.
+    pub(super) fn set_cluster_id(&mut self, id: u32) {
+        self.public_key.iter_mut().for_each(|(cluster, _)| *cluster = id);
+    }
+
     /// Stores the result of a name lookup.
     pub(super) fn resolved(&mut self, link: usize, node: NodeId, found: &[IpAddr]) {
         self.resolved.insert((node, link), found.to_vec());
@@ -130,7 +135,7 @@ impl Net {
     }
 
     /// Whether this node accepts packets that any host can encrypt.
-    fn has_no_key(&self) -> bool {
+    pub(super) fn has_no_key(&self) -> bool {
         let keys = self.keys();
         let mut held = [Some(keys.current()), keys.next(), keys.old()].into_iter().flatten();
         self.admission.public_key.as_ref().is_some_and(|(_, public)| held.any(|key| key == public))

@@ -90,6 +90,9 @@ impl Net {
 
     /// Binds the links and returns the problems.
     fn examine(&mut self) -> Vec<String> {
+        if self.dscp != 0 {
+            self.mark_packets();
+        }
         let several = self.links.len() > 1;
         if !several && self.links.first().is_none_or(|link| !link.bound) {
             return Vec::new();
@@ -110,7 +113,7 @@ impl Net {
             };
             if let Some((peer, by)) = link.settle(interface, routes.as_ref()) {
                 let by = all.iter().find(|it| it.index == by).map(|it| &it.attachment.interface);
-                found.push(unbound(number, interface, peer, by));
+                found.push(unbound(link.config.addresses.link_number(number), interface, peer, by));
             }
         }
         if several {

@@ -16,6 +16,7 @@ use super::epoll::LinkPoller;
 use super::errors::NetError;
 use super::receive_statistics::Which;
 use super::socket::Socket;
+use super::traffic::Traffic;
 use super::transmit::Transmitter;
 use super::{Ports, Transport, interfaces, watch};
 
@@ -56,6 +57,7 @@ pub(super) struct Link {
     pub(super) away: bool,
     /// Whether packets are sent over that interface regardless of the routing table.
     pub(super) bound: bool,
+    pub(super) traffic: Traffic,
 }
 
 /// Open sockets, and the destinations of a multicast packet.
@@ -77,6 +79,13 @@ pub(super) enum RegisteredSocket {
 }
 
 impl RegisteredSocket {
+    fn into_socket(self) -> Socket {
+        match self {
+            Self::Alone(socket) => socket.into_inner(),
+            Self::Bundled(socket) => socket,
+        }
+    }
+
     pub(super) fn socket(&self) -> &Socket {
         match self {
             Self::Alone(socket) => socket.get_ref(),
@@ -99,8 +108,8 @@ impl Link {
 
     /// A link without sockets, because this node has no address there yet.
     pub(super) fn closed(config: LinkConfig) -> Self {
-        let transmitter = Transmitter::new();
-        Self { config, sockets: None, transmitter, interface: 0, away: true, bound: false }
+        let (transmitter, traffic) = (Transmitter::new(), Traffic::default());
+        Self { config, sockets: None, transmitter, interface: 0, away: true, bound: false, traffic }
     }
 
     /// Reopens the sockets on this interface. The old ones remain in use if that fails.
@@ -121,6 +130,20 @@ impl Link {
                 Err(why)
             }
         }
+    }
+
+    /// Registers the open sockets elsewhere, because the link has another position now.
+    pub(super) fn watch_by(&mut self, watcher: Watcher<'_>) -> Result<(), NetError> {
+        let Some(Sockets { data, token, aside, everyone }) = self.sockets.take() else {
+            return Ok(());
+        };
+        let (data, token) = (data.into_socket(), token.into_socket());
+        let ports =
+            Ports { data, token, aside: aside.map(RegisteredSocket::into_socket), everyone };
+        let watched = Sockets::watch(ports, watcher);
+        self.away |= watched.is_err();
+        self.sockets = Some(watched?);
+        Ok(())
     }
 
     fn allow_replacement(&self, gives: bool) {
@@ -164,10 +187,14 @@ impl Link {
 
 impl Sockets {
     fn open(config: &LinkConfig, replacing: bool, watcher: Watcher<'_>) -> Result<Self, NetError> {
-        let Ports { data, token, aside, everyone } =
-            config.transport.open(&config.addresses, replacing)?;
-        data.coalesce();
-        token.report_refusals();
+        let ports = config.transport.open(&config.addresses, replacing)?;
+        ports.data.coalesce();
+        ports.token.report_refusals();
+        Self::watch(ports, watcher)
+    }
+
+    fn watch(ports: Ports, watcher: Watcher<'_>) -> Result<Self, NetError> {
+        let Ports { data, token, aside, everyone } = ports;
         let watched = |socket: Socket, which| match watcher {
             None => watch(socket, which).map(RegisteredSocket::Alone),
             Some((bundle, link)) => {

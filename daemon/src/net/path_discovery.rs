@@ -10,15 +10,13 @@ use std::net::IpAddr;
 use rustix::rand::{GetRandomFlags, getrandom};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
-use totem::links::{Action, MAX_LINKS};
-use totem::paths::{self, PathChange, PathStatus, Paths};
-use totem::{Instant, NodeId, NodeSet};
-use tracing::{error, info, warn};
+use totem::links::Action;
+use totem::paths::{self, PathChange, PathStatus};
+use totem::{Instant, NodeId};
+use tracing::{info, warn};
 
-use super::epoll::LinkPoller;
 use super::errors::NetError;
 use super::identity::IdentityProblem;
-use super::link::{Link, LinkConfig};
 use super::netlink::{Changes, Netlink};
 use super::{Net, Transport, interfaces};
 
@@ -144,7 +142,7 @@ impl Net {
                         continue;
                     };
                     let between = (config.addresses.own(), config.addresses.of(node));
-                    self.report(PathEvent::Link { node, link, up, between });
+                    self.report(PathEvent::Link { node, link: self.number(link), up, between });
                 }
                 Action::Relay { envelopes, packet } => self.relay(envelopes, &packet),
                 Action::Forward(neighbour, packet) => self.send_to_neighbour(neighbour, &packet),
@@ -179,7 +177,7 @@ impl Net {
                 } else {
                     news
                 };
-                self.report(PathEvent::Way { node, link, news, port, unicast });
+                self.report(PathEvent::Way { node, link: self.number(link), news, port, unicast });
             }
         }
     }
@@ -208,6 +206,11 @@ impl Net {
 
     /// State of the paths on all links.
     pub fn rows(&self) -> impl Iterator<Item = Row> {
+        self.rows_by_position().map(|row| Row { link: self.number(row.link), ..row })
+    }
+
+    /// Like [`Net::rows`], with the positions of the links instead of their numbers.
+    pub(super) fn rows_by_position(&self) -> impl Iterator<Item = Row> {
         self.links.iter().enumerate().flat_map(move |(link, it)| {
             let (addresses, headers) = (&it.config.addresses, it.config.headers());
             self.choice.status(link).map(move |way| Row {
@@ -220,23 +223,6 @@ impl Net {
                 way: PathStatus { mtu: way.mtu + headers, ..way },
             })
         })
-    }
-
-    /// Nodes that this node could not reach any more if these were its further networks: the links
-    /// that reach them would be removed or get other addresses, and the remaining ones have failed.
-    #[must_use]
-    pub fn separated_by(&self, further: &[LinkConfig]) -> NodeSet {
-        let stays = |row: &Row| {
-            let Some(at) = row.link.checked_sub(1) else { return true };
-            let now = self.links.get(row.link).map(|link| &link.config);
-            let address =
-                |link: &LinkConfig| link.addresses.configured().get(&row.way.node).copied();
-            now.zip(further.get(at))
-                .is_some_and(|(now, new)| now.shares_sockets(new) && address(now) == address(new))
-        };
-        let (stay, go): (Vec<Row>, Vec<Row>) = self.rows().filter(|row| !row.dead).partition(stays);
-        let reached: NodeSet = stay.iter().map(|row| row.way.node).collect();
-        go.iter().map(|row| row.way.node).filter(|node| !reached.contains(node)).collect()
     }
 
     pub(super) fn report(&mut self, event: PathEvent) {
@@ -299,13 +285,14 @@ impl Net {
     /// before, or was `gone` temporarily. The kernel removes multicast memberships in this case,
     /// and binds some sockets to an interface index.
     fn reopen_if_moved(&mut self, at: usize, gone: bool) {
+        let number = self.number(at);
         let Some(link) = self.links.get_mut(at) else { return };
         let own = link.config.addresses.own();
         let Some(interface) = interfaces::index_of(&link.config.addresses) else {
             if !std::mem::replace(&mut link.away, true) {
                 warn!(
                     subsystem = "TOTEM",
-                    link = at,
+                    link = number,
                     "no interface has {own}, the address of this node, any more: waiting for it",
                 );
                 self.use_link(at);
@@ -322,7 +309,7 @@ impl Net {
             Ok(()) => {
                 info!(
                     subsystem = "TOTEM",
-                    link = at,
+                    link = number,
                     "{own} is on an interface again: sockets reopened"
                 );
                 self.binding.forget();
@@ -331,7 +318,7 @@ impl Net {
             // sends a notification when it is.
             Err(why) => {
                 if !std::mem::replace(&mut link.away, true) {
-                    warn!(subsystem = "TOTEM", link = at, "{why}: trying again");
+                    warn!(subsystem = "TOTEM", link = number, "{why}: trying again");
                 }
             }
         }
@@ -344,82 +331,5 @@ impl Net {
         self.judged = true;
         let away = self.links.get(at).is_none_or(|link| link.away);
         self.choice.open(at, !away || self.links.len() == 1);
-    }
-
-    // -- additional links --------------------------------------------------------------------
-
-    /// Sets the priorities of all links, by number.
-    pub fn set_priorities(&mut self, priorities: [u8; MAX_LINKS]) {
-        self.choice.set_priorities(priorities);
-    }
-
-    /// Replaces the configuration of all links except the first. Nodes in `staying` that are not
-    /// configured any more keep their addresses. If the sockets of a link cannot be opened, the
-    /// link waits for its address.
-    pub fn follow(&mut self, further: Vec<LinkConfig>, staying: &NodeSet) {
-        self.flush();
-        let count = 1 + further.len();
-        self.links.truncate(count);
-        self.choice.truncate(count);
-        for (at, config) in (1..).zip(further) {
-            match self.links.get(at) {
-                Some(link) if link.config.shares_sockets(&config) => {
-                    let now = &link.config.addresses;
-                    match now.changed(config.addresses.configured(), staying) {
-                        Ok(addresses) => self.readdress_link(at, addresses),
-                        Err(why) => {
-                            let text = "the addresses remain unchanged";
-                            error!(subsystem = "TOTEM", link = at, "link {at}: {text}: {why}");
-                        }
-                    }
-                }
-                Some(_) | None => {
-                    if let Err(why) = self.join(at, config) {
-                        error!(subsystem = "TOTEM", link = at, "link {at} cannot be used: {why}");
-                        self.links.truncate(at);
-                        self.choice.truncate(at);
-                        break;
-                    }
-                }
-            }
-        }
-        if self.links.len() == 1 {
-            self.bundle = None;
-        }
-        self.use_link(0);
-        self.update_expected_addresses();
-        self.bind_links();
-    }
-
-    /// Adds a link, or replaces the one with this number.
-    fn join(&mut self, at: usize, config: LinkConfig) -> Result<(), NetError> {
-        let own = config.addresses.own();
-        let bundle = match self.bundle.take() {
-            Some(bundle) => bundle,
-            None => LinkPoller::new().map_err(NetError::LinkPoller)?,
-        };
-        let bundle = self.bundle.insert(bundle);
-        // The old sockets may use the same port.
-        if let Some(link) = self.links.get_mut(at) {
-            link.sockets = None;
-        }
-        let headers = self.links.first().map_or(0, |link| link.config.headers());
-        let largest = self.largest + headers - config.headers();
-        let mut paths = Paths::new(config.addresses.me(), salt()?, largest);
-        paths.set_nodes(&config.addresses.nodes());
-        let link = Link::open(config.clone(), Some((bundle, at))).unwrap_or_else(|why| {
-            warn!(subsystem = "TOTEM", link = at, "link {at} waits for {own}: {why}");
-            Link::closed(config)
-        });
-        if !link.away {
-            info!(subsystem = "TOTEM", link = at, "link {at} at {own}");
-        }
-        match self.links.get_mut(at) {
-            Some(old) => *old = link,
-            None => self.links.push(link),
-        }
-        self.choice.set(at, paths);
-        self.use_link(at);
-        Ok(())
     }
 }

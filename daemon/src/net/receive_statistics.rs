@@ -162,7 +162,7 @@ fn complaint(why: &SealError, from: &str, size: usize) -> (usize, String) {
             format!(
                 "packets of another cluster come from {from} and are ignored: if it belongs there, \
                  change the multicast address or port of one cluster; if {from} should be a node \
-                 of this one, correct cluster name or cluster_id in its cluster.conf"
+                 of this one, correct cluster name or cluster_id in its configuration"
             ),
         ),
         SealError::UnknownKey { .. } | SealError::Forged { .. } => (

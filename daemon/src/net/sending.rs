@@ -21,6 +21,7 @@ impl Net {
         match to {
             Destination::Everyone => {
                 let links = self.choice.links_for_all(packet);
+                self.count_sent(links, None, packet);
                 self.send_all(links, packet);
                 for link in links.iter() {
                     for node in self.choice.copies(link, links, packet.len()) {
@@ -31,11 +32,13 @@ impl Net {
             Destination::Node(node) => {
                 self.flush();
                 let links = self.choice.links_for(node, packet, false);
+                self.count_sent(links, Some(node), packet);
                 self.send_to(links, node, None, packet);
             }
             Destination::Fallback(node) => {
                 self.flush();
                 let links = self.choice.links_for(node, packet, true);
+                self.count_sent(links, Some(node), packet);
                 self.send_to(links, node, Some(Port::Data), packet);
             }
         }

@@ -81,6 +81,18 @@ impl Socket {
         set.map_err(Into::into)
     }
 
+    /// Sets the differentiated services code point, 0 to 63.
+    pub(super) fn set_dscp(&self, dscp: u8) {
+        let class = u32::from(dscp) << 2;
+        if self.at.is_ipv4() {
+            self.optional("IP_TOS", self.inner.set_tos_v4(class));
+        } else {
+            self.optional("IPV6_TCLASS", self.inner.set_tclass_v6(class));
+        }
+        // The kernel derives a priority from the type of service.
+        self.optional("SO_PRIORITY", self.inner.set_priority(PRIORITY));
+    }
+
     /// The underlying socket, for options of a transport.
     pub(super) const fn inner(&self) -> &socket2::Socket {
         &self.inner

@@ -6,6 +6,8 @@ use totem::seal::{ClusterKey, Sealer};
 use totem::wire::{Packet, Signal};
 use totem::{Destination, NodeSet};
 
+use totem::seal::KeyError;
+
 use super::*;
 
 fn node(id: u32) -> NodeId {

@@ -9,6 +9,7 @@ mod corosync;
 use std::time::Duration;
 
 use client::map::{FENCE_DEVICES, SERVICES};
+use confdb::load::corosync::Details;
 use confdb::{Cluster, Handle, Tree, Value};
 
 use super::{Network, Settings, Users};
@@ -90,7 +91,7 @@ pub(super) fn keys(
     users: &Users,
 ) -> Vec<(String, Value)> {
     if let Some(written) = tree.original() {
-        return corosync::keys(written, settings, users);
+        return corosync::keys(written, Details::of(tree, cluster), cluster, settings, users);
     }
     let mut keys = Keys::default();
     keys.logging();

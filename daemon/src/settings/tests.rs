@@ -1,3 +1,5 @@
+use quorum::Votes;
+
 use super::*;
 
 const LISTING1: &str = r#"<cluster name="iscsicluster" config_version="5">

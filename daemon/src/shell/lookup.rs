@@ -109,6 +109,11 @@ impl Lookup {
         self.set_nodes(settings.nodes.clone(), settings.unresolved.clone());
     }
 
+    /// Sets the address of this node on a new first link. Call this before [`Lookup::follow`].
+    pub const fn set_own(&mut self, address: IpAddr) {
+        self.own = address;
+    }
+
     /// Names and addresses that this node uses.
     #[must_use]
     pub const fn known(&self) -> &Known {

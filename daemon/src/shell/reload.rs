@@ -4,6 +4,7 @@
 //! The ring never waits for this. Helper threads wait for slow name servers and disks, and for a
 //! limited time. Jobs on the file run one at a time, in the order of the requests.
 
+mod corosync;
 pub(super) mod files;
 pub(super) mod memory;
 pub(super) mod revision;
@@ -15,18 +16,19 @@ use std::time::Duration;
 
 use confdb::cluster::local::LocalError;
 use confdb::replica::Ticket;
-use confdb::replica::version::shown;
+use confdb::replica::version::{has_revision, shown};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
-use totem::seal::Keyring;
+use totem::seal::{ClusterKey, Keyring};
 use tracing::{error, info};
 
+use self::corosync::FirstLink;
 use self::files::ConfigFile;
 use super::start::StartError;
 use super::start::evaluate::{Evaluation, fits, understand};
 use crate::names::Known;
 use crate::options::{Loader, Options};
-use crate::settings::Settings;
+use crate::settings::{Network, Settings};
 use crate::stack::command::RequestId;
 use crate::stack::reconfigure::Reconfiguration;
 
@@ -48,6 +50,9 @@ const JOBS: usize = 1024;
 pub enum Done {
     /// Name and text of this node's file.
     Fetched(RequestId, Result<(String, Vec<u8>), String>),
+    /// The key that the `corosync.conf` of the next [`Done::Fetched`] names; `None` if it cannot
+    /// be read.
+    KeyRead(Option<ClusterKey>),
     /// Settings that this node would have with another text.
     Tried(RequestId, Result<Box<Evaluation>, String>),
     /// Settings of this node with another text, which is now on disk.
@@ -84,6 +89,8 @@ pub struct Text {
     pub text: Arc<[u8]>,
     /// The cluster uses it already. It is staged again until this node can use it, too.
     pub in_use: bool,
+    /// The file and the links of this node stay as they are, because it will propose its file.
+    pub keeps_file: bool,
 }
 
 /// Runs jobs on the configuration file, one at a time.
@@ -103,8 +110,12 @@ pub struct Reload {
 #[derive(Debug)]
 struct Worker {
     options: Options,
-    /// Settings of the running node, which stay fixed.
+    /// Settings of the running node. Only its network changes, if another link becomes the first.
     running: Settings,
+    /// Number of the first link, only with a `corosync.conf`.
+    first_link: Option<u8>,
+    /// The network and the number of the first link in the text that was staged last.
+    staged: Option<(Ticket, Network, Option<u8>)>,
     /// Known addresses, which are not looked up.
     known: watch::Receiver<Known>,
     file: ConfigFile,
@@ -128,6 +139,8 @@ impl Reload {
         (options.before.votes, options.before.expected_votes) = (None, None);
         let mut worker = Worker {
             running: running.clone(),
+            first_link: FirstLink::of(&text, running).map(|link| link.number),
+            staged: None,
             known: current,
             file: ConfigFile::of(&options),
             options,
@@ -166,6 +179,12 @@ impl Reload {
     pub fn stage(&mut self, text: Text) {
         self.texts.insert(text.ticket, text.clone());
         self.ask(Job::Stage(text));
+    }
+
+    /// A text that is staged or being staged.
+    #[must_use]
+    pub fn text(&self, ticket: Ticket) -> Option<&Text> {
+        self.texts.get(&ticket)
     }
 
     /// Drops a staged text.
@@ -267,10 +286,15 @@ impl Worker {
         }
         match job {
             Job::Fetch(request) => {
-                let file = self.file.clone();
-                let read =
-                    move || file.read().map(|text| (file.path().display().to_string(), text));
-                Some(Done::Fetched(request, limited("read", read).await))
+                let (file, options) = (self.file.clone(), self.options.clone());
+                let read = move || file.read().map(|text| (corosync::key(&text, &options), text));
+                let read = limited("read", read).await;
+                if let Ok((Some(key), _)) = &read {
+                    // Fails only when the shell is gone.
+                    let _ = self.done.send(Done::KeyRead(key.clone())).await;
+                }
+                let name = self.file.path().display().to_string();
+                Some(Done::Fetched(request, read.map(|(_, text)| (name, text))))
             }
             Job::Try(request, text) => {
                 let check = self.check(text);
@@ -283,6 +307,10 @@ impl Worker {
                     && let Ok(why) = self.adopt(text.clone()).await
                 {
                     return Some(Done::Adopted(text.ticket, why));
+                }
+                if let Ok(new) = &staged {
+                    let first = new.details.as_ref().and_then(|it| it.link_numbers.first());
+                    self.staged = Some((text.ticket, new.settings.network, first.copied()));
                 }
                 Some(Done::Staged(text.ticket, staged))
             }
@@ -320,9 +348,12 @@ impl Worker {
         &self,
         text: Arc<[u8]>,
     ) -> impl FnOnce() -> Result<Box<Evaluation>, String> + Send + use<> {
-        let (options, running) = (self.options.clone(), self.running.clone());
-        let known = self.known.borrow().clone();
+        let (options, mut running) = (self.options.clone(), self.running.clone());
+        let (mut known, number) = (self.known.borrow().clone(), self.first_link);
         move || {
+            let first = FirstLink::of(&text, &running).filter(|link| Some(link.number) != number);
+            let keeps_first_link = first.is_none();
+            first.into_iter().for_each(|link| known.me = link.host);
             let source = options.config_path().display().to_string();
             let evaluation = understand(&options, &source, &text, Some(&known));
             let is_removed =
@@ -330,7 +361,10 @@ impl Worker {
             let mut evaluation = evaluation.map_err(|why| {
                 if is_removed(&why) { removed(&running.name) } else { why.to_string() }
             })?;
-            evaluation.postpone(&running);
+            evaluation.postpone(&running, keeps_first_link);
+            if !keeps_first_link {
+                running.network = evaluation.settings.network;
+            }
             fits(&running, &evaluation.settings)?;
             Ok(Box::new(evaluation))
         }
@@ -389,17 +423,25 @@ impl Worker {
         if self.newest.0 != version {
             return None;
         }
-        let (file, content, before) = (self.file.clone(), Arc::clone(&text.text), Arc::clone(&old));
+        let staged = self.staged.take_if(|(staged, ..)| *staged == ticket);
+        if let Some((_, network, first_link)) = staged.filter(|_| !text.keeps_file) {
+            (self.running.network, self.first_link) = (network, first_link);
+        }
+        let (file, new, before) = (self.file.clone(), text.clone(), Arc::clone(&old));
         let lib_dir = self.options.lib_dir.clone();
         let write = move || {
-            let written = file.activate(version, &content, from, &before);
-            let written = written.and_then(|()| revision::store(&lib_dir, version, &content));
+            let written = if has_revision(version) {
+                corosync::activate(&file, &lib_dir, &new, (from, &before))
+            } else {
+                file.activate(version, &new.text, from, &before)
+            };
             written.map_err(|why| why.to_string())
         };
         let written = limited("write", write).await;
         let path = self.file.path().display();
         let version = shown(version);
         match &written {
+            Ok(()) if text.keeps_file => {}
             Ok(()) => info!(target: "CMAN", "{path} has version {version} now"),
             Err(why) => {
                 error!(

@@ -76,6 +76,8 @@ pub struct Reporter {
     /// Nodes killed on the current ring, each with the node that ordered it.
     killed: BTreeMap<NodeId, NodeId>,
     waits: Waits,
+    /// Whether advice has to name the keys of a `corosync.conf`.
+    is_corosync: bool,
 }
 
 impl Reporter {
@@ -92,6 +94,7 @@ impl Reporter {
             failure_reported: false,
             killed: BTreeMap::new(),
             waits: Waits::default(),
+            is_corosync: false,
         }
     }
 
@@ -99,6 +102,11 @@ impl Reporter {
     #[must_use]
     pub fn of_cluster(self, name: &str, has_key: bool) -> Self {
         Self { cluster: (name.to_owned(), has_key), ..self }
+    }
+
+    /// Gives advice for a `corosync.conf` from now on.
+    pub const fn set_corosync(&mut self) {
+        self.is_corosync = true;
     }
 
     /// Replaces the configured nodes.

@@ -38,6 +38,7 @@ use self::persistent_state::{PersistentState, recall};
 use self::waiting::Waited;
 use super::alarm::Alarm;
 use super::clock::{self, Clock};
+use super::corosync::Corosync;
 use super::directory::Directory;
 use super::directory::follower::Follower;
 use super::disk::{Disk, DiskError, Store};
@@ -450,7 +451,7 @@ fn open(
     net.follow(further, &NodeSet::new());
     net.set_priorities(settings.link_priorities);
     let mut clock = Clock::new();
-    let text = Arc::clone(&held.text);
+    let (text, corosync) = (Arc::clone(&held.text), Corosync::new(options, &settings, &held.text));
     let config = settings
         .stack(boot, boot ^ u64::from(me.get()).rotate_left(48), prepared.last, held)
         .map_err(|why| StartError::System("configure the ring", why.to_string()))?;
@@ -488,6 +489,7 @@ fn open(
         proposed: None,
         errors: Limiter::default(),
         rotation: Rotation::default(),
+        corosync,
         end: None,
         stopping: None,
         outgrown: false,

@@ -85,6 +85,8 @@ pub(crate) struct Database {
     /// Whether all nodes of the ring support [`Features::OWN_FILES`].
     reads_files: bool,
     files: Files,
+    /// Whether the key file of a `corosync.conf` differs from the key in use.
+    has_new_key: bool,
     /// Version of the last file that the shell was asked to write.
     written: u64,
     plant: Plant,
@@ -146,6 +148,7 @@ impl Database {
             guards: false,
             reads_files: false,
             files: Files::default(),
+            has_new_key: false,
             written: version,
             plant: config.ring.plant(),
         }
@@ -219,6 +222,17 @@ impl Database {
     pub(crate) const fn set_common(&mut self, common: Features) {
         self.guards = common.contains(Features::GUARDED_CHANGES);
         self.reads_files = common.contains(Features::OWN_FILES);
+    }
+
+    /// Sets whether the key file differs from the key in use. A reload then proposes the text even
+    /// if it is unchanged.
+    pub(crate) const fn set_new_key(&mut self, has_new_key: bool) {
+        self.has_new_key = has_new_key;
+    }
+
+    /// See [`Replica::defer_to_cluster`].
+    pub(crate) fn defer_to_cluster(&mut self) {
+        self.replica.defer_to_cluster();
     }
 
     /// Handles a change of the vote counting by a node, at its position in the total order.
@@ -399,7 +413,7 @@ impl Database {
                 Output::Switch { ticket, .. } => {
                     let staged = self.staged.take_if(|(staged, _)| *staged == ticket);
                     let (_, revision) = staged.expect("what was accepted here was staged here");
-                    self.switched = Some((ticket, None));
+                    (self.switched, self.has_new_key) = (Some((ticket, None)), false);
                     return Some(StackAction::Switch(revision));
                 }
                 Output::Announce => return Some(StackAction::Introduce),

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use totem::{Instant, Ring};
 
+use super::api::links::LinkTraffic;
 use super::command::{DeviceCommand, MapCommand, SessionId, VoteCommand};
 use super::connections::Connections;
 use super::database::waiting_clients::{ReplyKind, Requester};
@@ -36,6 +37,7 @@ pub(super) struct Lookup {
     connections: Connections,
     /// Link status of this node.
     links: Vec<LinkReport>,
+    traffic: Vec<LinkTraffic>,
     /// Revision of the members and number of expected votes at the last update.
     shown: Option<(u64, u32)>,
     /// Next check of the statistics; `None` while no client has subscribed to them.
@@ -143,6 +145,11 @@ impl Lookup {
         self.links = links;
     }
 
+    /// Stores the traffic on the links of this node.
+    pub(super) fn update_traffic(&mut self, traffic: Vec<LinkTraffic>) {
+        self.traffic = traffic;
+    }
+
     /// Whether the shell must send a new snapshot of the clients: a client has subscribed to the
     /// statistics, and this session is not listed yet.
     pub(super) fn lacks_session(&self, session: SessionId) -> bool {
@@ -159,6 +166,7 @@ impl Lookup {
         let mut stats = statistics::keys(&ring.stats(), &ring.gauges());
         stats.extend(self.connections.keys());
         stats.extend(statistics::links(&self.links));
+        stats.extend(self.traffic.iter().flat_map(statistics::traffic));
         self.maps.count(stats, outbox);
     }
 

@@ -172,7 +172,10 @@ impl Members {
     /// State that this node sends to the others on a new ring.
     pub(super) fn states(&self) -> Vec<(ServiceId, Vec<u8>)> {
         let hello = self.nodes.hello(self.voting.quorum().state());
-        vec![(ServiceId::Nodes, hello), (ServiceId::Database, self.database.state())]
+        let mut states =
+            vec![(ServiceId::Nodes, hello), (ServiceId::Database, self.database.state())];
+        states.extend(self.voting.release_state().map(|state| (ServiceId::Voting, state)));
+        states
     }
 
     // -- client requests ------------------------------------------------------------------------

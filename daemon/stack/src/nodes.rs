@@ -63,6 +63,8 @@ pub(crate) struct Nodes {
     /// Nodes that were removed from the configuration and are still on the ring. They are removed
     /// from the table when they leave.
     obsolete: NodeSet,
+    /// Whether the configuration is a `corosync.conf`.
+    is_corosync: bool,
 }
 
 /// Nodes of this cluster on the ring that use its version of the configuration.
@@ -111,6 +113,7 @@ impl Nodes {
             ring: None,
             from: None,
             obsolete: NodeSet::new(),
+            is_corosync: config.held.revised.is_some(),
         }
     }
 
@@ -343,10 +346,16 @@ impl Nodes {
         }
         let bytes = states.piece(ServiceId::Nodes, id).cloned();
         let hello = Hello::decode(bytes.ok_or(MessageError::Missing { what: "hello" })?)?;
-        Ok(match self.cluster.conflict(&hello.cluster) {
+        Ok(match self.conflict(&hello) {
             Some(why) => Err(why),
             None => Ok(hello),
         })
+    }
+
+    /// Why a node belongs to another cluster. With a `corosync.conf` only the key decides that, so
+    /// that a cluster can be renamed while it runs.
+    pub(crate) fn conflict(&self, hello: &Hello) -> Option<Conflict> {
+        self.cluster.conflict(&hello.cluster).filter(|_| !self.is_corosync)
     }
 
     /// Stores the properties of a node. Returns a report if the node is not configured.

@@ -11,6 +11,7 @@ use totem::links::RelayPeers;
 use totem::{ConfigError, Features, Instant, Lane, NodeId, NodeSet, Release};
 
 use super::Stack;
+use super::api::links::LinkTraffic;
 use super::command::{NodeEntry, RequestId, SessionId};
 use super::connections::Connections;
 use super::effect::LinkReport;
@@ -109,6 +110,40 @@ impl Stack {
         if !self.members.has_left() {
             self.services.lookup.update_links(links.clone());
             self.services.links.update(now, links, &self.ring, &mut self.outbox);
+            self.settle(now);
+        }
+    }
+}
+
+/// Clusters with a `corosync.conf`.
+impl Stack {
+    /// Updates the traffic counters of this node's links, for the statistics map.
+    pub fn update_traffic(&mut self, traffic: Vec<LinkTraffic>) {
+        self.services.lookup.update_traffic(traffic);
+    }
+
+    /// Whether this node is a member of the cluster, and not only of the ring.
+    #[must_use]
+    pub fn is_member(&self) -> bool {
+        self.members.nodes.is_admitted(self.members.nodes.me()) && self.members.sync.is_done()
+    }
+
+    /// Whether this node is a member of a quorate cluster.
+    #[must_use]
+    pub fn is_quorate(&self) -> bool {
+        self.members.is_quorate()
+    }
+
+    /// Sets whether the key file differs from the key in use. Call this before [`Stack::fetched`].
+    pub const fn set_new_key(&mut self, has_new_key: bool) {
+        self.members.database.set_new_key(has_new_key);
+    }
+
+    /// Fetches the configuration of the cluster if that of this node is ahead of it, so that this
+    /// node becomes a member.
+    pub fn defer_to_cluster(&mut self, now: Instant) {
+        if !self.members.has_left() {
+            self.members.database.defer_to_cluster();
             self.settle(now);
         }
     }

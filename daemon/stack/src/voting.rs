@@ -5,16 +5,20 @@
 //! `quorum` crate. A request that changes the vote settings of all members is answered when its
 //! message has come back through the ring, applied or refused, and not before.
 
+mod releases;
+
 use std::collections::BTreeMap;
 
 use quorum::{Departure, DeviceRefused, Message, Output, Quorum, State, Votes};
 use totem::{Instant, Lane, NodeId, NodeSet, RingId};
 
+use self::releases::OlderNodes;
 use super::command::{DeviceCommand, RequestId, SessionId, VoteCommand};
 use super::effect::{Node, NodeState, Notice, Refusal, Reply, Report};
 use super::nodes::Departed;
 use super::outbox::Outbox;
 use super::pending_requests::{PendingRequests, Returned};
+use super::sync::States;
 use super::wire::{MessageError, ServiceId};
 
 /// The vote counter and the state last published.
@@ -33,6 +37,7 @@ pub(crate) struct Voting {
     muted: bool,
     /// Ring that the members use.
     ring: Option<RingId>,
+    older: OlderNodes,
 }
 
 /// A client request, with the node table.
@@ -70,6 +75,7 @@ impl Voting {
             is_leased: false,
             muted: false,
             ring: None,
+            older: OlderNodes::default(),
         }
     }
 
@@ -86,6 +92,18 @@ impl Voting {
         }
         self.quorum.end_deferral();
         self.publish(outbox);
+    }
+
+    /// State for the exchange on a new ring; only with a `corosync.conf`.
+    pub(crate) fn release_state(&self) -> Option<Vec<u8>> {
+        self.quorum.config().is_corosync().then(|| self.older.encode())
+    }
+
+    /// Selects the rules that all nodes support. Call this before the votes of a ring are counted.
+    pub(crate) fn select_rules(&mut self, states: &States) {
+        let config = self.quorum.config();
+        let is_supported = self.older.merge(states, |node| config.has(node));
+        self.quorum.set_corosync_rules_supported(is_supported);
     }
 
     /// Holds back all outputs until [`Voting::unmute`], which publishes them together.

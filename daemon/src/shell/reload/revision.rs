@@ -3,11 +3,15 @@
 //!
 //! `/var/lib/cluster/corosync.version` contains the version and the digest of the text in one line.
 //! If the text was changed while the node was down, the node starts with the next revision.
+//!
+//! `corosync.base` beside it has the digest of the last text that this node shared with a cluster.
+//! A file with another digest was edited since.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use confdb::load::corosync::common_digest;
 use confdb::replica::version::{after, has_revision, name, number, parse, revised};
 use confdb::replica::{Digest, Edition};
 
@@ -15,6 +19,9 @@ use crate::shell::disk::{DiskError, make_dir};
 
 /// Name of the file in the lib directory.
 const FILE: &str = "corosync.version";
+
+/// Name of the file with the digest of the last shared text.
+const BASE: &str = "corosync.base";
 
 /// Version of the text that this node starts with. `new` is its `config_version`.
 pub(in crate::shell) fn at_start(lib_dir: &Path, new: u32, text: &[u8]) -> u64 {
@@ -33,12 +40,32 @@ pub(in crate::shell) fn store(lib_dir: &Path, version: u64, text: &[u8]) -> Resu
     if !has_revision(version) || last(lib_dir) == Some(edition) {
         return Ok(());
     }
+    write(lib_dir, FILE, &format!("{} {}", name(version), hex(edition.digest)))
+}
+
+/// Digest of the last text that this node shared with a cluster ([`common_digest`]).
+pub(in crate::shell) fn base(lib_dir: &Path) -> Option<Digest> {
+    unhex(fs::read_to_string(lib_dir.join(BASE)).ok()?.trim())
+}
+
+/// Stores the digest of a text that this node shares with its cluster.
+pub(in crate::shell) fn store_base(lib_dir: &Path, digest: Digest) -> Result<(), DiskError> {
+    if base(lib_dir) == Some(digest) { Ok(()) } else { write(lib_dir, BASE, &hex(digest)) }
+}
+
+/// Stores a base if there is none: the text that release 0.3.0 used last, or else this one. Call
+/// this before [`store`].
+pub(in crate::shell) fn ensure_base(lib_dir: &Path, text: &[u8]) -> Result<(), DiskError> {
+    let other = last(lib_dir).map(|last| last.digest).filter(|last| *last != Digest::of(text));
+    store_base(lib_dir, base(lib_dir).or(other).unwrap_or_else(|| common_digest(text)))
+}
+
+fn write(lib_dir: &Path, name: &str, line: &str) -> Result<(), DiskError> {
     make_dir(lib_dir)?;
-    let (path, new) = (lib_dir.join(FILE), lib_dir.join(format!("{FILE}.new")));
-    let digest: String = edition.digest.bytes().iter().map(|byte| format!("{byte:02x}")).collect();
+    let (path, new) = (lib_dir.join(name), lib_dir.join(format!("{name}.new")));
     let write = || {
         let mut file = File::create(&new)?;
-        writeln!(file, "{} {digest}", name(version))?;
+        writeln!(file, "{line}")?;
         file.sync_all()?;
         fs::rename(&new, &path)?;
         File::open(lib_dir)?.sync_all()
@@ -51,12 +78,20 @@ pub(in crate::shell) fn store(lib_dir: &Path, version: u64, text: &[u8]) -> Resu
 fn last(lib_dir: &Path) -> Option<Edition> {
     let text = fs::read_to_string(lib_dir.join(FILE)).ok()?;
     let (version, digest) = text.trim().split_once(' ')?;
+    let version = parse(version).filter(|version| has_revision(*version))?;
+    Some(Edition { version, digest: unhex(digest)? })
+}
+
+fn hex(digest: Digest) -> String {
+    digest.bytes().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn unhex(text: &str) -> Option<Digest> {
     let mut bytes = [0; 32];
     for (at, byte) in bytes.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(digest.get(2 * at..2 * at + 2)?, 16).ok()?;
+        *byte = u8::from_str_radix(text.get(2 * at..2 * at + 2)?, 16).ok()?;
     }
-    let version = parse(version).filter(|version| has_revision(*version))?;
-    Some(Edition { version, digest: Digest::from_bytes(bytes) })
+    Some(Digest::from_bytes(bytes))
 }
 
 fn fail(path: &Path) -> impl FnOnce(io::Error) -> DiskError {

@@ -30,7 +30,7 @@ pub(super) fn line(reporter: &Reporter, silence: &PauseEvent) -> Line {
             let itself = *node == reporter.me;
             let name = if itself { "this node".to_owned() } else { reporter.name(*node) };
             let (paused, timeout) = (seconds(*span), seconds(*timeout));
-            let advice = advice(*span);
+            let advice = advice(*span, reporter.is_corosync);
             format!("{name} was paused for {paused} and left out after {timeout}{advice}")
         }
     };
@@ -41,8 +41,13 @@ pub(super) fn line(reporter: &Reporter, silence: &PauseEvent) -> Line {
     }
 }
 
-fn advice(span: Duration) -> String {
+fn advice(span: Duration, is_corosync: bool) -> String {
     let enough = span.as_secs() + 2;
+    if is_corosync {
+        // With the default of `consensus`, the tolerance is 2.2 times the token timeout.
+        let token = (enough * 10).div_ceil(22) * 1000;
+        return format!("; token: {token}, without consensus, would have kept its place");
+    }
     if enough > MAX_PAUSE_GRACE {
         return String::new();
     }

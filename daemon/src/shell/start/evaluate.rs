@@ -9,7 +9,7 @@ use std::net::IpAddr;
 
 use confdb::cluster::nodes::ClusterNode;
 use confdb::diff::changes_address;
-use confdb::load::corosync::{add_users, is_corosync};
+use confdb::load::corosync::{Details, add_users, is_corosync};
 use confdb::{Configuration, Problem, Severity};
 use totem::NodeId;
 use totem::seal::Keyring;
@@ -20,9 +20,10 @@ use super::{LOG_FILE, StartError, files, names, origins, users};
 use crate::ipc::translate::Origin;
 use crate::names::{Answers, Known};
 use crate::net::address::{AddressError, Addresses};
+use crate::net::host_addresses::{AddressState, presence};
 use crate::net::{LinkConfig, Transport};
 use crate::options::{Loader, Options};
-use crate::settings::{Further, KeySource, Settings, settings, zone};
+use crate::settings::{Further, KeySource, Settings, settings_with, zone};
 use crate::shell::reload::files::ConfigFile;
 use crate::shell::reload::revision;
 use crate::stack::StoredConfiguration;
@@ -46,8 +47,8 @@ pub struct Evaluation {
     pub(super) start: Vec<Origin>,
     /// Addresses of the names in the configuration.
     pub(in crate::shell) names: Answers,
-    /// Whether changes that need a restart are postponed: only for a `corosync.conf`.
-    postpones: bool,
+    /// Only for a `corosync.conf`, whose changes are postponed if they need a restart.
+    pub(in crate::shell) details: Option<Details>,
     /// Postponed changes, one line each.
     pub(in crate::shell) postponed: Vec<String>,
 }
@@ -79,26 +80,33 @@ pub(in crate::shell) fn understand_with_key(
     if let Some(why) = options.objection(&cluster.nodes).filter(|_| known.is_none()) {
         return Err(StartError::Unconfigured(why));
     }
-    let resolved = names::resolve(&cluster, known);
+    let details = Details::of(&tree, &cluster);
+    let mut resolved = names::resolve(&cluster, known);
+    if let Some(details) = &details {
+        names::select_family(&mut resolved, details.ip_version, known);
+    }
     let running = known.and_then(|known| running_node(&cluster.nodes, known));
     let configured = options.node_name.as_deref().or(cluster.host_settings.node_name.as_deref());
     let name = running.map(|node| node.name.as_str()).or(configured);
     let mut me = names::local_node(&cluster, name, &resolved)?;
-    // The address of a running node changes only together with its sockets.
-    me.address = known.and_then(Known::own).unwrap_or(me.address);
-    let settings = settings(&cluster, &me, &resolved, &options.overrides())?;
+    // A running node keeps its address, unless a corosync.conf gives it another one that it has.
+    let moves =
+        details.is_some() && running.is_none() && presence(me.address) == AddressState::Usable;
+    me.address = known.filter(|_| !moves).and_then(Known::own).unwrap_or(me.address);
+    let settings = settings_with(&cluster, details.as_ref(), &me, &resolved, &options.overrides())?;
     let log_file = options.log_dir.join(LOG_FILE);
     let (users, unknown) = users::resolve(&tree);
     let mut settings = Settings { log_file, ..settings }.showing(&tree, &cluster, &users);
     key.into_iter().for_each(|key| settings.key.clone_from(key));
     settings.notes.extend(unknown);
     settings.notes.extend(names::mixed_families(settings.host(), settings.address, &resolved));
-    let addresses = addresses(&settings).map_err(|why| StartError::Addresses { path, why })?;
-    let further = further(&mut settings);
+    let numbers = details.as_ref().map_or(&[][..], |details| &details.link_numbers);
+    let addresses = addresses(&settings, numbers);
+    let addresses = addresses.map_err(|why| StartError::Addresses { path, why })?;
+    let further = further(&mut settings, numbers);
     let keys = Keys::read(&settings.key, settings.next_key.as_deref())?;
     let (local, start) = (origins::local(&tree), origins::start(options, &settings.name));
     let names = resolved;
-    let (postpones, postponed) = (tree.original().is_some(), Vec::new());
     Ok(Evaluation {
         settings,
         addresses,
@@ -108,8 +116,8 @@ pub(in crate::shell) fn understand_with_key(
         local,
         start,
         names,
-        postpones,
-        postponed,
+        details,
+        postponed: Vec::new(),
     })
 }
 
@@ -128,23 +136,25 @@ impl Evaluation {
     }
 
     /// Replaces settings that a running node cannot change by the current ones, if they may be
-    /// postponed.
-    pub(in crate::shell) fn postpone(&mut self, running: &Settings) {
-        if !self.postpones {
+    /// postponed. `keeps_first_link` is false if another link becomes the first one.
+    pub(in crate::shell) fn postpone(&mut self, running: &Settings, keeps_first_link: bool) {
+        if self.details.is_none() {
             return;
         }
         let new = &mut self.settings;
         // Nodes are identified by their ids.
         new.name.clone_from(&running.name);
-        if new.network != running.network {
+        if new.network != running.network && keeps_first_link {
             let (was, is) = (network(running), network(new));
             self.postponed.push(format!("the network changes from {was} to {is}"));
             new.network = running.network;
         }
-        let (was, is) = (&running.cluster.name, &new.cluster.name);
-        if was != is {
-            self.postponed.push(format!("the name of the cluster changes from {was} to {is}"));
-        }
+    }
+
+    /// The first link of a `corosync.conf`, which may be another one than before.
+    pub(in crate::shell) fn first_link(&self) -> Option<LinkConfig> {
+        let addresses = addresses(&self.settings, &self.details.as_ref()?.link_numbers).ok()?;
+        Some(LinkConfig { addresses, transport: self.settings.network.transport })
     }
 
     /// Checks that a running node can switch to the new keys. If not, keeps the `held` keys, if the
@@ -154,7 +164,7 @@ impl Evaluation {
     /// The node cannot use the keys, and the change may not be postponed.
     pub(in crate::shell) fn fit_keys(&mut self, held: &Keyring) -> Result<(), String> {
         match self.keys.fits(held) {
-            Err(why) if self.postpones => {
+            Err(why) if self.details.is_some() => {
                 self.postponed.push(why);
                 self.keys = self.keys.held(held);
                 Ok(())
@@ -243,7 +253,8 @@ pub(super) fn held(
     let revised = is_corosync("", text)
         .then(|| revision::at_start(&options.lib_dir, cluster.config_version, text));
     let version = revised.unwrap_or(cluster.config_version.into());
-    if let Err(why) = revision::store(&options.lib_dir, version, text) {
+    let based = revised.map_or(Ok(()), |_| revision::ensure_base(&options.lib_dir, text));
+    if let Err(why) = based.and_then(|()| revision::store(&options.lib_dir, version, text)) {
         warn!(target: "confdb", "cannot store the version of the configuration: {why}");
     }
     let accepted = ConfigFile::of(options).left_behind(version);
@@ -259,19 +270,22 @@ pub(super) fn held(
     }
 }
 
-fn addresses(settings: &Settings) -> Result<Addresses, AddressError> {
+fn addresses(settings: &Settings, numbers: &[u8]) -> Result<Addresses, AddressError> {
     let addresses = Addresses::new(settings.me, settings.network.port, first_addresses(settings))?;
-    Ok(addresses.with_interface_name(zone(settings.host())))
+    Ok(addresses
+        .with_interface_name(zone(settings.host()))
+        .with_link_number(numbers.first().copied()))
 }
 
 /// Addresses of the nodes in further networks, up to the first network with a contradiction.
-fn further(settings: &mut Settings) -> Vec<LinkConfig> {
+fn further(settings: &mut Settings, numbers: &[u8]) -> Vec<LinkConfig> {
     let (links, why) = &mut settings.further;
     let mut sites = Vec::new();
     for (Further { network, addresses, zone, names: _ }, number) in links.iter().zip(1..) {
         match Addresses::new(settings.me, network.port, addresses.clone()) {
             Ok(addresses) => {
                 let addresses = addresses.with_interface_name(zone.clone());
+                let addresses = addresses.with_link_number(numbers.get(number).copied());
                 sites.push(LinkConfig { addresses, transport: network.transport });
             }
             Err(contradiction) => {

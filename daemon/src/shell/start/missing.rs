@@ -22,6 +22,7 @@ use std::num::NonZeroU32;
 use confdb::cluster::local::{LocalError, LocalNode};
 use confdb::cluster::nodes::ClusterNode;
 use confdb::cluster::ring::Transport;
+use confdb::load::corosync::Details;
 use confdb::{Cluster, Configuration};
 use thiserror::Error;
 use totem::NodeId;
@@ -32,7 +33,7 @@ use super::keys::Keys;
 use super::{StartError, names};
 use crate::net::host_addresses::{self, AddressState};
 use crate::options::Options;
-use crate::settings::{Settings, Users, settings};
+use crate::settings::{Settings, Users, settings_with};
 use crate::shell::disk::Store;
 use crate::shell::lookup::hosts;
 
@@ -168,7 +169,9 @@ fn provisional(
         }
     };
     let me = LocalNode { id: node.id, name: node.name, address };
-    let mut settings = settings(&cluster, &me, &BTreeMap::new(), &options.overrides())?;
+    let (details, overrides) = (Details::of(&tree, &cluster), options.overrides());
+    let mut settings =
+        settings_with(&cluster, details.as_ref(), &me, &BTreeMap::new(), &overrides)?;
     Keys::read(&settings.key, settings.next_key.as_deref())?;
     for node in &mut settings.nodes {
         node.addresses.retain(|address| !address.is_unspecified());

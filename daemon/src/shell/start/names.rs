@@ -10,6 +10,7 @@ use std::time::Duration;
 use client::names::look_up_within;
 use confdb::Cluster;
 use confdb::cluster::local::{Host, Interface, LocalError, LocalNode};
+use confdb::load::corosync::IpVersion;
 use nix::ifaddrs::getifaddrs;
 
 use crate::names::{Answers, Known};
@@ -36,6 +37,17 @@ pub(super) fn resolve(cluster: &Cluster, known: Option<&Known>) -> Answers {
     let kept = |name: String| known.names.get(&name).cloned().map(|addresses| (name, addresses));
     resolved.extend(old.into_iter().filter_map(kept));
     resolved
+}
+
+/// Applies `ip_version` to the names that were just resolved. Names in use keep their addresses.
+pub(super) fn select_family(resolved: &mut Answers, version: IpVersion, known: Option<&Known>) {
+    resolved.retain(|name, addresses| {
+        let is_in_use = known.is_some_and(|known| known.names.contains_key(name));
+        if !is_in_use && name.parse::<IpAddr>().is_err() {
+            version.select(addresses);
+        }
+        !addresses.is_empty()
+    });
 }
 
 /// Warning for a name with both IPv4 and IPv6 addresses. If one host has no IPv6, or if the names

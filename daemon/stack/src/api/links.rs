@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use totem::paths::PathStatus;
+use totem::paths::{PathStatus, RoundTrips};
 use totem::{NodeId, Release};
 
 /// Status of one link from one node to another.
@@ -21,6 +21,30 @@ pub struct LinkReport {
     /// Time between the last change and `way.since`. Not zero if the change happened before the
     /// boot of this host, where its clock starts.
     pub earlier: Duration,
+}
+
+/// Measurements of one link from this node to another. Only the statistics map shows them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LinkTraffic {
+    /// Number of the link.
+    pub link: u8,
+    /// The node at the other end.
+    pub node: NodeId,
+    /// Packets of the ring to the node, without probes of the link.
+    pub sent: Volume,
+    /// Packets of the ring from the node that arrived first on this link.
+    pub received: Volume,
+    /// Extremes of the round-trip time.
+    pub round_trips: RoundTrips,
+}
+
+/// An amount of traffic.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Volume {
+    /// Number of packets.
+    pub packets: u64,
+    /// Their size before encryption, bytes.
+    pub bytes: u64,
 }
 
 /// Link status as reported by one node of the ring.

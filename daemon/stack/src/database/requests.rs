@@ -81,7 +81,8 @@ impl Database {
         let author = Requester { request, confirmation: ReplyKind::Version };
         if self.is_corosync() && !wanted.dry_run {
             // If the cluster has switched since the file was read, the file is outdated, not new.
-            let own = read.and_then(|(_, text)| match Digest::of(&text) == before {
+            let is_old = |text: &[u8]| Digest::of(text) == before && !self.has_new_key;
+            let own = read.and_then(|(_, text)| match is_old(&text) {
                 true => Err(NotReloaded::Unchanged),
                 false => Ok(text),
             });
@@ -164,7 +165,8 @@ impl Database {
         if is_older {
             return Err(NotReloaded::NotNewer { found: version, running });
         }
-        if self.is_corosync() && Digest::of(text) == self.replica.edition().digest {
+        let is_in_use = || Digest::of(text) == self.replica.edition().digest && !self.has_new_key;
+        if self.is_corosync() && is_in_use() {
             return Err(NotReloaded::Unchanged);
         }
         Ok(new)

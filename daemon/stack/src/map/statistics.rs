@@ -1,11 +1,13 @@
 //! Keys of the statistics map. Counters that Corosync has too appear under its names, and all
 //! counters appear under our own. A name of Corosync is used only if the meaning is the same.
 
+use std::time::Duration;
+
 use confdb::Value;
 use totem::{Gauges, Stats};
 
 use super::ring_counters::numbers;
-use crate::api::links::LinkReport;
+use crate::api::links::{LinkReport, LinkTraffic};
 
 /// Corosync's names for counters that it has too, in its order, with the names used here.
 pub const COROSYNC: [(&str, &str); 21] = [
@@ -57,9 +59,26 @@ pub(crate) fn links(links: &[LinkReport]) -> Vec<(String, Value)> {
             (key("enabled"), Value::flag(true)),
             (key("latency_ave"), Value::U32(u32::try_from(trip).unwrap_or(u32::MAX))),
             (key("mtu"), number(way.mtu)),
+            (key("up_count"), Value::U32(way.outages.saturating_add(way.answers.into()))),
         ]
     };
     links.iter().flat_map(keys).collect()
+}
+
+/// Traffic and latency of a link, with the names that Corosync uses for knet.
+pub(crate) fn traffic(traffic: &LinkTraffic) -> [(String, Value); 7] {
+    let LinkTraffic { link, node, sent, received, round_trips } = *traffic;
+    let micros = |time: Duration| Value::U32(u32::try_from(time.as_micros()).unwrap_or(u32::MAX));
+    [
+        ("latency_max", micros(round_trips.max)),
+        ("latency_min", micros(round_trips.min)),
+        ("latency_samples", Value::U32(round_trips.samples)),
+        ("rx_data_bytes", Value::U64(received.bytes)),
+        ("rx_data_packets", Value::U64(received.packets)),
+        ("tx_data_bytes", Value::U64(sent.bytes)),
+        ("tx_data_packets", Value::U64(sent.packets)),
+    ]
+    .map(|(name, value)| (format!("stats.knet.node{node}.link{link}.{name}"), value))
 }
 
 /// The counters that Corosync has too, with its names.

@@ -122,6 +122,7 @@ impl Members {
         let takes_part = self.database.is_current(self.nodes.me());
         let departed = self.nodes.remove_members(|id| takes_part && self.database.is_current(id));
         self.voting.on_departed(now, departed, outbox);
+        self.voting.select_rules(states);
         let mut members = self.current();
         if !takes_part {
             let votes = members.drain(..).map(|(id, hello)| (id, hello.voting)).collect();
@@ -236,7 +237,7 @@ impl Members {
         }
         let Received::Introduction(holding, hello) = received else { return Ok(false) };
         let hello = Hello::decode(hello)?;
-        if let Some(why) = self.nodes.cluster().conflict(&hello.cluster) {
+        if let Some(why) = self.nodes.conflict(&hello) {
             outbox.report(Report::Conflict { node: from, why });
             return Ok(false);
         }

@@ -22,7 +22,9 @@ impl Nodes {
             });
             entry.configured = true;
             entry.name.clone_from(name);
-            if !entry.is_on_ring() || entry.addresses.is_empty() {
+            // Any link of a corosync.conf can be added or removed, so positions have no meaning.
+            let is_replaced = self.is_corosync && !addresses.is_empty();
+            if !entry.is_on_ring() || entry.addresses.is_empty() || is_replaced {
                 entry.addresses.clone_from(addresses);
             } else if !addresses.is_empty() {
                 let links = entry.addresses.len();

@@ -107,6 +107,7 @@ fn links_are_listed_under_the_keys_of_corosync() {
             (key("enabled"), Value::U8(1)),
             (key("latency_ave"), Value::U32(0)),
             (key("mtu"), Value::U32(1500)),
+            (key("up_count"), Value::U32(connected.into())),
         ]
     };
     assert_eq!(page.entries, [(2, 1), (3, 0)].map(keys).concat());

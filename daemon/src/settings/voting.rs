@@ -1,0 +1,60 @@
+//! Converts votes and quorum rules to the configuration of the vote counter.
+
+use confdb::Cluster;
+use confdb::cluster::local::LocalNode;
+use confdb::cluster::nodes::MAX_VOTES;
+use confdb::cluster::voting::{Rules, TieBreaker};
+use confdb::load::corosync::Details;
+use quorum::Votes;
+
+use super::{Overrides, SettingsError, node_id};
+use crate::stack::command::NodeEntry;
+
+pub(super) fn config(
+    cluster: &Cluster,
+    details: Option<&Details>,
+    me: &LocalNode,
+    nodes: &[NodeEntry],
+    overrides: &Overrides,
+) -> Result<quorum::Config, SettingsError> {
+    let too_many = |votes: &u32| *votes > MAX_VOTES;
+    if let Some(votes) = overrides.votes.filter(too_many) {
+        return Err(SettingsError::Votes(votes));
+    }
+    let votes = nodes.iter().map(|node| (node.id, Votes::new(node.votes))).collect();
+    let asked = if overrides.two_node { Some(1) } else { overrides.expected_votes };
+    let expected = asked.or(cluster.voting.expected_votes_configured).map(Votes::new);
+    let two_node = cluster.voting.two_node || overrides.two_node;
+    let (me, own) = (node_id(me.id), rules(&cluster.voting.rules));
+    let config = match details.map(|details| rules(&details.former_rules)) {
+        Some(former) => quorum::Config::new(me, votes, expected, false)?
+            .with_corosync_rules(two_node, own, former),
+        None => quorum::Config::new(me, votes, expected, two_node)?.with_rules(own)?,
+    };
+    let config = if overrides.unlisted { config.without_node_list() } else { config };
+    let config = match cluster.voting.device_votes {
+        Some(device) => config.with_device(Votes::new(device)),
+        None => config,
+    };
+    let timeout = cluster.voting.device_timeout.unwrap_or(cluster.ring.timers.token);
+    let config = config.with_device_timeout(timeout);
+    let sync_timeout = cluster.voting.sync_timeout;
+    Ok(sync_timeout.map_or(config.clone(), |timeout| config.with_sync_timeout(timeout)))
+}
+
+fn rules(rules: &Rules) -> quorum::Rules {
+    let Rules { wait_for_all, tie_breaker, last_man_standing, allow_downscale } = rules;
+    let tie_breaker = tie_breaker.as_ref().map(|tie_breaker| match tie_breaker {
+        TieBreaker::Lowest => quorum::TieBreaker::Lowest,
+        TieBreaker::Highest => quorum::TieBreaker::Highest,
+        TieBreaker::List(list) => {
+            quorum::TieBreaker::List(list.iter().copied().map(node_id).collect())
+        }
+    });
+    quorum::Rules {
+        wait_for_all: *wait_for_all,
+        tie_breaker,
+        last_man_standing: *last_man_standing,
+        allow_downscale: *allow_downscale,
+    }
+}

@@ -1,0 +1,140 @@
+//! Connects the jobs on the configuration file to the stack, and applies a new version to the
+//! sockets, the names and the logs.
+
+use confdb::replica::Ticket;
+use totem::NodeSet;
+use tracing::{error, info, warn};
+
+use super::reload::{Done, Reload};
+use super::start::evaluate::{Evaluation, first_addresses};
+use super::{OWN, Shell};
+use crate::stack::command::{Command, NodeEntry, RequestId};
+use crate::stack::effect::FileJob;
+use crate::stack::reconfigure::Reconfiguration;
+
+impl Shell {
+    /// Handles the result of a job on a text of the configuration.
+    pub(super) fn reloaded(&mut self, done: Done) {
+        let now = self.clock.now();
+        if let Done::Tried(_, Ok(new)) | Done::Staged(_, Ok(new)) = &done {
+            self.sources.net.expect_nodes(&new.settings.nodes);
+        }
+        match done {
+            Done::Fetched(request, fetched) => self.stack.fetched(now, request, fetched),
+            Done::KeyRead(key) => self.on_key_read(key.as_ref()),
+            Done::Tried(request, evaluation) => {
+                let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));
+                let result = Reload::fitting(evaluation, self.sources.net.keys());
+                let result = result.map(|evaluation| Reload::reconfiguration(&evaluation));
+                let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
+                self.stack.tried(now, request, result);
+            }
+            Done::Staged(ticket, staged) => {
+                let staged = staged.and_then(|new| self.accept_key(ticket, new));
+                let separates = staged.as_ref().ok().and_then(|new| self.separation(new));
+                let keys = self.sources.net.keys();
+                let result = self.sources.reload.keep(ticket, staged, keys);
+                let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
+                self.stack.staged(now, ticket, result);
+            }
+            Done::Activated(ticket, result) => self.stack.activated(now, ticket, result),
+            // The managers of services may run without quorum, and stop first.
+            Done::Adopted(ticket, why) if self.stack.has_group_members() => {
+                let why = format!("{why}, which follows once fenced and rgmanager have stopped");
+                let result = self.sources.reload.keep(ticket, Err(why), self.sources.net.keys());
+                self.stack.staged(now, ticket, result);
+            }
+            Done::Adopted(_, why) => {
+                info!(target: "MAIN", "restarting to use the version of the cluster: {why}");
+                self.outgrown = true;
+                let request = RequestId { session: OWN, number: 0 };
+                self.stack.command(now, request, Command::Stop);
+            }
+            Done::Evaluation(Ok(evaluation)) => self.widen(*evaluation),
+            Done::Evaluation(Err(why)) => {
+                warn!(target: "TOTEM", "links stay as they are: {why}");
+            }
+        }
+        self.drain(now);
+    }
+
+    /// Why this node would lose the connection to members with another configuration.
+    fn separation(&self, new: &Evaluation) -> Option<String> {
+        let net = &self.sources.net;
+        let lost = match new.first_link() {
+            Some(first) => net.separated_by_links(&[vec![first], new.further.clone()].concat()),
+            None => net.separated_by(&new.further),
+        };
+        let members = self.stack.ring_members();
+        let lost = |node: &&NodeEntry| lost.contains(&node.id) && members.contains(&node.id);
+        let names: Vec<&str> =
+            new.settings.nodes.iter().filter(lost).map(|node| node.name.as_str()).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "this change would separate {} from {}: it removes or moves the only link that \
+                 works between them. Repair another link first: cman_tool links shows all of them. \
+                 To accept the separation, force the change: cman_tool version -r -f",
+                new.settings.name,
+                names.join(", "),
+            )
+        })
+    }
+
+    /// Starts a job on the configuration file.
+    pub(super) fn file(&mut self, job: FileJob) {
+        match job {
+            FileJob::Fetch(request) => self.fetch(request),
+            FileJob::Try { request, text } => self.sources.reload.try_out(request, text),
+            FileJob::Stage { ticket, version, text, in_use } => {
+                self.sources.reload.stage(self.text(ticket, version, text, in_use));
+            }
+            FileJob::Unstage(ticket) => {
+                self.forget_key(ticket);
+                self.sources.reload.unstage(ticket);
+            }
+            FileJob::Activate { ticket, from, staying } => self.activate(ticket, from, &staying),
+        }
+    }
+
+    /// Switches this node to the staged configuration.
+    fn activate(&mut self, ticket: Ticket, from: u64, staying: &NodeSet) {
+        let is_deferred = self.defers_edit(ticket);
+        let evaluation = self.sources.reload.activate(ticket, from);
+        let Some(evaluation) = evaluation.filter(|_| !is_deferred) else { return };
+        let first = evaluation.first_link();
+        self.sources.ipc.set_origins(evaluation.origins());
+        let Evaluation { settings, keys, further, names, postponed, details, .. } = *evaluation;
+        for what in postponed {
+            warn!(target: "confdb", "{what}: this takes effect after a restart of all nodes");
+        }
+        self.reporter.set_nodes(&settings.nodes);
+        if first.is_some() {
+            self.sources.names.set_own(settings.address);
+        }
+        self.apply_names(&settings, names);
+        self.sources.names.review();
+        if let Some(logging) = &self.logging {
+            logging.apply(settings.logging.clone(), settings.subsystems.clone());
+        }
+        self.follow(settings.following);
+        let net = &mut self.sources.net;
+        settings.further.1.iter().for_each(|why| warn!(target: "TOTEM", "{why}"));
+        if let Some(first) = first {
+            net.arrange(first, further, staying);
+        } else {
+            match net.addresses().changed(first_addresses(&settings), staying) {
+                Ok(addresses) => net.readdress(addresses),
+                Err(why) => {
+                    error!(target: "TOTEM", "keeping the old addresses of the nodes: {why}");
+                }
+            }
+            net.follow(further, staying);
+        }
+        net.set_dscp(details.map_or(0, |details| details.dscp));
+        net.forget_expected_nodes();
+        net.set_priorities(settings.link_priorities);
+        if let Err(why) = net.apply_configured_keys(&keys.current, keys.next) {
+            error!(target: "TOTEM", "keeping the old key: {why}");
+        }
+    }
+}
