@@ -8,10 +8,11 @@ use std::process::{Command, Stdio};
 use std::{env, fs, io};
 
 /// Version nodes of the original libraries.
-const NODES: [&str; 5] = [
+const NODES: [&str; 6] = [
     "COROSYNC_CPG_1.0",
     "COROSYNC_QUORUM_1.0",
     "COROSYNC_VOTEQUORUM_1.0",
+    "COROSYNC_VOTEQUORUM_1.1",
     "COROSYNC_CMAP_1.0",
     "COROSYNC_CFG_0.82",
 ];

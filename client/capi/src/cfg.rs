@@ -232,9 +232,10 @@ pub extern "C-unwind" fn corosync_cfg_reload_config(handle: u64) -> c_int {
         ask(handle, |daemon| match daemon.reload(0, false) {
             // The configuration in use is up to date.
             Err(client::Error::Refused { reason: Reason::NotNewer, .. }) => Ok(Ok(())),
-            Err(client::Error::Refused { reason: Reason::InvalidConfiguration, .. }) => {
-                Ok(Err(Cs::InvalidParam))
-            }
+            Err(client::Error::Refused {
+                reason: Reason::InvalidConfiguration | Reason::NotReloaded,
+                ..
+            }) => Ok(Err(Cs::InvalidParam)),
             reloaded => reloaded.map(|_| Ok(())),
         })?
     })

@@ -23,6 +23,9 @@ versioned!("COROSYNC_VOTEQUORUM_1.0":
     votequorum_initialize votequorum_qdevice_poll votequorum_qdevice_register
     votequorum_qdevice_unregister votequorum_setexpected votequorum_setvotes votequorum_trackstart
     votequorum_trackstop);
+versioned!("COROSYNC_VOTEQUORUM_1.1":
+    votequorum_get_qdevice_extra_info votequorum_model_initialize
+    votequorum_set_qdevice_extra_info);
 versioned!("COROSYNC_CMAP_1.0": cmap_initialize);
 versioned!("COROSYNC_CFG_0.82":
     corosync_cfg_dispatch corosync_cfg_fd_get corosync_cfg_finalize corosync_cfg_initialize

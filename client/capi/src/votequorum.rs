@@ -51,6 +51,16 @@ pub struct Callbacks {
     nodes: Option<NotifyNodes>,
 }
 
+/// `votequorum_model_v1_data_t`.
+#[repr(C)]
+#[derive(Clone, Copy, Debug)]
+pub struct Model {
+    version: c_uint,
+    callbacks: Callbacks,
+    /// The callback for data of quorum devices, which is never called.
+    extra_info: *const c_void,
+}
+
 #[derive(Debug)]
 struct VoteQuorum {
     base: Base,
@@ -180,6 +190,49 @@ pub unsafe extern "C-unwind" fn votequorum_initialize(
             })
         }
     })
+}
+
+/// Like [`votequorum_initialize`], with the callbacks in a model.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn votequorum_model_initialize(
+    handle: *mut u64,
+    model: *const Model,
+) -> c_int {
+    // SAFETY: null or valid as the header specifies.
+    match unsafe { read(model) } {
+        // SAFETY: the handle is null or valid, and the callbacks are a local value.
+        Some(Model { version: 1, callbacks, .. }) => unsafe {
+            votequorum_initialize(handle, &raw const callbacks)
+        },
+        // SAFETY: the handle is null or valid.
+        None => unsafe { votequorum_initialize(handle, ptr::null()) },
+        Some(_) => entry(|| Err(Cs::InvalidParam)),
+    }
+}
+
+/// Returns the data that the quorum device of a node has attached. Its size is always 0.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn votequorum_get_qdevice_extra_info(
+    handle: u64,
+    nodeid: c_uint,
+    size: *mut u32,
+    _data: *mut c_void,
+) -> c_int {
+    entry(|| {
+        info::of(&HANDLES.get(handle)?.base.session, nodeid)?;
+        // SAFETY: null or valid for writing a number.
+        unsafe { put(size, 0) }
+    })
+}
+
+/// Refuses data of a quorum device for the other nodes: the daemon does not distribute it.
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn votequorum_set_qdevice_extra_info(
+    handle: u64,
+    size: u32,
+    _data: *const c_void,
+) -> c_int {
+    entry(|| HANDLES.get(handle).and(if size == 0 { Ok(()) } else { Err(Cs::NotSupported) }))
 }
 
 /// Closes the connection. A device registered with it loses its votes.

@@ -45,7 +45,11 @@ fn symbol_lists_match_the_installed_originals() {
     for library in LIBRARIES {
         let path = Path::new("/usr/lib/x86_64-linux-gnu").join(library);
         if path.is_file() {
-            assert_eq!(symbols(&path), checked_in(library), "{library}");
+            // Corosync 3.1.10 and earlier lack this version.
+            let released = |all: BTreeSet<String>| {
+                all.into_iter().filter(|it| !it.ends_with("VOTEQUORUM_1.1")).collect::<Vec<_>>()
+            };
+            assert_eq!(released(symbols(&path)), released(checked_in(library)), "{library}");
             compared += 1;
         }
     }

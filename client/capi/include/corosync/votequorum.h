@@ -71,6 +71,21 @@ typedef struct {
     votequorum_nodelist_notification_fn_t votequorum_nodelist_notify_fn;
 } votequorum_callbacks_t;
 
+typedef void (*votequorum_qdevice_extra_info_fn_t)(votequorum_handle_t handle, uint64_t context,
+                                                   uint32_t nodeid, uint32_t size, void *data);
+
+typedef enum { VOTEQUORUM_MODEL_V1 = 1 } votequorum_model_t;
+
+typedef struct {
+    votequorum_model_t model;
+    votequorum_quorum_notification_fn_t votequorum_quorum_notify_fn;
+    votequorum_expectedvotes_notification_fn_t votequorum_expectedvotes_notify_fn;
+    votequorum_nodelist_notification_fn_t votequorum_nodelist_notify_fn;
+    votequorum_qdevice_extra_info_fn_t votequorum_qdevice_extra_info_fn;
+} votequorum_model_v1_data_t;
+
+cs_error_t votequorum_model_initialize(votequorum_handle_t *handle,
+                                       const votequorum_model_v1_data_t *model);
 cs_error_t votequorum_initialize(votequorum_handle_t *handle, votequorum_callbacks_t *callbacks);
 cs_error_t votequorum_finalize(votequorum_handle_t handle);
 cs_error_t votequorum_fd_get(votequorum_handle_t handle, int *fd);
@@ -97,6 +112,12 @@ cs_error_t votequorum_qdevice_poll(votequorum_handle_t handle, const char *name,
                                    unsigned int cast_vote, votequorum_ring_id_t ring);
 cs_error_t votequorum_qdevice_master_wins(votequorum_handle_t handle, const char *name,
                                           unsigned int allow);
+
+/* Devices cannot attach data: setting any returns CS_ERR_NOT_SUPPORTED, and the size is 0. */
+cs_error_t votequorum_get_qdevice_extra_info(votequorum_handle_t handle, unsigned int nodeid,
+                                             uint32_t *size, void *data);
+cs_error_t votequorum_set_qdevice_extra_info(votequorum_handle_t handle, uint32_t size,
+                                             const void *data);
 
 #ifdef __cplusplus
 }

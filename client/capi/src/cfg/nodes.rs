@@ -2,6 +2,7 @@
 //!
 //! The caller frees every string and every array separately, so each of them is a block of its own.
 
+use std::collections::BTreeSet;
 use std::ffi::{c_char, c_int, c_uint};
 use std::mem::size_of;
 use std::net::IpAddr;
@@ -72,6 +73,13 @@ fn row(rows: &[Node], node: u32) -> Result<&Node, Cs> {
     rows.iter().find(|row| row.id == node).ok_or(Cs::NotExist)
 }
 
+/// The link number of each address of a node. A `corosync.conf` may leave out numbers.
+fn link_numbers(known: &[Link]) -> impl Iterator<Item = u32> + use<> {
+    let numbers: BTreeSet<u32> = known.iter().map(|link| link.number).collect();
+    let next = numbers.last().map_or(0, |last| last.saturating_add(1));
+    numbers.into_iter().chain(next..u32::MAX)
+}
+
 /// Returns the state of the links between this node, `me`, and another one. A link is connected if
 /// the other node answers on it; receiving its packets is not enough. Daemons that do not report
 /// links have one link, assumed to work.
@@ -83,7 +91,10 @@ pub(super) fn status(rows: &[Node], node: u32, me: u32, known: &[Link]) -> Resul
     };
     let mut links = [NO_LINK; LINKS];
     let pairs = there.addresses.iter().zip(&here.addresses);
-    for ((link, (theirs, ours)), number) in links.iter_mut().zip(pairs).zip(0..) {
+    for ((theirs, ours), number) in pairs.zip(link_numbers(known)) {
+        let Some(link) = usize::try_from(number).ok().and_then(|at| links.get_mut(at)) else {
+            break;
+        };
         let known = known.iter().find(|link| (link.number, link.way.node) == (number, node));
         let works = known.is_none_or(|link| link.way.answers);
         *link = LinkStatus {
@@ -148,7 +159,7 @@ pub(super) fn rings(status: &Status) -> Vec<(String, String)> {
         };
         (format!("{index} {address}"), format!("ring {index} {state}"))
     };
-    (0..).zip(&status.me.addresses).map(ring).collect()
+    link_numbers(&status.links).zip(&status.me.addresses).map(ring).collect()
 }
 
 /// Returns the texts as two arrays in memory that the caller frees.

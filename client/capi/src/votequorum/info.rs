@@ -24,6 +24,9 @@ const DEVICE_MASTER_WINS: c_uint = 512;
 /// The key for `master_wins`.
 pub(super) const DEVICE_WINS: &str = "runtime.votequorum.qdevice_master_wins";
 
+/// A key that exists if a `corosync.conf` has a tie-breaker.
+const TIE_BREAKER: &str = "runtime.votequorum.atb_type";
+
 /// `struct votequorum_info`.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
@@ -56,6 +59,10 @@ pub(super) fn of(session: &Session, node: u32) -> Result<Info, Cs> {
     let wins = own.is_some()
         && session.ask(|daemon| daemon.map_get(Map::Keys, DEVICE_WINS)) == Ok(Value::U8(1));
     let there = counting.devices.iter().find(|(id, _)| *id == node).map(|(_, votes)| *votes);
+    // Corosync shows the majority, even while a tie-breaker keeps half of the votes quorate.
+    let shows_majority = counting.auto_tie_breaker
+        && session.ask(|daemon| daemon.map_get(Map::Keys, TIE_BREAKER)).is_ok();
+    let majority = if shows_majority { status.quorum.expected / 2 + 1 } else { 0 };
     Ok(Info {
         node_id: node,
         node_state: state(row.state),
@@ -63,7 +70,7 @@ pub(super) fn of(session: &Session, node: u32) -> Result<Info, Cs> {
         node_expected_votes: row.expected,
         highest_expected: status.quorum.expected,
         total_votes: status.quorum.present,
-        quorum: status.quorum.needed,
+        quorum: status.quorum.needed.max(majority),
         flags: rules(&status, &counting)
             | device_flags(own.as_ref(), there.is_some())
             | flag(wins, DEVICE_MASTER_WINS),
