@@ -11,6 +11,7 @@
 //! - [`managers`] runs Pacemaker and other unmodified programs on `clusterd` and on Corosync.
 //! - [`site`] provides hosts for any programs. [`mod@groups`] kills programs in process groups, and
 //!   [`kills`] kills daemons during configuration changes.
+//! - [`differential`] compares `clusterd` with Corosync on generated files and histories.
 //! - [`record`] prints a measurement as a line and as JSON.
 //!
 //! | variable | meaning |
@@ -18,6 +19,7 @@
 //! | `CLUSTER_LIVE` | `1`: run live tests, and fail if namespaces cannot be created |
 //! | `CLUSTER_BIN` | directory of `clusterd` and `cman_tool`; by default that of the running test |
 
+pub mod differential;
 mod file_watch;
 pub mod groups;
 pub mod kills;

@@ -1,0 +1,79 @@
+//! Campaign of the differential test: compares `clusterd` with Corosync on many seeds. Needs root.
+//!
+//! ```text
+//! differential files|histories FIRST_SEED COUNT [THREADS [ROOT]]
+//! ```
+//!
+//! `ROOT` is the tree of another system with Corosync, as `debootstrap` creates it. `clusterd` and
+//! `install-libs` are taken from `CLUSTER_BIN`, or from the directory of this program. The exit
+//! status is 1 if a seed shows a difference that is not intended.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::{Mutex, PoisonError};
+
+use lab::differential::files::Bench;
+use lab::differential::plan::Plan;
+use lab::differential::{Engines, Verdict, generator, history, in_parallel};
+
+const USAGE: &str = "usage: differential files|histories FIRST_SEED COUNT [THREADS [ROOT]]";
+
+/// Number of steps of a history.
+const STEPS: usize = 8;
+
+/// Label of the results that fail the campaign.
+const DIFFERENT: &str = "different";
+
+fn main() -> ExitCode {
+    match campaign() {
+        Ok(counts) => {
+            counts.iter().for_each(|(label, count)| println!("{count:6} {label}"));
+            ExitCode::from(u8::from(counts.contains_key(DIFFERENT)))
+        }
+        Err(why) => {
+            eprintln!("{why}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+/// Returns the number of seeds with each result.
+fn campaign() -> Result<BTreeMap<String, u64>, String> {
+    let words: Vec<String> = std::env::args().skip(1).collect();
+    let number = |at: usize| words.get(at).and_then(|word| word.parse::<u64>().ok()).ok_or(USAGE);
+    let (first, count) = (number(1)?, number(2)?);
+    let threads = words.get(3).map_or(Ok(2), |word| word.parse()).map_err(|_| USAGE)?;
+    let own = std::env::current_exe().map_err(|why| why.to_string())?.with_file_name("");
+    let programs = std::env::var_os("CLUSTER_BIN").map_or(own, PathBuf::from);
+    let engines = Engines::new(&programs, words.get(4).map(PathBuf::from))?;
+    let counts = Mutex::new(BTreeMap::new());
+    let report = |seed: u64, verdict: Verdict| {
+        let (label, details) = match verdict {
+            Verdict::Same => ("same".to_owned(), String::new()),
+            Verdict::NotRun(why) => ("not run by Corosync".to_owned(), why),
+            Verdict::Intended(names) => (format!("intended: {names:?}"), String::new()),
+            Verdict::NotRepeated(what) => ("different only once".to_owned(), what),
+            Verdict::Different(what) => (DIFFERENT.to_owned(), what),
+        };
+        println!("{}", format!("seed {seed}: {label}\n{details}").trim_end());
+        *counts.lock().unwrap_or_else(PoisonError::into_inner).entry(label).or_default() += 1;
+    };
+    let seeds = first..first.saturating_add(count);
+    match words[0].as_str() {
+        "files" => in_parallel(seeds, threads, |next| {
+            let mut bench = Bench::new(&engines);
+            while let Some(seed) = next() {
+                let verdict = bench.as_mut().map(|bench| bench.compare(&generator::file(seed)));
+                report(seed, verdict.unwrap_or_else(|why| Verdict::Different(why.clone())));
+            }
+        }),
+        "histories" => in_parallel(seeds, threads, |next| {
+            while let Some(seed) = next() {
+                report(seed, history::compare(&engines, &Plan::draw(seed, STEPS)));
+            }
+        }),
+        _ => return Err(USAGE.to_owned()),
+    }
+    Ok(counts.into_inner().unwrap_or_else(PoisonError::into_inner))
+}

@@ -1,0 +1,275 @@
+//! Runs a [`Plan`] on both engines. After each step it compares members, quorum, votes, links and
+//! the exit statuses of the tools.
+//!
+//! The plan determines the members that each node must reach. The comparison waits for them, and
+//! then until timers of the quorum rules have expired.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use super::plan::{Change, Conf, LAST_MAN_WINDOW, Plan, Situation, Step};
+use super::site::{POLL_INTERVAL, Site, let_pass};
+use super::view::View;
+use super::{Engines, Verdict, applies};
+
+/// Timeout for reaching the members of a step.
+const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A difference counts if neither engine has changed for this long.
+const DIFFERENCE_DELAY: Duration = Duration::from_secs(5);
+
+/// Time for a witness to connect and vote.
+const WITNESS_DELAY: Duration = Duration::from_millis(2500);
+
+/// The view of each active host.
+type Views = BTreeMap<usize, View>;
+
+/// Runs a plan, and repeats it once if the engines differ.
+#[must_use]
+pub fn compare(engines: &Engines, plan: &Plan) -> Verdict {
+    run(engines, plan).unwrap_or_else(|first| match run(engines, plan) {
+        Ok(_) => Verdict::NotRepeated(format!("{plan:?}\n{first}")),
+        Err(second) => Verdict::Different(format!("{plan:?}\n{second}")),
+    })
+}
+
+fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, String> {
+    let hosts = plan.hosts();
+    let mut clusters = Site::pair(engines, hosts)?.map(|site| Cluster { site, hosts });
+    let mut now = Situation::new(plan);
+    both(&mut clusters, |cluster| cluster.begin(&now))?;
+    let mut outcomes = [View::default(), View::default()];
+    let mut steps = plan.steps.iter().enumerate();
+    let mut last: Option<(usize, &Step)> = None;
+    loop {
+        let place = |what: String| format!("after step {last:?}:\n{what}");
+        let [theirs, ours] = settle(&clusters, &now).map_err(place)?;
+        if theirs != ours || outcomes[0] != outcomes[1] {
+            let step = last.map(|(_, step)| step);
+            return match intended(step, &now, [&theirs, &ours], &outcomes) {
+                Some(name) => Ok(Verdict::Intended([name].into())),
+                None => Err(place(describe(&clusters, [&theirs, &ours], &outcomes))),
+            };
+        }
+        last = steps.next();
+        let Some((_, step)) = last else { return Ok(Verdict::Same) };
+        let before = now.conf.clone();
+        now.apply(step);
+        let done = both(&mut clusters, |cluster| cluster.act(step, &now));
+        outcomes = done.map_err(|why| format!("in step {last:?}: {why}"))?;
+        // After a refused reload, the operator restores the file.
+        if matches!(step, Step::Reload(..)) && outcomes.iter().all(|it| it.get("exit") != "Some(0)")
+        {
+            now.conf = before;
+            both(&mut clusters, |cluster| cluster.write_all(&now.conf))?;
+        }
+    }
+}
+
+/// Does the same on both clusters at once.
+fn both<T: Send>(
+    [corosync, clusterd]: &mut [Cluster<'_>; 2],
+    work: impl Fn(&mut Cluster<'_>) -> Result<T, String> + Sync,
+) -> Result<[T; 2], String> {
+    std::thread::scope(|scope| {
+        let theirs = scope.spawn(|| work(corosync));
+        let ours = work(clusterd).map_err(|why| format!("clusterd: {why}"));
+        let theirs = theirs.join().map_err(|_| "the thread has panicked")?;
+        Ok([theirs.map_err(|why| format!("Corosync: {why}"))?, ours?])
+    })
+}
+
+/// Waits until both clusters agree, or have stopped changing. Returns their views.
+fn settle(clusters: &[Cluster<'_>; 2], now: &Situation) -> Result<[Views; 2], String> {
+    let calm = match (now.conf.witness, now.conf.options.contains("last_man_standing")) {
+        (Some(_), _) => WITNESS_DELAY,
+        (None, true) => Duration::from_millis(2 * LAST_MAN_WINDOW),
+        (None, false) => Duration::ZERO,
+    };
+    let (mut last, mut since) = ([Views::new(), Views::new()], Instant::now());
+    let deadline = since + 2 * MEMBERSHIP_TIMEOUT;
+    loop {
+        let theirs = clusters[0].views(now).map_err(|why| format!("Corosync: {why}"))?;
+        let views = [theirs, clusters[1].views(now).map_err(|why| format!("clusterd: {why}"))?];
+        if views != last {
+            (last, since) = (views, Instant::now());
+        }
+        let wait = if last[0] == last[1] { calm } else { DIFFERENCE_DELAY + calm };
+        if since.elapsed() >= wait || Instant::now() > deadline {
+            return Ok(last);
+        }
+        let_pass(calm.max(3 * POLL_INTERVAL));
+    }
+}
+
+/// The entry of the table that explains a difference.
+fn intended(
+    step: Option<&Step>,
+    now: &Situation,
+    [theirs, ours]: [&Views; 2],
+    outcomes: &[View; 2],
+) -> Option<&'static str> {
+    let differing = || theirs.values().zip(ours.values()).filter(|(one, other)| one != other);
+    let expects_less = |(theirs, ours): (&View, &View)| {
+        theirs.number("Highest expected") < ours.number("Highest expected")
+    };
+    let wins_tie = |(theirs, ours): (&View, &View)| {
+        let is_tie = theirs.number("Total votes") == theirs.number("Expected votes") / 2;
+        is_tie && theirs.is_quorate() && !ours.is_quorate()
+    };
+    let loses_quorum = |(theirs, ours): (&View, &View)| ours.is_quorate() && !theirs.is_quorate();
+    let merges = matches!(step, Some(Step::Start(_) | Step::Resume(_) | Step::Restart(_)))
+        || step == Some(&Step::Partition(Vec::new()));
+    let changes_votes = |change: &Change| matches!(change, Change::Votes(..) | Change::AddNode);
+    let name = match step {
+        Some(Step::Reload(_, change) | Step::Restart(change))
+            if changes_votes(change) && differing().any(loses_quorum)
+                || changes_votes(change) && outcomes[1].get("exit") == "Some(7)"
+                || now.has_runtime_votes && outcomes[0] == outcomes[1] =>
+        {
+            "reload-keeps-quorum"
+        }
+        _ if outcomes[0] != outcomes[1] => return None,
+        _ if now.conf.witness.is_some() && differing().all(expects_less) => "device-votes-expected",
+        _ if merges && differing().all(wins_tie) => "tie-is-only-kept",
+        _ if merges && now.has_runtime_votes && differing().all(expects_less) => "one-count",
+        Some(_) | None => return None,
+    };
+    applies(name, now.conf.text(0, 0).as_bytes()).then_some(name)
+}
+
+fn describe(
+    clusters: &[Cluster<'_>; 2],
+    [theirs, ours]: [&Views; 2],
+    outcomes: &[View; 2],
+) -> String {
+    let mut text = outcomes[0].describe(&outcomes[1], &outcomes[0].differing(&outcomes[1]));
+    let mut logs = String::new();
+    for ((host, theirs), ours) in theirs.iter().zip(ours.values()) {
+        text += &format!("node{}:\n{}", host + 1, theirs.describe(ours, &theirs.differing(ours)));
+        logs += &clusters[1].site.log(*host, 6);
+    }
+    text + &logs
+}
+
+/// The hosts of one engine.
+struct Cluster<'e> {
+    site: Site<'e>,
+    hosts: usize,
+}
+
+impl Cluster<'_> {
+    fn begin(&mut self, now: &Situation) -> Result<(), String> {
+        self.write_all(&now.conf)?;
+        if now.has_witness {
+            self.witness(true)?;
+        }
+        now.running.iter().try_for_each(|host| self.site.launch(*host))?;
+        now.running.iter().try_for_each(|host| self.started(*host, &now.conf))
+    }
+
+    fn write(&self, host: usize, conf: &Conf) -> Result<(), String> {
+        self.site.write(host, "authkey", &[conf.key.unwrap_or(0); 256])?;
+        self.site.write(host, "corosync.conf", conf.text(host, self.hosts - 1).as_bytes())
+    }
+
+    fn write_all(&self, conf: &Conf) -> Result<(), String> {
+        (0..self.hosts).try_for_each(|host| self.write(host, conf))
+    }
+
+    fn witness(&mut self, is_up: bool) -> Result<(), String> {
+        if is_up {
+            return self.site.spawn(self.hosts - 1, "witness", "corosync-qnetd -f -s off");
+        }
+        self.site.kill(self.hosts - 1);
+        Ok(())
+    }
+
+    /// Waits for the engine of a host, and starts its quorum device.
+    fn started(&mut self, host: usize, conf: &Conf) -> Result<(), String> {
+        if !self.site.is_up(host)? {
+            return Err(format!("it does not start:\n{}", self.site.log(host, 8)));
+        }
+        conf.witness.map_or(Ok(()), |_| self.site.spawn(host, "device", "corosync-qdevice -f"))
+    }
+
+    fn start(&mut self, host: usize, conf: &Conf) -> Result<(), String> {
+        self.site.launch(host)?;
+        self.started(host, conf)
+    }
+
+    /// Executes a step that leads to the situation `now`. Returns its immediate results.
+    fn act(&mut self, step: &Step, now: &Situation) -> Result<View, String> {
+        let mut outcome = View::default();
+        let mut tool = |site: &Site<'_>, host: usize, line: &str| {
+            site.run(host, line).map(|ran| outcome.set("exit", format!("{:?}", ran.code)))
+        };
+        match step {
+            Step::Start(host) => self.start(*host, &now.conf)?,
+            Step::Stop(host) => self.site.stop(*host)?,
+            Step::Kill(host) => self.site.kill(*host),
+            Step::Pause(host) => self.site.pause(*host, true)?,
+            Step::Resume(host) => self.site.pause(*host, false)?,
+            Step::Partition(apart) => self.site.partition(apart)?,
+            Step::Witness(is_up) => self.witness(*is_up)?,
+            Step::Expected(host, votes) => {
+                tool(&self.site, *host, &format!("corosync-quorumtool -e {votes}"))?;
+            }
+            Step::Votes(host, votes) => {
+                tool(
+                    &self.site,
+                    *host,
+                    &format!("corosync-quorumtool -v {votes} -n {}", host + 1),
+                )?;
+            }
+            Step::Reload(host, _) => {
+                let (_, before) = View::quorum(&self.site, *host)?;
+                self.write_all(&now.conf)?;
+                tool(&self.site, *host, "corosync-cfgtool -R")?;
+                // A ring that a reload has broken forms again within token + consensus.
+                let_pass(Duration::from_millis(u64::from(now.conf.token) * 5 / 2));
+                let (_, after) = View::quorum(&self.site, *host)?;
+                outcome.set("keeps the ring", (before == after).to_string());
+            }
+            Step::Restart(_) => {
+                for &host in &now.running {
+                    self.site.stop(host)?;
+                    self.write(host, &now.conf)?;
+                    self.start(host, &now.conf)?;
+                    self.quorum(host, now)?;
+                }
+                let mut stopped = (0..self.hosts).filter(|host| !now.running.contains(host));
+                stopped.try_for_each(|host| self.write(host, &now.conf))?;
+            }
+        }
+        Ok(outcome)
+    }
+
+    /// Waits until a host has the members of this situation.
+    fn quorum(&self, host: usize, now: &Situation) -> Result<View, String> {
+        let (deadline, members) = (Instant::now() + MEMBERSHIP_TIMEOUT, now.members(host));
+        loop {
+            let (view, _) = View::quorum(&self.site, host)?;
+            if view.get("members") == members {
+                return Ok(view);
+            }
+            if Instant::now() > deadline {
+                let log = self.site.log(host, 12);
+                return Err(format!("no members {members}: {view:?}\n{log}"));
+            }
+            let_pass(2 * POLL_INTERVAL);
+        }
+    }
+
+    fn views(&self, now: &Situation) -> Result<Views, String> {
+        let mut views = Views::new();
+        for host in now.active() {
+            let mut view = self.quorum(host, now)?;
+            view.add_settings(&self.site, host)?;
+            let is_kept = self.site.file(host) == now.conf.text(host, self.hosts - 1);
+            view.set("keeps the file", is_kept.to_string());
+            views.insert(host, view);
+        }
+        Ok(views)
+    }
+}

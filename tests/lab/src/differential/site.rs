@@ -1,0 +1,268 @@
+//! Hosts that run one of the two engines. Each has three networks, and its own `/etc/corosync`,
+//! `/run` and `/var/lib`.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process};
+use testbed::home;
+use testbed::lan::{self, ETHERNET_MTU, Lan};
+use testbed::process::Process;
+use testbed::scratch::Scratch;
+
+use super::Engines;
+use crate::{Ran, TIMEOUT};
+
+/// Number of networks. Partitions leave the last one connected, for the witness.
+pub(super) const NETWORKS: u8 = 3;
+
+/// Interval between two runs of a tool while waiting. The tools have no way to wait.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(300);
+
+/// Runs a daemon without locked memory and real-time priority, so that many fit on one machine.
+const UNPRIVILEGED: &str = "exec prlimit --memlock=65536 setpriv --inh-caps=-all \
+                            --bounding-set=-ipc_lock,-sys_nice,-sys_resource";
+
+/// Waits between two observations.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "Corosync's tools cannot wait for a change, or report that none follows"
+)]
+pub(super) fn let_pass(time: Duration) {
+    std::thread::sleep(time);
+}
+
+/// IPv4 address of a host in a network, both counted from 0.
+pub(super) fn address(host: usize, network: u8) -> String {
+    format!("192.168.{}.{}", 10 + network, 11 + host)
+}
+
+/// IPv6 address of a host in a network.
+pub(super) fn address6(host: usize, network: u8) -> String {
+    format!("fd00:{}::{}", 10 + network, 11 + host)
+}
+
+/// A host name with both addresses.
+pub(super) fn dual_name(host: usize, network: u8) -> String {
+    format!("both{}-{network}", host + 1)
+}
+
+/// Hosts named `node1` and so on.
+#[derive(Debug)]
+pub(super) struct Site<'e> {
+    /// The fields are dropped in this order: programs, hosts, network, files.
+    programs: BTreeMap<(usize, &'static str), Process>,
+    hosts: Vec<Process>,
+    lan: Lan,
+    scratch: Scratch,
+    engines: &'e Engines,
+    is_corosync: bool,
+}
+
+impl<'e> Site<'e> {
+    /// One site for Corosync and one for `clusterd`.
+    pub(super) fn pair(engines: &'e Engines, hosts: usize) -> Result<[Self; 2], String> {
+        Ok([Self::new(engines, hosts, true)?, Self::new(engines, hosts, false)?])
+    }
+
+    fn new(engines: &'e Engines, count: usize, is_corosync: bool) -> Result<Self, String> {
+        let scratch = Scratch::new("cluster-differential").map_err(text)?;
+        let names: Vec<String> = (1..=count).map(|n| format!("node{n}")).collect();
+        let hosts_file = scratch.path().join("hosts");
+        let mut lan = Lan::new(&names, ETHERNET_MTU, &hosts_file).map_err(text)?;
+        (1..NETWORKS).try_for_each(|_| lan.widen(ETHERNET_MTU)).map_err(text)?;
+        let mut file = File::options().append(true).open(&hosts_file).map_err(text)?;
+        for (host, network) in (0..9).flat_map(|host| (0..NETWORKS).map(move |it| (host, it))) {
+            let (four, six) = (address(host, network), address6(host, network));
+            let name = dual_name(host, network);
+            writeln!(file, "{four} {name}\n{six} {name}").map_err(text)?;
+        }
+        let (programs, hosts) = (BTreeMap::new(), Vec::new());
+        let mut site = Self { programs, hosts, lan, scratch, engines, is_corosync };
+        (0..count).try_for_each(|host| site.boot(host))?;
+        let bridge = |it| format!("link add side{it} up type bridge mcast_snooping 0\n");
+        site.at_bridge(&(0..NETWORKS).map(bridge).collect::<String>())?;
+        Ok(site)
+    }
+
+    fn boot(&mut self, host: usize) -> Result<(), String> {
+        let etc = self.etc(host);
+        fs::create_dir_all(&etc).map_err(text)?;
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "--ipc", "sh", "-c", include_str!("host.sh"), "sh"]).arg(etc);
+        command.arg(self.engines.root.clone().unwrap_or_default()).env("PATH", PATH);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
+        let mut process = self.lan.spawn(host, &mut command).map_err(text)?;
+        let pipe = process.take_stdout().ok_or("the host has no output")?;
+        home::ready(pipe).map_err(|why| format!("the host does not boot: {why}"))?;
+        self.hosts.push(process);
+        Ok(())
+    }
+
+    /// Gives a host its IPv6 addresses.
+    pub(super) fn add_ipv6(&self, host: usize) -> Result<(), String> {
+        let add = |it| format!("ip address add {}/64 dev eth{it} nodad", address6(host, it));
+        let ran = self.run(host, &(0..NETWORKS).map(add).collect::<Vec<_>>().join(" && "))?;
+        if ran.code == Some(0) { Ok(()) } else { Err(ran.stderr) }
+    }
+
+    fn etc(&self, host: usize) -> PathBuf {
+        self.scratch.path().join(format!("etc{host}"))
+    }
+
+    fn log_file(&self, host: usize) -> PathBuf {
+        self.scratch.path().join(format!("log{host}"))
+    }
+
+    /// Writes a file in `/etc/corosync`.
+    pub(super) fn write(&self, host: usize, name: &str, content: &[u8]) -> Result<(), String> {
+        fs::write(self.etc(host).join(name), content).map_err(text)
+    }
+
+    /// The `corosync.conf` of a host.
+    pub(super) fn file(&self, host: usize) -> String {
+        fs::read_to_string(self.etc(host).join("corosync.conf")).unwrap_or_default()
+    }
+
+    /// The last lines that the programs of a host have printed.
+    pub(super) fn log(&self, host: usize, lines: usize) -> String {
+        let log = fs::read(self.log_file(host)).unwrap_or_default();
+        let log = String::from_utf8_lossy(&log);
+        let last = log.lines().skip(log.lines().count().saturating_sub(lines));
+        last.map(|line| format!("  node{}: {line}\n", host + 1)).collect()
+    }
+
+    /// Kills the programs of a host, and removes what they have stored.
+    pub(super) fn reset(&mut self, host: usize) -> Result<(), String> {
+        self.kill(host);
+        fs::write(self.log_file(host), "").map_err(text)?;
+        self.run(host, "rm -rf /var/lib/cluster /var/lib/corosync/* /dev/shm/*").map(drop)
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new("sh");
+        command.args(["-c", line]).env_clear().env("PATH", PATH).current_dir("/");
+        command.env("CONFIG_LOADER", "corosync").stdin(Stdio::null()).process_group(0);
+        if !self.is_corosync {
+            command.env("LD_LIBRARY_PATH", self.engines.libraries.path());
+        }
+        command
+    }
+
+    fn enter(&self, host: usize, command: &mut Command) -> Result<Process, String> {
+        lan::beside(self.hosts.get(host).ok_or("no such host")?.pid(), command).map_err(text)
+    }
+
+    /// Runs a shell command on a host.
+    pub(super) fn run(&self, host: usize, line: &str) -> Result<Ran, String> {
+        let files = ["stdout", "stderr"].map(|name| self.scratch.path().join(name));
+        let [out, err] = files.each_ref().map(File::create);
+        let mut command = self.command(line);
+        command.stdout(out.map_err(text)?).stderr(err.map_err(text)?);
+        let ended = self.enter(host, &mut command)?.wait(Some(Instant::now() + TIMEOUT));
+        let status = ended.map_err(text)?.ok_or_else(|| format!("{line} does not end"))?;
+        let [stdout, stderr] =
+            files.map(|path| String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into());
+        Ok(Ran { code: status.code(), stdout, stderr })
+    }
+
+    /// Starts a program in the background.
+    pub(super) fn spawn(
+        &mut self,
+        host: usize,
+        name: &'static str,
+        line: &str,
+    ) -> Result<(), String> {
+        let log =
+            File::options().create(true).append(true).open(self.log_file(host)).map_err(text)?;
+        let mut command = self.command(&format!("{UNPRIVILEGED} {line}"));
+        command.stdout(log.try_clone().map_err(text)?).stderr(log);
+        let process = self.enter(host, &mut command)?;
+        self.programs.insert((host, name), process);
+        Ok(())
+    }
+
+    /// Starts the engine without waiting for it.
+    pub(super) fn launch(&mut self, host: usize) -> Result<(), String> {
+        let ours = format!("'{}'", self.engines.clusterd.display());
+        self.spawn(host, "engine", if self.is_corosync { "corosync -f" } else { &ours })
+    }
+
+    /// Waits until the engine is a member of a ring. Returns false if it has ended instead.
+    pub(super) fn is_up(&mut self, host: usize) -> Result<bool, String> {
+        let deadline = Instant::now() + TIMEOUT;
+        while Instant::now() < deadline {
+            let engine = self.programs.get_mut(&(host, "engine")).ok_or("it was not started")?;
+            if engine.wait(Some(Instant::now() + POLL_INTERVAL / 2)).map_err(text)?.is_some() {
+                return Ok(false);
+            }
+            if self.run(host, "corosync-cmapctl runtime.members.")?.stdout.contains("joined") {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Stops the programs of a host cleanly, the engine last.
+    pub(super) fn stop(&mut self, host: usize) -> Result<(), String> {
+        for name in ["device", "engine"] {
+            if let Some(mut process) = self.programs.remove(&(host, name)) {
+                let before = process.terminate().map_err(text)?;
+                let ended = process.wait(Some(before + TIMEOUT)).map_err(text)?;
+                ended.ok_or_else(|| format!("the {name} of node{} does not stop", host + 1))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Kills the programs of a host.
+    pub(super) fn kill(&mut self, host: usize) {
+        self.programs.retain(|(at, _), _| *at != host);
+    }
+
+    /// Pauses or resumes the programs of a host.
+    pub(super) fn pause(&self, host: usize, is_paused: bool) -> Result<(), String> {
+        let signal = if is_paused { Signal::STOP } else { Signal::CONT };
+        for (_, process) in self.programs.iter().filter(|((at, _), _)| *at == host) {
+            let pid = i32::try_from(process.pid()).ok().and_then(Pid::from_raw);
+            kill_process(pid.ok_or("no process id")?, signal).map_err(text)?;
+        }
+        Ok(())
+    }
+
+    /// Separates these hosts from the others, and connects all others.
+    pub(super) fn partition(&self, apart: &[usize]) -> Result<(), String> {
+        let mut script = String::new();
+        for host in 0..self.hosts.len() {
+            let ports = [(format!("port{host}"), "lan"), (format!("port{host}n1"), "lan1")];
+            for (network, (port, bridge)) in ports.into_iter().enumerate() {
+                let side = format!("side{network}");
+                let bridge = if apart.contains(&host) { &side } else { bridge };
+                writeln!(script, "link set {port} master {bridge}").map_err(text)?;
+            }
+        }
+        self.at_bridge(&script)
+    }
+
+    fn at_bridge(&self, script: &str) -> Result<(), String> {
+        let [_, _, hub] = self.lan.entries(0).map_err(text)?;
+        let file = self.scratch.path().join("script");
+        fs::write(&file, script).map_err(text)?;
+        let mut command = Command::new("nsenter");
+        command.arg(format!("--net={}", hub.display())).args(["ip", "-batch"]).arg(file);
+        let ran = command.env("PATH", PATH).output().map_err(text)?;
+        if ran.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&ran.stderr).into()) }
+    }
+}
+
+const PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin";
+
+fn text(error: impl std::fmt::Display) -> String {
+    error.to_string()
+}
