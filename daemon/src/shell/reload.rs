@@ -471,8 +471,9 @@ impl Worker {
 /// Why a running node cannot use a version that does not contain it.
 fn removed(name: &str) -> String {
     format!(
-        "{name} is running, and this version does not contain it: run cluster stop {name} first, \
-         or add it again"
+        "{name} is running, and this version does not contain it: run cluster stop {} first, \
+         or add it again",
+        text::quote(name)
     )
 }
 

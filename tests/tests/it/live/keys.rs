@@ -48,18 +48,22 @@ fn start(hosts: u32) -> Option<Lab> {
     let (scratch, programs) = (lab.scratch().to_owned(), lab::programs()?);
     let [shared, wrappers] = ["shared", "bin"].map(|name| scratch.join(name));
     let with_shared = |text: &str| text.replacen('\n', &format!("\nexport SHARED={shared:?}\n"), 1);
-    [&shared, &wrappers].into_iter().for_each(|dir| fs::create_dir(dir).unwrap());
+    [&shared, &wrappers].into_iter().for_each(|dir| fs::create_dir(dir).expect("the test owns it"));
     script(&scratch.join("enter"), &with_shared(ENTER));
     script(&scratch.join("ssh"), &with_shared(SSH));
     let daemon = format!("#!/bin/sh\nexec {scratch:?}/enter {programs:?}/clusterd \"$@\"\n");
     script(&wrappers.join("clusterd"), &daemon);
     for tool in ["cluster", "cman_tool", "cman_keygen", "ccs_config_dump", "corosync-objctl"] {
-        symlink(programs.join(tool), wrappers.join(tool)).unwrap();
+        symlink(programs.join(tool), wrappers.join(tool)).expect("the test owns it");
     }
     for host in 0..lab.len() {
-        fs::create_dir(etc(&lab, host)).unwrap();
-        fs::write(etc(&lab, host).join("cluster.conf"), &text).unwrap();
-        fs::write(lab.home(host).dir().join("net"), lab.network(host).to_str().unwrap()).unwrap();
+        fs::create_dir(etc(&lab, host)).expect("the test owns it");
+        fs::write(etc(&lab, host).join("cluster.conf"), &text).expect("the test owns it");
+        fs::write(
+            lab.home(host).dir().join("net"),
+            lab.network(host).as_os_str().as_encoded_bytes(),
+        )
+        .expect("the test owns it");
         lab.install(host, &wrappers);
     }
     lab.start_all();
@@ -85,10 +89,12 @@ fn succeed(lab: &Lab, words: &str) -> String {
 fn common_key(lab: &Lab, hosts: &[usize]) -> Vec<u8> {
     let key = fs::read(etc(lab, hosts[0]).join("key")).expect("there is a key");
     for &host in hosts {
-        let names = fs::read_dir(etc(lab, host)).unwrap().map(|it| it.unwrap().file_name());
+        let names = fs::read_dir(etc(lab, host))
+            .expect("the test owns it")
+            .map(|it| it.expect("the test owns it").file_name());
         let keys: Vec<_> = names.filter(|name| name.to_string_lossy().contains("key")).collect();
         assert_eq!(keys, ["key"]);
-        assert_eq!(fs::read(etc(lab, host).join("key")).unwrap(), key);
+        assert_eq!(fs::read(etc(lab, host).join("key")).expect("the test owns it"), key);
     }
     key
 }

@@ -14,7 +14,8 @@ use super::{LISTING1, THREE};
 const DIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../daemon/dist");
 
 /// Programs that are installed on a node.
-const PROGRAMS: [&str; 5] = ["clusterd", "cman_tool", "ccs_config_validate", "ccs_tool", "cluster"];
+const PROGRAMS: [&str; 6] =
+    ["clusterd", "cman_tool", "ccs_config_dump", "ccs_config_validate", "ccs_tool", "cluster"];
 
 /// A service that depends on `cman.target`, as an administrator would write it.
 const SERVICE: &str = "\

@@ -202,6 +202,9 @@ pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[(
 )];
 
 pub(super) const NO_REMEDIES: &[Row] = &[
+    // The salt of a fingerprint, and an option that is passed on.
+    ("cluster/inspect.rs", "cluster key"),
+    ("cluster/key.rs", " --ssh {}"),
     // Sentences that only name a program.
     ("shell/report.rs", "cman_tool or"),
     ("invite/join.rs", "copy the address as cluster invite has"),
