@@ -9,12 +9,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use nix::unistd::{SysconfVar, sysconf};
+
 pub use self::programs::find;
 use crate::observe::is_volatile;
 
+/// Largest page size of the supported processors (arm64 and ppc64), in bytes.
+const MAX_PAGE: u64 = 65_536;
+
+/// Memory for a symbolic link, in bytes.
+const LINK_SIZE: u64 = 1024;
+
 /// Programs of the cluster, their helpers, and a few that an operator needs while the disk hangs.
 /// Those that are not installed are left out.
-const PROGRAMS: [&str; 38] = [
+const PROGRAMS: [&str; 37] = [
     "bash",
     "cat",
     "chroot",
@@ -52,7 +60,6 @@ const PROGRAMS: [&str; 38] = [
     "tail",
     "timeout",
     "umount",
-    "wdctl",
 ];
 
 /// Configuration of the cluster, and of the libraries that resolve names and open connections.
@@ -124,10 +131,14 @@ impl Contents {
     /// Total size of the files in bytes, in whole pages as they are stored.
     #[must_use]
     pub fn size(&self) -> u64 {
-        const PAGE: u64 = 4096;
+        let page = sysconf(SysconfVar::PAGE_SIZE).ok().flatten();
+        self.size_in_pages_of(page.and_then(|size| u64::try_from(size).ok()).unwrap_or(MAX_PAGE))
+    }
+
+    fn size_in_pages_of(&self, page: u64) -> u64 {
         let sizes = self.files.iter().filter_map(|path| fs::metadata(path).ok());
-        let nodes = u64::try_from(self.links.len()).unwrap_or(0).saturating_mul(PAGE / 4);
-        sizes.map(|file| file.len().div_ceil(PAGE).saturating_mul(PAGE)).sum::<u64>() + nodes
+        let nodes = u64::try_from(self.links.len()).unwrap_or(0).saturating_mul(LINK_SIZE);
+        sizes.map(|file| file.len().div_ceil(page).saturating_mul(page)).sum::<u64>() + nodes
     }
 }
 

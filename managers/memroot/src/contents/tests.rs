@@ -26,3 +26,13 @@ fn links_lead_to_the_selected_files() {
     let volatile = |path: &PathBuf| is_volatile(path);
     assert!(!contents.files.iter().any(volatile));
 }
+
+#[test]
+fn small_files_take_a_whole_page_of_any_size() {
+    let files = ["/etc/passwd", "/etc/group"].map(PathBuf::from).into();
+    let contents = Contents { files, links: BTreeMap::new() };
+    assert_eq!(contents.size_in_pages_of(65_536), 2 * 65_536);
+    let getconf = std::process::Command::new("getconf").arg("PAGESIZE").output().unwrap();
+    let page = String::from_utf8(getconf.stdout).unwrap().trim().parse().unwrap();
+    assert_eq!(contents.size(), contents.size_in_pages_of(page));
+}
