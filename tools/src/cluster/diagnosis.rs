@@ -4,6 +4,7 @@
 //! The functions are pure. They leave out consequences of a known cause: a node with the wrong key
 //! cannot join, and only the key is reported.
 
+pub(super) mod dlm;
 pub(super) mod engines;
 pub(super) mod files;
 pub(super) mod members;

@@ -71,6 +71,8 @@ pub(super) struct HostReport {
     pub(super) alerts_installed: Option<bool>,
     /// `None` in reports of older releases.
     pub(super) qdiskd_installed: Option<bool>,
+    /// Whether the lock manager of the kernel uses TCP.
+    pub(super) dlm_tcp: bool,
     /// Directories of the cluster that are not writable.
     pub(super) unwritable: BTreeMap<String, Unwritable>,
     /// Results of `fence_tool check`, filled in later.

@@ -80,6 +80,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         alerts: !systemd || engine::will_run("cluster-alerts.service"),
         alerts_installed: Some(installed("cluster-monitor")),
         qdiskd_installed: Some(installed("qdiskd")),
+        dlm_tcp: super::diagnosis::dlm::uses_tcp(),
         fencing: Vec::new(),
         memory_root: memory_root::problems(),
         engine: request.engine.then(|| engine::report(environment)),

@@ -42,6 +42,7 @@ pub(in crate::cluster) fn safety(
         ));
     }
     findings.extend(quorum_device(hosts, cluster, causes));
+    findings.extend(super::dlm::findings(hosts, cluster));
     findings
 }
 

@@ -346,6 +346,23 @@ fn port_multicast_and_mtu_problems_are_distinguished() {
 }
 
 #[test]
+fn a_lock_manager_on_one_of_two_networks_is_reported() {
+    let mut hosts = hosts();
+    let altname = "votes=\"1\"><altname name=\"other\"/></clusternode>";
+    let two = (1..=3).fold(conf(1), |text, id| {
+        text.replacen("votes=\"1\"/>", &altname.replace("other", &format!("other{id}")), 1)
+    });
+    let nodes = |hosts: &[Host], text: &str| {
+        let conf = confdb::load::configuration("", text.as_bytes()).expect("it is valid");
+        dlm::findings(hosts, &conf.cluster).map(|finding| finding.nodes)
+    };
+    assert_eq!(nodes(&hosts, &two), None);
+    hosts[1].report.dlm_tcp = true;
+    assert_eq!(nodes(&hosts, &conf(1)), None);
+    assert_eq!(nodes(&hosts, &two), Some(vec![NODES[1].to_owned()]));
+}
+
+#[test]
 fn missing_fencing_is_reported() {
     let mut hosts = hosts();
     let texts = |hosts: &[Host]| {
