@@ -102,6 +102,7 @@ impl Lost {
             return Verdict::Stopped(proof);
         }
         let Node { name, victim, .. } = node;
+        let quoted = text::quote(name);
         if let Some(victim) = victim {
             if victim.attempt == 0 && node.restart_grace > 0 {
                 return Verdict::Return(format!("{name} may return after a restart of clusterd"));
@@ -109,18 +110,18 @@ impl Lost {
             let failed =
                 if victim.attempt > 0 { "could not be fenced yet" } else { "is being fenced" };
             return Verdict::Wait(format!(
-                "{name} {failed}; if you have made sure that it is off: fence_tool confirm {name}"
+                "{name} {failed}; if you have made sure that it is off: fence_tool confirm {quoted}"
             ));
         }
         if membership.member {
             return Verdict::Wait(format!(
                 "{name} is a member of the cluster without dlm_controld; on {name}: systemctl \
-                 start dlm; or fence it: fence_node {name}"
+                 start dlm; or fence it: fence_node {quoted}"
             ));
         }
         let why = format!(
             "the fence domain is asked to fence {name}; if you have made sure that it is off: \
-             fence_tool confirm {name}"
+             fence_tool confirm {quoted}"
         );
         Verdict::Fence { boot, why }
     }

@@ -9,22 +9,29 @@
 //!
 //! Invariant: the other nodes never report a node as stopped before its watchdog has expired. A
 //! write follows its renewal within [`validity`]. After the others have lost the node, the old ring
-//! can order a renewal for at most another token timeout. [`reset_limit`] adds these times to the
-//! timeout of the watchdog.
+//! can order a renewal for at most another token timeout, or `pause_grace`. The last close of the
+//! device restarts the timeout once more. [`reset_limit`] adds these times. Nothing else may
+//! restart the timeout, so `fenced` opens the device only while no node relies on it.
 //!
 //! | module | contents |
 //! |---|---|
 //! | [`table`] | replicated state: which nodes have a running watchdog |
 //! | [`feeder`] | when this node feeds its watchdog |
 //! | [`judge`] | when another node has been reset |
-//! | `device` | the device of the kernel |
-//! | `service` | the part of `fenced` with the device, socket and timers |
+//! | `limit` | how long that takes, also between different releases |
+//! | [`device`] | the device of the kernel |
+//! | `local` | when the device is opened and stopped |
+//! | `guest` | the warning in virtual machines |
+//! | `service` | the part of `fenced` with the socket and timers |
 //! | [`control`] | protocol between `fenced` and its fence agent `fenced_watchdog` |
 
 pub mod control;
-mod device;
+pub mod device;
 pub mod feeder;
+pub(crate) mod guest;
 pub mod judge;
+mod limit;
+mod local;
 mod service;
 #[cfg(test)]
 mod simulation;
@@ -33,13 +40,18 @@ pub mod table;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use confdb::cluster::fencing::watchdog::{AGENT, default_timeout};
+use confdb::cluster::fencing::watchdog::{AGENT, default_timeout_with_grace};
 
+use self::limit::Timers;
+pub use self::limit::reset_limit;
 pub(crate) use self::service::Watchdog;
 use crate::plan::{Device, NodePlan, Plan};
 
 /// Device of the kernel, if the configuration names no other.
 const DEVICE_PATH: &str = "/dev/watchdog0";
+
+/// Timers of a configuration that cannot be read.
+const DEFAULT_TIMERS: Timers = Timers { token: Duration::from_secs(10), grace: Duration::ZERO };
 
 /// Settings of a node in a cluster that uses watchdogs.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -48,7 +60,7 @@ pub(crate) struct Settings {
     name: String,
     /// The watchdog of this node; `None` if the node has other fence methods.
     device: Option<DeviceSettings>,
-    token: Duration,
+    timers: Timers,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -64,24 +76,27 @@ impl Settings {
             return None;
         }
         let read = confdb::load::configuration("cluster.conf", text);
-        let token = read.map_or(Duration::from_secs(10), |read| read.cluster.ring.timers.token);
+        let timers = read.map(|read| read.cluster.ring.timers);
+        let timers =
+            timers.map_or(DEFAULT_TIMERS, |it| Timers { token: it.token, grace: it.grace });
         let node = plan.by_id(me);
-        let device = node.and_then(device).map(|device| DeviceSettings::read(device, token));
+        let device = node.and_then(device).map(|device| DeviceSettings::read(device, timers));
         let name = node.map(|node| node.name.clone()).unwrap_or_default();
-        Some(Self { name, device, token })
+        Some(Self { name, device, timers })
     }
 }
 
 impl DeviceSettings {
-    fn read(device: &Device, token: Duration) -> Self {
+    fn read(device: &Device, timers: Timers) -> Self {
         let value = |name: &str| {
             let argument = device.arguments.iter().find(|(key, _)| key == name);
             argument.map(|(_, value)| value.trim())
         };
         let seconds = value("timeout").and_then(|text| text.parse().ok());
+        let default = || default_timeout_with_grace(timers.token, timers.grace);
         Self {
             path: value("path").map_or_else(|| PathBuf::from(DEVICE_PATH), PathBuf::from),
-            timeout: seconds.map_or_else(|| default_timeout(token), Duration::from_secs),
+            timeout: seconds.map_or_else(default, Duration::from_secs),
         }
     }
 }
@@ -101,13 +116,6 @@ const fn interval(timeout: Duration) -> Duration {
 #[must_use]
 pub const fn validity(timeout: Duration) -> Duration {
     Duration::from_millis(millis(timeout) / 4)
-}
-
-/// Time from the last sign of a node until its watchdog has reset it. It includes a tenth of the
-/// timeout, and at least a second, for inaccurate clocks.
-#[must_use]
-pub fn reset_limit(timeout: Duration, token: Duration) -> Duration {
-    token + validity(timeout) + timeout + (timeout / 10).max(Duration::from_secs(1))
 }
 
 #[expect(clippy::as_conversions, reason = "no watchdog has a timeout of 2^64 ms")]

@@ -1,8 +1,8 @@
 #!/bin/sh
-# image.sh DIR PROGRAM PACKAGE...: makes DIR/disk, from which virtual machines boot. It has Debian's kernel, these packages,
-# the files below `files`, and the test PROGRAM. The Debian system is installed once, and kept in DIR/root.
+# image.sh DIR PROGRAMS PACKAGE...: makes DIR/disk, from which virtual machines boot. It has Debian's kernel, these packages,
+# the files below `files`, and the tests in the directory PROGRAMS. The Debian system is installed once, and kept in DIR/root.
 set -e
-here=$(dirname "$0") dir=$1 program=$2 root=$1/root
+here=$(dirname "$0") dir=$1 programs=$2 root=$1/root
 shift 2
 . /etc/os-release
 export DEBIAN_FRONTEND=noninteractive
@@ -26,15 +26,16 @@ mount -t proc proc "$root/proc"
 mount -t tmpfs tmpfs "$root/tmp"
 trap 'umount "$root/tmp" "$root/proc"' EXIT
 cp "$@" "$root/tmp"
-chroot "$root" sh -c 'apt-get -q update && apt-get -qy install --no-install-recommends --reinstall --allow-downgrades \
-    linux-image-amd64 dlm-controld gfs2-utils lvm2-lockd resource-agents psmisc sbd fence-agents /tmp/*.deb && \
+chroot "$root" sh -c 'apt-get -q update && apt-get -qy install --no-install-recommends \
+    linux-image-amd64 dlm-controld drbd-utils gfs2-utils lvm2-lockd resource-agents psmisc sbd fence-agents && \
+    apt-get -qy install --no-install-recommends --reinstall --allow-downgrades /tmp/*.deb && \
     apt-get clean'
 : >"$dir/installed"
 umount "$root/tmp" "$root/proc"
 trap - EXIT
 rm "$root/usr/sbin/policy-rc.d"
 
-install "$program" "$root/usr/local/sbin/storage"
+install -s "$programs/storage" "$programs/kernel" "$root/usr/local/sbin"
 cp -r "$here/files/." "$root"
 # The journal shows what happened before a machine was reset.
 mkdir -p "$root/srv/data" "$root/srv/files" "$root/srv/ext4" "$root/var/log/journal"
@@ -43,6 +44,7 @@ chroot "$root" systemctl -q enable machine.service shell.socket booted.service
 # Debian enables them. clusterd takes over the name of corosync.service at the first boot.
 chroot "$root" systemctl -q disable corosync.service sbd.service sbd_remote.service
 # Emulated processors are slow.
+sed -i 's/usage-count no;$/& cmd-timeout-short 0;/' "$root/etc/drbd.d/global_common.conf"
 chroot "$root" systemctl -q mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer \
     e2scrub_reap.service fstrim.timer logd.service systemd-update-utmp-runlevel.service
 cp "$root"/boot/vmlinuz-* "$dir/vmlinuz"

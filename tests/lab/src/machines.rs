@@ -1,7 +1,7 @@
 //! Virtual machines with Debian's kernel, shared disks and a power switch.
 //!
-//! The cluster has a network of its own. On a second one, fence agents reach the power switch, and
-//! the test runs commands. `tests/storage` starts the test in a network namespace, so nothing else
+//! The cluster has two networks, `cluster` and `storage`. On a third one, fence agents reach the
+//! power switch, and the test runs commands. `tests/storage` starts the test in a network namespace, so nothing else
 //! can connect to them.
 
 pub mod output;
@@ -51,6 +51,8 @@ struct State {
     fenced: Vec<(String, Instant)>,
     /// Machines that have reset themselves, and when.
     resets: Vec<(String, Instant)>,
+    /// Machines whose watchdog has expired, and when.
+    expiries: Vec<(String, Instant)>,
     /// The power switch is out of order.
     is_broken: bool,
 }
@@ -152,7 +154,9 @@ impl Machines {
              -netdev socket,id=cluster,mcast=230.0.0.1:7001,localaddr=127.0.0.1 \
              -device virtio-net-pci,netdev=cluster,mac=52:54:00:00:00:0{number} \
              -netdev user,id=admin,hostfwd=tcp:127.0.0.1:710{number}-:23 \
-             -device virtio-net-pci,netdev=admin,mac=52:54:00:00:01:0{number} -append"
+             -device virtio-net-pci,netdev=admin,mac=52:54:00:00:01:0{number} \
+             -netdev socket,id=storage,mcast=230.0.0.1:7002,localaddr=127.0.0.1 \
+             -device virtio-net-pci,netdev=storage,mac=52:54:00:00:02:0{number} -append"
         );
         let kernel =
             format!("root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 systemd.hostname={node}");
@@ -169,16 +173,17 @@ impl Machines {
         Ok(())
     }
 
-    /// Notes each reset of a machine, until its emulator ends.
+    /// Notes each reset of a machine and each expiry of its watchdog, until its emulator ends.
     fn watch(&self, node: &str, _connection: ChildStdin, events: ChildStdout) {
         for event in BufReader::new(events).lines().map_while(Result::ok) {
             if event.contains("\"RESET\"") {
                 let mut state = self.state();
                 state.resets.push((node.to_owned(), Instant::now()));
                 state.booted.retain(|booted| booted != node);
-                drop(state);
-                self.switch.changed.notify_all();
+            } else if event.contains("\"WATCHDOG\"") {
+                self.state().expiries.push((node.to_owned(), Instant::now()));
             }
+            self.switch.changed.notify_all();
         }
     }
 
@@ -231,6 +236,14 @@ impl Machines {
     /// It does not do so in time.
     pub fn reset(&self, node: &str, since: Instant) -> io::Result<Instant> {
         self.wait(&format!("reset of {node}"), |state| first(&state.resets, node, since))
+    }
+
+    /// Waits until the emulated watchdog of a machine expires. Returns the time.
+    ///
+    /// # Errors
+    /// It does not do so in time.
+    pub fn watchdog_expired(&self, node: &str, since: Instant) -> io::Result<Instant> {
+        self.wait(&format!("watchdog of {node}"), |state| first(&state.expiries, node, since))
     }
 
     /// Starts a shell command, and returns its output as it is written. The last line is `exit`

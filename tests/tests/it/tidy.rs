@@ -43,6 +43,7 @@ const MANAGERS: &[&str] = &[
     "managers/resources",
     "managers/services",
     "tools/top",
+    "tests/kernel",
     "tests/world",
 ];
 

@@ -2,7 +2,8 @@
 //!
 //! Each `fenced` feeds the watchdog of its host while the quorate partition receives its renewals,
 //! and calculates when the watchdogs of lost nodes have reset them. A watchdog that is not fed
-//! resets its host, often late.
+//! resets its host, often late. As on Linux, closing the device restarts its timeout: the worlds
+//! assume that the process that holds the device ends together with `fenced`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -58,6 +59,7 @@ impl Service {
     fn new(id: u32, boot: u32, now: u64) -> Self {
         let mut feeder = Feeder::new(id, boot.to_string(), now);
         feeder.set_name(format!("node{id}"));
+        feeder.set_timers(TOKEN, Duration::ZERO);
         let mut judge = Judge::new(id, now);
         judge.set_token(TOKEN);
         Self { feeder, judge, feeds: false, stops: None }
@@ -74,8 +76,12 @@ impl Watchdogs {
         services.chain(stops).chain(self.table.event_times()).chain(self.expiries.values().copied())
     }
 
-    fn end(&mut self, id: u32) {
-        self.services.remove(&id);
+    /// Ends the service of a host. Closing a running watchdog restarts its timeout.
+    fn end(&mut self, id: u32, now: u64) {
+        let was_open = self.services.remove(&id).is_some_and(|service| service.feeds);
+        if let Some(expiry) = self.expiries.get_mut(&id).filter(|at| was_open && **at > now) {
+            *expiry = now + u64::try_from(TIMEOUT.as_millis()).unwrap_or(NEVER);
+        }
         self.table.leave(id);
     }
 }
@@ -85,7 +91,7 @@ impl World {
     pub(crate) fn start_watchdog(&mut self, id: u32) {
         let (now, boot) = (self.now, self.hosts[&id].boot);
         let Some(watchdogs) = &mut self.watchdogs else { return };
-        watchdogs.end(id);
+        watchdogs.end(id, now);
         watchdogs.services.insert(id, Service::new(id, boot, now));
         watchdogs.table.join(id, false);
     }
@@ -97,14 +103,14 @@ impl World {
         let Some(watchdogs) = &mut self.watchdogs else { return };
         match watchdogs.services.get_mut(&id).filter(|_| leaves) {
             Some(service) => service.stops = Some(now + RELEASE_TIMEOUT),
-            None => watchdogs.end(id),
+            None => watchdogs.end(id, now),
         }
     }
 
     /// Removes the watchdog of a host that has lost its power.
     pub(crate) fn cut_watchdog(&mut self, id: u32) {
         if let Some(watchdogs) = &mut self.watchdogs {
-            watchdogs.end(id);
+            watchdogs.end(id, self.now);
             watchdogs.expiries.remove(&id);
         }
     }
@@ -152,20 +158,21 @@ impl World {
         };
         let acts = manager.standing == Standing::Acting;
         let Service { feeder, judge, feeds, stops } = service;
-        if acts && stops.is_none() && !std::mem::replace(feeds, true) {
+        let may_open = acts && stops.is_none() && feeder.is_released(&manager.copy);
+        if may_open && !std::mem::replace(feeds, true) {
             feeder.set_watchdog(Some(TIMEOUT), String::new());
             expiries.insert(id, self.expiry());
         }
         if let Some(until) = *stops {
             feeder.set_watchdog(None, String::new());
             let is_known = acts && feeder.is_released(&manager.copy);
-            if is_known || !self.hosts[&id].marked {
+            if is_known || !self.hosts[&id].marked && !feeder.is_condemned(&manager.copy) {
                 expiries.remove(&id);
             } else if now < until {
                 let (_, command) = feeder.step(elapsed, acts, &manager.copy);
                 return self.send_watchdog(id, table, command);
             }
-            return watchdogs.end(id);
+            return watchdogs.end(id, now);
         }
         let (is_fed, renewal) = feeder.step(elapsed, acts, &manager.copy);
         if is_fed {

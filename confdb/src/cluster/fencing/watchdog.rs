@@ -20,11 +20,25 @@ pub const AGENT: &str = "fenced_watchdog";
 /// Shortest timeout of a watchdog that is set by default.
 const MIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Timeout of the watchdogs if none is configured. The loss of a node delays all messages by up to
-/// two token timeouts, and this must not reset the others.
+/// Timeout of the watchdogs if none is configured, in a cluster without `pause_grace`.
 #[must_use]
 pub fn default_timeout(token: Duration) -> Duration {
-    Duration::from_secs(token.saturating_mul(3).as_secs()).max(MIN_TIMEOUT)
+    default_timeout_with_grace(token, Duration::ZERO)
+}
+
+/// Timeout of the watchdogs if none is configured. `grace` is the `pause_grace`, or zero.
+#[must_use]
+pub fn default_timeout_with_grace(token: Duration, grace: Duration) -> Duration {
+    safe_timeout(token, grace).max(MIN_TIMEOUT)
+}
+
+/// Shortest timeout, in whole seconds, with which the loss of a node does not reset the others.
+/// Messages are delayed until the node is given up, and by up to a token timeout for the new ring.
+/// Half of that is added as a reserve.
+fn safe_timeout(token: Duration, grace: Duration) -> Duration {
+    let delay = token.max(grace).saturating_add(token);
+    let seconds = (delay.as_millis() * 3).div_ceil(2000);
+    Duration::from_secs(u64::try_from(seconds).unwrap_or(u64::MAX))
 }
 
 /// Refuses watchdogs that would reset no node or all nodes, and warns about short timeouts.
@@ -43,7 +57,7 @@ pub(in crate::cluster) fn check(reader: &mut Reader<'_>, object: Handle, cluster
     }
     let common = descendants(tree, object, &["fencedevices", "fencedevice"]);
     let common = common.filter(|it| text(tree, *it, "agent").is_some_and(|agent| is_agent(&agent)));
-    let least = cluster.ring.timers.token.saturating_mul(3);
+    let least = safe_timeout(cluster.ring.timers.token, cluster.ring.timers.grace);
     for device in common.chain(devices) {
         let Some(value) = text(tree, device, "timeout") else { continue };
         let seconds = value.parse().map_or(Duration::ZERO, Duration::from_secs);
@@ -75,7 +89,9 @@ fn is_watchdog(tree: &Tree, cluster: Handle, device: Handle) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::default_timeout;
+    use core::time::Duration;
+
+    use super::{default_timeout, default_timeout_with_grace};
     use crate::load::configuration;
 
     /// Errors and warnings for a cluster whose nodes have watchdogs.
@@ -111,7 +127,16 @@ mod tests {
     fn watchdogs_must_outlast_the_loss_of_a_node() {
         assert!(problems(3, "timeout=\"8\"", "").contains("would reset the other nodes"));
         assert_eq!(problems(3, "timeout=\"9\"", ""), "");
-        let seconds = |token| default_timeout(core::time::Duration::from_secs(token)).as_secs();
+        let seconds = |token| default_timeout(Duration::from_secs(token)).as_secs();
         assert_eq!([seconds(1), seconds(10)], [10, 30]);
+    }
+
+    #[test]
+    fn watchdogs_must_outlast_the_pause_grace() {
+        let grace = "<cman pause_grace=\"15\"/>";
+        assert!(problems(3, "timeout=\"26\"", grace).contains("would reset the other nodes"));
+        assert_eq!(problems(3, "timeout=\"27\"", grace), "");
+        let [token, grace] = [3, 15].map(Duration::from_secs);
+        assert_eq!(default_timeout_with_grace(token, grace).as_secs(), 27);
     }
 }

@@ -17,6 +17,7 @@ use crate::shell::agent_metadata;
 use crate::shell::call::call;
 use crate::shell::control::{Answer, Ask, Asker};
 use crate::tools::HostPaths;
+use crate::watchdog::guest;
 
 /// Arguments that `fenced` adds or reads itself.
 const INTERNAL_ARGUMENTS: [&str; 4] = ["agent", "nodename", "name", "id"];
@@ -232,7 +233,7 @@ async fn judge(device: &Device, alive: bool, agents: &Agents) -> Finding {
     let called = call(device, Some("status"), agents).await;
     let ignored = ignored(device, agents);
     match called.0.ended {
-        Ended::Exited(0) => Finding::Works(format!("on{ignored}")),
+        Ended::Exited(0) => Finding::Works(format!("on{ignored}{}", guest::note(&device.agent))),
         Ended::Exited(2) if alive => Finding::Fails(
             "it says \"off\", and the node runs: this port does not belong to the node, which \
              would not be stopped"

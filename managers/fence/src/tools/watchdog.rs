@@ -44,7 +44,8 @@ const METADATA: &str = r#"<?xml version="1.0"?>
 <parameter name="path"><content type="string" default="/dev/watchdog0"/>
 <shortdesc lang="en">Watchdog device of the node</shortdesc></parameter>
 <parameter name="timeout"><content type="second"/>
-<shortdesc lang="en">Timeout in seconds; by default three times the token timeout</shortdesc>
+<shortdesc lang="en">Timeout in seconds; by default three times the token timeout,
+and longer with pause_grace</shortdesc>
 </parameter>
 </parameters>
 <actions>

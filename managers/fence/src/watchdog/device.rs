@@ -1,83 +1,140 @@
-//! The watchdog device of the kernel (`/dev/watchdog0`).
+//! The watchdog device of Linux (`/dev/watchdog0`).
 //!
-//! Any byte feeds it. If it is closed without the letter `V`, the timeout continues, so that a
-//! killed `fenced` does not disable it. `wdctl` (util-linux) sets the timeout.
+//! The rules of the kernel, which `tests/kernel` verifies on real drivers:
+//!
+//! - Opening the device starts the watchdog. Only one program can have it open.
+//! - Each write restarts the timeout, and so does setting the timeout.
+//! - Closing the device after the letter `V` stops the watchdog ("magic close"). Any other close
+//!   *restarts* the timeout. A driver without magic close stops at every close.
+//! - With the option `nowayout`, nothing stops the watchdog.
 
-use std::fs::File;
+mod holder;
+mod ioctl;
+
+use std::fs::{self, File};
 use std::io::{self, Write};
-use std::path::Path;
-use std::time::Duration;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
-use agents::{Call, run};
+use rustix::fs::{Mode, OFlags, major, minor, open};
+use rustix::io::Errno;
 
-/// Timeout of `wdctl`.
-const SET_TIMEOUT: Duration = Duration::from_secs(10);
+use self::holder::Holder;
 
-/// A running watchdog.
+/// Time for the previous user of a busy device to close it.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Interval between attempts to open a busy device.
+const BUSY_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Device number of `/dev/watchdog`, which is another name of `/dev/watchdog0`.
+const LEGACY_DEVICE: (u32, u32) = (10, 130);
+
+/// An open watchdog. Unless it was stopped, it keeps running when this value is dropped.
 #[derive(Debug)]
-pub(super) struct Device {
+pub struct Device {
     file: File,
-    /// Effective timeout, which the driver may have rounded.
-    pub(super) timeout: Duration,
+    path: PathBuf,
+    has_magic_close: bool,
+    holder: Option<Holder>,
 }
 
 impl Device {
-    /// Sets the timeout, and starts the watchdog.
+    /// Starts the watchdog, or takes it over from an earlier `fenced` with the same run directory.
+    /// This may restart the timeout.
     ///
     /// # Errors
-    /// There is no such device, or another program uses it.
-    pub(super) async fn open(path: &Path, timeout: Duration) -> Result<Self, String> {
-        let seconds = timeout.as_secs().to_string();
-        let call = Call {
-            arguments: vec!["--oneline".into(), "--settimeout".into(), seconds.into(), path.into()],
-            limit: SET_TIMEOUT,
-            ..Call::new("wdctl")
-        };
-        let outcome = run(&call).await;
-        let path = path.display();
-        let effective = effective_timeout(&outcome.stdout.text());
-        let Some(timeout) = effective.filter(|_| outcome.is_success()) else {
-            return Err(format!("the timeout of {path} cannot be set: {}", outcome.reason()));
-        };
-        let file = File::options().write(true).open(path.to_string());
-        let file = file.map_err(|why| {
-            if why.kind() == io::ErrorKind::ResourceBusy {
-                return format!(
-                    "another program uses {path}; if it is systemd, remove RuntimeWatchdogSec from \
-                     /etc/systemd/system.conf"
-                );
+    /// There is no such device, it is no watchdog, or another program uses it.
+    pub async fn open(path: &Path, run_dir: &Path) -> Result<Self, String> {
+        holder::dismiss(run_dir);
+        let (name, began) = (path.display(), Instant::now());
+        let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
+        let file = loop {
+            match open(path, flags, Mode::empty()) {
+                Ok(file) => break File::from(file),
+                Err(Errno::BUSY) if began.elapsed() < BUSY_TIMEOUT => {
+                    tokio::time::sleep(BUSY_INTERVAL).await;
+                }
+                Err(Errno::BUSY) => {
+                    return Err(format!(
+                        "another program uses {name}; if it is systemd, remove RuntimeWatchdogSec \
+                         from /etc/systemd/system.conf"
+                    ));
+                }
+                Err(why) => return Err(format!("{name}: {why}")),
             }
-            format!("{path}: {why}")
-        })?;
-        Ok(Self { file, timeout })
+        };
+        let has_magic_close =
+            ioctl::has_magic_close(&file).map_err(|why| format!("{name} is no watchdog: {why}"))?;
+        Ok(Self { file, path: path.to_owned(), has_magic_close, holder: None })
+    }
+
+    /// Sets the timeout, and makes sure that the watchdog expires even if this process ends.
+    /// Returns the effective timeout, which the driver may have rounded.
+    ///
+    /// # Errors
+    /// The driver is unsuitable, or refuses the timeout. The watchdog is still running.
+    pub fn arm(&mut self, timeout: Duration, run_dir: &Path) -> Result<Duration, String> {
+        let name = self.path.display();
+        if !self.has_magic_close && !self.is_nowayout() {
+            return Err(format!(
+                "the driver of {name} stops it when fenced is killed (no magic close); load the \
+                 driver with nowayout=1, or use another watchdog"
+            ));
+        }
+        let wanted = u32::try_from(timeout.as_secs()).unwrap_or(u32::MAX);
+        let seconds = ioctl::set_timeout(&self.file, wanted)
+            .and_then(|seconds| if seconds == 0 { Err(Errno::RANGE) } else { Ok(seconds) })
+            .map_err(|why| format!("the timeout of {name} cannot be set to {wanted} s: {why}"))?;
+        // The kernel may still remember the letter `V` of the previous user.
+        self.feed().map_err(|why| format!("{}: {why}", self.path.display()))?;
+        let name = self.path.display();
+        if self.holder.is_none() {
+            let started = Holder::start(&self.file, run_dir);
+            self.holder = Some(started.map_err(|why| format!("cannot keep {name} open: {why}"))?);
+        }
+        Ok(Duration::from_secs(seconds.into()))
     }
 
     /// Restarts the timeout.
-    pub(super) fn feed(&mut self) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// The driver fails.
+    pub fn feed(&mut self) -> io::Result<()> {
         self.file.write_all(b"\n")
     }
 
-    /// Stops the watchdog.
-    pub(super) fn stop(mut self) -> io::Result<()> {
-        self.file.write_all(b"V")
+    /// Stops the watchdog. The device becomes free when this value is dropped.
+    ///
+    /// # Errors
+    /// The watchdog is still running, usually because of `nowayout`.
+    pub fn stop(&mut self) -> io::Result<()> {
+        self.holder.take().into_iter().for_each(Holder::end);
+        // A magic close does not report whether it has worked.
+        match ioctl::disable(&self.file) {
+            Err(Errno::BUSY) => Err(io::Error::other("its driver has the option nowayout")),
+            Ok(()) => Ok(()),
+            // Some old drivers only have the magic close.
+            Err(Errno::NOTTY | Errno::INVAL | Errno::OPNOTSUPP) => self.file.write_all(b"V"),
+            Err(why) => Err(why.into()),
+        }
     }
-}
 
-/// Reads the timeout from the output of `wdctl --oneline`.
-fn effective_timeout(output: &str) -> Option<Duration> {
-    let value = output.split_whitespace().find_map(|word| word.strip_prefix("TIMEOUT=\""))?;
-    value.trim_end_matches('"').parse().ok().filter(|it| *it > 0).map(Duration::from_secs)
-}
+    /// Whether sysfs reports that the watchdog cannot be stopped.
+    #[must_use]
+    pub fn is_nowayout(&self) -> bool {
+        let Ok(device) = self.file.metadata().map(|it| it.rdev()) else { return false };
+        let directory = match (major(device), minor(device)) {
+            LEGACY_DEVICE => "/sys/class/watchdog/watchdog0".to_owned(),
+            (major, minor) => format!("/sys/dev/char/{major}:{minor}"),
+        };
+        fs::read_to_string(format!("{directory}/nowayout")).is_ok_and(|it| it.trim() == "1")
+    }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_effective_timeout_is_read_from_wdctl() {
-        let output = "VERSION=\"0\" IDENTITY=\"Software Watchdog\" TIMEOUT=\"10\" PRETIMEOUT=\"0\"";
-        assert_eq!(effective_timeout(output), Some(Duration::from_secs(10)));
-        assert_eq!(effective_timeout("PRETIMEOUT=\"3\""), None);
-        assert_eq!(effective_timeout("TIMEOUT=\"0\""), None);
+    /// The path with which the device was opened.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use common::planted;
 
-use super::reset_limit;
+use super::limit::Timers;
 use super::table::{Command, Node, Table};
 
 /// Interval for repeating a command that had no effect yet.
@@ -15,7 +15,7 @@ const RESEND_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub struct Judge {
     me: u32,
-    token: Duration,
+    timers: Timers,
     /// Last state of each node, and since when it has not changed. A running node changes it with
     /// each renewal.
     states: BTreeMap<u32, (Node, Duration)>,
@@ -57,7 +57,12 @@ impl Judge {
 
     /// Sets the token timeout of the cluster.
     pub const fn set_token(&mut self, token: Duration) {
-        self.token = token;
+        self.timers.token = token;
+    }
+
+    /// Sets the `pause_grace` of the cluster.
+    pub const fn set_grace(&mut self, grace: Duration) {
+        self.timers.grace = grace;
     }
 
     /// Adds a request for a node. `boot` is its last boot id that was seen; empty if unknown.
@@ -156,9 +161,11 @@ impl Judge {
             let returned = format!("{name} has returned");
             return if first.present { Step::Reset } else { Step::Done(Err(returned)) };
         }
-        let timeout = Duration::from_millis(node.timeout);
-        let limit =
-            if planted!(LimitIsTimeout) { timeout } else { reset_limit(timeout, self.token) };
+        let limit = if planted!(LimitIsTimeout) {
+            self.timers.device_timeout(node.timeout)
+        } else {
+            self.timers.limit(node.timeout)
+        };
         if now < *since + limit {
             return Step::Wait(*since + limit);
         }
@@ -169,7 +176,8 @@ impl Judge {
         if node.present {
             return Step::Done(Err(format!("the watchdog of {name} has not reset it")));
         }
-        Step::Done(Ok(format!("the watchdog of {name} has reset it")))
+        // A node without quorum cannot report that it has stopped its watchdog.
+        Step::Done(Ok(format!("{name} was reset by its watchdog, or stopped with nothing running")))
     }
 }
 

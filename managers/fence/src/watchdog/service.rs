@@ -10,24 +10,25 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use common::control::listen;
 use common::replica::{ReplicaHandle, Standing, State};
-use common::service_marker;
+use common::{outage, service_marker};
 use tokio::sync::{mpsc, oneshot, watch};
-use tracing::{info, warn};
+use tracing::warn;
 
+use super::Settings;
 use super::control::{Answer, Ask, PendingRequest, SOCKET};
-use super::device::Device;
 use super::feeder::Feeder;
 use super::judge::{Judge, find};
+use super::limit::Timers;
+use super::local::Local;
 use super::table::{Node, Table};
-use super::{DeviceSettings, Settings};
 use crate::tools::HostPaths;
 use crate::tools::domain::has_lockspaces;
 
 /// Name of the process group.
 const GROUP: &[u8] = b"fenced:watchdog\0";
 
-/// Interval between attempts to use the device.
-const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// Longest time between two steps. A command that was dropped is repeated then.
+const STEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Interval between attempts to take part in the table, for example while the cluster daemon
 /// restarts.
@@ -74,8 +75,9 @@ impl Watchdog {
         Ok(())
     }
 
-    /// Stops the watchdog, because `fenced` is about to end. If services may run here that the
-    /// other nodes could take over, the watchdog continues and restarts this host.
+    /// Stops the watchdog, because `fenced` is about to end. If the other nodes cannot be
+    /// notified, and services may run here or the cluster daemon has crashed, the watchdog
+    /// continues and restarts this host.
     pub(crate) async fn stop(&self) {
         let running = self.running.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(running) = running else { return };
@@ -129,17 +131,16 @@ struct Service {
     began: Instant,
     replica: Option<ReplicaHandle<Table>>,
     state: State<Table>,
-    /// The running watchdog, and the settings that it was started with.
-    device: Option<(Device, DeviceSettings)>,
-    /// The configured device of this host.
-    wanted: Option<DeviceSettings>,
-    feeder: Feeder,
+    local: Local,
+    timers: Timers,
     judge: Judge,
     clients: BTreeMap<u64, oneshot::Sender<Answer>>,
     questions: Vec<Question>,
     requests: u64,
-    /// Earliest time of the next attempt to use the device, or to take part in the table.
+    /// Earliest time of the next attempt to take part in the table.
     retry_at: Duration,
+    /// The cluster daemon has crashed, and this node has not been quorate since.
+    has_crashed: bool,
     /// `fenced` waits until the watchdog has stopped, at most until this time.
     stopping: Option<(oneshot::Sender<()>, Duration)>,
 }
@@ -149,19 +150,19 @@ impl Service {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let first = u64::try_from(since.as_millis()).unwrap_or_default();
         Self {
+            local: Local::new(paths.run_dir.clone(), Feeder::new(me, boot.clone(), first)),
+            timers: Timers::default(),
             paths,
-            feeder: Feeder::new(me, boot.clone(), first),
             judge: Judge::new(me, first),
             boot,
             began: Instant::now(),
             replica: None,
             state: State::default(),
-            device: None,
-            wanted: None,
             clients: BTreeMap::new(),
             questions: Vec::new(),
             requests: 0,
             retry_at: Duration::ZERO,
+            has_crashed: false,
             stopping: None,
         }
     }
@@ -181,14 +182,13 @@ impl Service {
                 biased;
                 state = state => match state {
                     Some(state) => {
-                        if !self.acts() && state.standing == Standing::Acting {
-                            self.retry_at = Duration::ZERO;
-                        }
                         self.state = state;
+                        self.has_crashed &= !self.acts();
                     }
                     // The cluster daemon has ended. After a crash it returns.
                     None => {
                         (self.replica, self.state) = (None, State::default());
+                        self.has_crashed |= outage::is_crash(&self.paths.socket);
                         self.retry_at = self.began.elapsed() + RECONNECT_INTERVAL;
                     }
                 },
@@ -197,10 +197,11 @@ impl Service {
                         return;
                     }
                     let settings = inputs.configured.borrow_and_update().clone();
-                    self.configure(settings);
+                    self.configure(settings.as_ref());
                 }
                 Some(done) = inputs.stopped.recv() => {
                     self.stopping = Some((done, self.began.elapsed() + RELEASE_TIMEOUT));
+                    self.local.configure(None);
                 }
                 Some(request) = inputs.requests.recv() => self.handle(request),
                 () = tokio::time::sleep(wait) => {}
@@ -209,15 +210,15 @@ impl Service {
         }
     }
 
-    fn configure(&mut self, settings: Option<Settings>) {
-        self.retry_at = Duration::ZERO;
-        let Some(Settings { name, device, token }) = settings else {
-            self.wanted = None;
-            return;
-        };
-        self.wanted = device;
-        self.feeder.set_name(name);
-        self.judge.set_token(token);
+    fn configure(&mut self, settings: Option<&Settings>) {
+        if self.stopping.is_none() {
+            self.local.configure(settings);
+        }
+        if let Some(Settings { timers, .. }) = settings {
+            self.timers = *timers;
+            self.judge.set_token(timers.token);
+            self.judge.set_grace(timers.grace);
+        }
     }
 
     fn acts(&self) -> bool {
@@ -231,19 +232,14 @@ impl Service {
                 self.replica = ReplicaHandle::join(&self.paths.socket, GROUP, "watchdog").ok();
             }
             let is_connected = self.replica.is_some();
-            self.retry_at = now + if is_connected { RETRY_INTERVAL } else { RECONNECT_INTERVAL };
-            self.open_device().await;
+            self.retry_at = now + if is_connected { STEP_INTERVAL } else { RECONNECT_INTERVAL };
         }
-        self.close_device();
+        let acts = self.acts();
+        self.local.adjust(now, acts, &self.state.shared).await;
+        self.finish_stop(now);
         self.answer_questions(now);
-        let now = self.began.elapsed();
-        let (acts, table) = (self.acts(), &self.state.shared);
-        let (feeds, renewal) = self.feeder.step(now, acts, table);
-        if let Some((device, _)) = self.device.as_mut().filter(|_| feeds)
-            && let Err(why) = device.feed()
-        {
-            warn!(error = %why, "cannot feed the watchdog, so this host restarts soon: {why}");
-        }
+        let (now, table) = (self.began.elapsed(), &self.state.shared);
+        let renewal = self.local.feed(now, acts, table);
         let (commands, replies) = self.judge.step(now, acts, table);
         if let Some(replica) = &self.replica {
             commands.into_iter().chain(renewal).for_each(|command| replica.send(command));
@@ -258,69 +254,22 @@ impl Service {
         }
     }
 
-    /// Starts the watchdog as soon as this node is in the quorate partition.
-    async fn open_device(&mut self) {
-        let Some(wanted) = self.wanted.as_ref().filter(|_| self.device.is_none() && self.acts())
-        else {
-            return;
+    /// Lets `fenced` end when the other nodes have recorded that the watchdog stops, or cannot do
+    /// so.
+    fn finish_stop(&mut self, now: Duration) {
+        let Some((_, until)) = self.stopping else { return };
+        let reason = if self.has_crashed {
+            Some("the cluster daemon has crashed")
+        } else {
+            (!self.is_idle()).then_some("services may run here")
         };
-        match Device::open(&wanted.path, wanted.timeout).await {
-            Ok(device) => {
-                let (path, seconds) = (wanted.path.display(), device.timeout.as_secs());
-                info!(
-                    device = %path,
-                    "{path} restarts this host {seconds} s after it has lost the cluster"
-                );
-                self.feeder.set_watchdog(Some(device.timeout), String::new());
-                self.device = Some((device, wanted.clone()));
-            }
-            Err(why) => {
-                warn!(error = why, "the watchdog is not running: {why}");
-                self.feeder.set_watchdog(None, why);
-            }
-        }
-    }
-
-    /// Stops the watchdog if it is not needed any more, and the other nodes have recorded that.
-    fn close_device(&mut self) {
-        let Some((_, until)) = &self.stopping else {
-            if self.device.as_ref().is_some_and(|(_, used)| self.wanted.as_ref() != Some(used)) {
-                self.release();
-            }
-            return;
-        };
-        let is_late = self.began.elapsed() >= *until;
-        if self.device.is_some() {
-            self.release();
-        }
-        if self.device.is_some() && !is_late {
+        if self.local.is_running() && now < until && (self.acts() || reason.is_some()) {
             return;
         }
-        if let Some((device, _)) = &self.device {
-            warn!(
-                "services may run here, so the watchdog continues: this host restarts in {} s \
-                 unless fenced starts again",
-                device.timeout.as_secs()
-            );
-        }
+        self.local.end(reason);
         if let Some((done, _)) = self.stopping.take() {
             // The main loop does not wait any more if the daemon was killed.
             let _ = done.send(());
-        }
-    }
-
-    /// Announces that the watchdog stops. It stops once the other nodes have recorded that, or if
-    /// nothing runs here that they could take over.
-    fn release(&mut self) {
-        self.feeder.set_watchdog(None, String::new());
-        let released = self.acts() && self.feeder.is_released(&self.state.shared);
-        if (released || self.is_idle())
-            && let Some((device, _)) = self.device.take()
-        {
-            match device.stop() {
-                Ok(()) => info!("the watchdog has stopped"),
-                Err(why) => warn!(error = %why, "the watchdog cannot be stopped: {why}"),
-            }
         }
     }
 
@@ -343,8 +292,10 @@ impl Service {
         };
         for Question { node, answer, .. } in self.questions.extract_if(.., is_final) {
             let found = find(&node, table);
-            let text =
-                |(_, node): (u32, &Node)| format!("resets {} after {} ms", node.name, node.timeout);
+            let text = |(_, node): (u32, &Node)| {
+                let timeout = self.timers.device_timeout(node.timeout).as_millis();
+                format!("resets {} after {timeout} ms", node.name)
+            };
             // The client may have closed the connection.
             let _ = answer.send(found.map_or_else(Answer::Refused, |it| Answer::Done(text(it))));
         }
@@ -353,9 +304,9 @@ impl Service {
     fn deadline(&self) -> Duration {
         let stop = self.stopping.as_ref().map_or(self.retry_at, |(_, until)| *until);
         let judge = self.judge.deadline().filter(|_| self.acts());
-        let feeder = self.feeder.deadline().filter(|_| self.acts());
+        let local = self.local.deadline(self.began.elapsed(), self.acts());
         let questions = self.questions.iter().map(|question| question.until);
-        [judge, feeder].into_iter().flatten().chain(questions).fold(stop, Duration::min)
+        [judge, local].into_iter().flatten().chain(questions).fold(stop, Duration::min)
     }
 
     fn handle(&mut self, request: PendingRequest) {

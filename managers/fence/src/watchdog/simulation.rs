@@ -1,6 +1,7 @@
 //! Simulates the loss of a node with a watchdog on a virtual clock. The node is cut off, is asked
 //! to reset itself, or returns; its process and that of the judging node are paused; its watchdog
-//! expires late.
+//! expires late. Its `fenced` is killed, which closes the device and so restarts the timeout, and
+//! may start again. One of the two nodes may run release 0.3.
 //!
 //! Property: no node is reported as stopped before its watchdog has expired, and every lost node is
 //! reported in the end. Planted bugs show that violations are found.
@@ -16,14 +17,18 @@ use common::replica::Shared;
 
 use super::feeder::Feeder;
 use super::judge::Judge;
-use super::reset_limit;
 use super::table::{Command, Table};
+use super::{millis, reset_limit};
 
 /// Number of simulated losses.
 const SEEDS: u64 = 1000;
 
 /// Plausible bugs, and the violation that reveals each of them.
-const BUGS: [(&str, &str); 5] = [
+const BUGS: [(&str, &str); 9] = [
+    ("CloseIgnored", "still runs"),
+    ("GraceIgnored", "still runs"),
+    ("LimitOfRelease03", "still runs"),
+    ("OpensUnannounced", "still runs"),
     ("RenewalsStayValid", "still runs"),
     ("FeedsWithoutQuorum", "still runs"),
     ("CondemnedNodeRenews", "never reported"),
@@ -42,7 +47,14 @@ const LOST: u32 = 3;
 #[derive(Debug)]
 struct Plan {
     token: Duration,
+    grace: Duration,
     timeout: Duration,
+    /// The lost node runs release 0.3, and announces the timeout of its device.
+    is_old: bool,
+    /// Its `fenced` is killed, together with the process that holds the device.
+    killed: Option<Duration>,
+    /// A new `fenced` starts, with a longer timeout.
+    restarted: Option<Duration>,
     /// The other nodes have a view without the node. `None`: the node is asked to reset itself.
     lost: Option<Duration>,
     /// The node notices that it is alone. Until then, it receives its own renewals.
@@ -58,13 +70,19 @@ struct Plan {
 }
 
 impl Plan {
-    fn draw(seed: u64) -> Self {
+    fn draw(seed: u64, may_be_old: bool) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
         let mut between = |range: Range<u64>| Duration::from_millis(random.u64(range));
         let token = between(1000..10_000);
-        let timeout = (token * 3 + between(0..5000)).max(Duration::from_secs(10));
+        let grace =
+            if between(0..2).is_zero() { Duration::ZERO } else { token + between(0..40_000) };
+        let silence = token.max(grace);
+        // An operator may configure a timeout that ignores the grace.
+        let covered = if between(0..2).is_zero() { token } else { silence };
+        let timeout = ((token + covered) * 3 / 2 + between(0..5000)).as_secs().max(10);
+        let timeout = Duration::from_secs(timeout);
         let lost = between(20_000..30_000);
-        let alone = lost + between(0..u64::try_from(token.as_millis()).expect("it is short"));
+        let alone = lost + between(0..millis(silence));
         // The times just before and after the loss are the interesting ones.
         let mut pause = || {
             let from = if between(0..2).is_zero() { 15_000..90_000 } else { 18_000..32_000 };
@@ -72,13 +90,26 @@ impl Plan {
             from..from + between(0..30_000)
         };
         let pauses = [pause(), pause()];
+        // The worst close comes just before the watchdog expires.
+        let killed = match between(0..3).as_millis() {
+            0 => alone + timeout - between(0..millis(timeout) / 5),
+            1 => pauses[1].end + timeout - between(0..millis(timeout) / 10),
+            _ => lost + between(0..millis(timeout)),
+        };
+        let restarted = killed + between(100..3000);
         let returns = lost + between(0..60_000);
         let late = timeout.mul_f64(between(0..50).as_secs_f64());
         let latency = random.usize(1..10);
         let (is_cut, is_back) = (random.u8(0..4) > 0, random.bool());
+        let (is_old, is_killed) = (may_be_old && random.u8(0..4) == 0, random.bool());
         Self {
             token,
+            grace,
             timeout,
+            is_old,
+            killed: is_killed.then_some(killed),
+            // Release 0.3 opens the device at every start, which no limit can cover.
+            restarted: (is_killed && !is_old && random.bool()).then_some(restarted),
             lost: is_cut.then_some(lost),
             alone,
             returns: Some(returns).filter(|at| is_cut && is_back && *at > alone),
@@ -99,7 +130,12 @@ struct World {
     seen: Table,
     /// States that the lost node has not received yet.
     in_transit: VecDeque<(bool, Table)>,
-    feeder: Feeder,
+    /// `None` while `fenced` does not run.
+    feeder: Option<Feeder>,
+    /// Whether `fenced` has the device open.
+    is_open: bool,
+    /// Timeout of the device.
+    timeout: Duration,
     judge: Judge,
     is_requested: bool,
     /// Last time that the watchdog was fed.
@@ -113,20 +149,28 @@ fn is_now(now: Duration, at: Duration) -> bool {
     now >= at && now < at + STEP
 }
 
+/// The feeder of a `fenced` that starts on the lost node.
+fn feeder(plan: &Plan, now: Duration) -> Feeder {
+    let mut feeder = Feeder::new(LOST, "boot".to_owned(), millis(now));
+    feeder.set_name("node3".to_owned());
+    feeder.set_timers(plan.token, plan.grace);
+    feeder
+}
+
 impl World {
     fn new(plan: Plan) -> Self {
-        let mut feeder = Feeder::new(LOST, "boot".to_owned(), 0);
-        feeder.set_name("node3".to_owned());
-        feeder.set_watchdog(Some(plan.timeout), String::new());
         let mut judge = Judge::new(JUDGE, 0);
         judge.set_token(plan.token);
+        judge.set_grace(plan.grace);
         Self {
+            feeder: Some(feeder(&plan, Duration::ZERO)),
+            is_open: false,
+            timeout: plan.timeout,
             plan,
             table: Table::default(),
             copy: Table::default(),
             seen: Table::default(),
             in_transit: VecDeque::new(),
-            feeder,
             judge,
             is_requested: false,
             fed: Duration::ZERO,
@@ -136,15 +180,16 @@ impl World {
 
     /// Returns the first violation.
     fn run(mut self) -> Option<String> {
-        let end = self.plan.requested + reset_limit(self.plan.timeout, self.plan.token);
+        let end = self.plan.requested + reset_limit(self.plan.timeout * 3, self.plan.grace);
         let end = end.max(self.plan.pauses[0].end) + Duration::from_secs(100);
         let mut now = Duration::ZERO;
         while now < end {
             now += STEP;
             self.change_view(now);
-            if now > self.fed + self.plan.timeout + self.plan.late {
+            if now > self.fed + self.timeout + self.plan.late {
                 self.reset.get_or_insert(now);
             }
+            self.kill_or_restart(now);
             if !self.plan.pauses[1].contains(&now) && self.reset.is_none() {
                 self.step_lost_node(now);
             }
@@ -156,7 +201,11 @@ impl World {
             let is_seen = self.plan.lost.is_none() || is_lost;
             if now >= self.plan.requested && is_seen && !self.is_requested {
                 self.is_requested = true;
-                self.judge.request(0, "node3", "boot", &seen).expect("its watchdog is running");
+                let requested = self.judge.request(0, "node3", "boot", &seen);
+                // A `fenced` that starts again reports that its watchdog is not running.
+                if let Err(why) = requested {
+                    return self.plan.restarted.is_none().then_some(why);
+                }
             }
             let (commands, replies) = self.judge.step(now, true, &seen);
             commands.into_iter().for_each(|command| self.table.on_command(JUDGE, command));
@@ -164,7 +213,7 @@ impl World {
                 Some((_, Ok(_))) if self.reset.is_none() => {
                     return Some(format!("at {now:?}: reported, but still runs: {:?}", self.plan));
                 }
-                Some((_, Err(why))) if self.plan.returns.is_none() => {
+                Some((_, Err(why))) if self.plan.returns.or(self.plan.restarted).is_none() => {
                     return Some(format!("at {now:?}: never reported: {why}: {:?}", self.plan));
                 }
                 Some(_) => return None,
@@ -174,6 +223,18 @@ impl World {
         // A paused judge may have missed a short absence.
         let is_missed = self.plan.returns.is_some() && !self.is_requested;
         (!is_missed).then(|| format!("never reported: {:?}", self.plan))
+    }
+
+    fn kill_or_restart(&mut self, now: Duration) {
+        if self.plan.killed.is_some_and(|at| is_now(now, at)) {
+            self.feeder = None;
+            self.in_transit.clear();
+            if std::mem::take(&mut self.is_open) {
+                self.fed = now;
+            }
+        } else if self.plan.restarted.is_some_and(|at| is_now(now, at)) {
+            self.feeder = Some(feeder(&self.plan, now));
+        }
     }
 
     fn change_view(&mut self, now: Duration) {
@@ -196,9 +257,24 @@ impl World {
             return;
         }
         let (acts, seen) = self.in_transit.pop_front().unwrap_or_default();
-        let (feeds, command) = self.feeder.step(now, acts, &seen);
+        let Some(feeder) = &mut self.feeder else { return };
+        if !self.is_open && acts && feeder.is_released(&seen) {
+            let is_restart = self.plan.restarted.is_some_and(|at| now >= at);
+            self.timeout = self.plan.timeout * if is_restart { 3 } else { 1 };
+            feeder.set_watchdog(Some(self.timeout), String::new());
+            (self.is_open, self.fed) = (true, now);
+        }
+        let (feeds, mut command) = feeder.step(now, acts, &seen);
         if feeds {
             self.fed = now;
+        }
+        match &mut command {
+            Some(Command::Renew { timeout, .. }) if self.plan.is_old => {
+                *timeout = millis(self.timeout);
+            }
+            // Delivery is safe: the node receives no such command that the others have missed.
+            Some(Command::Disarm { .. }) if is_cut => return,
+            Some(_) | None => {}
         }
         let reached = if is_cut { &mut self.copy } else { &mut self.table };
         let deliver = |command: Command| reached.on_command(LOST, command);
@@ -207,7 +283,7 @@ impl World {
 }
 
 fn violation(seed: u64) -> Option<String> {
-    World::new(Plan::draw(seed)).run().map(|why| format!("seed {seed}: {why}"))
+    World::new(Plan::draw(seed, true)).run().map(|why| format!("seed {seed}: {why}"))
 }
 
 #[test]
@@ -216,6 +292,14 @@ fn no_node_is_reported_as_stopped_before_its_watchdog_has_expired() {
         std::env::var("WATCHDOG_SEEDS").map_or(SEEDS, |text| text.parse().expect("a number"));
     let found: Vec<String> = (0..seeds).filter_map(violation).take(3).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));
+}
+
+#[test]
+fn release_0_3_waits_long_enough_for_a_newer_node() {
+    plant(Some("LimitOfRelease03"));
+    let found = (0..SEEDS / 2).find_map(|seed| World::new(Plan::draw(seed, false)).run());
+    plant(None);
+    assert_eq!(found, None);
 }
 
 #[test]

@@ -23,7 +23,8 @@ pub struct Node {
     pub name: String,
     /// Boot id of the kernel that the watchdog resets.
     pub boot: String,
-    /// Timeout in milliseconds; 0 while the watchdog is not running.
+    /// Announced timeout in milliseconds; 0 while the watchdog is not running. Since release 0.4 it
+    /// is longer than that of the device, see [`reset_limit`](super::reset_limit).
     pub timeout: u64,
     /// Why the watchdog is not running; empty if none is configured.
     pub trouble: String,
@@ -43,7 +44,7 @@ pub enum Command {
     Renew {
         name: String,
         boot: String,
-        /// In milliseconds.
+        /// As [`Node::timeout`].
         timeout: u64,
         /// Higher than that of any earlier renewal.
         number: u64,

@@ -1,25 +1,24 @@
-//! Hosts without any fence device are reset by their watchdogs. The test plays the watchdogs: pipes
-//! whose reader cuts the power of a host that stops writing.
+//! Hosts without any fence device are reset by their watchdogs. These are stand-ins that follow the
+//! rules of Linux, and cut the power of their host when they expire.
 
-use std::fs::{self, File};
-use std::io::Read;
+mod faults;
+
+use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::Receiver;
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use fence::domain::Node;
+use kernel::contract::Contract;
+use kernel::stand_in::{Driver, StandIn};
 use lab::power::Rack;
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::fs::{CWD, Mode, mkfifoat};
+use lab::{Lab, programs};
+use tempfile::TempDir;
 
 use super::{QUICK, lab, until};
-
-/// Timeout of the watchdogs.
-const EXPIRY: Duration = Duration::from_secs(10);
-
-/// Reports the timeout like the program of util-linux.
-const WDCTL: &str = "#!/bin/sh\necho 'IDENTITY=\"Pipe\" TIMEOUT=\"10\" PRETIMEOUT=\"0\"'\n";
 
 /// A service that notes its owners.
 const SCRIPT: &str = r#"#!/bin/sh
@@ -31,82 +30,160 @@ status) test -e "$mark" ;;
 esac
 "#;
 
-/// Waits for the end of the test, or until the host has not written in time. Returns when it lost
-/// its power.
-fn watchdog(rack: &Rack<'_>, host: usize, pipe: &Path, over: &AtomicBool) -> Option<Instant> {
-    // Open for writing as well, so that reading does not end when `fenced` does.
-    let mut pipe = File::options().read(true).write(true).open(pipe).expect("it is ours");
-    let (mut fed, second) = (None::<Instant>, Timespec { tv_sec: 1, tv_nsec: 0 });
-    while !over.load(Ordering::Relaxed) {
-        let ready = poll(&mut [PollFd::new(&pipe, PollFlags::IN)], Some(&second));
-        if ready.expect("it is open") > 0 {
-            let mut bytes = [0; 64];
-            let size = pipe.read(&mut bytes).expect("it is open");
-            fed = Some(Instant::now()).filter(|_| !bytes[..size].ends_with(b"V"));
-        } else if fed.is_some_and(|at| at.elapsed() >= EXPIRY) {
-            return Some(rack.off(host));
-        }
+/// Starts `rgmanager`, and a shell that runs the lines of a pipe among the processes of the host.
+const BOOT: &str = "fenced=$!\nrgmanager &\nmkfifo \"$home/shell\"\n\
+                    while read -r line; do eval \"$line\"; done <>\"$home/shell\" &\n";
+
+/// Three hosts with watchdogs. The last one runs a service.
+struct Cluster<'a> {
+    lab: &'a Lab,
+    rack: &'a Rack<'a>,
+    dir: &'a Path,
+    resets: &'a Mutex<[Option<Instant>; 3]>,
+}
+
+/// What differs between the tests.
+#[derive(Clone, Copy)]
+struct Variant<'a> {
+    /// Attributes of the device.
+    device: &'a str,
+    /// Further elements of the configuration.
+    more: &'a str,
+    driver: Driver,
+    /// Hosts that run other programs.
+    old: Option<(&'a [usize], &'a Path)>,
+}
+
+const USUAL: Variant<'_> = Variant { device: "", more: "", driver: Driver::Usual, old: None };
+
+fn device(dir: &Path, host: usize) -> PathBuf {
+    dir.join(format!("watchdog{host}"))
+}
+
+fn conf(dir: &Path, variant: Variant<'_>) -> String {
+    let node = |host: usize| {
+        format!(
+            "<clusternode name=\"iscsi{0}\" nodeid=\"{0}\"><fence><method name=\"1\"><device \
+             name=\"watchdog\" path=\"{1}\" {2}/></method></fence></clusternode>",
+            host + 1,
+            device(dir, host).display(),
+            variant.device
+        )
+    };
+    format!(
+        "<cluster name=\"fencing\" config_version=\"1\">{QUICK}{}<clusternodes>{}</clusternodes>\
+         <rm><failoverdomains><failoverdomain name=\"last\" ordered=\"1\"><failoverdomainnode \
+         name=\"iscsi3\" priority=\"1\"/></failoverdomain></failoverdomains><service \
+         name=\"www\" domain=\"last\"><script name=\"www\" file=\"{}/www\"/></service></rm>\
+         </cluster>",
+        variant.more,
+        (0..3).map(node).collect::<String>(),
+        dir.display()
+    )
+}
+
+/// Runs a test on a cluster whose service has started.
+fn with_cluster(variant: Variant<'_>, test: impl FnOnce(&Cluster<'_>)) {
+    let scratch = TempDir::new().expect("the temporary directory is writable");
+    let dir = scratch.path();
+    let Some(_) = programs() else { return };
+    // The hosts of a lab see only earlier mounts.
+    let mount = |host| StandIn::mount(&device(dir, host), variant.driver).expect("root can");
+    let watchdogs = [0, 1, 2].map(mount);
+    let Some(mut lab) = lab(&conf(dir, variant)) else { return };
+    if let Some((hosts, programs)) = variant.old {
+        hosts.iter().for_each(|host| lab.install(*host, programs));
     }
-    None
+    fs::write(dir.join("www"), SCRIPT.replace("DIR", &dir.display().to_string())).expect("ours");
+    fs::set_permissions(dir.join("www"), fs::Permissions::from_mode(0o755)).expect("it is ours");
+    let (rack, resets) = (&Rack::new(&lab), &Mutex::new([None; 3]));
+    thread::scope(|scope| {
+        let wire = |(host, (watchdog, expiries)): (usize, (StandIn, Receiver<Instant>))| {
+            fs::write(lab.home(host).dir().join("also"), BOOT).expect("it is ours");
+            scope.spawn(move || {
+                // The channel closes when the watchdog is unmounted.
+                if expiries.recv().is_ok() {
+                    let mut resets = resets.lock().unwrap_or_else(PoisonError::into_inner);
+                    resets[host] = Some(rack.off(host));
+                }
+            });
+            watchdog
+        };
+        let _watchdogs: Vec<StandIn> = watchdogs.into_iter().enumerate().map(wire).collect();
+        rack.on(&[0, 1, 2]);
+        lab.written(0, &dir.join("owners"), |text| text.ends_with("iscsi3\n"));
+        test(&Cluster { lab: &lab, rack, dir, resets });
+    });
+}
+
+impl Cluster<'_> {
+    /// Waits until all watchdogs work, as for any other fence device.
+    fn armed(&self) {
+        let ran = self.lab.run(0, "until test $(fence_tool check | grep -c ^ok) = 3; do :; done");
+        assert_eq!(ran.code, Some(0), "{:?}", self.lab.run(0, "fence_tool check"));
+    }
+
+    /// Runs a line on the last host. `$fenced` is the id of that process.
+    fn on_last(&self, line: &str) {
+        let home = self.lab.home(2).dir();
+        let done = home.join("done");
+        fs::write(&done, "").expect("it is ours");
+        let line = format!("{line}; echo done >{}\n", done.display());
+        fs::write(home.join("shell"), line).expect("it is ours");
+        self.lab.written(2, &done, |text| !text.is_empty());
+    }
+
+    fn resets(&self) -> [Option<Instant>; 3] {
+        *self.resets.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits for the failover, and verifies that only the last host was reset, before the proof.
+    fn fails_over(&self) {
+        let (_, proven) = until(self.lab, 0, "iscsi3 is stopped", |domain| {
+            domain.nodes().get(&3).is_some_and(Node::is_stopped)
+        });
+        assert!(self.resets()[2].is_some_and(|at| at < proven), "iscsi3 still ran");
+        self.lab.written(0, &self.dir.join("owners"), |text| !text.ends_with("iscsi3\n"));
+        assert_eq!(&self.resets()[..2], [None; 2], "the others stay quorate");
+    }
+
+    /// Cuts the last host off, and closes its watchdog shortly before that expires.
+    fn close_late(&self) {
+        self.armed();
+        self.lab.cut(2);
+        self.on_last("sleep 7.5; kill -KILL $(cat /proc/$fenced/task/*/children) $fenced");
+    }
 }
 
 #[test]
 fn a_service_fails_over_after_the_watchdog_of_its_host_has_expired() {
-    let dir = std::env::temp_dir().join(format!("watchdogs-{}", std::process::id()));
-    let pipe = |host: usize| dir.join(format!("iscsi{}", host + 1));
-    let node = |host: usize| {
-        format!(
-            "<clusternode name=\"iscsi{0}\" nodeid=\"{0}\"><fence><method name=\"1\"><device \
-             name=\"watchdog\" path=\"{1}\" timeout=\"10\"/></method></fence></clusternode>",
-            host + 1,
-            pipe(host).display()
-        )
-    };
-    let conf = format!(
-        "<cluster name=\"fencing\" config_version=\"1\">{QUICK}<clusternodes>{}</clusternodes><rm>\
-         <failoverdomains><failoverdomain name=\"last\" ordered=\"1\"><failoverdomainnode \
-         name=\"iscsi3\" priority=\"1\"/></failoverdomain></failoverdomains><service \
-         name=\"www\" domain=\"last\"><script name=\"www\" file=\"{}/www\"/></service></rm>\
-         </cluster>",
-        (0..3).map(node).collect::<String>(),
-        dir.display()
-    );
-    let Some(lab) = lab(&conf) else { return };
-    fs::create_dir_all(&dir).expect("the temporary directory is writable");
-    let rack = Rack::new(&lab);
-    let programs = [(dir.join("www"), SCRIPT), (lab.scratch().join("rack/wdctl"), WDCTL)];
-    for (path, text) in programs {
-        fs::write(&path, text.replace("DIR", &dir.display().to_string())).expect("it is ours");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("it is ours");
-    }
-    for host in 0..3 {
-        mkfifoat(CWD, pipe(host), Mode::RUSR | Mode::WUSR).expect("the directory is ours");
-        fs::write(lab.home(host).dir().join("also"), "rgmanager &\n").expect("it is ours");
-    }
-    let over = AtomicBool::new(false);
-    let (lab, rack, over) = (&lab, &rack, &over);
-    thread::scope(|scope| {
-        let mut watchdogs = Vec::new();
-        for host in 0..3 {
-            let pipe = pipe(host);
-            watchdogs.push(scope.spawn(move || watchdog(rack, host, &pipe, over)));
-        }
-        rack.on(&[0, 1, 2]);
-        let owners = dir.join("owners");
-        lab.written(0, &owners, |text| text.ends_with("iscsi3\n"));
-        // All devices work, as for any other fence device.
-        let checks = "until test $(fence_tool check | grep -c ^ok) = 3; do read x </dev/null; done";
-        assert_eq!(lab.run(0, checks).code, Some(0), "{:?}", lab.run(0, "fence_tool check"));
-        lab.cut(2);
-        let (_, proven) = until(lab, 0, "iscsi3 is stopped", |domain| {
-            domain.nodes().get(&3).is_some_and(fence::domain::Node::is_stopped)
-        });
-        lab.written(0, &owners, |text| !text.ends_with("iscsi3\n"));
-        over.store(true, Ordering::Relaxed);
-        let resets: Vec<Option<Instant>> =
-            watchdogs.into_iter().map(|it| it.join().expect("it does not panic")).collect();
-        assert!(resets[2].is_some_and(|at| at < proven), "iscsi3 still ran");
-        assert_eq!(&resets[..2], [None; 2], "the others stay quorate");
+    with_cluster(USUAL, |cluster| {
+        cluster.close_late();
+        cluster.fails_over();
     });
-    fs::remove_dir_all(&dir).expect("it is ours");
+}
+
+/// Runs a test with a watchdog that only reports its expiries.
+fn with_stand_in(driver: Driver, test: impl FnOnce(&Contract<'_>, &Path)) {
+    let Some(_) = programs() else { return };
+    let dir = TempDir::new().expect("the temporary directory is writable");
+    let path = device(dir.path(), 0);
+    let (_watchdog, expiries) = StandIn::mount(&path, driver).expect("root can mount it");
+    test(&Contract::new(&path, &expiries, Duration::from_secs(3)), dir.path());
+}
+
+#[test]
+fn the_stand_in_keeps_the_contract_of_linux() {
+    thread::scope(|scope| {
+        scope.spawn(|| with_stand_in(Driver::Nowayout, |contract, _| contract.verify_nowayout()));
+        with_stand_in(Driver::Usual, |contract, _| contract.verify());
+    });
+}
+
+#[test]
+fn a_watchdog_that_stops_at_every_close_is_refused() {
+    with_stand_in(Driver::WithoutMagicClose, |contract, dir| {
+        let refused = contract.open().arm(Duration::from_secs(10), dir);
+        assert!(refused.is_err_and(|why| why.contains("no magic close")));
+    });
 }
