@@ -92,8 +92,12 @@ fn programs(folder: &Path) -> BTreeSet<PathBuf> {
 
 fn is_agent(program: &Path) -> bool {
     let small = fs::metadata(program).is_ok_and(|it| it.len() <= MAX_PROGRAM_SIZE);
-    let holds = |bytes: Vec<u8>| bytes.windows(AGENT_MARKER.len()).any(|part| part == AGENT_MARKER);
-    small && fs::read(program).is_ok_and(holds)
+    let bytes = small.then(|| fs::read(program).ok()).flatten().unwrap_or_default();
+    let holds = |text: &[u8]| bytes.windows(text.len()).any(|part| part == text);
+    // `drbd-utils` installs this agent. It needs files of the original rgmanager, and would replace
+    // the one that keeps old data from being promoted.
+    let is_of_drbd = program.ends_with("drbd.sh") && holds(b"Copyright LINBIT");
+    holds(AGENT_MARKER) && !is_of_drbd
 }
 
 /// OCF agents that a configuration uses.

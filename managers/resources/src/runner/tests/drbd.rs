@@ -3,7 +3,10 @@
 
 use std::process::Command;
 
+use confdb::Tree;
+
 use super::Lab;
+use crate::types::Types;
 
 /// Both programs. Files in the directory are the state: `primary`, `open`, `cut`, `fencing`, `typo`
 /// (in the configuration) and `broken` (no reply of the kernel).
@@ -11,7 +14,7 @@ const DRBD: &str = r#"#!/bin/sh
 cd DIR
 case ${0##*/} in
 drbdadm) test ! -e typo || { echo "drbd.d/r1.res:3: Parse error" >&2; exit 10; } ;;
-drbdsetup) test ! -e broken || { echo "Could not connect to 'drbd' generic netlink family" >&2; exit 20; } ;;
+drbdsetup) test ! -e broken || { echo "Could not connect to netlink" >&2; exit 20; } ;;
 esac
 role=Secondary connection=Connected
 test ! -e primary || role=Primary
@@ -86,4 +89,16 @@ fn a_resource_without_fencing_is_promoted_only_beside_its_peer() {
     assert!(status == Some(1) && why.contains("its data may be old"), "{why}");
     lab.mark("fencing");
     assert_eq!(act(&lab, "start").0, Some(0));
+}
+
+#[tokio::test]
+async fn the_agent_that_drbd_utils_installs_is_ignored() {
+    for (author, is_used) in [("LINBIT", false), ("an operator", true)] {
+        let lab = Lab::new("drbd-utils");
+        let asked = lab.dir.join("asked");
+        let agent = format!("#!/bin/sh\n# Copyright {author}\n: meta-data >{}\n", asked.display());
+        lab.program("own/drbd.sh", &agent);
+        Types::new().learn(&Tree::new("none"), &lab.host.folders).await;
+        assert_eq!(asked.exists(), is_used);
+    }
 }
