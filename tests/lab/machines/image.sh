@@ -44,6 +44,11 @@ chroot "$root" systemctl -q enable machine.service shell.socket booted.service
 # Debian enables them. clusterd takes over the name of corosync.service at the first boot.
 chroot "$root" systemctl -q disable corosync.service sbd.service sbd_remote.service
 # Emulated processors are slow.
+for unit in clusterd fenced; do
+    mkdir -p "$root/etc/systemd/system/$unit.service.d"
+    printf '[Service]\nEnvironment=CMAN_CLUSTER_TIMEOUT=600\nTimeoutStartSec=600\n' \
+        >"$root/etc/systemd/system/$unit.service.d/slow.conf"
+done
 sed -i 's/usage-count no;$/& cmd-timeout-short 0;/' "$root/etc/drbd.d/global_common.conf"
 chroot "$root" systemctl -q mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer \
     e2scrub_reap.service fstrim.timer logd.service systemd-update-utmp-runlevel.service

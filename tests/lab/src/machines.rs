@@ -1,8 +1,8 @@
 //! Virtual machines with Debian's kernel, shared disks and a power switch.
 //!
 //! The cluster has two networks, `cluster` and `storage`. On a third one, fence agents reach the
-//! power switch, and the test runs commands. `tests/storage` starts the test in a network namespace, so nothing else
-//! can connect to them.
+//! power switch, and the test runs commands. `tests/storage` starts the test in a network
+//! namespace, so nothing else can connect to them.
 
 pub mod output;
 

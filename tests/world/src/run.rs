@@ -9,6 +9,7 @@ use std::thread;
 
 use common::planted::plant;
 
+use crate::watchdogs;
 use crate::world::World;
 
 /// Seeds of the simulated worlds: the first `usual` ones, or `WORLD_SEEDS` from `WORLD_FROM` on.
@@ -76,15 +77,14 @@ fn simulated_worlds_violate_no_property() {
 /// Plausible bugs that can be planted in the code of the two managers, each with the seed of a
 /// simulation that has detected it. The search begins with that seed.
 ///
-/// Too rare for these worlds are `AdoptionForgotten`, `ContestIgnored`, `NoPredecessor`,
-/// `ProofNeverExpires` and `SameBootProves`, which unit tests cover.
-const BUGS: [(&str, u64); 52] = [
+/// Too rare for these worlds are `AdoptionForgotten`, `AnyBootOfWatchdog`, `ContestIgnored`,
+/// `NoPredecessor`, `ProofNeverExpires` and `SameBootProves`, which unit tests cover.
+const BUGS: [(&str, u64); 51] = [
     ("AbortForgotten", 1031),
     ("AbortProves", 29),
     ("AbsentForgotten", 2945),
     ("AbsentIsIdle", 34),
     ("ActWithoutQuorum", 3),
-    ("AnyBootOfWatchdog", 831),
     ("AnyIncarnation", 123),
     ("ApartIgnored", 85),
     ("ArrivalProves", 4),
@@ -140,7 +140,10 @@ const SIMULATIONS: u64 = 1000;
 fn every_planted_bug_is_found() {
     let found = |(bug, first): (&'static str, u64)| {
         plant(Some(bug));
-        let found = std::iter::once(first).chain(0..SIMULATIONS).find(|seed| fails(*seed));
+        // Few worlds have watchdogs.
+        let is_similar = |seed: &u64| !watchdogs::are_used(first) || watchdogs::are_used(*seed);
+        let others = (0..).filter(is_similar).zip(0..SIMULATIONS).map(|(seed, _)| seed);
+        let found = std::iter::once(first).chain(others).find(|seed| fails(*seed));
         plant(None);
         // A simulation that also fails without the bug proves nothing.
         found.filter(|seed| !fails(*seed))

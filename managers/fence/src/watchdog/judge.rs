@@ -203,3 +203,23 @@ fn running(node: &Node) -> Result<(), String> {
         (..) => Ok(()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use common::planted::plant;
+    use common::replica::Shared;
+
+    use super::*;
+
+    #[test]
+    fn a_watchdog_of_another_boot_proves_nothing() {
+        let mut table = Table::default();
+        let (name, boot) = ("node2".to_owned(), "first".to_owned());
+        table.on_command(2, Command::Renew { name, boot, timeout: 10_000, number: 1 });
+        let accepts = |boot| Judge::new(1, 0).request(0, "node2", boot, &table).is_ok();
+        assert!(accepts("first") && !accepts("second"));
+        plant(Some("AnyBootOfWatchdog"));
+        assert!(accepts("second"));
+        plant(None);
+    }
+}

@@ -134,7 +134,10 @@ impl Local {
             }
         };
         let (path, seconds) = (wanted.path.display(), timeout.as_secs());
-        info!(device = %path, "{path} restarts this host {seconds} s after it has lost the cluster");
+        info!(
+            device = %path,
+            "{path} restarts this host {seconds} s after it has lost the cluster"
+        );
         if timeout < wanted.timeout {
             warn!("the driver has shortened the timeout: the loss of a node may reset this host");
         }

@@ -89,15 +89,24 @@ impl Plan {
             let from = between(from);
             from..from + between(0..30_000)
         };
-        let pauses = [pause(), pause()];
+        let mut pauses = [pause(), pause()];
         // The worst close comes just before the watchdog expires.
         let killed = match between(0..3).as_millis() {
             0 => alone + timeout - between(0..millis(timeout) / 5),
-            1 => pauses[1].end + timeout - between(0..millis(timeout) / 10),
+            1 => {
+                // A renewal is received just before the watchdog expires, too.
+                pauses[1] = lost..lost + timeout - between(0..millis(timeout) / 4);
+                pauses[1].end + timeout - between(0..millis(timeout) / 10)
+            }
             _ => lost + between(0..millis(timeout)),
         };
         let restarted = killed + between(100..3000);
-        let returns = lost + between(0..60_000);
+        let returns = lost + between(0..millis(timeout) * 2);
+        if between(0..8).is_zero() {
+            // The judge misses the return of the node, and resumes after the limit.
+            let from = lost + between(1000..3000);
+            pauses[0] = from..from + reset_limit(timeout, silence) + between(0..5000);
+        }
         let late = timeout.mul_f64(between(0..50).as_secs_f64());
         let latency = random.usize(1..10);
         let (is_cut, is_back) = (random.u8(0..4) > 0, random.bool());

@@ -91,7 +91,8 @@ fn choose(label: &str, found: &[(PathBuf, Found)]) -> io::Result<PathBuf> {
         let cause = if other.header != first.header {
             ""
         } else if known.is_none() || identity::of(directory) != known {
-            ", and are not known as paths to one disk: hide the copy, or set device instead of label"
+            ", and are not known as paths to one disk: hide the copy, or set device instead of \
+             label"
         } else {
             continue;
         };

@@ -20,8 +20,8 @@ pub(super) fn findings(hosts: &[Host], cluster: &Cluster) -> Option<Finding> {
     (!cluster.links.is_empty() && !nodes.is_empty()).then(|| {
         Finding::warning(
             nodes,
-            "the lock manager uses only the first network: if that fails, GFS2 hangs and no node is \
-             fenced",
+            "the lock manager uses only the first network: if that fails, GFS2 hangs and no node \
+             is fenced",
             "set protocol=sctp in /etc/dlm/dlm.conf of all nodes: see \
              /usr/share/doc/clusterd/docs/storage.md",
         )

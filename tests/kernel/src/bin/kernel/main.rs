@@ -1,5 +1,5 @@
-//! Tests against the drivers of Debian's kernel on two virtual machines. `tests/drivers` starts this
-//! program.
+//! Tests against the drivers of Debian's kernel on two virtual machines. `tests/drivers` starts
+//! this program.
 //!
 //! | test | subject |
 //! |---|---|
@@ -90,10 +90,11 @@ fn on_both(machines: &Machines, line: &str) -> io::Result<()> {
     })
 }
 
-/// A shell command that waits for a condition, for at most four minutes.
+/// A shell command that waits for a condition, for at most 500 seconds.
 fn until(condition: &str) -> String {
     format!(
-        "end=$(($(date +%s) + 240)); until {condition}; do [ $(date +%s) -lt $end ] || exit; sleep 2; done"
+        "end=$(($(date +%s) + 500)); until {condition}; \
+         do [ $(date +%s) -lt $end ] || exit; sleep 2; done"
     )
 }
 
@@ -115,10 +116,12 @@ fn configure(machines: &Machines, node: &str, elements: &str) -> io::Result<()> 
     )
 }
 
-/// Fence method of a node, and the elements of two nodes with a power switch.
+/// Fence method of a node, and the elements of two nodes with a power switch. The idle token would
+/// keep an emulated processor busy.
 const SWITCHED: (&str, &str) = (
     "<fence><method name=\"1\"><device name=\"switch\" port=\"node#\"/></method></fence>",
-    "<cman two_node=\"1\" expected_votes=\"1\"/><totem token=\"20000\"/><fencedevices>\
+    "<cman two_node=\"1\" expected_votes=\"1\" realtime=\"no\"/>\
+     <totem token=\"20000\" hold=\"1000\"/><fencedevices>\
      <fencedevice name=\"switch\" agent=\"fence_machine\" action=\"off\"/></fencedevices>",
 );
 

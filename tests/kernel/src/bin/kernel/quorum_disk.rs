@@ -15,7 +15,7 @@ pub(super) fn start_pair(machines: &Machines) -> io::Result<()> {
     configure(
         machines,
         "<fence><method name=\"1\"><device name=\"watchdog\" timeout=\"60\"/></method></fence>",
-        "<cman expected_votes=\"3\"/><totem token=\"20000\"/>\
+        "<cman expected_votes=\"3\" realtime=\"no\"/><totem token=\"20000\" hold=\"1000\"/>\
          <quorumd label=\"pair\" votes=\"1\" tko=\"12\" tko_up=\"1\" upgrade_wait=\"1\" \
          master_wait=\"2\" io_timeout=\"1\"/>",
     )?;

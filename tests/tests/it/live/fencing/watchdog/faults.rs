@@ -11,7 +11,7 @@ fn another_program_cannot_stop_the_watchdog_after_fenced_was_killed() {
         cluster.armed();
         cluster.lab.cut(2);
         let path = device(cluster.dir, 2);
-        cluster.on_last(&format!("kill -KILL $fenced; sleep 1; printf V >{}", path.display()));
+        cluster.on_last(&format!("kill -KILL $fenced; sleep 1; printf V >>{}", path.display()));
         cluster.fails_over();
     });
 }
