@@ -61,7 +61,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 
-use self::catch_up::{CatchUp, MAX_FETCH_TIMEOUT, MIN_FETCH_TIMEOUT, Offer};
+use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer};
 use self::durability::{Compaction, KEEP_LOG, Receipt};
 pub(crate) use self::durability::{Stored, Write};
 use self::election::Election;
@@ -161,7 +161,7 @@ pub(crate) struct Core<S: State> {
     was_disconnected: bool,
     watchdog: Watchdog,
 
-    fetch_timeout: Duration,
+    download: Download,
     offer: Option<Offer>,
     served_at: Option<Duration>,
 
@@ -198,7 +198,7 @@ impl<S: State> Core<S> {
             accepts_loss: false,
             was_disconnected: false,
             watchdog: Watchdog::default(),
-            fetch_timeout: MIN_FETCH_TIMEOUT,
+            download: Download::new(limits),
             offer: None,
             served_at: None,
             is_durable: false,
@@ -276,7 +276,7 @@ impl<S: State> Core<S> {
                     self.serve(from, fetch)?;
                 }
             }
-            Body::Entries(entries) if entries.to == self.node => self.on_entries(entries.entries),
+            Body::Entries(entries) if entries.to == self.node => self.on_entries(entries)?,
             Body::Chunk(chunk) if chunk.to == self.node => self.on_chunk(&chunk)?,
             Body::Entries(_) | Body::Chunk(_) => {}
         }
@@ -298,7 +298,7 @@ impl<S: State> Core<S> {
             Role::Idle | Role::Electing(_) => self.elect(),
             Role::Behind(progress) if progress.deadline <= self.now => {
                 // A donor that hangs sends no promise, so the next epoch has another one.
-                self.fetch_timeout = MAX_FETCH_TIMEOUT.min(2 * self.fetch_timeout);
+                self.download.timeout = MAX_FETCH_TIMEOUT.min(2 * self.download.timeout);
                 self.interrupt();
                 self.prepare();
             }

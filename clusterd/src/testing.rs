@@ -125,6 +125,11 @@ impl Cluster {
         self.shared.world().packet_loss = share;
     }
 
+    /// Limits the rate at which each node sends. It is unlimited at first.
+    pub fn set_link_speed(&self, bits_per_second: u32) {
+        self.shared.world().byte_time = Duration::from_secs(8) / bits_per_second.max(1);
+    }
+
     /// Adds this time to each write of a node to its disk.
     pub fn set_disk_delay(&self, id: u32, delay: Duration) {
         self.shared.world().disk_delays.insert(id, delay);

@@ -4,6 +4,9 @@
 //! requests each part after the previous one, so the transfer adapts to the speed of the link and
 //! leaves room for other messages. The other replicas continue. The receiver keeps the latest of
 //! their entries, and follows the epoch as soon as the fetched part reaches them.
+//!
+//! On a slow link, a part can delay the token until the ring changes. So a transfer continues in
+//! the next epoch, and with smaller parts.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,15 +16,18 @@ use prost::Message;
 
 use super::log::Log;
 use super::wire::{Body, Chunk, Entries, Entry, Fetch, Position, Snapshot};
-use super::{Core, Outcome, Output, Role, State};
+use super::{Core, Limits, Outcome, Output, Role, State};
 use crate::Error;
 use crate::planted::{Bug, planted};
 
 /// Maximum size of the recent entries that a replica keeps while it catches up, bytes.
 const MAX_RECENT: usize = 16 << 20;
 
+/// Minimum size of a part, bytes.
+const MIN_PART: usize = 1 << 10;
+
 /// First timeout for a reply of the donor. It doubles with each failure, for slow links.
-pub(super) const MIN_FETCH_TIMEOUT: Duration = Duration::from_secs(1);
+const MIN_FETCH_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) const MAX_FETCH_TIMEOUT: Duration = Duration::from_secs(64);
 
 /// Progress of a replica that is behind.
@@ -32,9 +38,32 @@ pub(super) struct CatchUp {
     /// The last entries of the epoch, without gaps.
     recent: VecDeque<Entry>,
     recent_bytes: usize,
+    pub(super) deadline: Duration,
+}
+
+/// The progress that outlasts an epoch.
+#[derive(Debug)]
+pub(super) struct Download {
     transfer: u64,
     chunks: BytesMut,
-    pub(super) deadline: Duration,
+    /// Size of the next part, bytes.
+    size: usize,
+    pub(super) timeout: Duration,
+}
+
+impl Download {
+    pub(super) fn new(limits: Limits) -> Self {
+        Self {
+            transfer: 0,
+            chunks: BytesMut::new(),
+            size: limits.chunk,
+            timeout: MIN_FETCH_TIMEOUT,
+        }
+    }
+
+    pub(super) fn on_interruption(&mut self) {
+        self.size = (self.size / 2).max(MIN_PART);
+    }
 }
 
 impl CatchUp {
@@ -65,24 +94,27 @@ impl<S: State> Core<S> {
     /// Requests the next part from the donor.
     pub(super) fn fetch(&mut self) {
         let Role::Behind(progress) = &mut self.role else { return };
-        progress.deadline = self.now + self.fetch_timeout;
-        let offset = u64::try_from(progress.chunks.len()).unwrap_or(u64::MAX);
-        let fetch = Fetch { after: progress.cursor, transfer: progress.transfer, offset };
+        let Download { transfer, chunks, size, timeout } = &mut self.download;
+        progress.deadline = self.now + *timeout;
+        *size = self.limits.chunk.min(*size + *size / 64);
+        let [offset, size] = [chunks.len(), *size].map(|it| u64::try_from(it).unwrap_or(u64::MAX));
+        let fetch = Fetch { after: progress.cursor, transfer: *transfer, offset, size };
         self.send(Body::Fetch(fetch));
     }
 
     /// Replies to a request, as the donor.
     pub(super) fn serve(&mut self, to: u32, fetch: Fetch) -> Result<(), Error> {
         self.served_at = Some(self.now);
+        let part = usize::try_from(fetch.size).unwrap_or(usize::MAX).clamp(1, self.limits.chunk);
         if self.log.contains(fetch.after) {
             let mut size = 0;
             let entries = self.log.entries_after(fetch.after.index).take_while(|entry| {
-                let has_room = size < self.limits.chunk;
+                let has_room = size < part;
                 size += entry.size();
                 has_room
             });
             let entries = entries.cloned().collect();
-            self.send(Body::Entries(Entries { to, entries }));
+            self.send(Body::Entries(Entries { to, entries, committed: self.applied.index }));
             return Ok(());
         }
         let offer = match self.offer.take().filter(|offer| self.log.contains(offer.position)) {
@@ -96,16 +128,16 @@ impl<S: State> Core<S> {
         let Offer { transfer, ref encoded, .. } = offer;
         let offset = if fetch.transfer == transfer { fetch.offset } else { 0 };
         let start = usize::try_from(offset).unwrap_or(usize::MAX).min(encoded.len());
-        let end = encoded.len().min(start + self.limits.chunk);
+        let end = encoded.len().min(start + part);
         let (data, is_last) = (encoded.slice(start..end), end == encoded.len());
         self.send(Body::Chunk(Chunk { to, transfer, data, is_last }));
         self.offer = Some(offer);
         Ok(())
     }
 
-    pub(super) fn on_entries(&mut self, entries: Vec<Entry>) {
-        let Role::Behind(progress) = &mut self.role else { return };
-        for entry in entries {
+    pub(super) fn on_entries(&mut self, reply: Entries) -> Result<(), Error> {
+        let Role::Behind(progress) = &mut self.role else { return Ok(()) };
+        for entry in reply.entries {
             let previous = progress.cursor.index;
             progress.cursor = Position { epoch: entry.epoch, index: previous + 1 };
             let has_any = planted(Bug::KeepsConflictingEntries) && previous < self.log.last().index;
@@ -115,22 +147,25 @@ impl<S: State> Core<S> {
                 self.log.push(entry);
             }
         }
+        let committed = reply.committed.min(progress.cursor.index);
         self.continue_catch_up();
+        self.apply(committed)
     }
 
     pub(super) fn on_chunk(&mut self, chunk: &Chunk) -> Result<(), Error> {
         let Role::Behind(progress) = &mut self.role else { return Ok(()) };
-        if std::mem::replace(&mut progress.transfer, chunk.transfer) != chunk.transfer {
-            progress.chunks.clear();
+        let download = &mut self.download;
+        if std::mem::replace(&mut download.transfer, chunk.transfer) != chunk.transfer {
+            download.chunks.clear();
         }
-        progress.chunks.extend_from_slice(&chunk.data);
+        download.chunks.extend_from_slice(&chunk.data);
         if !chunk.is_last {
             self.fetch();
             return Ok(());
         }
-        let snapshot = Snapshot::decode(std::mem::take(&mut progress.chunks))
+        let snapshot = Snapshot::decode(std::mem::take(&mut download.chunks))
             .map_err(|why| Error::Encoding(format!("a snapshot is invalid: {why}")))?;
-        (progress.cursor, progress.transfer) = (snapshot.position, 0);
+        (progress.cursor, download.transfer) = (snapshot.position, 0);
         if snapshot.position.index < self.applied.index || !self.log.contains(snapshot.position) {
             self.install(&snapshot)?;
             let abandoned = self.requests.abandon_sent().into_iter();

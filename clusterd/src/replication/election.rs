@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::catch_up::{CatchUp, MIN_FETCH_TIMEOUT};
+use super::catch_up::{CatchUp, Download};
 use super::epoch::{Epoch, Promises, is_majority};
 use super::wire::{Ballot, Body, Entry, Force, Promise};
 use super::{Core, Role, State};
@@ -34,6 +34,11 @@ pub(super) struct Election {
 impl<S: State> Core<S> {
     /// Leaves the epoch. Messages after this point may not have reached all of its replicas.
     pub(crate) fn interrupt(&mut self) {
+        if planted(Bug::TransferRestarts) {
+            self.download = Download::new(self.limits);
+        } else if matches!(self.role, Role::Behind(_)) {
+            self.download.on_interruption();
+        }
         (self.role, self.epoch) = (Role::Idle, None);
         let is_first = self.members.first() == Some(&self.node);
         self.prepare_at = self.now + if is_first { Duration::ZERO } else { PREPARE_DELAY };
@@ -153,7 +158,7 @@ impl<S: State> Core<S> {
     pub(super) fn follow(&mut self) {
         self.role = Role::Following;
         self.meta.lineage = self.epoch.as_ref().map_or(0, |epoch| epoch.voters.lineage);
-        self.fetch_timeout = MIN_FETCH_TIMEOUT;
+        self.download = Download::new(self.limits);
         self.was_disconnected = false;
     }
 }

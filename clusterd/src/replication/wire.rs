@@ -190,6 +190,9 @@ pub(super) struct Fetch {
     pub(super) transfer: u64,
     #[prost(uint64, tag = "3")]
     pub(super) offset: u64,
+    /// Size of the reply in bytes. A single larger entry is still sent.
+    #[prost(uint64, tag = "4")]
+    pub(super) size: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -198,6 +201,9 @@ pub(super) struct Entries {
     pub(super) to: u32,
     #[prost(message, repeated, tag = "2")]
     pub(super) entries: Vec<Entry>,
+    /// Entries up to this index are committed.
+    #[prost(uint64, tag = "3")]
+    pub(super) committed: u64,
 }
 
 /// A part of an encoded [`Snapshot`].

@@ -64,6 +64,8 @@ struct Machine {
     partition: u32,
     /// The monotonic clock: the elapsed time and the reading when its rate was set, and the rate.
     clock: (Duration, Duration, f64),
+    /// End of the transmission of the last packet, as elapsed time.
+    sending_until: Duration,
     boots: u64,
     ring: RingSeq,
     disk: BTreeMap<String, Stored>,
@@ -73,6 +75,8 @@ pub(super) struct World {
     pub(super) settings: Simulation,
     pub(super) random: fastrand::Rng,
     pub(super) packet_loss: f64,
+    /// Time that a node needs to send one byte.
+    pub(super) byte_time: Duration,
     pub(super) disk_delays: BTreeMap<u32, Duration>,
     start: Instant,
     machines: BTreeMap<u32, Machine>,
@@ -88,6 +92,7 @@ impl World {
             settings: settings.clone(),
             random: fastrand::Rng::with_seed(settings.seed),
             packet_loss: 0.0,
+            byte_time: Duration::ZERO,
             disk_delays: BTreeMap::new(),
             start: Instant::now(),
             machines: BTreeMap::new(),
@@ -108,6 +113,7 @@ impl World {
             paused: None,
             partition: 0,
             clock: (Duration::ZERO, Duration::from_secs(1), 1.0),
+            sending_until: Duration::ZERO,
             boots: 0,
             ring: RingSeq::default(),
             disk: BTreeMap::new(),
@@ -199,19 +205,22 @@ impl World {
         let result = event(node);
         let (packets, ring, from) = (node.drain(), node.ring, node.id);
         self.machine(id).ring = ring;
+        let mut sent_at = self.machine(id).sending_until.max(self.elapsed());
         for (destination, packet) in packets {
             let is_receiver =
                 |to: &&u32| destination.node().map_or(**to != id, |node| node.get() == **to);
             for &to in self.machines.keys().filter(is_receiver) {
                 // The timers of tokio have a resolution of one millisecond.
                 let delay = if self.random.u8(..16) == 0 { 2 } else { 1 };
+                sent_at += self.byte_time * u32::try_from(packet.len()).unwrap_or(u32::MAX);
                 if self.random.f64() >= self.packet_loss {
                     self.sent += 1;
-                    let at = Instant::now() + Duration::from_millis(delay);
+                    let at = self.start + sent_at + Duration::from_millis(delay);
                     self.packets.insert((at, self.sent), (from, to, packet.clone()));
                 }
             }
         }
+        self.machine(id).sending_until = sent_at;
         result
     }
 

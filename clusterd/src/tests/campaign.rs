@@ -206,7 +206,7 @@ impl Run<'_> {
     async fn fault(&mut self) {
         let (cluster, id) = (self.cluster, self.random.u32(1..=self.voters));
         let (other, is_running) = (self.random.u32(1..=self.voters), self.maps.contains_key(&id));
-        match self.random.u8(..18) {
+        match self.random.u8(..20) {
             0 | 1 => cluster.partition(&[id]),
             2 => cluster.partition(&[id, other]),
             3 if is_running => cluster.pause(id),
@@ -231,7 +231,20 @@ impl Run<'_> {
                 cluster.heal();
                 cluster.partition(&[id]);
             }
+            15 | 16 => self.diverge(id).await,
             _ => self.repair_all().await,
+        }
+    }
+
+    /// One node appends entries that the others never see. Then the others continue without it.
+    async fn diverge(&mut self, id: u32) {
+        let others: Vec<u32> = self.maps.keys().copied().filter(|other| *other != id).collect();
+        others.iter().for_each(|other| self.cluster.hang(*other));
+        pause(&mut self.random, 400).await;
+        self.cluster.partition(&[id]);
+        for other in others {
+            self.crash(other, false);
+            self.repair(other).await;
         }
     }
 

@@ -282,3 +282,27 @@ pub(super) fn uncommitted_entries_give_way_to_committed_ones() {
         assert_eq!([value(&a, 1).await, value(&a, 2).await], [Some(10), None]);
     });
 }
+
+#[test]
+pub(super) fn a_snapshot_arrives_over_a_slow_link() {
+    let mut simulation = Simulation::new(3);
+    simulation.limits.log = 1000;
+    simulation.run(async |cluster| {
+        let open = async |id| -> Map<u32, String> { cluster.node(id).map("large").await.unwrap() };
+        let [a, _b, _c] = [open(1).await, open(2).await, open(3).await];
+        for key in 0..4 {
+            a.put(key, "x".repeat(100_000)).await.unwrap();
+        }
+        // Each copy of the state takes 3.2 s, and the ring changes more often.
+        cluster.set_link_speed(1_000_000);
+        cluster.start(3).await;
+        let c = open(3).await;
+        for _ in 0..12 {
+            sleep(Duration::from_secs(2)).await;
+            cluster.partition(&[3]);
+            sleep(Duration::from_millis(700)).await;
+            cluster.heal();
+        }
+        assert!(c.get_local(&0).is_some(), "{:?}", c.status());
+    });
+}
