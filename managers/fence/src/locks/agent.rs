@@ -11,7 +11,7 @@ use std::time::Duration;
 use common::planted;
 
 use super::table::{Command, Entry, Report, Request, Table};
-use crate::domain::Domain;
+use crate::domain::{Domain, Proof, Safe};
 
 /// Resend interval for commands that have had no effect yet.
 const RESEND_INTERVAL: Duration = Duration::from_secs(1);
@@ -290,8 +290,12 @@ pub fn is_stopped(domain: &Domain, id: u32, boot: &str, settled: bool) -> bool {
     if !settled || domain.present().any(|present| present == id) {
         return false;
     }
-    // `fenced` ends all commands before it leaves the domain.
-    let left = node.is_safe() && (boot.is_empty() || node.boot == boot);
+    // `fenced` ends all commands before it leaves the domain. If services keep running there, the
+    // domain then guards the node as its next incarnation.
+    let is_last =
+        |safe: &Safe| safe.proof == Proof::Left && safe.incarnation + 1 == node.incarnation;
+    let is_guarded = node.outside && node.safe.as_ref().is_some_and(is_last);
+    let left = (node.is_safe() || is_guarded) && (boot.is_empty() || node.boot == boot);
     left || boot.is_empty() && !node.member && domain.evidence(id, "", true).is_some()
 }
 

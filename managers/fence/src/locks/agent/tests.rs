@@ -51,3 +51,18 @@ fn an_unknown_member_outside_of_the_domain_is_no_proof() {
     lose(&mut domain, false);
     assert!(!is_stopped(&domain, 2, "", true), "it has to be fenced");
 }
+
+#[test]
+fn services_on_a_node_that_left_the_domain_do_not_block_locks() {
+    let guarded = |has_left: bool, boot: &str| {
+        let mut domain = domain(true);
+        if has_left {
+            domain.on_command(2, Command::Leave { at: 1 });
+        }
+        domain.on_view([(1, 1)]);
+        domain.on_command(1, Command::Guard { node: 2, boot: boot.to_owned() });
+        is_stopped(&domain, 2, "first", true)
+    };
+    assert!(guarded(true, "first"));
+    assert!(!guarded(false, "first") && !guarded(false, ""), "its fenced was killed");
+}

@@ -30,7 +30,7 @@ fn clients_cannot_use_up_the_descriptors_of_fenced() {
     };
 
     // `accept` itself fails. The warning reaches the console, which is already open.
-    limit(16);
+    limit(3);
     let waiting = connect("fenced.sock");
     let console = lab.home(0).dir().join("console");
     let _ = lab.written(0, &console, |text| text.contains("fenced.sock: Too many open files"));
