@@ -25,6 +25,7 @@ use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 
 use self::outlet::Outlet;
+pub use self::outlet::in_bulk;
 
 /// Log file of one daemon.
 #[derive(Clone, Debug)]

@@ -4,6 +4,7 @@
 //! a process are not lost, but only for [`MAX_DELAY`]. From then on it does not wait until the
 //! destination responds again. Lines that do not fit into the queue are dropped.
 
+use std::cell::Cell;
 use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,6 +17,22 @@ const MAX_DELAY: Duration = Duration::from_millis(200);
 
 /// Capacity of the queue, in lines.
 const QUEUE: usize = 1024;
+
+thread_local! {
+    /// More lines follow at once, so the caller does not wait for the present one.
+    static MORE_FOLLOW: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Calls `log` for each item, and waits for the destinations only after every few hundred. On a
+/// busy host, each wait for their threads takes milliseconds.
+pub fn in_bulk<T>(items: &[T], log: impl Fn(&T)) {
+    for (last, others) in items.chunks(QUEUE / 4).filter_map(<[T]>::split_last) {
+        MORE_FOLLOW.set(true);
+        others.iter().for_each(&log);
+        MORE_FOLLOW.set(false);
+        log(last);
+    }
+}
 
 /// A line, and the channel that is closed when it is written.
 type Line = (Vec<u8>, SyncSender<()>);
@@ -54,7 +71,7 @@ impl Write for Outlet {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let (written, wait) = sync_channel(0);
         let is_queued = self.lines.try_send((line.to_vec(), written)).is_ok();
-        if is_queued && !self.hangs.load(Ordering::Relaxed) {
+        if is_queued && !MORE_FOLLOW.get() && !self.hangs.load(Ordering::Relaxed) {
             // The channel is closed without a message when the line is written.
             let waited = wait.recv_timeout(MAX_DELAY);
             let is_late = waited == Err(std::sync::mpsc::RecvTimeoutError::Timeout);

@@ -47,9 +47,12 @@ impl Journal {
         // After a state transfer from another replica, its event numbers apply.
         let last = if newest < last { 0 } else { last };
         let stored = after.events().iter().filter(|event| event.number > last);
-        for event in dropped(before, after, last).iter().chain(stored).filter(|it| it.at >= since) {
+        let dropped = dropped(before, after, last);
+        let events: Vec<&Event> =
+            dropped.iter().chain(stored).filter(|it| it.at >= since).collect();
+        log::in_bulk(&events, |event| {
             info!(service = event.service, node = event.node, "{}", text(after, event));
-        }
+        });
         newest
     }
 }

@@ -32,3 +32,14 @@ fn a_line_is_written_when_the_call_returns() {
     outlet.write_all(b"one\n").unwrap();
     assert_eq!(written.try_recv().unwrap(), b"one\n");
 }
+
+#[test]
+fn lines_in_bulk_wait_only_for_the_last_one() {
+    let (release, blocked) = std::sync::mpsc::channel::<()>();
+    let outlet = Outlet::new(move |_| while blocked.recv().is_ok() {}).unwrap();
+    in_bulk(&[false, false, true], |is_last| {
+        outlet.clone().write_all(b"line").unwrap();
+        assert_eq!(outlet.hangs.load(Ordering::Relaxed), *is_last);
+    });
+    drop(release);
+}
