@@ -39,8 +39,12 @@ status) test -e "$file" || exit 3 ;;
 esac
 "#;
 
-/// What was measured, and its processor time.
-type Costs = Vec<(&'static str, Duration)>;
+/// Results for one size.
+struct Costs {
+    /// What was measured, and its processor time.
+    times: Vec<(&'static str, Duration)>,
+    is_within_limits: bool,
+}
 
 /// Three nodes with `count` services, whose scripts are in `dir`.
 fn configuration(dir: &Path, count: usize) -> String {
@@ -131,11 +135,12 @@ fn services(count: usize) -> Costs {
     let started = wait_for_services(&hosts);
     let (elapsed, highest) = (began.elapsed(), started.iter().max().copied().unwrap_or_default());
     println!("{count} services run {:.1} s after the boot", elapsed.as_secs_f64());
-    assert!(elapsed <= MAX_ELAPSED && highest <= MAX_CPU, "{started:?} of processor time");
     let _ = rack.crash(2);
     let moved = wait_for_services(&hosts[..2]);
     let failover = moved.iter().zip(&started).map(|(after, before)| *after - *before).max();
-    vec![("rgmanager, start", highest), ("rgmanager, failover", failover.unwrap_or_default())]
+    let times =
+        vec![("rgmanager, start", highest), ("rgmanager, failover", failover.unwrap_or_default())];
+    Costs { times, is_within_limits: elapsed <= MAX_ELAPSED && highest <= MAX_CPU }
 }
 
 fn locks(count: usize) -> Costs {
@@ -160,7 +165,8 @@ fn locks(count: usize) -> Costs {
     drop(gate);
     wait_for_files(&[format!("{home}/locks")], 0);
     let released = cost();
-    vec![("fenced, taking locks", taken), ("fenced, releasing locks", released)]
+    let times = vec![("fenced, taking locks", taken), ("fenced, releasing locks", released)];
+    Costs { times, is_within_limits: true }
 }
 
 fn validation(count: usize) -> Costs {
@@ -173,7 +179,8 @@ fn validation(count: usize) -> Costs {
         (0..RUNS).for_each(|_| run(&lab, &format!("{program} {} >/dev/null", file.display())));
         (program, (ticks("self", 13) - before) / RUNS)
     };
-    ["ccs_config_validate -f", "rg_test test"].map(measure).into()
+    let times = ["ccs_config_validate -f", "rg_test test"].map(measure).into();
+    Costs { times, is_within_limits: true }
 }
 
 fn main() -> ExitCode {
@@ -185,15 +192,20 @@ fn main() -> ExitCode {
         eprintln!("usage: tests/scale [services] [locks] [validation]");
         return ExitCode::from(2);
     }
-    let mut is_linear = true;
+    let mut passed = true;
     for (name, measure, size) in all {
         if !selected.is_empty() && !selected.iter().any(|it| it == name) {
             continue;
         }
-        for ((what, small), (_, large)) in measure(size).into_iter().zip(measure(10 * size)) {
+        let (small, large) = (measure(size), measure(10 * size));
+        if !large.is_within_limits {
+            println!("above the limits: {MAX_ELAPSED:?}, and {MAX_CPU:?} of processor time");
+            passed = false;
+        }
+        for ((what, small), (_, large)) in small.times.into_iter().zip(large.times) {
             // The smaller time may be up to one tick longer than it was counted.
             let ratio = large.as_secs_f64() / small.max(TICK).as_secs_f64();
-            is_linear &= large.as_secs_f64() <= MAX_RATIO * (small + TICK).as_secs_f64();
+            passed &= large.as_secs_f64() <= MAX_RATIO * (small + TICK).as_secs_f64();
             let [small, large] = [small, large].map(|time| time.as_secs_f64());
             println!(
                 "{what:24} {size:4}: {small:.2} s  {:5}: {large:.2} s  ratio {ratio:.1}",
@@ -201,5 +213,5 @@ fn main() -> ExitCode {
             );
         }
     }
-    if is_linear { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
