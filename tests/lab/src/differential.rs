@@ -1,8 +1,8 @@
 //! Differential test: runs Corosync and `clusterd` side by side, with Corosync as the oracle.
 //!
 //! [`files`] starts one node with a generated `corosync.conf`. [`history`] runs a cluster through a
-//! sequence of failures and changes. Both observe the engines only with Corosync's tools, and accept
-//! only the differences in [`confdb::load::corosync::differences`].
+//! sequence of failures and changes. Both observe the engines only with Corosync's tools, and
+//! accept only the differences in [`confdb::load::corosync::differences`].
 
 pub mod files;
 pub mod generator;

@@ -17,6 +17,7 @@ mod conflicts;
 mod corosync_conf;
 mod demo;
 mod device;
+mod differential;
 mod directory;
 mod disks;
 mod engine;

@@ -131,7 +131,8 @@ pub const ALL: &[Difference] = &[
     },
     Difference {
         name: "measured-tuning",
-        subject: "`join`, `hold`, `max_messages`, `netmtu`, `link_mode`, `knet_transport` and others",
+        subject: "`join`, `hold`, `max_messages`, `netmtu`, `link_mode`, `knet_transport` and \
+                  others",
         corosync: "uses the values",
         clusterd: "measures the network, and uses one link at a time over UDP",
         reason: "values for another network cannot stall the ring",
@@ -193,7 +194,8 @@ pub const ALL: &[Difference] = &[
     },
     Difference {
         name: "unusable-values",
-        subject: "nodes with the same name or address, no vote at all, 2^24 votes of a node, port 1",
+        subject: "nodes with the same name or address, no vote at all, 2^24 votes of a node, \
+                  port 1",
         corosync: "starts",
         clusterd: "refuses the file",
         reason: "the error appears before the start, not at the first failure",

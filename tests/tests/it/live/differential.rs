@@ -1,0 +1,164 @@
+//! `clusterd` behaves like the Corosync of this machine, with the same files and the same events.
+//!
+//! The program `differential` runs more seeds, see [`lab::differential`].
+
+use lab::differential::plan::{Change, Conf, Plan, Step};
+use lab::differential::{Engines, Verdict, files, generator, history, in_parallel};
+
+/// Returns `None` if live tests are off, or Corosync is not installed.
+fn engines() -> Option<Engines> {
+    Engines::new(&lab::programs()?, None).inspect_err(|why| eprintln!("skipped: {why}")).ok()
+}
+
+/// A file with lines for `totem` and `quorum`. In the lines of a node, `@` stands for its id.
+fn file(totem: &str, quorum: &str, nodes: usize, lines: &str) -> String {
+    let node = |id: usize| {
+        format!("node {{\nname: node@\nnodeid: @\n{lines}\n}}\n").replace('@', &id.to_string())
+    };
+    let nodes: String = (1..=nodes).map(node).collect();
+    format!(
+        "totem {{\nversion: 2\ncluster_name: demo\n{totem}\n}}\n\
+         quorum {{\nprovider: corosync_votequorum\n{quorum}\n}}\nnodelist {{\n{nodes}}}\n"
+    )
+}
+
+/// Checks that the engines behave alike, without any intended difference.
+fn assert_same_files(texts: &[String]) {
+    let Some(engines) = engines() else { return };
+    let mut bench = files::Bench::new(&engines).expect("the hosts can be created");
+    let verdicts: Vec<Verdict> = texts.iter().map(|text| bench.compare(text)).collect();
+    assert!(verdicts.iter().all(|it| *it == Verdict::Same), "{verdicts:#?}");
+}
+
+/// Runs a history. The engines must agree after each step.
+fn assert_history(conf: Conf, steps: Vec<Step>) {
+    let Some(engines) = engines() else { return };
+    match history::compare(&engines, &Plan::new(conf, steps)) {
+        Verdict::Same | Verdict::NotRepeated(_) => {}
+        Verdict::Intended(names) => panic!("the history ends early, by {names:?}"),
+        Verdict::Different(what) | Verdict::NotRun(what) => panic!("{what}"),
+    }
+}
+
+const LINK0: &str = "ring0_addr: 192.168.10.1@";
+
+#[test]
+fn links_have_the_numbers_and_ports_of_the_file() {
+    let priority = "interface {\nlinknumber: 0\nknet_link_priority: 0\n}";
+    assert_same_files(&[
+        file("", "", 3, "ring1_addr: 192.168.11.1@"),
+        file("", "", 3, "ring0_addr: 192.168.10.1@\nring5_addr: 192.168.11.1@"),
+        file(priority, "", 3, LINK0),
+    ]);
+}
+
+#[test]
+fn timeouts_are_those_of_corosync() {
+    let totems = ["token: 0", "consensus: 0", "token: 30000\nconsensus: 36000"];
+    assert_same_files(&totems.map(|totem| file(totem, "", 3, LINK0)));
+}
+
+#[test]
+fn ip_version_selects_the_address_of_a_name() {
+    let totems = ["", "ip_version: ipv4", "ip_version: ipv6", "ip_version: ipv4-6"];
+    assert_same_files(&totems.map(|totem| file(totem, "", 2, "ring0_addr: both@-0")));
+}
+
+#[test]
+fn quorum_options_combine_as_in_corosync() {
+    assert_same_files(&[
+        file("", "two_node: 1", 3, LINK0),
+        file("", "two_node: 1\nauto_tie_breaker: 1", 2, LINK0),
+        file("", "last_man_standing: 1", 3, LINK0),
+        file("", "auto_tie_breaker: 1", 4, LINK0),
+    ]);
+}
+
+#[test]
+fn generated_files_differ_only_as_intended() {
+    let Some(engines) = engines() else { return };
+    in_parallel(1..=16, 2, |next| {
+        let mut bench = files::Bench::new(&engines).expect("the hosts can be created");
+        while let Some(seed) = next() {
+            if let Verdict::Different(what) = bench.compare(&generator::file(seed)) {
+                panic!("seed {seed}:\n{what}");
+            }
+        }
+    });
+}
+
+#[test]
+fn a_generated_history_has_the_same_results() {
+    let plan = Plan::draw(1, 3);
+    assert_history(plan.conf, plan.steps);
+}
+
+/// Histories that `tests/hosts` runs, since each takes 10 to 30 seconds.
+mod histories {
+    use super::{Change, Conf, Step, assert_history};
+
+    fn two_links() -> Conf {
+        Conf { links: vec![(0, 0), (1, 1)], ..Conf::new(3, "") }
+    }
+
+    #[test]
+    fn the_last_node_stays_quorate_with_an_lms_witness() {
+        let conf = Conf { witness: Some("lms"), ..Conf::new(3, "") };
+        assert_history(conf, vec![Step::Kill(2), Step::Kill(1)]);
+    }
+
+    #[test]
+    fn link_0_is_removed_and_a_node_restarts() {
+        let remove = Step::Reload(0, Change::Links(vec![(1, 1)]));
+        assert_history(two_links(), vec![remove, Step::Stop(1), Step::Start(1)]);
+    }
+
+    #[test]
+    fn a_reload_does_not_move_the_only_link() {
+        let moved = Step::Reload(0, Change::Links(vec![(0, 1)]));
+        assert_history(Conf::new(2, ""), vec![moved, Step::Stop(1), Step::Start(1)]);
+    }
+
+    #[test]
+    fn a_node_restarts_after_a_reload_with_a_new_key() {
+        let steps = vec![Step::Reload(0, Change::Key(2)), Step::Stop(1), Step::Start(1)];
+        assert_history(Conf::new(2, ""), steps);
+    }
+
+    #[test]
+    fn a_node_restarts_after_a_reload_that_turns_encryption_on() {
+        let steps = vec![Step::Reload(0, Change::Key(2)), Step::Stop(1), Step::Start(1)];
+        assert_history(Conf { key: None, ..Conf::new(2, "") }, steps);
+    }
+
+    #[test]
+    fn nodes_restart_one_by_one_with_an_edited_file() {
+        let links = Change::Links(vec![(0, 0), (1, 1)]);
+        let steps = vec![Step::Restart(Change::Token(1500)), Step::Restart(links)];
+        assert_history(Conf::new(3, ""), steps);
+    }
+
+    #[test]
+    fn nodes_restart_one_by_one_with_a_new_version_and_name() {
+        let steps = vec![Step::Restart(Change::Token(1500)), Step::Restart(Change::Name("other"))];
+        assert_history(Conf { version: 1, ..Conf::new(2, "") }, steps);
+    }
+
+    #[test]
+    fn each_node_keeps_its_own_bindnetaddr() {
+        let steps = vec![Step::Reload(1, Change::Token(1200)), Step::Restart(Change::Token(1400))];
+        assert_history(Conf { is_per_host: true, ..Conf::new(2, "") }, steps);
+    }
+
+    #[test]
+    fn the_tie_breaker_is_the_lowest_node_of_the_last_quorate_ring() {
+        let steps = vec![Step::Stop(0), Step::Kill(3)];
+        assert_history(Conf::new(4, "auto_tie_breaker: 1"), steps);
+    }
+
+    #[test]
+    fn the_last_two_of_four_nodes_stand() {
+        let steps = vec![Step::Kill(3), Step::Kill(2), Step::Kill(1)];
+        assert_history(Conf::new(4, "last_man_standing: 1"), steps);
+    }
+}
