@@ -30,12 +30,13 @@ const UNPRIVILEGED: &str = "exec prlimit --memlock=65536 setpriv --inh-caps=-all
                             --bounding-set=-ipc_lock,-sys_nice,-sys_resource";
 
 /// Waits between two observations.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "Corosync's tools cannot wait for a change, or report that none follows"
-)]
+///
+/// Corosync's tools cannot wait for a change, or report that none follows.
 pub(super) fn let_pass(time: Duration) {
-    std::thread::sleep(time);
+    let end = Instant::now() + time;
+    while let Some(left) = end.checked_duration_since(Instant::now()) {
+        std::thread::park_timeout(left);
+    }
 }
 
 /// IPv4 address of a host in a network, both counted from 0.

@@ -98,7 +98,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "links_can_be_added_moved_and_removed_at_runtime",
-        &[("shell.rs", "To accept the separation")],
+        &[("shell/versions.rs", "To accept the separation")],
     ),
     (
         "links_in_the_same_subnet_use_separate_interfaces",
@@ -196,10 +196,16 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
 ];
 
 /// Remedies whose commands no live test runs in that state, by reason.
-pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[(
-    "only programs that use the Rust library receive this text",
-    &[("api/map.rs", "is part of the configuration")],
-)];
+pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
+    (
+        "only programs that use the Rust library receive this text",
+        &[("api/map.rs", "is part of the configuration")],
+    ),
+    (
+        "Corosync uses any edited file, so the differential histories do not reach these states",
+        &[("shell/corosync.rs", "repeat the edit"), ("shell/corosync.rs", "correct it, and run")],
+    ),
+];
 
 pub(super) const NO_REMEDIES: &[Row] = &[
     // The salt of a fingerprint, and an option that is passed on.
