@@ -74,7 +74,9 @@ impl Session<'_, '_, '_> {
         if check {
             let (hosts, mut findings) = inspect(&remote, &conf, to);
             findings.extend(self::findings(&hosts, &conf));
+            let notes = if to == Engine::Clusterd { differences::general(&conf) } else { vec![] };
             return self.report(nodes.len(), |show| {
+                notes.iter().for_each(|note| show(check::News::Progress(note)));
                 show(check::News::Findings(&findings));
                 findings
             });

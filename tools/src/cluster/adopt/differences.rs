@@ -2,6 +2,7 @@
 //! nodes.
 
 use confdb::load::Configuration;
+use confdb::load::corosync::differences::applying;
 use text::{printable, quote};
 
 use crate::cluster::diagnosis::engines::broken_links;
@@ -30,11 +31,21 @@ pub(super) fn differences(hosts: &[Host], nodes: usize, to: Engine) -> Vec<Findi
     findings
 }
 
-/// The warnings of the reader of `corosync.conf`.
+/// The warnings of the reader of `corosync.conf`, and the intended differences from Corosync that
+/// this file causes.
 pub(super) fn of_configuration(conf: &Configuration, here: &str) -> Vec<Finding> {
     let remedy = "make sure that the cluster does not depend on it";
     let warning = |what: String| Finding::warning([here], printable(&what), remedy);
-    conf.warnings.iter().map(|it| warning(it.to_string())).collect()
+    let differences = applying(conf).into_iter().filter(|it| !it.is_general());
+    let differences = differences.map(|it| format!("difference: {it}"));
+    conf.warnings.iter().map(ToString::to_string).chain(differences).map(warning).collect()
+}
+
+/// The intended differences that concern every cluster. They are no warnings, because no change of
+/// the file removes them.
+pub(super) fn general(conf: &Configuration) -> Vec<String> {
+    let general = applying(conf).into_iter().filter(|it| it.is_general());
+    general.map(|it| format!("difference: {it}")).collect()
 }
 
 /// The lines of a `corosync.conf` that have an effect, with their numbers. If the nodes have

@@ -62,10 +62,15 @@ fn each_difference_is_named() {
 }
 
 #[test]
-fn the_warnings_of_the_reader_are_shown() {
+fn the_warnings_of_the_reader_and_all_differences_that_apply_are_shown() {
     let text = "totem {\nversion: 2\ncluster_name: c\nspeed: 9\n}\nnodelist {\nnode {\nnodeid: 1\n\
                 name: a\nring0_addr: a\n}\n}\n";
     let conf = confdb::load::configuration("corosync.conf", text.as_bytes()).unwrap();
     let findings = of_configuration(&conf, "a");
     assert!(findings.iter().any(|it| it.what.contains("corosync.conf:4")), "{findings:?}");
+    let shown: String = findings.into_iter().map(|it| it.what).chain(general(&conf)).collect();
+    assert!(shown.contains("difference: no quorum.provider"), "{shown}");
+    for difference in applying(&conf) {
+        assert_eq!(shown.matches(&difference.to_string()).count(), 1, "{difference}");
+    }
 }
