@@ -52,7 +52,12 @@ fn set_up(hosts: &mut Machines) {
 #[test]
 fn a_cluster_with_sbd_and_a_witness_keeps_its_quorum_from_adoption_to_the_way_back() {
     let scratch = Scratch::new("cluster-story").expect("the temporary directory is writable");
-    let image = Image::default().with("/etc/default/sbd", SBD, 0o644);
+    let mut image = Image::default().with("/etc/default/sbd", SBD, 0o644);
+    for unit in ["pcsd", "pcsd-ruby"] {
+        // Four hosts start them at the same time.
+        let path = format!("/etc/systemd/system/{unit}.service.d/slow.conf");
+        image = image.with(&path, "[Service]\nTimeoutStartSec=400\n", 0o644);
+    }
     let Some(mut image) = with_packages(image, scratch.path()) else { return };
     image.sbd = true;
     let Some(mut hosts) = Machines::new(&with_ssh(image, scratch.path()), HOSTS + 1) else {

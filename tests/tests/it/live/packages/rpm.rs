@@ -13,10 +13,11 @@ use super::corosync::{COROSYNC_CONF, PROCESSES, WORKS};
 /// Installs a package that provides everything that ours require from the system: the database of
 /// RPM does not know the packages of Debian.
 const SYSTEM: &str = "\
-    cd /root && { printf 'Name: system\\nVersion: 1\\nRelease: 1\\nSummary: -\\nLicense: -\\n'
+    mkdir -p /etc/rpm && echo '%_dbpath /var/lib/rpm' >/etc/rpm/macros && cd /root &&
+    { printf 'Name: system\\nVersion: 1\\nRelease: 1\\nSummary: -\\nLicense: -\\n'
     rpm -qpR 1/*.rpm | grep -v -e '^rpmlib(' -e ' ' | sed 's/^/Provides: /'
     printf '%%description\\n%%files\\n'; } >system.spec &&
-    rpmbuild --quiet -bb system.spec && rpm -i rpmbuild/RPMS/*/system-*.rpm &&
+    rpmbuild --quiet -D '_topdir /root' -bb system.spec && rpm -i RPMS/*/system-*.rpm &&
     mkdir -p /etc/dnf/vars && echo 9 >/etc/dnf/vars/releasever";
 
 /// The declarations of the system's policy that our file contexts refer to.
