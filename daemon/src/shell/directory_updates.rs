@@ -19,9 +19,10 @@ const PROPOSAL: u64 = 1;
 
 impl Shell {
     /// Fetches the candidate for the next configuration version. The request comes from a client,
-    /// or from the shell itself (`OWN`).
+    /// or from the shell itself (`OWN`), for the directory or an edited file.
     pub(super) fn fetch(&mut self, request: RequestId) {
-        let refused = match (request.session == OWN, self.sources.directory.is_there()) {
+        let is_from_directory = request.session == OWN && request != super::corosync::PROPOSAL;
+        let refused = match (is_from_directory, self.sources.directory.is_there()) {
             (true, _) => {
                 let text =
                     self.proposed.as_ref().map(|(_, text)| (SOURCE.to_owned(), text.clone()));
