@@ -32,6 +32,13 @@ use tokio::sync::watch;
 /// Capacity of the command queue to the thread.
 const COMMAND_QUEUE: usize = 1024;
 
+/// Maximum number of commands that are sent before events are read again. The main loop repeats
+/// commands until it sees their effect, so it could otherwise refill the queue forever (livelock).
+const SEND_BATCH: usize = 32;
+
+/// Maximum number of events that are applied before the main loop can get a snapshot.
+const EVENT_BATCH: usize = 1024;
+
 /// Replicated state. Only views and commands may change it, and deterministically.
 pub trait Shared: Clone + Default + Serialize + DeserializeOwned + Send + Sync + 'static {
     type Command: Serialize + DeserializeOwned + Send + 'static;
@@ -198,7 +205,11 @@ struct ReplicaThread<S: Shared> {
 impl<S: Shared> ReplicaThread<S> {
     fn keep(mut self) -> Result<(), Error> {
         loop {
-            while let Some(event) = self.replica.step(Some(Instant::now()))? {
+            let mut events = 0;
+            while events < EVENT_BATCH
+                && let Some(event) = self.replica.step(Some(Instant::now()))?
+            {
+                events += 1;
                 self.is_changed = true;
                 if !matches!(event, Event::Message(..)) {
                     self.next_snapshot = Instant::now();
@@ -230,15 +241,16 @@ impl<S: Shared> ReplicaThread<S> {
                 Queue::Closed => return Ok(()),
                 // Events that arrived before the reply do not make the descriptor readable.
                 Queue::Sent => {}
+                Queue::Empty if events == EVENT_BATCH => {}
                 Queue::Empty => self.wait()?,
             }
         }
     }
 
-    /// Broadcasts the queued commands.
+    /// Broadcasts a batch of the queued commands.
     fn send_queued(&mut self) -> Result<Queue, Error> {
         let mut result = Queue::Empty;
-        loop {
+        for _ in 0..SEND_BATCH {
             let command = match self.queue.try_recv() {
                 Ok(command) => command,
                 Err(mpsc::TryRecvError::Empty) => return Ok(result),
@@ -253,6 +265,7 @@ impl<S: Shared> ReplicaThread<S> {
                 Ok(()) | Err(_) => {}
             }
         }
+        Ok(result)
     }
 
     fn wait(&mut self) -> Result<(), Error> {
