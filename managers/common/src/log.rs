@@ -2,7 +2,8 @@
 //!
 //! A line has only the message of the event, because scripts read it. Fields are for other
 //! subscribers. Control characters in the message are escaped, so that a name or the output of an
-//! agent cannot forge a line. The log file is opened for each line, so log rotation needs no signal.
+//! agent cannot forge a line. The log file is opened for each line, so log rotation needs no
+//! signal.
 //!
 //! Logging is best effort. A full or hung disk and a missing directory never stop a manager.
 

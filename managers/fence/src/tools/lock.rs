@@ -129,7 +129,9 @@ async fn wait(
     loop {
         let news = tokio::select! {
             news = follower.next() => news,
-            () = until(end) => return Err(failure(refusal(options, paths).unwrap_or((BLOCKED, reason)))),
+            () = until(end) => {
+                return Err(failure(refusal(options, paths).unwrap_or((BLOCKED, reason))));
+            }
         };
         match news {
             News::State(State::Granted(number)) => return Ok(number),

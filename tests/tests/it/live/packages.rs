@@ -262,6 +262,8 @@ fn packages_are_installed_upgraded_and_removed() {
         sed -n s,^/usr/sbin/,,p); do \
         test -s /usr/share/man/man8/$it.8.gz || echo $it; done";
     assert_eq!(hosts.run_ok(1, untold), "", "every program has its manual page");
+    // The search path of cron.
+    let _ = hosts.run_ok(1, "env -i PATH=/usr/bin:/bin cluster-lock --version");
     configure(&hosts);
     (0..2).for_each(|host| hosts.until(host, "cman_tool status | grep '^Nodes: 2'"));
     assert_eq!(hosts.run(1, "systemctl is-enabled cluster-monitor").stdout, "disabled\n");

@@ -71,7 +71,9 @@ pub(super) async fn supervise(
                 News::State(State::Pending | State::Waiting(_)) | News::Disconnected => {
                     reconnect.get_or_insert_with(|| Instant::now() + RECONNECT_TIMEOUT);
                 }
-                News::State(State::Granted(_)) => break "another request has replaced it".to_owned(),
+                News::State(State::Granted(_)) => {
+                    break "another request has replaced it".to_owned();
+                }
                 News::State(State::Lost(why)) | News::Refused(why) => break why,
             },
             () = until(reconnect) => break format!("no sign of fenced for {RECONNECT_TIMEOUT:?}"),
