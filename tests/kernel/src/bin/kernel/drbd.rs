@@ -53,7 +53,8 @@ pub(super) fn test(machines: &Machines) -> io::Result<()> {
     )?;
     start(machines)?;
     machines.run("node1", &until(SYNCHRONIZED))?;
-    machines.run("node1", &format!("clusvcadm -e data -m node1 && {}", write("old")))?;
+    let enable = until("clusvcadm -d data && clusvcadm -e data -m node1");
+    machines.run("node1", &format!("{enable}; {}", write("old")))?;
 
     // The write completes only after the secondary was fenced.
     let cut = machines.hardware("node2", "set_link storage off")?;
@@ -76,7 +77,6 @@ pub(super) fn test(machines: &Machines) -> io::Result<()> {
     machines.boot("node1")?;
     machines.run("node1", &format!("drbdadm up r0; {}", until(SYNCHRONIZED)))?;
     start(machines)?;
-    let enable = until("clusvcadm -d data && clusvcadm -e data -m node1");
     machines.run("node1", &format!("{enable}; {} && {}", holds("new"), write("newer")))?;
     let lost = Instant::now();
     machines.power_off("node1");

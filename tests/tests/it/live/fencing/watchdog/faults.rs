@@ -29,6 +29,16 @@ fn a_host_whose_cluster_daemon_has_crashed_is_reset_even_without_services() {
 }
 
 #[test]
+fn a_host_whose_restart_fails_is_reset() {
+    with_cluster(USUAL, |cluster| {
+        cluster.armed();
+        cluster.on_last("fence_tool restart && kill $fenced; sleep 1");
+        cluster.lab.cut(2);
+        cluster.fails_over();
+    });
+}
+
+#[test]
 fn a_long_pause_grace_does_not_reset_the_healthy_hosts() {
     with_cluster(Variant { more: "<cman pause_grace=\"11\"/>", ..USUAL }, |cluster| {
         cluster.armed();
