@@ -46,6 +46,8 @@ fn host(scratch: &Path) -> Option<Machines> {
     let programs = programs()?;
     let mut image = Image::default()
         .with("/etc/corosync/corosync.conf", COROSYNC_CONF, 0o644)
+        // The linker of RHEL searches this directory by default.
+        .with("/etc/ld.so.conf.d/lib64.conf", "/usr/lib64\n", 0o644)
         .with("/root/policy.cil", POLICY, 0o644);
     for version in ["1", "2"] {
         build(&programs, version, &scratch.join(version));
