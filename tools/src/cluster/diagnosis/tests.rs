@@ -2,7 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::network::{NetworkSpec, Reachability, from_daemons, problems};
-use super::{clocks, disks, files, members, names, programs, safety};
+use super::{clocks, disks, dlm, files, members, names, programs, safety};
 use crate::cluster::finding::{Finding, Level};
 use crate::cluster::host_report::{
     Daemon, FenceCheck, Host, HostReport, KeyFile, PeerPath, Unwritable,
