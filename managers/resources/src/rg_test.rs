@@ -299,7 +299,7 @@ fn changes(old: &Plan, new: &Plan) -> Vec<String> {
     };
     let fresh = new.services.iter().filter(|it| !olds.contains_key(it.name.as_str()));
     let fresh = fresh.map(|service| format!("{} is new", service.name));
-    let describe = |it: &Service| moves::describe((old, it), (new, news.get(it.name.as_str())?));
+    let describe = |it: &Service| moves::describe(old, new, it, news.get(it.name.as_str())?);
     let moves = old.services.iter().filter_map(describe);
     old.services.iter().filter_map(one).chain(moves).chain(fresh).collect()
 }

@@ -6,8 +6,10 @@ use crate::plan::{Plan, Service};
 /// Describes when a running service moves. `None` if the new configuration allows all nodes that
 /// the old one allowed.
 pub(super) fn describe(
-    (old, before): (&Plan, &Service),
-    (new, after): (&Plan, &Service),
+    old: &Plan,
+    new: &Plan,
+    before: &Service,
+    after: &Service,
 ) -> Option<String> {
     let name = &before.name;
     let allowed = allowed(new, after);
