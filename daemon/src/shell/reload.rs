@@ -431,7 +431,7 @@ impl Worker {
         let lib_dir = self.options.lib_dir.clone();
         let write = move || {
             let written = if has_revision(version) {
-                corosync::activate(&file, &lib_dir, &new, (from, &before))
+                corosync::activate(&file, &lib_dir, &new, from, &before)
             } else {
                 file.activate(version, &new.text, from, &before)
             };

@@ -48,7 +48,8 @@ pub(super) fn activate(
     file: &ConfigFile,
     lib_dir: &Path,
     Text { version, text, keeps_file, .. }: &Text,
-    (from, old): (u64, &[u8]),
+    from: u64,
+    old: &[u8],
 ) -> Result<(), DiskError> {
     let common = common_digest(text);
     let is_own =
