@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 
 use lab::power::Rack;
 use lab::{Lab, Setup};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use testbed::scratch::Scratch;
 
 /// Linear growth gives 10, and quadratic growth 100.
@@ -24,9 +26,6 @@ const MAX_CPU: Duration = Duration::from_secs(5);
 
 /// Unit of the times in `/proc` (`USER_HZ`).
 const TICK: Duration = Duration::from_millis(10);
-
-/// Interval for counting files. Asking the managers would add to their processor time.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// An init script. A service runs while it has a file in the directory of its host.
 const SCRIPT: &str = r#"#!/bin/sh
@@ -86,18 +85,25 @@ fn run(lab: &Lab, line: &str) {
     assert_eq!(ran.code, Some(0), "{line}: {ran:?}");
 }
 
-/// Waits until these directories contain `count` files together.
-#[expect(clippy::disallowed_methods, reason = "counting after each new file would be quadratic")]
+/// Waits until these directories contain `count` files together. Asking the managers would add to
+/// their processor time.
 fn wait_for_files(dirs: &[impl AsRef<Path>], count: usize) {
     let deadline = Instant::now() + 3 * MAX_ELAPSED;
+    let events = inotify::init(CreateFlags::CLOEXEC).expect("inotify works");
+    for dir in dirs {
+        let changes = WatchFlags::CREATE | WatchFlags::DELETE;
+        inotify::add_watch(&events, dir.as_ref(), changes).expect("the directory exists");
+    }
     loop {
         let files = |dir| fs::read_dir(dir).into_iter().flatten().count();
         let found: usize = dirs.iter().map(files).sum();
         if found == count {
             return;
         }
-        assert!(Instant::now() < deadline, "{found} instead of {count} are running");
-        std::thread::sleep(POLL_INTERVAL);
+        let left = Timespec::try_from(deadline.saturating_duration_since(Instant::now())).ok();
+        let ready = poll(&mut [PollFd::new(&events, PollFlags::IN)], left.as_ref());
+        assert_eq!(ready, Ok(1), "{found} instead of {count} are running");
+        rustix::io::read(&events, &mut [0; 16_384]).expect("an event has arrived");
     }
 }
 
