@@ -14,8 +14,8 @@ const NO_HISTORY: i32 = 3;
 /// format.
 pub const FIRST: &str = "0.1.0";
 
-/// The first release with managers. Its packages replaced those of Corosync, and its `rgmanager` has
-/// the first version of the rules.
+/// The first release with managers. Its packages replaced those of Corosync, and its `rgmanager`
+/// has the first version of the rules.
 pub const SECOND: &str = "0.2.0";
 
 /// The last release before the current version.
