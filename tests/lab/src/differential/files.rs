@@ -78,6 +78,11 @@ impl<'e> Bench<'e> {
             return Ok(Verdict::Intended([*name].into()));
         };
         let mut differing = theirs.differing(&ours);
+        // Without a second node, knet opens no socket, so there are no links to compare.
+        let read = confdb::load::configuration("corosync.conf", file.as_bytes());
+        if theirs.get("sockets").is_empty() && read.is_ok_and(|it| it.cluster.nodes.len() == 1) {
+            differing.retain(|it| !["links", "sockets"].contains(it));
+        }
         let mut intended = BTreeSet::new();
         for (name, values) in EFFECTS.iter().filter(|(name, _)| applies(name, file.as_bytes())) {
             let before = differing.len();
