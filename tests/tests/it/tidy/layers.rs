@@ -66,7 +66,8 @@ fn quorum_uses_only_listed_types_of_totem() {
     for source in of(&sources(), "quorum/src/") {
         for (number, line) in source.code() {
             let Some((_, after)) = line.split_once("totem::") else { continue };
-            let names = after.trim_start_matches('{').trim_end_matches([';', '}']);
+            let end = if after.starts_with('{') { '}' } else { ',' };
+            let names = after.split(end).next().unwrap_or(after);
             let stranger = names
                 .split(|letter: char| !letter.is_alphanumeric())
                 .find(|word| word.starts_with(char::is_uppercase) && !words.contains(word));
