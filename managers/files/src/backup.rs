@@ -9,13 +9,15 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use common::planted;
-use rustix::fs::{AtFlags, CWD, linkat};
+use rustix::fs::RenameFlags;
 use sha2::{Digest, Sha256};
 
-use crate::disk;
+use crate::accounts::Access;
+use crate::disk::{self, Unsynced};
 use crate::entry::Entry;
 use crate::manifest::hex;
-use crate::metadata::{Owners, hide, restore};
+use crate::metadata;
+use crate::place::{Place, Stat, optional};
 use crate::rules::TEMPORARY;
 
 /// Maximum length of a file name in bytes, without the generation. Longer names are replaced by
@@ -51,26 +53,92 @@ impl Backups {
         paths.filter(|(_, path)| fs::symlink_metadata(path).is_ok())
     }
 
-    /// Saves a file or a symbolic link before it is replaced or removed. Directories and missing
-    /// files need no copy. Saving the same file again has no effect.
-    pub(crate) fn save(&self, file: &Path) -> io::Result<()> {
-        let metadata = match fs::symlink_metadata(file) {
-            Ok(metadata) if self.keeps(&metadata) => metadata,
-            Ok(_) => return Ok(()),
-            Err(why) if why.kind() == ErrorKind::NotFound => return Ok(()),
-            Err(why) => return Err(why),
-        };
-        let newest = self.path(file, 1);
-        if fs::symlink_metadata(&newest).is_ok_and(|it| is_one_file(&it, &metadata)) {
-            return Ok(());
-        }
-        self.make_room(file)?;
-        disk::step()?;
-        // A link costs nothing. Another name of the file would change the copy too.
-        if metadata.nlink() > 1 || linkat(CWD, file, CWD, &newest, AtFlags::empty()).is_err() {
-            copy(file, &newest)?;
+    fn is_off(&self) -> bool {
+        self.generations == 0 || planted!(NoBackup)
+    }
+
+    /// The place of the newest copy of a file. Creates its directory.
+    fn newest(&self, file: &Path) -> io::Result<Place> {
+        create_place(&self.path(file, 1)).map_err(|why| disk::explain(&self.directory, &why))
+    }
+
+    /// Makes sure that [`Backups::save`] needs no more space. If a link is not possible, the file
+    /// at `place` is copied to `copy`.
+    pub(crate) fn reserve(
+        &self,
+        place: &Place,
+        file: &Path,
+        copy: &Path,
+        unsynced: &mut Unsynced,
+    ) -> io::Result<()> {
+        let Some(stat) = place.stat()?.filter(|_| !self.is_off()) else { return Ok(()) };
+        let newest = self.newest(file)?;
+        if stat.is_directory()
+            || stat.has_links()
+            || Stat::of(&newest.directory)?.mount != stat.mount
+        {
+            let copy = create_place(copy)?;
+            copy.remove()?;
+            optional(metadata::copy(place, &copy))
+                .map_err(|why| disk::explain(&self.directory, &why))?;
+            copy.open().map_or(Ok(()), |file| unsynced.add(file))?;
         }
         Ok(())
+    }
+
+    /// Saves the file at `place` as the newest copy of `file`, before it is replaced or removed. Of
+    /// a directory, only the owner and permissions are saved. Saving it again has no effect.
+    pub(crate) fn save(
+        &self,
+        place: &Place,
+        file: &Path,
+        reserved: Option<&Path>,
+        unsynced: &mut Unsynced,
+    ) -> io::Result<()> {
+        let Some(stat) = place.stat()?.filter(|_| !self.is_off()) else { return Ok(()) };
+        let newest = self.newest(file)?;
+        let is_copy = |copy: &Place| {
+            let read = |place: &Place| {
+                let (entry, _) = metadata::read(place, place.stat().ok()??).ok()??;
+                Some(entry)
+            };
+            let is_similar = copy
+                .stat()
+                .is_ok_and(|it| it.is_some_and(|it| it.size == stat.size || it.is_directory()));
+            is_similar
+                && read(copy).zip(read(place)).is_some_and(|(one, other)| one.is_same(&other))
+        };
+        if is_copy(&newest) {
+            return Ok(());
+        }
+        // The copy is complete before the oldest one is removed.
+        let next = match reserved.and_then(|it| Place::of(it).ok()).filter(is_copy) {
+            Some(reserved) => reserved,
+            None => {
+                let next = Place::new(&newest.directory, format!("{TEMPORARY}backup"));
+                next.remove()?;
+                // A link costs nothing. Another name of the file would change the copy too.
+                if stat.is_directory() || stat.has_links() || place.link(&next).is_err() {
+                    metadata::copy(place, &next).inspect_err(|_| drop(next.remove()))?;
+                    next.open().map_or(Ok(()), |file| file.sync_all())?;
+                }
+                next
+            }
+        };
+        self.make_room(file)?;
+        next.rename(&newest, RenameFlags::empty())?;
+        unsynced.add(&newest.directory)
+    }
+
+    /// Removes the newest copy of a file that has stayed in its place, if it is a link to it.
+    pub(crate) fn unlink(&self, file: &Path, stat: &Stat) {
+        let newest = self.path(file, 1);
+        let is_link =
+            |it: fs::Metadata| (it.dev(), it.ino()) == (stat.device, stat.inode) && it.nlink() > 1;
+        if fs::symlink_metadata(&newest).is_ok_and(is_link) {
+            // The link does no harm except that it changes with the file.
+            let _ = disk::remove(&newest);
+        }
     }
 
     /// Adds a version of `file` that another node has. `write` gets its content.
@@ -78,74 +146,117 @@ impl Backups {
         &self,
         file: &Path,
         entry: &Entry,
+        access: &Access,
         write: &mut dyn FnMut(&mut File) -> io::Result<()>,
     ) -> io::Result<()> {
-        if self.generations == 0 {
+        if self.is_off() {
             return Ok(());
         }
-        self.make_room(file)?;
-        let newest = self.path(file, 1);
-        let mut content = File::create_new(&newest)?;
-        hide(&content)?;
-        let written = write(&mut content).and_then(|()| content.sync_all());
-        written.and_then(|()| restore(&newest, entry)).inspect_err(|_| {
-            // An incomplete copy is worse than none.
-            let _ = fs::remove_file(&newest);
-        })
+        let place = Place::new(&self.newest(file)?.directory, format!("{TEMPORARY}edit"));
+        place.remove()?;
+        let (mut content, mut unsynced) = (place.create()?, Unsynced::default());
+        let written = write(&mut content).and_then(|()| metadata::restore(&content, entry, access));
+        let saved = written.and_then(|()| {
+            content.sync_all()?;
+            self.save(&place, file, None, &mut unsynced)
+        });
+        place.remove()?;
+        saved.and_then(|()| unsynced.sync())
     }
 
-    fn keeps(&self, metadata: &fs::Metadata) -> bool {
-        self.generations > 0 && !metadata.is_dir() && !planted!(NoBackup)
-    }
-
-    /// Replaces a file by a copy. The replaced file becomes the newest copy.
+    /// Replaces a file by a copy. The replaced file becomes the newest copy. Missing directories
+    /// above it are restored too; without a copy, only root can enter them.
     ///
     /// # Errors
     /// The file cannot be replaced.
     pub fn restore(&self, file: &Path, generation: u32) -> io::Result<()> {
-        let name = format!("{TEMPORARY}restore{}", std::process::id());
-        let temporary = file.with_file_name(name);
-        copy(&self.path(file, generation), &temporary)?;
-        self.save(file)?;
-        disk::rename(&temporary, file)?;
-        disk::sync_directory_of(file)
+        let copy = Place::of(&self.path(file, generation))?;
+        if let Some(parent) = file.parent().filter(|it| fs::symlink_metadata(it).is_err()) {
+            match self.generations_of(parent).find(|(_, path)| is_directory(path)) {
+                Some((generation, _)) => self.restore(parent, generation)?,
+                None => drop(create_place(file)?),
+            }
+        }
+        if is_directory(file) && is_directory(&self.path(file, generation)) {
+            return Ok(());
+        }
+        let (target, mut unsynced) = (Place::of(file)?, Unsynced::default());
+        let next =
+            Place::new(&target.directory, format!("{TEMPORARY}restore{}", std::process::id()));
+        let restored = metadata::copy(&copy, &next).and_then(|()| {
+            next.open().map_or(Ok(()), |file| file.sync_all())?;
+            self.save(&target, file, None, &mut unsynced)?;
+            if is_directory(file) || next.stat()?.is_some_and(|it| it.is_directory()) {
+                target.remove()?;
+            }
+            next.rename(&target, RenameFlags::empty())
+        });
+        restored.inspect_err(|_| drop(next.remove()))?;
+        unsynced.add(&target.directory)?;
+        unsynced.sync()
     }
 
-    /// Moves each copy to the next generation, and removes the oldest.
-    fn make_room(&self, file: &Path) -> io::Result<()> {
-        let newest = self.path(file, 1);
-        let parent = newest.parent().unwrap_or(&self.directory);
-        // Copies can contain secrets, and their directories are new.
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(parent)?;
-        for generation in (1..=self.generations).rev() {
-            let (from, to) = (self.path(file, generation), self.path(file, generation + 1));
-            match fs::symlink_metadata(&from) {
-                Ok(_) if generation == self.generations => disk::remove(&from)?,
-                Ok(_) => disk::rename(&from, &to)?,
-                Err(_) => {}
+    /// The files below a directory that have copies, in the order of their paths.
+    pub(crate) fn below(&self, directory: &Path) -> Vec<PathBuf> {
+        let (mut found, mut pending) = (Vec::new(), vec![directory.to_owned()]);
+        while let Some(directory) = pending.pop() {
+            let copies = self.directory.join(directory.strip_prefix("/").unwrap_or(&directory));
+            for copy in fs::read_dir(copies).into_iter().flatten().flatten() {
+                let name = copy.file_name();
+                let digits = name.as_bytes().strip_suffix(b"~");
+                let start =
+                    digits.and_then(|it| it.iter().rposition(|byte| !byte.is_ascii_digit()));
+                match start.and_then(|start| name.as_bytes()[..=start].strip_suffix(b".~")) {
+                    Some(original) => found.push(directory.join(OsStr::from_bytes(original))),
+                    None if is_directory(&copy.path()) => pending.push(directory.join(name)),
+                    None => {}
+                }
             }
+        }
+        found.sort();
+        found.dedup();
+        found
+    }
+
+    /// Removes the copies of a file if the newest one was made before this Unix time.
+    pub(crate) fn expire(&self, file: &Path, before: i64) -> io::Result<()> {
+        let copies: Vec<PathBuf> = self.generations_of(file).map(|(_, path)| path).collect();
+        if copies.iter().all(|it| fs::symlink_metadata(it).is_ok_and(|it| it.ctime() < before)) {
+            copies.iter().try_for_each(|path| Place::of(path)?.remove())?;
+            let newest = self.path(file, 1);
+            let directories = newest.ancestors().skip(1).take_while(|it| *it != self.directory);
+            directories.take_while(|it| fs::remove_dir(it).is_ok()).for_each(drop);
         }
         Ok(())
     }
-}
 
-fn is_one_file(one: &fs::Metadata, other: &fs::Metadata) -> bool {
-    (one.dev(), one.ino()) == (other.dev(), other.ino())
-}
-
-/// Copies a file or a symbolic link with its owner, permissions, attributes and time.
-pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
-    let metadata = fs::symlink_metadata(from)?;
-    if metadata.is_symlink() {
-        std::os::unix::fs::symlink(fs::read_link(from)?, to)?;
-    } else {
-        let mut target = File::create_new(to)?;
-        io::copy(&mut File::open(from)?, &mut target)?;
-        target.sync_all()?;
+    /// Frees generation 1. The copies move up to the first free generation, or push the oldest out.
+    fn make_room(&self, file: &Path) -> io::Result<()> {
+        let is_free =
+            |generation: &u32| fs::symlink_metadata(self.path(file, *generation)).is_err();
+        let free = (1..self.generations).find(is_free).unwrap_or(self.generations);
+        Place::of(&self.path(file, free))?.remove()?;
+        (1..free)
+            .rev()
+            .try_for_each(|it| disk::rename(&self.path(file, it), &self.path(file, it + 1)))
     }
-    let mut entry = Owners::default().read(from, &metadata)?;
-    let kind =
-        if metadata.is_symlink() { crate::entry::Kind::Symlink } else { crate::entry::Kind::File };
-    entry.kind = kind.into();
-    restore(to, &entry)
+}
+
+fn is_directory(path: &Path) -> bool {
+    fs::symlink_metadata(path).is_ok_and(|it| it.is_dir())
+}
+
+/// The place of a path. Creates missing directories for root alone: copies can contain secrets.
+fn create_place(path: &Path) -> io::Result<Place> {
+    match Place::of(path) {
+        Err(why) if why.kind() == ErrorKind::NotFound => {
+            disk::step()?;
+            fs::DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(path.parent().unwrap_or(path))?;
+            Place::of(path)
+        }
+        place => place,
+    }
 }

@@ -3,12 +3,14 @@
 //! | exit status | meaning |
 //! |---|---|
 //! | 0 | success, and no differences |
-//! | 1 | files differ, or something failed |
+//! | 1 | files differ, or something failed, also on another node |
 //! | 2 | usage error |
 //! | 3 | refused, nothing was changed |
 
 mod adopt;
 mod diff;
+mod log;
+mod push;
 mod restore;
 mod show;
 
@@ -16,22 +18,26 @@ use std::ffi::OsString;
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Component, Path, PathBuf};
+use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use common::control::Asker;
 use common::host_paths::HostPaths;
 
 use self::adopt::AdoptOptions;
-use crate::control::{Answer, Ask, Push, Pushed};
 use crate::csync2;
 use crate::entry::display;
+use crate::requests::{Reply, Request, Selector};
 
 const EXIT_DIFFERENT: u8 = 1;
 const EXIT_USAGE: u8 = 2;
 const EXIT_REFUSED: u8 = 3;
 
-/// Maximum number of files that a push prints.
+/// Maximum number of files in a printed list.
 const MAX_PRINTED: usize = 20;
+
+/// Time for the daemon to show that it works.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Keep files identical on all nodes of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Parser)]
@@ -48,12 +54,49 @@ struct Options {
 enum Command {
     /// Show which files differ between which nodes, and since when.
     Status,
-    /// Compare a file of this host with that of another node.
+    /// Compare a file of this host with that of another node, or two versions.
     Diff {
-        /// File to compare.
-        file: PathBuf,
+        /// File to compare; with --from also a directory, and by default the whole group.
+        #[arg(required_unless_present = "from")]
+        file: Option<PathBuf>,
         /// Name of the other node; default: all that differ.
+        #[arg(conflicts_with = "from")]
         node: Option<String>,
+        /// Compare this version with a later one.
+        #[arg(long, value_name = "VERSION")]
+        from: Option<u64>,
+        /// The other version; default: the newest.
+        #[arg(long, value_name = "VERSION", requires = "from")]
+        to: Option<u64>,
+        /// Name of the group, if the file does not determine it.
+        #[arg(long, short, requires = "from")]
+        group: Option<String>,
+    },
+    /// List the versions with their time, node, user, message and files.
+    Log {
+        /// Only versions that have changed these files and directories.
+        files: Vec<PathBuf>,
+        /// Only this group.
+        #[arg(long, short)]
+        group: Option<String>,
+        /// Number of versions of each group.
+        #[arg(long, short = 'n', default_value_t = 50)]
+        count: usize,
+    },
+    /// Restore files of an older version on all nodes, as a new version.
+    Revert {
+        /// Number of the version, see log.
+        #[arg(id = "number", value_name = "VERSION")]
+        version: u64,
+        /// Files and directories; default: the whole group.
+        files: Vec<PathBuf>,
+        #[command(flatten)]
+        change: ChangeOptions,
+    },
+    /// Accept a new or missing file system, and copy its files from the other nodes.
+    Refill {
+        /// The path that status reports as not mounted.
+        path: PathBuf,
     },
     /// Distribute the files of this host to all nodes, or to none.
     Push {
@@ -72,7 +115,7 @@ enum Command {
         #[command(flatten)]
         change: ChangeOptions,
     },
-    /// Replace a file of this host by a backup.
+    /// Replace a file of this host by a backup, or bring back the missing files of a directory.
     Restore {
         /// File to restore.
         file: PathBuf,
@@ -92,8 +135,20 @@ enum Command {
     Serve,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Args)]
+#[derive(Clone, PartialEq, Eq, Debug, Args)]
 struct ChangeOptions {
+    /// Describe the change in the history.
+    #[arg(long, short)]
+    message: Option<String>,
+    /// Only this group.
+    #[arg(long, short)]
+    group: Option<String>,
+    /// Also remove a whole included directory, or more than 50 files.
+    #[arg(long)]
+    allow_removals: bool,
+    /// Also install /etc/passwd and /etc/group where they change the numbers of accounts.
+    #[arg(long)]
+    allow_renumbering: bool,
     /// Replace files that were edited on other nodes. Backups keep them.
     #[arg(long, short)]
     force: bool,
@@ -126,8 +181,11 @@ pub fn run(arguments: Vec<OsString>, out: &mut dyn Write, err: &mut dyn Write) -
     if options.command == Command::Serve {
         return Run::Serve;
     }
-    let mut session = Session { json: options.json, paths: HostPaths::of_process(), out };
-    match session.run(options.command) {
+    let mut out = Output(out);
+    let mut session =
+        Session { json: options.json, paths: HostPaths::of_process(), out: &mut out, err };
+    let result = session.run(options.command);
+    match result {
         Ok(status) => Run::Exit(status),
         Err(why) => {
             let _ = writeln!(err, "cluster-files: {why}");
@@ -136,19 +194,49 @@ pub fn run(arguments: Vec<OsString>, out: &mut dyn Write, err: &mut dyn Write) -
     }
 }
 
+/// Standard output. A reader that has gone, such as `head`, changes neither work nor exit status.
+struct Output<'o>(&'o mut dyn Write);
+
+impl Write for Output<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes).or_else(|why| {
+            if why.kind() == io::ErrorKind::BrokenPipe { Ok(bytes.len()) } else { Err(why) }
+        })
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
 struct Session<'o> {
     json: bool,
     paths: HostPaths,
     out: &'o mut dyn Write,
+    err: &'o mut dyn Write,
 }
 
 impl Session<'_> {
     fn run(&mut self, command: Command) -> io::Result<u8> {
         match command {
             Command::Status => self.status(),
-            Command::Diff { file, node } => self.diff(&absolute(&file)?, node),
-            Command::Push { files, change } => self.push(None, &files, change),
-            Command::Accept { node, files, change } => self.push(Some(node), &files, change),
+            Command::Diff { file, from: Some(from), to, group, .. } => {
+                self.diff_versions(selector(group, file.as_slice())?, from, to)
+            }
+            Command::Diff { file, node, .. } => {
+                self.diff(&absolute(&file.unwrap_or_default())?, node)
+            }
+            Command::Log { files, group, count } => self.log(selector(group, &files)?, count),
+            Command::Push { files, change } => self.push(None, None, &files, change),
+            Command::Accept { node, files, change } => self.push(Some(node), None, &files, change),
+            Command::Revert { version, files, change } => {
+                self.push(None, Some(version), &files, change)
+            }
+            Command::Refill { path } => {
+                let reply = self.ask(&Request::Refill { file: absolute(&path)? })?;
+                let Reply::Done = reply else { return Err(io::Error::other(reply.into_text())) };
+                writeln!(self.out, "The missing files are installed.").map(|()| 0)
+            }
             Command::Restore { file, generation } => self.restore(&full_path(&file)?, generation),
             Command::Adopt(options) => self.adopt(options),
             Command::Import { file } => {
@@ -162,95 +250,68 @@ impl Session<'_> {
         }
     }
 
+    /// Connects to the daemon, and checks that it does not hang.
+    fn connect(&self) -> io::Result<Asker<Request>> {
+        let open = || {
+            Asker::open(&self.paths.run_dir).map_err(|why| {
+                if why.kind() == io::ErrorKind::PermissionDenied {
+                    return io::Error::other("only root may do this");
+                }
+                let text = format!("no daemon ({why}): run systemctl enable --now cluster-files");
+                io::Error::new(why.kind(), text)
+            })
+        };
+        let mut probe = open()?;
+        probe.set_patience(Some(REPLY_TIMEOUT))?;
+        probe.ask(&Request::Follow).map_err(hanging)?;
+        open()
+    }
+
     /// Asks the daemon. It may have to compare or copy many files, so there is no time limit.
-    fn ask(&self, ask: &Ask) -> io::Result<Answer> {
-        let mut daemon = Asker::open(&self.paths.run_dir).map_err(|why| {
-            let text = format!("no daemon ({why}): run systemctl enable --now cluster-files");
-            io::Error::new(why.kind(), text)
-        })?;
-        daemon.ask(ask)
+    fn ask(&self, request: &Request) -> io::Result<Reply> {
+        self.connect()?.ask(request)
     }
 
-    fn push(
-        &mut self,
-        from: Option<String>,
-        files: &[PathBuf],
-        change: ChangeOptions,
-    ) -> io::Result<u8> {
-        let files = files.iter().map(|file| absolute(file)).collect::<io::Result<_>>()?;
-        let ChangeOptions { force, dry_run } = change;
-        let answer = self.ask(&Ask::Push(Push { files, from: from.clone(), force, dry_run }))?;
-        if self.json {
-            return self.print_json(&answer);
-        }
-        match answer {
-            Answer::Pushed(pushed) => self.print_pushed(&pushed, dry_run),
-            Answer::Conflict { node, refusal } => {
-                writeln!(self.out, "Nothing was changed. {node} has refused: {}", refusal.why)?;
-                for file in &refusal.conflicts {
-                    writeln!(self.out, "  {file}")?;
-                }
-                if let Some(first) = refusal.conflicts.first() {
-                    self.print_conflict(first, &node, from)?;
-                    writeln!(self.out, "Compare:               cluster files diff {first} {node}")?;
-                    writeln!(
-                        self.out,
-                        "Use this version:      cluster files push --force {first}"
-                    )?;
-                    writeln!(self.out, "Use that of {node}: cluster files accept {node} {first}")?;
-                }
-                Ok(EXIT_REFUSED)
-            }
-            Answer::Refused(why) => {
-                writeln!(self.out, "Nothing was changed: {why}")?;
-                Ok(EXIT_REFUSED)
-            }
-            Answer::Status(_)
-            | Answer::File { .. }
-            | Answer::Adopted(_)
-            | Answer::Summary(_)
-            | Answer::Follow(_) => Err(unexpected()),
-        }
+    /// Prints a refusal, and returns the exit status.
+    fn refused(&mut self, reply: Reply) -> io::Result<u8> {
+        let Reply::Refused(why) = reply else { return Err(unexpected()) };
+        writeln!(self.out, "{}", text::printable_lines(&why)).map(|()| EXIT_REFUSED)
     }
 
-    fn print_pushed(&mut self, pushed: &Pushed, dry_run: bool) -> io::Result<u8> {
-        let Pushed { files, later, unreadable } = pushed;
-        let done = if dry_run { "would be distributed" } else { "distributed" };
-        match files.len() {
-            0 => writeln!(self.out, "This node has not changed any file.")?,
-            1 => writeln!(self.out, "1 file {done}:")?,
-            count => writeln!(self.out, "{count} files {done}:")?,
-        }
-        for (_, file) in files.iter().take(MAX_PRINTED) {
-            writeln!(self.out, "  {file}")?;
-        }
-        if files.len() > MAX_PRINTED {
-            writeln!(self.out, "  and {} more", files.len() - MAX_PRINTED)?;
-        }
-        for (file, why) in unreadable {
-            writeln!(self.out, "Left out: {file}, which cannot be read: {why}")?;
-        }
-        if !later.is_empty() {
-            writeln!(self.out, "When they return: {}", later.join(", "))?;
-        }
-        Ok(0)
+    fn print_json(&mut self, reply: &Reply) -> io::Result<u8> {
+        writeln!(self.out, "{}", serde_json::to_string_pretty(reply)?)?;
+        let is_different = match reply {
+            Reply::Conflict { .. } | Reply::Refused(_) => return Ok(EXIT_REFUSED),
+            Reply::Status(status) => status.groups.iter().any(show::is_different),
+            Reply::Pushed(pushed) => !pushed.problems.is_empty() || pushed.stopped.is_some(),
+            Reply::Compared { files, .. } => !files.is_empty(),
+            Reply::File { .. }
+            | Reply::Adopted(_)
+            | Reply::Summary(_)
+            | Reply::Follow(_)
+            | Reply::Waiting(_)
+            | Reply::Log(_)
+            | Reply::Done => false,
+        };
+        Ok(if is_different { EXIT_DIFFERENT } else { 0 })
     }
+}
 
-    fn print_json(&mut self, answer: &Answer) -> io::Result<u8> {
-        writeln!(self.out, "{}", serde_json::to_string_pretty(answer)?)?;
-        Ok(match answer {
-            Answer::Conflict { .. } | Answer::Refused(_) => EXIT_REFUSED,
-            Answer::Status(status) if status.groups.iter().any(show::is_different) => {
-                EXIT_DIFFERENT
-            }
-            Answer::Status(_)
-            | Answer::Pushed(_)
-            | Answer::File { .. }
-            | Answer::Adopted(_)
-            | Answer::Summary(_)
-            | Answer::Follow(_) => 0,
-        })
+/// Explains a timeout of the daemon.
+fn hanging(why: io::Error) -> io::Error {
+    if !matches!(why.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) {
+        return why;
     }
+    io::Error::other(format!(
+        "the daemon has not answered for {REPLY_TIMEOUT:?}: run systemctl restart cluster-files"
+    ))
+}
+
+fn selector(group: Option<String>, files: &[PathBuf]) -> io::Result<Selector> {
+    Ok(Selector {
+        group,
+        files: files.iter().map(|file| absolute(file)).collect::<io::Result<_>>()?,
+    })
 }
 
 /// The absolute path of a file, as the daemon expects it.

@@ -1,26 +1,59 @@
-//! Changes on disk that survive a crash.
+//! Changes on disk that survive a crash, and files of records.
 //!
 //! Every change passes [`step`], where tests interrupt the program.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
-use std::path::{Path, PathBuf};
+use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Read, Seek, Write};
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+use prost::Message;
+use prost::encoding::{WireType, encode_key};
 
 /// With more files than this, whole file systems are synced, which takes less time.
 const MAX_SINGLE: usize = 64;
 
+/// Maximum size of a record in bytes.
+const MAX_RECORD: u64 = 256 << 20;
+
+/// Creates or truncates a file that only its owner can read.
+pub(crate) fn create(path: &Path) -> io::Result<File> {
+    step()?;
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).create(true).truncate(true).mode(0o600).open(path)
+}
+
 /// Replaces a file. After a crash it has either the old or the new content.
 pub(crate) fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
+    replace_with(path, |file| file.write_all(content))
+}
+
+/// Like [`replace`], for a content that `write` produces.
+pub(crate) fn replace_with(
+    path: &Path,
+    write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
+) -> io::Result<()> {
     let temporary = path.with_extension("new");
-    step()?;
-    let mut file =
-        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    rename(&temporary, path)?;
-    sync_directory_of(path)
+    let replaced = create(&temporary).and_then(|file| {
+        let mut file = BufWriter::with_capacity(64 << 10, file);
+        write(&mut file)?;
+        file.into_inner()?.sync_all()?;
+        rename(&temporary, path)?;
+        sync_directory_of(path)
+    });
+    replaced.map_err(|why| {
+        // The next attempt replaces a leftover.
+        let _ = remove(&temporary);
+        explain(path, &why)
+    })
+}
+
+/// Adds the path to an error.
+pub(crate) fn explain(path: &Path, why: &io::Error) -> io::Error {
+    let path = crate::entry::display(path.as_os_str().as_encoded_bytes());
+    io::Error::new(why.kind(), format!("{path}: {why}"))
 }
 
 pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
@@ -32,7 +65,7 @@ pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
     step()?;
     match fs::remove_file(path) {
-        Err(why) if why.kind() != io::ErrorKind::NotFound => Err(why),
+        Err(why) if why.kind() != ErrorKind::NotFound => Err(why),
         _ => Ok(()),
     }
 }
@@ -43,22 +76,128 @@ pub(crate) fn sync_directory_of(path: &Path) -> io::Result<()> {
     File::open(path.parent().unwrap_or(Path::new("/")))?.sync_all()
 }
 
-/// Makes the contents of files, or the names in directories, durable. Missing ones are ignored.
-pub(crate) fn sync(paths: &BTreeSet<PathBuf>) -> io::Result<()> {
-    let mut file_systems = BTreeSet::new();
-    for path in paths {
-        let file = match File::open(path) {
-            Ok(file) => file,
-            Err(why) if why.kind() == io::ErrorKind::NotFound => continue,
-            Err(why) => return Err(why),
-        };
-        if paths.len() <= MAX_SINGLE {
-            file.sync_all()?;
-        } else if file_systems.insert(file.metadata()?.dev()) {
-            rustix::fs::syncfs(&file)?;
+/// Files and directories that have to become durable.
+#[derive(Debug, Default)]
+pub(crate) struct Unsynced {
+    /// By device and inode. Has all files up to [`MAX_SINGLE`], and one of each device.
+    files: BTreeMap<(u64, u64), OwnedFd>,
+}
+
+impl Unsynced {
+    pub(crate) fn add(&mut self, file: impl AsFd) -> io::Result<()> {
+        let stat = crate::place::Stat::of(&file)?;
+        let has_device = || self.files.range((stat.device, 0)..=(stat.device, u64::MAX)).next();
+        if self.files.len() <= MAX_SINGLE || has_device().is_none() {
+            self.files.insert((stat.device, stat.inode), file.as_fd().try_clone_to_owned()?);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn sync(self) -> io::Result<()> {
+        step()?;
+        let mut synced = None;
+        for ((device, _), file) in &self.files {
+            if self.files.len() <= MAX_SINGLE {
+                rustix::fs::fsync(file)?;
+            } else if synced.replace(device) != Some(device) {
+                rustix::fs::syncfs(file)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Writes a file, and leaves holes where it is empty.
+pub(crate) struct Sparse<'f> {
+    file: &'f mut File,
+    ends_with_hole: bool,
+}
+
+impl<'f> Sparse<'f> {
+    pub(crate) fn new(file: &'f mut File) -> Self {
+        Self { file, ends_with_hole: false }
+    }
+
+    pub(crate) fn write_all(&mut self, data: &[u8]) -> io::Result<()> {
+        self.ends_with_hole = data.iter().all(|byte| *byte == 0);
+        if self.ends_with_hole {
+            self.file.seek_relative(i64::try_from(data.len()).map_err(io::Error::other)?)
+        } else {
+            self.file.write_all(data)
         }
     }
-    Ok(())
+
+    /// Sets the length if the file ends with a hole.
+    pub(crate) fn finish(self) -> io::Result<()> {
+        if self.ends_with_hole {
+            let len = self.file.stream_position()?;
+            self.file.set_len(len)?;
+        }
+        Ok(())
+    }
+}
+
+/// Writes a record. A file of records is one message of Protocol Buffers, whose fields are written
+/// and read one by one, so that it is never in memory as a whole.
+pub(crate) fn put(file: &mut impl Write, tag: u32, message: &impl Message) -> io::Result<()> {
+    let mut bytes = Vec::with_capacity(message.encoded_len() + 8);
+    encode_key(tag, WireType::LengthDelimited, &mut bytes);
+    message.encode_length_delimited(&mut bytes)?;
+    file.write_all(&bytes)
+}
+
+/// A field in a file of records.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Field<'b> {
+    Number(u64),
+    Bytes(&'b [u8]),
+}
+
+impl Field<'_> {
+    pub(crate) fn decode<T: Message + Default>(self) -> io::Result<T> {
+        match self {
+            Self::Bytes(bytes) => Ok(T::decode(bytes)?),
+            Self::Number(_) => {
+                Err(io::Error::new(ErrorKind::InvalidData, "a record is no message"))
+            }
+        }
+    }
+}
+
+/// Passes each record with its tag to `take`. Returns `false` if there is no such file.
+pub(crate) fn read_records(
+    path: &Path,
+    mut take: impl FnMut(u64, Field<'_>) -> io::Result<()>,
+) -> io::Result<bool> {
+    let Some(file) = crate::place::optional(File::open(path))? else { return Ok(false) };
+    let (mut file, mut bytes) = (BufReader::new(file), Vec::new());
+    let invalid = || io::Error::new(ErrorKind::InvalidData, "a record is incomplete");
+    while !file.fill_buf()?.is_empty() {
+        let mut varint = || {
+            let mut value = 0;
+            for (byte, shift) in (&mut file).bytes().zip((0..64).step_by(7)) {
+                let byte = byte?;
+                value |= u64::from(byte & 0x7f) << shift;
+                if byte < 0x80 {
+                    return Ok(value);
+                }
+            }
+            Err(invalid())
+        };
+        match (varint()?, varint()?) {
+            (key, number) if key >= 8 && key & 7 == 0 => take(key >> 3, Field::Number(number))?,
+            (key, len) if key & 7 == 2 && len <= MAX_RECORD => {
+                bytes.clear();
+                let read = (&mut file).take(len).read_to_end(&mut bytes)?;
+                if u64::try_from(read) != Ok(len) {
+                    return Err(invalid());
+                }
+                take(key >> 3, Field::Bytes(&bytes))?;
+            }
+            _ => return Err(invalid()),
+        }
+    }
+    Ok(true)
 }
 
 /// Called before each change.
@@ -68,15 +207,18 @@ pub(crate) const fn step() -> io::Result<()> {
 }
 
 #[cfg(test)]
-pub(crate) use self::interruption::{interrupt_after, step};
+pub(crate) use self::interruption::{call_after, interrupt_after, is_interrupted, step};
 
 #[cfg(test)]
 mod interruption {
-    use std::cell::Cell;
+    use std::cell::{Cell, RefCell};
     use std::io;
+
+    type Hook = Option<(u32, Box<dyn FnOnce()>)>;
 
     thread_local! {
         static STEPS_LEFT: Cell<Option<u32>> = const { Cell::new(None) };
+        static HOOK: RefCell<Hook> = const { RefCell::new(None) };
     }
 
     /// Lets every change after the next `steps` ones fail, like a crash or a full disk.
@@ -84,7 +226,21 @@ mod interruption {
         STEPS_LEFT.set(steps);
     }
 
+    pub(crate) fn is_interrupted() -> bool {
+        STEPS_LEFT.get() == Some(0)
+    }
+
+    /// Calls a function after a number of changes, as another process could act then.
+    pub(crate) fn call_after(hook: Hook) {
+        HOOK.set(hook);
+    }
+
     pub(crate) fn step() -> io::Result<()> {
+        match HOOK.take() {
+            Some((0, hook)) => hook(),
+            Some((left, hook)) => HOOK.set(Some((left - 1, hook))),
+            None => {}
+        }
         match STEPS_LEFT.get() {
             None => Ok(()),
             Some(0) => Err(io::ErrorKind::StorageFull.into()),

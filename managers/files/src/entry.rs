@@ -150,6 +150,20 @@ pub fn display(path: &[u8]) -> String {
     text
 }
 
+/// A path as one argument of a printed command.
+pub(crate) fn argument(path: &[u8]) -> String {
+    match str::from_utf8(path) {
+        Ok(text) => text::quote(text).into_owned(),
+        Err(_) => {
+            let byte = |byte: &u8| match char::from(*byte) {
+                plain if plain.is_ascii_alphanumeric() || "/._-".contains(plain) => plain.into(),
+                _ => format!("\\{byte:03o}"),
+            };
+            format!("$'{}'", path.iter().map(byte).collect::<String>())
+        }
+    }
+}
+
 fn escape(text: &mut String, byte: u8) {
     text.push_str(&format!("\\x{byte:02x}"));
 }

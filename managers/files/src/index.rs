@@ -1,94 +1,66 @@
-//! Digests of files from the last scan, so that unchanged files are not read again.
+//! Results of earlier scans: which files need not be read again, and which file systems they were
+//! on.
 //!
-//! A file is unchanged if its [`Stamp`] is the same. The kernel updates time stamps in steps, so
-//! the digest of a file that has changed shortly before the scan is not stored.
+//! A fingerprint is a digest of the inode, size and times of a file together with its version. The
+//! kernel updates times in steps, so a file that has changed shortly before a scan gets none.
 
-use std::collections::BTreeMap;
-use std::fs::Metadata;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use prost::Message;
+use sha2::{Digest, Sha256};
 
+use crate::accounts::Access;
 use crate::disk;
-use crate::entry::as_path;
+use crate::entry::{Entry, as_path};
+use crate::place::{NANOSECONDS, Stat, parents};
 
 /// Changes within this time, in nanoseconds, may have the same time stamp.
-const TIME_STEP: i64 = 1_000_000_000;
+pub(crate) const TIME_STEP: i64 = NANOSECONDS;
 
-/// Shows whether a file has changed. Times are Unix time in nanoseconds.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct Stamp {
-    #[prost(uint64, tag = "1")]
-    device: u64,
-    #[prost(uint64, tag = "2")]
-    inode: u64,
-    #[prost(uint64, tag = "3")]
-    size: u64,
-    /// Last change of the content.
-    #[prost(sint64, tag = "4")]
-    modified: i64,
-    /// Last change of the inode.
-    #[prost(sint64, tag = "5")]
-    changed: i64,
-}
+/// Tags of the records. Release 0.3 has written its digests with tag 1, and devices with tag 2.
+const DEVICES: u64 = 2;
+const FINGERPRINTS: u32 = 3;
+const MOUNT: u32 = 4;
 
-impl Stamp {
-    pub(crate) fn of(metadata: &Metadata) -> Self {
-        let nanoseconds =
-            |seconds: i64, rest: i64| seconds.saturating_mul(TIME_STEP).saturating_add(rest);
-        Self {
-            device: metadata.dev(),
-            inode: metadata.ino(),
-            size: metadata.size(),
-            modified: nanoseconds(metadata.mtime(), metadata.mtime_nsec()),
-            changed: nanoseconds(metadata.ctime(), metadata.ctime_nsec()),
-        }
-    }
+/// Number of fingerprints in a record.
+const BATCH: usize = 4096;
 
-    /// Size of the file in bytes.
-    pub(crate) const fn size(&self) -> u64 {
-        self.size
-    }
+/// Identifies a file system and the directory of it that is mounted.
+pub(crate) type Identity = u64;
 
-    /// The stamp of a path; `None` if it does not exist or cannot be read.
-    pub(crate) fn of_path(path: &Path) -> Option<Self> {
-        std::fs::symlink_metadata(path).ok().map(|metadata| Self::of(&metadata))
-    }
-}
-
-/// Digests by path.
+/// Results of earlier scans.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Index {
-    files: BTreeMap<Vec<u8>, Known>,
-    /// Directories with files, and the device that they were on.
-    devices: BTreeMap<Vec<u8>, u64>,
-    /// The file on disk is outdated.
-    has_changed: bool,
+    pub(crate) files: BTreeSet<u128>,
+    /// The file system of each root and of each mount point below it, by local path.
+    mounts: BTreeMap<Vec<u8>, Identity>,
+    /// The file on disk has other fingerprints, or other mounts.
+    has_new_files: bool,
+    has_new_mounts: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
-struct Known {
+struct Mount {
     #[prost(bytes = "vec", tag = "1")]
     path: Vec<u8>,
+    #[prost(uint64, tag = "2")]
+    identity: Identity,
+}
+
+/// The directories that release 0.3 has found on a device.
+#[derive(Clone, PartialEq, Eq, Message)]
+struct Device {
+    #[prost(uint64, tag = "1")]
+    device: u64,
     #[prost(message, required, tag = "2")]
-    stamp: Stamp,
-    #[prost(bytes = "vec", tag = "3")]
-    digest: Vec<u8>,
-}
-
-/// Format on disk.
-#[derive(Clone, PartialEq, Eq, Message)]
-struct Stored {
-    #[prost(message, repeated, tag = "1")]
-    files: Vec<Known>,
-    #[prost(btree_map = "uint64, message", tag = "2")]
-    devices: BTreeMap<u64, Paths>,
+    directories: Directories,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
-struct Paths {
+struct Directories {
     #[prost(bytes = "vec", repeated, tag = "1")]
     paths: Vec<Vec<u8>>,
 }
@@ -97,15 +69,31 @@ impl Index {
     /// Reads the index. Without a readable one, all files are read again.
     #[must_use]
     pub fn load(path: &Path) -> Self {
-        let stored = std::fs::read(path).ok().and_then(|bytes| Stored::decode(&bytes[..]).ok());
-        let Stored { files, devices } = stored.unwrap_or_default();
-        let devices = devices.into_iter();
-        Self {
-            files: files.into_iter().map(|known| (known.path.clone(), known)).collect(),
-            devices: devices
-                .flat_map(|(device, it)| it.paths.into_iter().map(move |path| (path, device)))
-                .collect(),
-            has_changed: false,
+        let mut index = Self::default();
+        // The records before a damaged one are usable.
+        let _ = disk::read_records(path, |tag, field| {
+            if tag == u64::from(FINGERPRINTS) {
+                let bytes: Vec<u8> = field.decode()?;
+                index.files.extend(bytes.as_chunks().0.iter().map(|it| u128::from_be_bytes(*it)));
+            } else if tag == u64::from(MOUNT) {
+                let Mount { path, identity } = field.decode()?;
+                index.mounts.insert(path, identity);
+            } else if tag == DEVICES {
+                index.migrate(field.decode()?);
+            }
+            Ok(())
+        });
+        index
+    }
+
+    /// Marks the directories that have left their device since the last scan of release 0.3.
+    fn migrate(&mut self, Device { device, directories }: Device) {
+        for path in directories.paths {
+            let present = as_path(&path).ancestors().find_map(|path| path.metadata().ok());
+            let is_covered = parents(&path).any(|parent| self.mounts.contains_key(parent));
+            if !is_covered && present.is_some_and(|it| it.dev() != device) {
+                self.mounts.insert(path, Identity::MAX);
+            }
         }
     }
 
@@ -114,62 +102,60 @@ impl Index {
     /// # Errors
     /// The file cannot be written.
     pub fn store_changes(&mut self, path: &Path) -> io::Result<()> {
-        if !std::mem::take(&mut self.has_changed) {
+        if !self.has_new_files && !self.has_new_mounts {
             return Ok(());
         }
-        let mut stored = Stored::default();
-        for (directory, device) in &self.devices {
-            stored.devices.entry(*device).or_default().paths.push(directory.clone());
-        }
-        let mut bytes = stored.encode_to_vec();
-        // Appended messages add to their lists, and no copy of the whole index is needed.
-        for known in self.files.values() {
-            let next = Stored { files: vec![known.clone()], devices: BTreeMap::new() };
-            next.encode(&mut bytes).map_err(io::Error::other)?;
-        }
-        disk::replace(path, &bytes)
+        disk::replace_with(path, |file| {
+            for (path, identity) in &self.mounts {
+                disk::put(file, MOUNT, &Mount { path: path.clone(), identity: *identity })?;
+            }
+            let mut files = self.files.iter().peekable();
+            while files.peek().is_some() {
+                let batch = files.by_ref().take(BATCH).flat_map(|it| it.to_be_bytes());
+                disk::put(file, FINGERPRINTS, &batch.collect::<Vec<u8>>())?;
+            }
+            Ok(())
+        })?;
+        (self.has_new_files, self.has_new_mounts) = (false, false);
+        Ok(())
     }
 
-    /// Directories with files.
-    pub(crate) fn directories(&self) -> impl Iterator<Item = &Vec<u8>> {
-        self.devices.keys()
+    /// Writes the index if its mounts have changed.
+    pub(crate) fn store_mounts(&mut self, path: &Path) -> io::Result<()> {
+        if self.has_new_mounts { self.store_changes(path) } else { Ok(()) }
     }
 
-    /// The device that the files of a directory were on.
-    pub(crate) fn device(&self, directory: &[u8]) -> Option<u64> {
-        self.devices.get(directory).copied()
+    pub(crate) const fn mounts(&self) -> &BTreeMap<Vec<u8>, Identity> {
+        &self.mounts
     }
 
-    pub(crate) fn set_device(&mut self, directory: &[u8], device: u64) {
-        if self.device(directory) != Some(device) {
-            self.devices.insert(directory.to_vec(), device);
-            self.has_changed = true;
-        }
+    pub(crate) fn set_mounts(&mut self, mounts: BTreeMap<Vec<u8>, Identity>) {
+        self.has_new_mounts |= mounts != self.mounts;
+        self.mounts = mounts;
     }
 
-    /// The digest of an unchanged file.
-    pub(crate) fn digest(&self, path: &[u8], stamp: &Stamp) -> Option<&[u8]> {
-        let known = self.files.get(path)?;
-        (known.stamp == *stamp).then_some(&known.digest[..])
+    pub(crate) fn insert(&mut self, fingerprint: u128) {
+        self.has_new_files |= self.files.insert(fingerprint);
     }
 
-    /// Stores the digest of a file, unless it has changed shortly before `now` (Unix time in
-    /// nanoseconds).
-    pub(crate) fn insert(&mut self, path: &[u8], stamp: Stamp, digest: Vec<u8>, now: i64) {
-        if stamp.changed.max(stamp.modified) < now - TIME_STEP {
-            let path = path.to_vec();
-            self.files.insert(path.clone(), Known { path, stamp, digest });
-            self.has_changed = true;
-        } else {
-            self.has_changed |= self.files.remove(path).is_some();
-        }
+    /// Keeps only the fingerprints that a complete scan has used.
+    pub(crate) fn retain(&mut self, mut used: Vec<u128>) {
+        used.sort_unstable();
+        let before = self.files.len();
+        self.files.retain(|it| used.binary_search(it).is_ok());
+        self.has_new_files |= before != self.files.len();
     }
+}
 
-    /// Removes files that the last scan has not found, and directories that are gone.
-    pub(crate) fn retain(&mut self, exists: impl Fn(&[u8]) -> bool) {
-        let before = (self.files.len(), self.devices.len());
-        self.files.retain(|path, _| exists(path));
-        self.devices.retain(|path, _| as_path(path).is_dir());
-        self.has_changed |= before != (self.files.len(), self.devices.len());
+/// The fingerprint of a file that has the version `entry` with the numbers of `access`.
+pub(crate) fn fingerprint(stat: &Stat, entry: &Entry, access: &Access) -> u128 {
+    let mut digest = Sha256::new();
+    let times = [stat.modified, stat.changed].map(i64::cast_unsigned);
+    let small = [entry.kind.cast_unsigned(), entry.mode, access.uid, access.gid].map(u64::from);
+    for number in [stat.device, stat.inode, stat.size].iter().chain(&times).chain(&small) {
+        digest.update(number.to_le_bytes());
     }
+    digest.update(&entry.content);
+    access.attributes.iter().for_each(|it| digest.update(it.encode_length_delimited_to_vec()));
+    u128::from_be_bytes(digest.finalize().as_chunks().0[0])
 }

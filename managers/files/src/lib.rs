@@ -11,11 +11,15 @@
 //! | [`entry`], [`manifest`] | one version of a file, and of all files of a group |
 //! | [`store`], [`backup`] | installs a version on this host, and keeps what it replaces |
 //! | [`table`], [`agent`] | the replicated state, and the next step of this node |
+//! | `member`, `selection`, `notes` | the steps, the files of a push, and their results |
+//! | `history` | older versions with their authors and contents |
+//! | `place`, `mounts`, `accounts`, `protected` | links, file systems, owners, host files |
 //! | [`hosts`] | copies of files that belong to one host, for its replacement |
 //! | [`transfer`] | lists and contents of files from other nodes |
 //! | [`shell`], [`control`] | the daemon, and its protocol with the command |
 //! | [`commands`], [`csync2`] | the command `cluster-files`, and the import from csync2 |
 
+mod accounts;
 pub mod agent;
 pub mod backup;
 pub mod commands;
@@ -23,12 +27,20 @@ pub mod control;
 pub mod csync2;
 mod disk;
 pub mod entry;
+mod history;
 pub mod hosts;
 pub mod index;
 pub mod manifest;
+mod member;
 mod metadata;
+mod mounts;
+mod notes;
+mod place;
+mod protected;
+mod requests;
 pub mod rules;
 pub mod scan;
+mod selection;
 pub mod shell;
 #[cfg(test)]
 mod simulation;

@@ -3,42 +3,81 @@
 //! All nodes agree on numbered versions. Each stores the manifest of the version that it has
 //! installed, so it can tell its own edits from changes that it has missed.
 
-use std::collections::BTreeMap;
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::sync::{Arc, OnceLock};
 
 use prost::Message;
 use sha2::{Digest, Sha256};
 
-use crate::entry::Entry;
+use crate::entry::{Entry, Kind};
+use crate::place::join;
 
-/// Entries by path. Copies share their memory, because a group can have many files.
+/// A chunk with more entries is split.
+const MAX_CHUNK: usize = 512;
+
+/// Beginning of a digest of the format [`Format::Sum`].
+const SUM: &str = "sum-";
+
+/// How the digest of a version is computed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Format {
+    /// SHA-256 of all entries. Every release supports it.
+    #[default]
+    List,
+    /// The sum of the digests of the entries, since 0.4. A change updates it without the others.
+    Sum,
+}
+
+impl Format {
+    pub(crate) fn of(digest: &str) -> Self {
+        Self::new(digest.starts_with(SUM))
+    }
+
+    pub(crate) const fn new(is_sum: bool) -> Self {
+        if is_sum { Self::Sum } else { Self::List }
+    }
+}
+
+/// Entries by path. Copies share their memory, because a group can have many files, and a change
+/// copies only one chunk.
 #[derive(Clone, Debug, Default)]
 pub struct Manifest {
-    entries: Arc<BTreeMap<Vec<u8>, Arc<Entry>>>,
-    /// The digest, once it was computed.
-    digest: Arc<OnceLock<String>>,
+    /// In the order of the paths. No chunk is empty.
+    chunks: Vec<Arc<Vec<Arc<Entry>>>>,
+    /// First and further name of each hard link.
+    links: Arc<BTreeSet<(Vec<u8>, Vec<u8>)>>,
+    /// The digests, once they were computed.
+    list: Arc<OnceLock<String>>,
+    sum: OnceLock<[u128; 2]>,
 }
 
 impl PartialEq for Manifest {
     fn eq(&self, other: &Self) -> bool {
-        self.entries == other.entries
+        self.entries().eq(other.entries())
     }
 }
 
 impl Eq for Manifest {}
 
 impl Manifest {
+    /// The chunk that a path belongs into, and its position there.
+    fn find(&self, path: &[u8]) -> (usize, Result<usize, usize>) {
+        let chunk = self.chunks.partition_point(|it| &it[0].path[..] <= path).saturating_sub(1);
+        let entries = self.chunks.get(chunk);
+        (chunk, entries.map_or(Err(0), |it| it.binary_search_by(|it| it.path[..].cmp(path))))
+    }
+
     /// The version of a path, unless there is no such file.
     #[must_use]
     pub fn get(&self, path: &[u8]) -> Option<&Entry> {
-        self.entries.get(path).map(|entry| &**entry)
+        self.get_shared(path).map(|entry| &**entry)
     }
 
-    /// The entry itself if this manifest has the same version of the file, which saves memory.
-    pub(crate) fn shared(&self, entry: Entry) -> Arc<Entry> {
-        let known = self.entries.get(&entry.path).filter(|known| known.is_same(&entry));
-        known.map_or_else(|| Arc::new(entry), Arc::clone)
+    pub(crate) fn get_shared(&self, path: &[u8]) -> Option<&Arc<Entry>> {
+        let (chunk, index) = self.find(path);
+        Some(&self.chunks.get(chunk)?[index.ok()?])
     }
 
     /// The version of a path; a missing one if there is no such file.
@@ -47,14 +86,68 @@ impl Manifest {
         self.get(path).cloned().unwrap_or_else(|| Entry::missing(path, 0))
     }
 
+    /// Like [`Manifest::version`], without a copy.
+    pub(crate) fn version_shared(&self, path: &[u8]) -> Arc<Entry> {
+        self.get_shared(path).map_or_else(|| Arc::new(Entry::missing(path, 0)), Arc::clone)
+    }
+
+    /// Like [`Manifest::version_shared`], but describes a hard link as a file with its content.
+    pub(crate) fn inode(&self, path: &[u8]) -> Arc<Entry> {
+        let entry = self.version_shared(path);
+        match self.get(&entry.content) {
+            Some(first) if entry.kind() == Kind::Hardlink => {
+                Arc::new(Entry { path: path.to_vec(), ..first.clone() })
+            }
+            _ => entry,
+        }
+    }
+
+    pub(crate) fn is_directory(&self, path: &[u8]) -> bool {
+        self.get(path).is_some_and(|entry| entry.kind() == Kind::Directory)
+    }
+
     /// Sets the version of a path.
     pub fn set(&mut self, entry: Entry) {
-        self.digest = Arc::default();
-        let entries = Arc::make_mut(&mut self.entries);
-        if entry.is_missing() {
-            entries.remove(&entry.path);
-        } else {
-            entries.insert(entry.path.clone(), Arc::new(entry));
+        self.set_shared(&Arc::new(entry));
+    }
+
+    pub(crate) fn set_shared(&mut self, entry: &Arc<Entry>) {
+        let (chunk, index) = self.find(&entry.path);
+        if index.is_err() && entry.is_missing() {
+            return;
+        }
+        if self.chunks.is_empty() {
+            self.chunks.push(Arc::default());
+        }
+        let entries = Arc::make_mut(&mut self.chunks[chunk]);
+        let old = index.ok().map(|index| entries.remove(index));
+        if !entry.is_missing() {
+            entries.insert(index.unwrap_or_else(|index| index), Arc::clone(entry));
+        }
+        if entries.is_empty() {
+            self.chunks.remove(chunk);
+        } else if entries.len() > MAX_CHUNK {
+            let half = entries.split_off(MAX_CHUNK / 2);
+            entries.shrink_to_fit();
+            self.chunks.insert(chunk + 1, Arc::new(half));
+        }
+        self.list = Arc::default();
+        if let Some(old) = old {
+            self.count(&old, false);
+        }
+        if !entry.is_missing() {
+            self.count(entry, true);
+        }
+    }
+
+    /// Updates the sum and the links for an entry that was added or removed.
+    fn count(&mut self, entry: &Entry, is_added: bool) {
+        if let Some(sum) = self.sum.get_mut() {
+            add(sum, entry, if is_added { u128::wrapping_add } else { u128::wrapping_sub });
+        }
+        if entry.kind() == Kind::Hardlink {
+            let (links, link) = (Arc::make_mut(&mut self.links), link(entry));
+            let _ = if is_added { links.insert(link) } else { links.remove(&link) };
         }
     }
 
@@ -64,34 +157,96 @@ impl Manifest {
         self
     }
 
+    pub(crate) fn with_shared(&self, changes: &[Arc<Entry>]) -> Self {
+        let mut result = self.clone();
+        changes.iter().for_each(|change| result.set_shared(change));
+        result
+    }
+
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
-        self.entries.values().map(|entry| &**entry)
+        self.shared().map(|entry| &**entry)
+    }
+
+    pub(crate) fn shared(&self) -> impl Iterator<Item = &Arc<Entry>> {
+        self.chunks.iter().flat_map(|chunk| chunk.iter())
+    }
+
+    /// The entries whose paths are not less than `path`.
+    fn starting_at(&self, path: &[u8]) -> impl Iterator<Item = &Arc<Entry>> + use<'_> {
+        let (chunk, index) = self.find(path);
+        let entries = self.chunks.iter().skip(chunk).flat_map(|chunk| chunk.iter());
+        entries.skip(index.unwrap_or_else(|index| index))
+    }
+
+    /// The entry of a path, and those below it.
+    pub(crate) fn below(&self, path: &[u8]) -> impl Iterator<Item = &Arc<Entry>> + use<'_> {
+        let start = join(path, b"");
+        let own = self.get_shared(path).filter(|_| start != path);
+        let inner = self.starting_at(&start).take_while(move |it| it.path.starts_with(&start));
+        own.into_iter().chain(inner)
+    }
+
+    /// The prefixes, such as `%home%`, that paths begin with.
+    pub(crate) fn prefixes(&self) -> Vec<&[u8]> {
+        let (mut found, mut next) = (Vec::new(), b"%".to_vec());
+        while let Some(entry) = self.starting_at(&next).next().filter(|it| it.path[0] == b'%') {
+            let name = entry.path.split(|byte| *byte == b'/').next().unwrap_or_default();
+            found.push(name);
+            // The next byte after the slash.
+            next = [name, b"0"].concat();
+        }
+        found
+    }
+
+    /// The further names of a file.
+    pub(crate) fn links_to<'m>(&'m self, first: &'m [u8]) -> impl Iterator<Item = &'m [u8]> {
+        let links = self.links.range((first.to_vec(), Vec::new())..);
+        links.take_while(move |(it, _)| it == first).map(|(_, name)| &name[..])
     }
 
     #[must_use]
     pub fn len(&self) -> usize {
-        self.entries.len()
+        self.chunks.iter().map(|chunk| chunk.len()).sum()
     }
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+        self.chunks.is_empty()
     }
 
     /// Entries of `other` that differ from this manifest, in the order of their paths. Files that
-    /// `other` does not have are [`Kind::Missing`](crate::entry::Kind::Missing).
+    /// `other` does not have are [`Kind::Missing`].
     #[must_use]
     pub fn changes_to(&self, other: &Self) -> Vec<Entry> {
-        let removed = self.entries.keys().filter(|path| !other.entries.contains_key(*path));
-        let removed = removed.map(|path| Entry::missing(path, 0));
-        let is_changed = |entry: &&Arc<Entry>| {
-            let before = self.entries.get(&entry.path);
-            before.is_none_or(|before| !Arc::ptr_eq(before, entry) && !before.is_same(entry))
+        self.differences(other).into_iter().map(Arc::unwrap_or_clone).collect()
+    }
+
+    /// Like [`Manifest::changes_to`], without copies. Skips shared chunks.
+    pub(crate) fn differences(&self, other: &Self) -> Vec<Arc<Entry>> {
+        let unshared = |own: &'_ Self, other: &Self| -> Vec<usize> {
+            let shared: BTreeSet<_> = other.chunks.iter().map(Arc::as_ptr).collect();
+            (0..own.chunks.len())
+                .filter(|it| !shared.contains(&Arc::as_ptr(&own.chunks[*it])))
+                .collect()
         };
-        let changed = other.entries.values().filter(is_changed).map(|entry| Entry::clone(entry));
-        let mut changes: Vec<Entry> = removed.chain(changed).collect();
-        changes.sort_by(|one, other| one.path.cmp(&other.path));
-        changes
+        let mut old = unshared(self, other).into_iter().flat_map(|it| &*self.chunks[it]).peekable();
+        let mut new =
+            unshared(other, self).into_iter().flat_map(|it| &*other.chunks[it]).peekable();
+        let mut changes = Vec::new();
+        loop {
+            let order = match (old.peek(), new.peek()) {
+                (None, None) => return changes,
+                (Some(one), Some(other)) if Arc::ptr_eq(one, other) => Ordering::Equal,
+                (Some(one), Some(other)) => one.path.cmp(&other.path),
+                (Some(_), None) => Ordering::Less,
+                (None, Some(_)) => Ordering::Greater,
+            };
+            match (old.next_if(|_| order.is_le()), new.next_if(|_| order.is_ge())) {
+                (Some(one), Some(other)) if Arc::ptr_eq(one, other) || one.is_same(other) => {}
+                (_, Some(other)) => changes.push(Arc::clone(other)),
+                (one, None) => changes.extend(one.map(|it| Arc::new(Entry::missing(&it.path, 0)))),
+            }
+        }
     }
 
     /// Digest of all entries as hexadecimal digits, without their times.
@@ -102,15 +257,44 @@ impl Manifest {
             self.entries().for_each(|entry| entry.hash(&mut digest));
             hex(&digest.finalize())
         };
-        self.digest.get_or_init(compute).clone()
+        self.list.get_or_init(compute).clone()
+    }
+
+    pub(crate) fn digest_as(&self, format: Format) -> String {
+        if format == Format::List {
+            return self.digest();
+        }
+        let [high, low] = self.sum.get_or_init(|| {
+            let mut sum = [0; 2];
+            self.entries().for_each(|entry| add(&mut sum, entry, u128::wrapping_add));
+            sum
+        });
+        format!("{SUM}{high:032x}{low:032x}")
+    }
+}
+
+fn link(entry: &Entry) -> (Vec<u8>, Vec<u8>) {
+    (entry.content.clone(), entry.path.clone())
+}
+
+fn add(sum: &mut [u128; 2], entry: &Entry, operation: fn(u128, u128) -> u128) {
+    let mut digest = Sha256::new();
+    entry.hash(&mut digest);
+    for (sum, half) in sum.iter_mut().zip(digest.finalize().as_chunks().0) {
+        *sum = operation(*sum, u128::from_be_bytes(*half));
     }
 }
 
 impl FromIterator<Arc<Entry>> for Manifest {
     fn from_iter<T: IntoIterator<Item = Arc<Entry>>>(entries: T) -> Self {
-        let present = entries.into_iter().filter(|entry| !entry.is_missing());
-        let entries = present.map(|entry| (entry.path.clone(), entry)).collect();
-        Self { entries: Arc::new(entries), digest: Arc::default() }
+        let mut entries: Vec<_> = entries.into_iter().filter(|entry| !entry.is_missing()).collect();
+        // The last entry of a path counts.
+        entries.reverse();
+        entries.sort_by(|one, other| one.path.cmp(&other.path));
+        entries.dedup_by(|one, other| one.path == other.path);
+        let links = entries.iter().filter(|it| it.kind() == Kind::Hardlink).map(|it| link(it));
+        let chunks = entries.chunks(MAX_CHUNK / 2).map(|chunk| Arc::new(chunk.to_vec()));
+        Self { chunks: chunks.collect(), links: Arc::new(links.collect()), ..Self::default() }
     }
 }
 
@@ -183,7 +367,6 @@ impl Base {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entry::Kind;
 
     fn file(path: &str, content: &str) -> Entry {
         let (path, content) = (path.as_bytes().to_vec(), content.as_bytes().to_vec());
@@ -200,6 +383,37 @@ mod tests {
         assert_eq!(changes, [file("/b", "2"), Entry::missing(b"/c", 0), file("/d", "1")]);
         assert_eq!(one.clone().with(&changes), other);
         assert_ne!(one.digest(), other.digest());
+    }
+
+    #[test]
+    fn a_manifest_behaves_like_a_sorted_map() {
+        let mut random = fastrand::Rng::with_seed(1);
+        let (mut manifest, mut model) = (Manifest::default(), BTreeMap::new());
+        for _ in 0..10 {
+            let before = manifest.clone();
+            for _ in 0..random.usize(1..2000) {
+                let path = format!(
+                    "/{}{}{}",
+                    random.u8(..9),
+                    ["/", "-"][random.usize(..2)],
+                    random.u8(..)
+                );
+                if random.u8(..3) == 0 {
+                    manifest.set(Entry::missing(path.as_bytes(), 0));
+                    model.remove(&path);
+                } else {
+                    let entry = file(&path, &random.u8(..).to_string());
+                    manifest.set(entry.clone());
+                    model.insert(path, entry);
+                }
+            }
+            let fresh: Manifest = model.values().cloned().collect();
+            assert!(manifest.entries().eq(model.values()));
+            assert_eq!(manifest.digest_as(Format::Sum), fresh.digest_as(Format::Sum));
+            assert_eq!(before.clone().with(&before.changes_to(&manifest)), fresh);
+            let below = model.keys().filter(|path| path.starts_with("/3/"));
+            assert_eq!(manifest.below(b"/3").count(), below.count());
+        }
     }
 
     #[test]

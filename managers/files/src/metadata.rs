@@ -1,125 +1,218 @@
-//! Owner, permissions, extended attributes and times of a file: read into an [`Entry`], and
+//! Content, owner, permissions, extended attributes and time of a file: read into an [`Entry`], and
 //! restored from it.
 
-use std::collections::BTreeMap;
-use std::fs::Metadata;
-use std::io;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::path::Path;
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt;
 
-use nix::unistd::{Gid, Group, Uid, User};
 use rustix::fs::{
-    AtFlags, CWD, Timespec, Timestamps, XattrFlags, chownat, lgetxattr, llistxattr, lremovexattr,
-    lsetxattr, utimensat,
+    AtFlags, FileType, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags, chownat, fchmod, fchown,
+    fgetxattr, flistxattr, fremovexattr, fsetxattr, futimens, readlinkat, symlinkat, utimensat,
 };
 use rustix::io::Errno;
+use sha2::{Digest, Sha256};
 
+use crate::accounts::{ACL_NAMES, ACLS, Access};
+use crate::disk;
 use crate::entry::{Attribute, Entry, Kind};
+use crate::place::{NANOSECONDS, Place, Stat};
 
-/// Maximum size of the list of extended attributes, and of each value, in Linux.
-const MAX_ATTRIBUTE: usize = 64 << 10;
+/// Size of a read request in bytes.
+pub(crate) const BUFFER: usize = 64 << 10;
 
-/// Extended attributes of these names are preserved, and those that begin with `user.`. Labels of
-/// SELinux belong to the policy of each host.
-const ATTRIBUTES: [&[u8]; 3] =
-    [b"security.capability", b"system.posix_acl_access", b"system.posix_acl_default"];
+/// Attempts to read a file that is being written.
+const MAX_ATTEMPTS: u32 = 3;
 
-const NANOSECONDS: i64 = 1_000_000_000;
+const CAPABILITIES: &[u8] = b"security.capability";
 
-/// Names of users and groups, and a buffer. Each name is looked up once.
-#[derive(Debug)]
-pub(crate) struct Owners {
-    users: BTreeMap<u32, String>,
-    groups: BTreeMap<u32, String>,
-    buffer: Vec<u8>,
-}
+/// Labels belong to the policy of each host. They are not distributed.
+const LABELS: [&str; 2] = ["security.selinux", "security.SMACK64"];
 
-impl Default for Owners {
-    fn default() -> Self {
-        Self { users: BTreeMap::new(), groups: BTreeMap::new(), buffer: vec![0; MAX_ATTRIBUTE] }
+/// Reads a consistent version of a file, without its path and the names of its owners. Returns
+/// `None` for sockets, pipes and devices, which belong to the host.
+pub(crate) fn read(place: &Place, mut stat: Stat) -> io::Result<Option<(Entry, Stat)>> {
+    if stat.kind == FileType::Symlink {
+        let content = readlinkat(&place.directory, &place.name[..], Vec::new())?;
+        let content = content.as_bytes().to_vec();
+        return Ok(Some((Entry { content, ..describe(Kind::Symlink, &stat) }, stat)));
+    } else if !stat.is_file() && !stat.is_directory() {
+        return Ok(None);
     }
-}
-
-impl Owners {
-    /// Reads everything except the type and the content.
-    pub(crate) fn read(&mut self, path: &Path, metadata: &Metadata) -> io::Result<Entry> {
-        let (uid, gid) = (metadata.uid(), metadata.gid());
-        let user = self.users.entry(uid).or_insert_with(|| {
-            let user = User::from_uid(Uid::from_raw(uid)).ok().flatten();
-            user.map(|user| user.name).unwrap_or_default()
-        });
-        let group = self.groups.entry(gid).or_insert_with(|| {
-            let group = Group::from_gid(Gid::from_raw(gid)).ok().flatten();
-            group.map(|group| group.name).unwrap_or_default()
-        });
-        Ok(Entry {
-            mode: metadata.mode() & 0o7777,
-            uid,
-            gid,
-            user: user.clone(),
-            group: group.clone(),
-            modified: metadata.mtime().saturating_mul(NANOSECONDS) + metadata.mtime_nsec(),
-            since: metadata.ctime(),
-            attributes: attributes(path, &mut self.buffer)?,
-            ..Entry::default()
-        })
-    }
-}
-
-fn attributes(path: &Path, buffer: &mut [u8]) -> io::Result<Vec<Attribute>> {
-    let names = match llistxattr(path, &mut *buffer) {
-        Ok(len) => buffer.get(..len).unwrap_or_default().to_vec(),
-        Err(Errno::NOTSUP) => return Ok(Vec::new()),
-        Err(why) => return Err(why.into()),
-    };
-    let names = names.split(|byte| *byte == 0);
-    let mut attributes = Vec::new();
-    for name in names.filter(|name| name.starts_with(b"user.") || ATTRIBUTES.contains(name)) {
-        match lgetxattr(path, name, &mut *buffer) {
-            Ok(len) => {
-                let value = buffer.get(..len).unwrap_or_default().to_vec();
-                attributes.push(Attribute { name: name.to_vec(), value });
-            }
-            // The attribute was removed in the meantime.
-            Err(Errno::NODATA) => {}
-            Err(why) => return Err(why.into()),
+    for _ in 0..MAX_ATTEMPTS {
+        let file = place.open()?;
+        let attributes = attributes(&file)?;
+        let content = if stat.is_file() { digest(&file, stat.size)? } else { Vec::new() };
+        let after = Stat::of(&file)?;
+        if stat.is_directory() && after.is_directory() {
+            return Ok(Some((Entry { attributes, ..describe(Kind::Directory, &stat) }, stat)));
+        } else if after == stat {
+            let entry = describe(Kind::File, &stat);
+            return Ok(Some((Entry { attributes, content, size: stat.size, ..entry }, stat)));
+        } else if after.kind != stat.kind {
+            break;
         }
+        stat = after;
+    }
+    Err(io::Error::other("it changes while it is being read"))
+}
+
+fn describe(kind: Kind, stat: &Stat) -> Entry {
+    let Stat { mode, uid, gid, modified, .. } = *stat;
+    let since = stat.changed.div_euclid(NANOSECONDS);
+    Entry { kind: kind.into(), mode, uid, gid, modified, since, ..Entry::default() }
+}
+
+/// Passes the content of a file to `take` in parts. `size` is the expected size: at most one part
+/// more is read.
+pub(crate) fn read_parts(
+    file: &File,
+    size: u64,
+    mut take: impl FnMut(&[u8]) -> io::Result<()>,
+) -> io::Result<()> {
+    let capacity = usize::try_from(size).map_or(BUFFER, |size| size.saturating_add(1).min(BUFFER));
+    let (mut buffer, mut offset) = (vec![0; capacity], 0);
+    while offset <= size {
+        let len = match file.read_at(&mut buffer, offset) {
+            Err(why) if why.kind() == ErrorKind::Interrupted => continue,
+            read => read?,
+        };
+        if len > 0 {
+            take(&buffer[..len])?;
+        }
+        offset += u64::try_from(len).map_err(io::Error::other)?;
+        if len == 0 || (offset == size && len < capacity) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// SHA-256 of a file with this size.
+pub(crate) fn digest(file: &File, size: u64) -> io::Result<Vec<u8>> {
+    let mut digest = Sha256::new();
+    read_parts(file, size, |part| {
+        digest.update(part);
+        Ok(())
+    })?;
+    Ok(digest.finalize().to_vec())
+}
+
+/// Calls a function of xattr(7), and again if its result needs the largest size of Linux.
+fn sized(call: impl Fn(&mut [u8]) -> Result<usize, Errno>) -> io::Result<Option<Vec<u8>>> {
+    let with = |buffer: &mut [u8]| call(buffer).map(|len| buffer[..len].to_vec());
+    let read = match with(&mut [0; 256]) {
+        Err(Errno::RANGE) => with(&mut vec![0; 64 << 10]),
+        read => read,
+    };
+    match read {
+        Err(Errno::NOTSUP | Errno::NODATA) => Ok(None),
+        read => Ok(Some(read?)),
+    }
+}
+
+/// The attributes that are distributed, sorted by name.
+fn attributes(file: &File) -> io::Result<Vec<Attribute>> {
+    let names = sized(|buffer| flistxattr(file, buffer))?.unwrap_or_default();
+    let is_kept = |name: &&[u8]| {
+        (name.starts_with(b"user.") && *name != ACL_NAMES)
+            || ACLS.contains(name)
+            || *name == CAPABILITIES
+    };
+    let mut attributes = Vec::new();
+    for name in names.split(|byte| *byte == 0).filter(is_kept) {
+        let value = sized(|buffer| fgetxattr(file, name, buffer))?;
+        attributes.extend(value.map(|value| Attribute { name: name.to_vec(), value }));
     }
     attributes.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(attributes)
 }
 
-/// Sets owner, permissions, extended attributes and time of `path`, which has the type of `entry`.
-///
-/// The owner is found by name. If this host has no such name, the number of the other host counts.
-pub(crate) fn restore(path: &Path, entry: &Entry) -> io::Result<()> {
-    let user = User::from_name(&entry.user).ok().flatten().map_or(entry.uid, |it| it.uid.as_raw());
-    let group =
-        Group::from_name(&entry.group).ok().flatten().map_or(entry.gid, |it| it.gid.as_raw());
-    let (user, group) = (rustix::fs::Uid::from_raw(user), rustix::fs::Gid::from_raw(group));
-    // Before the permissions: a change of the owner clears the set-user-id bit.
-    chownat(CWD, path, Some(user), Some(group), AtFlags::SYMLINK_NOFOLLOW)?;
-    if entry.kind() != Kind::Symlink {
-        std::fs::set_permissions(path, PermissionsExt::from_mode(entry.mode))?;
-    }
-    let present = attributes(path, &mut vec![0; MAX_ATTRIBUTE])?;
+/// Sets owner, extended attributes, permissions and time of a file or a directory.
+pub(crate) fn restore(file: &File, entry: &Entry, access: &Access) -> io::Result<()> {
+    // First, because a change of the owner clears capabilities and the set-user-id bit.
+    fchown(file, Some(Uid::from_raw(access.uid)), Some(Gid::from_raw(access.gid)))?;
+    // Before the permissions, which would activate an inherited ACL.
+    let present = attributes(file)?;
     for Attribute { name, .. } in &present {
-        if entry.attributes.iter().all(|it| it.name != *name) {
-            lremovexattr(path, &name[..])?;
+        if access.attributes.iter().all(|it| it.name != *name) {
+            fremovexattr(file, &name[..])?;
         }
     }
-    for attribute in entry.attributes.iter().filter(|it| !present.contains(it)) {
-        lsetxattr(path, &attribute.name[..], &attribute.value, XattrFlags::empty())?;
+    for attribute in access.attributes.iter().filter(|it| !present.contains(it)) {
+        fsetxattr(file, &attribute.name[..], &attribute.value, XattrFlags::empty())?;
     }
+    fchmod(file, Mode::from_raw_mode(entry.mode))?;
+    restore_time(file, entry)
+}
+
+pub(crate) fn restore_time(file: &File, entry: &Entry) -> io::Result<()> {
+    Ok(futimens(file, &times(entry))?)
+}
+
+/// Creates a symbolic link with its owner and time.
+pub(crate) fn create_link(place: &Place, entry: &Entry, access: &Access) -> io::Result<()> {
+    disk::step()?;
+    let (directory, name, flags) = (&place.directory, &place.name[..], AtFlags::SYMLINK_NOFOLLOW);
+    symlinkat(&entry.content[..], directory, name)?;
+    let (user, group) = (Uid::from_raw(access.uid), Gid::from_raw(access.gid));
+    chownat(directory, name, Some(user), Some(group), flags)?;
+    Ok(utimensat(directory, name, &times(entry), flags)?)
+}
+
+/// Gives a new file the security labels of the file that it replaces.
+pub(crate) fn copy_labels(from: &File, to: &File) -> io::Result<()> {
+    for name in LABELS {
+        let label = sized(|buffer| fgetxattr(from, name, buffer))?;
+        if label != sized(|buffer| fgetxattr(to, name, buffer))?
+            && let Some(label) = label
+        {
+            fsetxattr(to, name, &label, XattrFlags::empty())?;
+        }
+    }
+    Ok(())
+}
+
+fn times(entry: &Entry) -> Timestamps {
     let modified = Timespec {
         tv_sec: entry.modified.div_euclid(NANOSECONDS),
         tv_nsec: entry.modified.rem_euclid(NANOSECONDS),
     };
-    let times = Timestamps { last_access: modified, last_modification: modified };
-    Ok(utimensat(CWD, path, &times, AtFlags::SYMLINK_NOFOLLOW)?)
+    Timestamps { last_access: modified, last_modification: modified }
 }
 
-/// Makes a new file readable only by its owner, until it has its permissions.
-pub(crate) fn hide(file: &std::fs::File) -> io::Result<()> {
-    file.set_permissions(PermissionsExt::from_mode(0o600))
+/// Copies the content of a file with this size, and leaves holes where it is empty.
+pub(crate) fn copy_content(from: &File, size: u64, to: &mut File) -> io::Result<()> {
+    let mut target = disk::Sparse::new(to);
+    read_parts(from, size, |part| target.write_all(part))?;
+    target.finish()
+}
+
+/// Copies a file, a symbolic link or a directory without its files, with all metadata.
+pub(crate) fn copy(from: &Place, to: &Place) -> io::Result<()> {
+    let stat = from.stat()?.ok_or(ErrorKind::NotFound)?;
+    if stat.kind == FileType::Symlink {
+        let (entry, _) = read(from, stat)?.ok_or(ErrorKind::NotFound)?;
+        return create_link(to, &entry, &Access::numeric(&entry));
+    }
+    let source = from.open()?;
+    let stat = Stat::of(&source)?;
+    let mut target = if stat.is_directory() { to.create_directory()? } else { to.create()? };
+    if !stat.is_directory() {
+        copy_content(&source, stat.size, &mut target)?;
+    }
+    let entry = Entry { attributes: attributes(&source)?, ..describe(Kind::File, &stat) };
+    restore(&target, &entry, &Access::numeric(&entry))
+}
+
+/// Changes the owner of a file, and preserves everything that the kernel resets with it.
+pub(crate) fn change_owner(place: &Place, uid: u32, gid: u32) -> io::Result<()> {
+    let stat = place.stat()?.ok_or(ErrorKind::NotFound)?;
+    if !stat.is_file() && !stat.is_directory() {
+        let (user, group) = (Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)));
+        let flags = AtFlags::SYMLINK_NOFOLLOW;
+        return Ok(chownat(&place.directory, &place.name[..], user, group, flags)?);
+    }
+    let file = place.open()?;
+    let access = Access { uid, gid, attributes: attributes(&file)? };
+    restore(&file, &describe(Kind::File, &Stat::of(&file)?), &access)
 }

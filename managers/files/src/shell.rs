@@ -2,12 +2,14 @@
 //! commands of users.
 
 mod actions;
+mod automatic;
 mod config;
+mod context;
+mod history;
 mod inventory;
 mod push;
 mod save;
 mod status;
-mod steps;
 mod watch;
 mod worker;
 
@@ -23,22 +25,24 @@ use common::host_paths::HostPaths;
 use common::log::{self, LogFile};
 use common::outbox::Outbox;
 use common::replica::{ReplicaHandle, Standing, State};
-use confdb::cluster::files::{self, Files};
+use confdb::cluster::files::{Files, Policies};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Mutex, mpsc, watch as channel};
 use tracing::{info, warn};
 
-use self::actions::Acted;
+use self::automatic::Automatic;
 use self::config::Server;
-use self::push::{Context, ProposalUpdate};
+use self::context::{Context, ProposalUpdate};
 use self::save::Save;
 use self::watch::Watch;
-use self::worker::{Done, Job, Worker};
+use self::worker::{Done, Finished, Handle, Job, Published};
 use crate::agent::{Local, Next, next};
-use crate::control::{Answer, Ask, GroupSummary, Summary};
-use crate::entry;
+use crate::entry::{display, parse};
 use crate::hosts;
+use crate::notes::{Message, Note, Notes, Replicated};
+use crate::requests::{GroupSummary, Push, Reply, Request};
 use crate::table::{Command, Refusal, Report, Table};
+use crate::transfer::export::Provider;
 
 /// Name of the process group.
 const GROUP: &[u8] = b"cluster-files\0";
@@ -48,6 +52,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Interval for scans, which find changes that no notification has reported.
 const SCAN_INTERVAL: Duration = Duration::from_secs(600);
+
+/// Interval of the messages that show a client that its push is running.
+const HEARTBEAT: Duration = Duration::from_secs(1);
 
 /// Directory in `/var/lib/cluster`.
 pub(crate) const DIRECTORY: &str = "files";
@@ -68,27 +75,31 @@ struct Manager {
     /// Names of the configured nodes.
     names: Arc<BTreeMap<u32, String>>,
     settings: Option<Files>,
+    policies: Policies,
     server: Server,
     /// State of this node, for the others.
     report: Report,
-    replica: ReplicaHandle<Table>,
+    replica: ReplicaHandle<Replicated>,
     /// The newest state, for the tasks that serve users.
-    states: channel::Sender<State<Table>>,
+    states: channel::Sender<State<Replicated>>,
     /// The groups of this node, for other programs.
-    summaries: channel::Sender<Summary>,
-    outbox: Outbox<Command>,
-    worker: Worker,
+    summaries: channel::Sender<Reply>,
+    outbox: Outbox<Message>,
+    worker: Handle,
+    done: mpsc::UnboundedReceiver<Done>,
     groups: BTreeMap<String, Group>,
+    /// Groups whose state cannot be read, with the reason.
+    damaged: BTreeMap<String, String>,
+    /// Why the agreed versions cannot be stored.
+    record_failure: Option<String>,
     watch: Watch,
     /// Proposed changes by group, until they have begun.
     proposed: BTreeMap<String, Command>,
     proposals: Queue<ProposalUpdate>,
-    /// Groups whose actions have ended, with their files.
-    acted: Queue<Acted>,
     /// Locked while a command of a user distributes files.
     push_lock: Arc<Mutex<()>>,
-    /// Results of [`Manager::save`].
-    saved: Queue<Result<(), String>>,
+    /// Results of tasks.
+    events: Queue<Event>,
     save: Save,
     scan_at: Duration,
     began: Instant,
@@ -98,26 +109,29 @@ struct Manager {
 #[derive(Clone, Debug, Default)]
 struct Group {
     local: Local,
-    /// Number of files that were edited here.
-    edits: usize,
+    /// `None` before the first scan.
+    note: Option<Note>,
     /// The thread works on a step.
     is_busy: bool,
-    /// Actions are running.
-    is_acting: bool,
     /// The change that this node has refused.
     refused: Option<(String, Refusal)>,
-    /// The last failure, and the time of the next attempt.
-    failure: Option<(String, Duration)>,
+    /// The next attempt after a failure, and the next one to install pending files.
+    retry_at: Duration,
+    repair_at: Duration,
+    automatic: Automatic,
 }
 
 enum Event {
     Changed(Result<Change, Error>),
-    State(Option<State<Table>>),
+    State(Option<State<Replicated>>),
     Done(Done),
-    Acted(Acted),
     Proposal(ProposalUpdate),
     Saved(Result<(), String>),
-    Request(PendingRequest<Ask>),
+    /// An automatic push of a group has ended, with the number of its files.
+    Pushed(String, Result<usize, String>),
+    /// The files of a group have to be scanned.
+    Scan(String),
+    Request(PendingRequest<Request>),
     Time,
     Stop,
 }
@@ -130,7 +144,7 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
     let paths = HostPaths::of_process();
     let path = paths.log_dir.join("cluster-files.log");
     log::start("files", Some(LogFile { path, daemon: "cluster-files" }))?;
-    let mut requests = listen(paths.run_dir.join(Ask::SOCKET)).await?;
+    let mut requests = listen(paths.run_dir.join(Request::SOCKET)).await?;
     let mut manager = Manager::start(paths).await?;
     // Fails without a service manager, which is harmless.
     let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
@@ -140,10 +154,9 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
         let event = tokio::select! {
             change = manager.daemon.change() => Event::Changed(change),
             state = manager.replica.next() => Event::State(state),
-            Some(done) = manager.worker.done.recv() => Event::Done(done),
-            Some(group) = manager.acted.1.recv() => Event::Acted(group),
+            Some(done) = manager.done.recv() => Event::Done(done),
             Some(proposal) = manager.proposals.1.recv() => Event::Proposal(proposal),
-            Some(saved) = manager.saved.1.recv() => Event::Saved(saved),
+            Some(event) = manager.events.1.recv() => event,
             Some(request) = requests.recv() => Event::Request(request),
             () = manager.watch.changed() => Event::Time,
             () = tokio::time::sleep(wait) => Event::Time,
@@ -156,8 +169,9 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
             Event::State(Some(state)) => manager.on_state(state).await?,
             Event::State(None) => return Err("the cluster daemon has ended".into()),
             Event::Done(done) => manager.on_done(done),
-            Event::Acted(acted) => manager.on_acted(acted),
-            Event::Proposal(ProposalUpdate { group, command }) => {
+            Event::Pushed(group, result) => manager.on_pushed(&group, result),
+            Event::Scan(group) => manager.watch.request(&group),
+            Event::Proposal((group, command)) => {
                 manager.proposed.remove(&group);
                 manager.proposed.extend(command.map(|command| (group, command)));
             }
@@ -171,92 +185,113 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
 }
 
 impl Manager {
-    async fn on_state(&mut self, state: State<Table>) -> Result<(), Error> {
-        let has_changed = self.outbox.on_view(state.shared.present());
+    async fn on_state(&mut self, state: State<Replicated>) -> Result<(), Error> {
+        let has_changed = self.outbox.on_view(state.shared.0.present());
         self.states.send_replace(state);
         if has_changed { self.look().await } else { Ok(()) }
     }
 
-    fn on_request(&self, request: PendingRequest<Ask>) {
+    /// Replies are dropped if the user has given up.
+    fn on_request(&self, request: PendingRequest<Request>) {
         let PendingRequest { ask, trusted, answer } = request;
         let (mut context, summaries) = (self.context(), self.summaries.subscribe());
         tokio::spawn(async move {
             let reply = match ask {
-                Ask::Follow => Answer::Follow(summaries),
-                _ if !trusted => Answer::Refused("only root may do this".to_owned()),
-                Ask::Status => status::compare(&context).await,
-                Ask::Inventory => save::inventory(&mut context).await,
-                Ask::Adopt { keep, files } => save::adopt(&mut context, keep, &files).await,
-                Ask::Show { file, node } => status::show(&context, &file, node.as_deref()).await,
-                Ask::Push(push) => {
-                    push::push(&mut context, push).await.unwrap_or_else(|answer| answer)
+                Request::Follow => Ok(Reply::Follow(summaries)),
+                _ if !trusted => Err("only root may do this".to_owned()),
+                Request::Status => Ok(status::compare(&context).await),
+                Request::Inventory => Ok(save::inventory(&mut context).await),
+                Request::Adopt { keep, files } => save::adopt(&mut context, keep, &files).await,
+                Request::Show { file, node } => {
+                    Ok(status::show(&context, &file, node.as_deref()).await)
                 }
+                Request::Log { scope, count } => history::log(&context, &scope, count).await,
+                Request::Compare { scope, from, to } => {
+                    history::compare(&context, &scope, from, to).await
+                }
+                Request::Content { group, file } => history::stored(&context, group, &file).await,
+                Request::Refill { file } => context
+                    .worker
+                    .ask(|to| Job::Refill(parse(&file), to))
+                    .await
+                    .map(|()| Reply::Done),
+                Request::Push(push) if push.follow => {
+                    let (progress, replies) = channel::channel(Reply::Waiting(String::new()));
+                    drop(answer.send(Reply::Follow(replies)));
+                    return follow(context, &push, &progress).await;
+                }
+                Request::Push(push) => Ok(push::push(&mut context, &push)
+                    .await
+                    .map_or_else(|it| it, |it| it.into_plain())),
             };
-            // The user may have given up.
-            let _ = answer.send(reply);
+            drop(answer.send(reply.unwrap_or_else(Reply::Refused)));
         });
-    }
-
-    /// Settings of the groups that this node belongs to.
-    fn own_groups(&self) -> impl Iterator<Item = &files::Group> {
-        let groups = self.settings.iter().flat_map(|files| &files.groups);
-        groups.filter(|group| self.groups.contains_key(&group.name))
     }
 
     fn context(&self) -> Context {
         let groups = self.settings.iter().flat_map(|files| &files.groups);
-        let groups = groups.filter(|group| group.has_node(&self.name)).map(|it| it.name.clone());
+        let groups: Vec<_> = groups.filter(|group| group.has_node(&self.name)).cloned().collect();
         let has_host = self.settings.as_ref().is_some_and(|files| files.host.is_some());
+        let names = groups.iter().map(|group| group.name.clone());
         Context {
-            configured: groups.chain(has_host.then(|| hosts::group_of(&self.name))).collect(),
+            configured: names.chain(has_host.then(|| hosts::group_of(&self.name))).collect(),
             me: self.me,
             names: Arc::clone(&self.names),
-            groups: self.own_groups().cloned().collect(),
-            offers: Arc::clone(&self.server.offers),
-            jobs: self.worker.jobs(),
+            groups,
+            worker: self.worker.clone(),
             states: self.states.subscribe(),
             proposals: self.proposals.0.clone(),
             push_lock: Arc::clone(&self.push_lock),
+            progress: None,
         }
     }
 
     fn on_done(&mut self, done: Done) {
         match done {
-            Done::Groups(names) => {
+            Done::Groups(names, damaged) => {
                 self.groups.retain(|name, _| names.contains(name));
+                self.watch.set_groups(&names);
                 for name in names {
                     self.groups.entry(name).or_default();
                 }
                 self.report.installed.retain(|name, _| self.groups.contains_key(name));
-            }
-            Done::State { group: name, local, edits, scanned } => {
-                let Some(group) = self.groups.get_mut(&name) else { return };
-                if edits.len() != group.edits {
-                    log_edits(&name, &edits);
+                for (name, why) in &damaged {
+                    warn!(group = name, error = why, "group {name}: {why}");
                 }
-                self.report.installed.insert(name.clone(), local.installed.clone());
-                (group.local, group.edits, group.is_busy) = (local, edits.len(), false);
-                self.watch.set_directories(name, &scanned);
+                self.damaged = damaged;
             }
-            Done::Refused { group, id, refusal } => {
-                if let Some(group) = self.groups.get_mut(&group) {
-                    group.refused = Some((id, refusal));
-                }
+            Done::State(published) => self.on_published(*published),
+        }
+    }
+
+    fn on_published(&mut self, published: Published) {
+        let Published { group: name, finished, local, note, visited, changed } = published;
+        let Some(group) = self.groups.get_mut(&name) else { return };
+        let (now, before) = (self.began.elapsed(), group.note.take().unwrap_or_default());
+        match finished {
+            Finished::Other => {}
+            Finished::Scan(took) => self.watch.scanned(&name, took),
+            Finished::Step(refused) => {
+                (group.is_busy, group.refused) = (false, refused);
+                group.retry_at = if note.failure.is_some() { now + RETRY_DELAY } else { now };
             }
-            Done::Failed { group: name, why } => {
-                let Some(group) = self.groups.get_mut(&name) else {
-                    return warn!(group = name, error = why, "group {name}: {why}");
-                };
-                if group.failure.as_ref().is_none_or(|(before, _)| *before != why) {
-                    warn!(
-                        group = name,
-                        error = why,
-                        "group {name}: {why}; trying again every {RETRY_DELAY:?}"
-                    );
-                }
-                group.failure = Some((why, self.began.elapsed() + RETRY_DELAY));
-            }
-            Done::Changed { group, changed } => self.act(group, changed),
+        }
+        if note.edited != before.edited {
+            let export = self.worker.export(&name).unwrap_or_default();
+            log_edits(
+                &name,
+                export.edits.first().map(|it| display(&export.scope.local(&it.path))),
+                note.edited,
+            );
+        }
+        for why in note.problems().into_iter().filter(|it| !before.problems().contains(it)) {
+            warn!(group = name, error = why, "group {name}: this node {why}");
+        }
+        self.report.installed.insert(name.clone(), local.installed.clone());
+        (group.local, group.note) = (local, Some(note));
+        self.watch.add_directories(&name, visited);
+        if let Some(changed) = changed {
+            self.act(name, &changed);
         }
     }
 
@@ -271,104 +306,180 @@ impl Manager {
         if agreed != self.report.agreed {
             let path = self.paths.lib_dir.join(DIRECTORY).join(AGREED);
             let text = serde_json::to_vec(&agreed).expect("names and numbers can be serialised");
-            match crate::disk::replace(&path, &text) {
-                Ok(()) => self.report.agreed = agreed,
-                Err(why) => {
-                    let file = path.display();
-                    warn!(%file, error = %why, "{file}: {why}");
+            let failure = crate::disk::replace(&path, &text).err();
+            let failure = failure.map(|why| {
+                format!("cannot store the agreed versions, so no node installs them: {why}")
+            });
+            match &failure {
+                None => self.report.agreed = agreed,
+                Some(why) if failure != self.record_failure => {
+                    warn!(error = why, "this node {why}");
                 }
+                Some(_) => {}
             }
+            self.record_failure = failure;
         }
     }
 
-    fn summarize(&self, table: &Table) {
-        let groups = self.groups.iter().filter(|(name, _)| hosts::host_of(name).is_none());
-        let summary: Summary = groups
-            .map(|(name, group)| {
-                let agreed = table.group(name).map(|it| &it.agreed);
-                let is_current = agreed.is_none_or(|it| it.has_same_files(&group.local.installed));
-                (name.clone(), GroupSummary { edited: group.edits, is_current })
-            })
-            .collect();
-        self.summaries.send_if_modified(|known| {
-            let has_changed = *known != summary;
-            *known = summary;
-            has_changed
+    fn notes(&self) -> Notes {
+        let failed = |why: &String| Note {
+            failure: Some(format!("cannot read its state: {why}")),
+            ..Note::default()
+        };
+        let damaged = self.damaged.iter().map(|(name, why)| (name.clone(), failed(why)));
+        let notes = self.groups.iter().filter_map(|(name, group)| {
+            let mut note = group.note.clone()?;
+            note.failure = note.failure.or_else(|| self.record_failure.clone());
+            let stopped = group.automatic.failure.as_ref();
+            note.unmounted = note
+                .unmounted
+                .or_else(|| stopped.map(|why| format!("cannot push automatically: {why}")));
+            Some((name.clone(), note))
         });
+        notes.chain(damaged).collect()
+    }
+
+    fn summarize(&self, table: &Table) {
+        let names = self.groups.keys().chain(self.damaged.keys());
+        let summary = names.filter(|name| hosts::host_of(name).is_none()).map(|name| {
+            let (agreed, group) = (table.group(name).map(|it| &it.agreed), self.groups.get(name));
+            let is_current = group
+                .is_some_and(|own| agreed.is_none_or(|it| it.has_same_files(&own.local.installed)));
+            let edited = group.and_then(|it| it.note.as_ref()).map_or(0, |it| it.edited);
+            let mut summary = GroupSummary { edited, is_current, ..GroupSummary::default() };
+            for (node, note) in
+                self.names.iter().filter_map(|(id, node)| Some((node, table.note(*id, name)?)))
+            {
+                summary.problems.extend(note.problems().into_iter().map(|why| (node.clone(), why)));
+                summary.edits.extend((note.edited > 0).then(|| (node.clone(), note.edited)));
+            }
+            (name.clone(), summary)
+        });
+        let summary: BTreeMap<String, GroupSummary> = summary.collect();
+        if !matches!(&*self.summaries.borrow(), Reply::Summary(known) if *known == summary) {
+            self.summaries.send_replace(Reply::Summary(summary));
+        }
     }
 
     /// Performs all steps that are due.
     fn step(&mut self) {
         let now = self.began.elapsed();
-        if now >= self.scan_at || self.watch.take_changed() {
+        if now >= self.scan_at {
             self.scan_at = now + SCAN_INTERVAL;
-            self.groups.keys().for_each(|group| self.worker.give(Job::Scan(group.clone())));
+            self.groups.keys().for_each(|group| self.watch.request(group));
+        }
+        for (group, paths) in self.watch.take_due() {
+            self.worker.give(Job::Scan(group, paths));
         }
         let state = self.states.borrow().clone();
         if state.standing != Standing::Acting {
             return;
         }
-        let table = state.shared;
-        self.summarize(&table);
-        self.record(&table);
-        let mut needed: Vec<Command> = self.proposed.values().cloned().collect();
+        let table = &state.shared.0;
+        self.summarize(table);
+        self.record(table);
+        let mut commands: Vec<Command> = self.proposed.values().cloned().collect();
         if table.report(self.me) != Some(&self.report) {
-            needed.push(Command::Report(self.report.clone()));
+            commands.push(Command::Report(self.report.clone()));
         }
-        let (own, has_inventory) = (hosts::group_of(&self.name), self.save.has_inventory());
-        for (name, group) in &mut self.groups {
-            let change = table.group(name).and_then(|group| group.change.as_ref());
-            let change = change.map(|change| &change.id);
-            group.refused.take_if(|(id, _)| change != Some(id));
-            if let Some((id, refusal)) = &group.refused {
-                let (group, id, refusal) = (name.clone(), id.clone(), refusal.clone());
-                needed.push(Command::Refuse { group, id, refusal });
-                continue;
-            }
-            let is_waiting = group.failure.as_ref().is_some_and(|(_, at)| now < *at);
-            if group.is_busy || is_waiting || (*name == own && !has_inventory) {
-                continue;
-            }
-            match next(&table, name, self.me, &group.local) {
-                Next::Nothing | Next::WaitFor(_) => {}
-                Next::Confirm(id) => needed.push(Command::Prepared { group: name.clone(), id }),
-                next @ (Next::Prepare { .. }
-                | Next::Commit
-                | Next::Discard
-                | Next::Update { .. }) => {
-                    group.is_busy = true;
-                    let (group, table) = (name.clone(), Arc::clone(&table));
-                    self.worker.give(Job::Step { group, next, table });
-                }
-            }
+        for name in self.groups.keys().cloned().collect::<Vec<_>>() {
+            commands.extend(self.step_group(name, table, now));
         }
+        let mut needed: Vec<Message> = commands.into_iter().map(Message::Command).collect();
+        needed.extend(
+            Some(self.notes())
+                .filter(|it| table.notes.get(&self.me) != Some(it))
+                .map(Message::Notes),
+        );
         self.save(now);
+        self.push_automatically(now);
         let due = self.outbox.due(now, needed, |one, other| one == other);
         due.into_iter().for_each(|command| self.replica.send(command));
     }
 
+    /// Begins the next step of a group, or returns its command.
+    fn step_group(&mut self, name: String, table: &Table, now: Duration) -> Option<Command> {
+        let is_early = name == hosts::group_of(&self.name) && !self.save.has_inventory();
+        let group = self.groups.get_mut(&name)?;
+        let (note, change) =
+            (group.note.as_ref()?, table.group(&name).and_then(|it| it.change.as_ref()));
+        group.refused.take_if(|(id, _)| change.is_none_or(|it| it.id != *id));
+        let next = next(table, &name, self.me, &group.local);
+        // A node that cannot follow must not let the others wait.
+        let failure = match &next {
+            Next::WaitFor(version) => {
+                Some(format!("it lacks version {}, which no present node has", version.number))
+            }
+            Next::Prepare { .. } | Next::Confirm(_) | Next::Nothing => None,
+            Next::Commit | Next::Discard | Next::Update { .. } => {
+                note.failure.clone().filter(|_| now < group.retry_at)
+            }
+        };
+        let is_coming =
+            table.members(&name).any(|it| it != self.me) && matches!(next, Next::WaitFor(_));
+        let failure = self.record_failure.clone().or(failure.filter(|_| !is_coming));
+        if let Some((change, why)) = change.filter(|it| it.waiting.contains(&self.me)).zip(failure)
+        {
+            group.refused.get_or_insert((change.id.clone(), Refusal { why, ..Refusal::default() }));
+        }
+        if let Some((id, refusal)) = group.refused.clone() {
+            return Some(Command::Refuse { group: name, id, refusal });
+        }
+        let is_due = match &next {
+            _ if group.is_busy || is_early => false,
+            Next::Confirm(id) => return Some(Command::Prepared { group: name, id: id.clone() }),
+            Next::WaitFor(_) => false,
+            Next::Nothing => {
+                let is_idle = change.is_none() && group.local.prepared.is_none();
+                is_idle
+                    && (note.pending.is_some() || note.failure.is_some())
+                    && now >= group.repair_at
+            }
+            Next::Prepare { .. } => true,
+            Next::Commit | Next::Discard | Next::Update { .. } => now >= group.retry_at,
+        };
+        if is_due {
+            (group.is_busy, group.repair_at) = (true, now + RETRY_DELAY);
+            self.worker.give(Job::Step(name, next));
+        }
+        None
+    }
+
     fn deadline(&self) -> Duration {
         let now = self.began.elapsed();
-        let retries = self.groups.values().filter_map(|group| Some(group.failure.as_ref()?.1));
-        let others = retries.chain([self.save.deadline()]).filter(|at| *at > now);
+        let retries =
+            self.groups.values().flat_map(|it| [it.retry_at, it.repair_at, it.automatic.retry_at]);
+        let record = self.record_failure.as_ref().map(|_| now + RETRY_DELAY);
+        let others = retries.chain([self.save.deadline()]).chain(record).filter(|at| *at > now);
         self.outbox.deadlines().chain(others).fold(self.scan_at, Duration::min)
     }
 }
 
+/// Runs a push for a client that follows it.
+async fn follow(mut context: Context, push: &Push, progress: &channel::Sender<Reply>) {
+    context.progress = Some(progress.clone());
+    let mut result = std::pin::pin!(push::push(&mut context, push));
+    let reply = loop {
+        match tokio::time::timeout(HEARTBEAT, &mut result).await {
+            Ok(result) => break result.map_or_else(|it| it, |it| Reply::Pushed(Box::new(it))),
+            Err(_) => progress.send_modify(|_| {}),
+        }
+    };
+    progress.send_replace(reply);
+}
+
 /// Logs that the number of edited files has changed.
-fn log_edits(group: &str, edits: &[Vec<u8>]) {
-    match edits {
-        [] => info!(group, "group {group}: this node has the agreed files"),
-        [one] => {
-            let file = entry::display(one);
+fn log_edits(group: &str, first: Option<String>, count: usize) {
+    match (first, count.saturating_sub(1)) {
+        (None, _) => info!(group, "group {group}: this node has the agreed files"),
+        (Some(file), 0) => {
             info!(group, %file, "group {group}: {file} differs from the agreed version");
         }
-        [one, others @ ..] => {
-            let (file, count) = (entry::display(one), others.len());
+        (Some(file), more) => {
             info!(
                 group,
                 %file,
-                "group {group}: {file} and {count} more differ from the agreed version"
+                "group {group}: {file} and {more} more differ from the agreed version"
             );
         }
     }

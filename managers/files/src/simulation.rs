@@ -1,428 +1,534 @@
-//! Simulates a cluster whose nodes push and edit files, crash at any step of an installation, lose
-//! each other, and have full disks. The files are real, in a temporary directory.
+//! Model test: three nodes with the scanner, store, transfers and state machine that ship, on real
+//! file systems in a mount namespace of the test.
 //!
-//! Checked are the promises to users: a node has all files of a version or none, and no edit is
-//! ever lost: every content that a user has written is still a file or a backup of some node.
+//! Users edit files of all types, mount and lock them, and fill disks, also between two system
+//! calls of an installation. Nodes are killed at any step, and are away. [`checks`] has the
+//! properties.
 
+mod checks;
+mod host;
+
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
 use std::io::Write;
-use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+use std::rc::Rc;
+use std::sync::Arc;
 
 use common::planted;
-use common::replica::Shared;
-use confdb::cluster::files::{self, Group, Pattern};
+use common::replica::{Shared, announce};
+use confdb::cluster::files::{Group, Pattern, Prefix};
 use fastrand::Rng;
+use nix::mount::{MsFlags, mount};
+use nix::sched::{CloneFlags, unshare};
 
-use crate::agent::{Local, Next, next};
+use self::checks::{Running, Users};
+use self::host::{Host, PATHS, USERS};
+use crate::accounts::Class;
+use crate::agent::{Next, next};
 use crate::backup::Backups;
-use crate::disk::interrupt_after;
-use crate::entry::{Entry, Kind, as_path};
-use crate::manifest::Manifest;
+use crate::disk::{call_after, interrupt_after, is_interrupted};
+use crate::entry::Kind;
+use crate::manifest::hex;
+use crate::member::{Member, Network, Plan, Request, Roles};
+use crate::notes::{Message, Replicated};
+use crate::place::Tree;
+use crate::protected::Protected;
 use crate::rules::Rules;
-use crate::store::{Change, FetchError, Mode, Source, Store};
-use crate::table::{self, Command, Replaces, Report, Table, Version};
+use crate::store::{Changed, Options, Store};
+use crate::table::{Command, Report, Version};
+use crate::transfer::export::{Export, direct};
 
-const NODES: u32 = 3;
-const FILES: usize = 4;
 const GROUP: &str = "etc";
+const NODES: u32 = 3;
 
-/// Every generation is kept, so that the check finds each content.
-const GENERATIONS: u32 = 1000;
+/// Common path of the group.
+const ROOT: &str = "%root%/private/etc";
 
-/// A host with its files. The daemon is down without a store.
+fn index(node: u32) -> usize {
+    usize::try_from(node).unwrap()
+}
+
+/// The daemon of a host. It is down without a member.
+#[derive(Default)]
 struct Node {
-    root: PathBuf,
-    store: Option<Store>,
+    member: Option<Member>,
     /// Stored numbers of agreed versions.
     agreed: BTreeMap<String, Version>,
-    /// Entries of the change that this node has proposed.
-    change: Option<(String, Vec<Entry>)>,
-    refused: Option<String>,
-    /// Files that the user has changed since the cluster has installed them, with the number of the
-    /// edit.
-    edited: BTreeMap<String, u32>,
-    /// Number of the last edit before the present installation began.
-    begun: Option<u32>,
-}
-
-impl Node {
-    fn new(root: PathBuf) -> Self {
-        fs::create_dir_all(root.join("etc")).unwrap();
-        Self {
-            root,
-            store: None,
-            agreed: BTreeMap::new(),
-            change: None,
-            refused: None,
-            edited: BTreeMap::new(),
-            begun: None,
-        }
-    }
-
-    /// All nodes have the same common paths.
-    fn rules(&self) -> Rules {
-        let path = self.root.to_str().unwrap().to_owned();
-        let prefix = files::Prefix { name: "root".to_owned(), host: "*".to_owned(), path };
-        let pattern = Pattern { path: "%root%/etc".to_owned(), include: true };
-        Rules::new(&Group { patterns: vec![pattern], ..Group::default() }, &[prefix], "node")
-    }
-
-    fn start(&mut self) {
-        let backups = Backups { directory: self.root.join("backups"), generations: GENERATIONS };
-        let store = Store::open(&self.root.join("state"), self.rules(), backups);
-        self.store = Some(store.unwrap());
-    }
-
-    fn report(&self) -> Option<Report> {
-        let installed = BTreeMap::from([(GROUP.to_owned(), self.store.as_ref()?.installed())]);
-        Some(Report { installed, agreed: self.agreed.clone(), ..Report::default() })
-    }
-
-    fn local(&self) -> Option<Local> {
-        let store = self.store.as_ref()?;
-        Some(Local { installed: store.installed(), prepared: store.prepared() })
-    }
-}
-
-/// Copies files of other nodes.
-struct Copier(Vec<Rules>);
-
-impl Source for Copier {
-    fn fetch(&mut self, entry: &Entry, _: &Path, target: &mut File) -> Result<(), FetchError> {
-        let path = self.0[0].prefixes().to_local(&entry.path);
-        let content = fs::read(as_path(&path));
-        let content = content.map_err(|why| FetchError::Changed(why.to_string()))?;
-        Ok(target.write_all(&content)?)
-    }
-
-    fn switch(&mut self, failures: usize) -> bool {
-        self.0.rotate_left(1);
-        failures < self.0.len()
-    }
+    acting: Option<Arc<Changed>>,
 }
 
 struct World {
     random: Rng,
-    nodes: Vec<Node>,
+    users: Rc<RefCell<Users>>,
+    nodes: [Node; 3],
     /// Nodes in the quorate partition, and their state.
     members: BTreeSet<u32>,
-    table: Option<Table>,
-    commands: Vec<(u32, Command)>,
-    /// Contents that must not be lost.
-    contents: BTreeSet<String>,
-    written: u32,
+    table: Option<Replicated>,
+    /// Ids of the changes that may replace edits.
+    forced: BTreeSet<String>,
+    /// Nobody edits the files of this host.
+    quiet: usize,
+    /// Number of pushes that were checked.
+    completed: usize,
+}
+
+/// A user of a host edits a file, or disturbs its disks.
+fn user_acts(users: &RefCell<Users>, host: usize, is_quiet: bool, random: &mut Rng) {
+    let users = &mut *users.borrow_mut();
+    users.sample(host);
+    let own = &mut users.hosts[host];
+    let text = if is_quiet || random.u8(..4) == 0 {
+        own.disturb(random)
+    } else {
+        own.edit(random, &mut users.seen)
+    };
+    users.written.extend(own.contents().into_values().chain([Vec::new()]));
+    users.trace.push(format!("host {host}: {text}"));
+    users.owed[host].clear();
+    users.running.iter_mut().for_each(|it| it.is_disturbed = true);
 }
 
 impl World {
     fn new(seed: u64, directory: &Path) -> Self {
-        let node = |id| Node::new(directory.join(format!("{id}")));
+        let mut hosts: Vec<Host> =
+            (0..3).map(|id| Host::new(id, directory.join(id.to_string()))).collect();
+        hosts.iter_mut().filter(|_| seed % 8 == 7).for_each(Host::mount_early);
+        let seen =
+            BTreeSet::from([Vec::new(), <sha2::Sha256 as sha2::Digest>::digest([]).to_vec()]);
+        let users = Rc::new(RefCell::new(Users { hosts, seen, ..Users::default() }));
+        let (nodes, members, table, forced) = Default::default();
+        let mut random = Rng::with_seed(seed);
         Self {
-            random: Rng::with_seed(seed),
-            nodes: (0..NODES).map(node).collect(),
-            members: BTreeSet::new(),
-            table: None,
-            commands: Vec::new(),
-            contents: BTreeSet::new(),
-            written: 0,
+            quiet: random.usize(..5),
+            random,
+            users,
+            nodes,
+            members,
+            table,
+            forced,
+            completed: 0,
         }
     }
 
-    fn node(&mut self, id: u32) -> &mut Node {
-        &mut self.nodes[usize::try_from(id).unwrap()]
+    fn trace(&self, text: String) {
+        self.users.borrow_mut().trace.push(text);
     }
 
-    fn random_node(&mut self) -> u32 {
-        self.random.u32(0..NODES)
+    fn start(&mut self, node: u32) {
+        let users = self.users.borrow();
+        let host = &users.hosts[index(node)];
+        let path = host.root.join("target").to_str().unwrap().to_owned();
+        let prefix = Prefix { name: "root".to_owned(), host: "*".to_owned(), path };
+        let patterns = vec![Pattern { path: ROOT.to_owned(), include: true }];
+        let rules = Rules::new(&Group { patterns, ..Group::default() }, &[prefix], "node");
+        let protected = Protected::new(&Tree::new(&rules), &[host.path("own")], true);
+        let mut options = Options { protected, history_size: 128 << 10, ..Options::default() };
+        let names = ["model-web", "model-other"].map(str::to_owned).into_iter().zip(USERS[host.id]);
+        let root = BTreeMap::from([("root".to_owned(), 0)]);
+        options
+            .accounts
+            .add(Class::User, &names.skip(usize::from(node == 2)).chain(root.clone()).collect());
+        options.accounts.add(Class::Group, &root);
+        let (backups, directory) =
+            (Backups { directory: host.backups(), generations: 20 }, host.root.join("state/etc"));
+        let mut store = Store::open_with(&directory, rules, backups, options).unwrap();
+        store.rescan();
+        self.nodes[host.id].member = Some(Member::new(store, Roles::default(), &directory));
     }
 
     /// Forms a partition of all nodes that run, except `without`.
     fn form(&mut self, without: Option<u32>) {
-        let runs = |id: &u32| self.nodes[usize::try_from(*id).unwrap()].store.is_some();
-        let members: BTreeSet<u32> =
-            (0..NODES).filter(|id| Some(*id) != without && runs(id)).collect();
-        if members.len() < 2 {
-            (self.members, self.table) = (BTreeSet::new(), None);
-            self.commands.clear();
-            return;
-        }
+        let runs = |id: &u32| Some(*id) != without && self.nodes[index(*id)].member.is_some();
+        let members: BTreeSet<u32> = (0..NODES).filter(runs).collect();
+        self.trace(format!("members {members:?}"));
         // The state is lost if none of the members has it.
         let has_state = self.members.intersection(&members).next().is_some();
         let mut table = self.table.take().filter(|_| has_state).unwrap_or_default();
-        // Messages between two views are lost.
-        self.commands.clear();
-        Shared::on_view(&mut table, members.iter().map(|id| (*id, 1)));
-        (self.members, self.table) = (members, Some(table));
+        table.on_view(members.iter().map(|id| (*id, announce(1, Replicated::RULES))));
+        (self.members, self.table) =
+            if members.len() < 2 { Default::default() } else { (members, Some(table)) };
+        let running = &mut self.users.borrow_mut().running;
+        running.take_if(|it| !self.members.contains(&it.node));
+        running.iter_mut().for_each(|it| it.is_disturbed = true);
     }
 
-    fn crash(&mut self, id: u32) {
-        self.node(id).store = None;
-        self.node(id).change = None;
-        if self.members.contains(&id) {
-            self.form(None);
+    fn rescan(&mut self, node: u32) {
+        if let Some(member) = &mut self.nodes[index(node)].member {
+            member.store.rescan();
         }
     }
 
-    /// A user writes or removes a file.
-    fn edit(&mut self) {
-        let id = self.random_node();
-        let name = format!("f{}", self.random.usize(0..FILES));
-        let removes = self.random.u8(0..4) == 0;
-        self.written += 1;
-        let (number, content) = (self.written, format!("{}", self.written));
-        let node = self.node(id);
-        let path = node.root.join("etc").join(&name);
-        node.edited.insert(name, number);
-        // The user has replaced this content, and the cluster has not.
-        if let Ok(before) = fs::read_to_string(&path) {
-            self.contents.remove(&before);
-        }
-        // Editors replace files. The copies of the cluster must not change with them.
-        let _ = fs::remove_file(&path);
-        if !removes {
-            fs::write(&path, &content).unwrap();
-            self.contents.insert(content);
+    fn kill(&mut self, node: u32) {
+        let own = &mut self.nodes[index(node)];
+        (own.member, own.acting) = (None, None);
+        self.form(None);
+    }
+
+    fn send(&mut self, node: u32, command: Command) {
+        if let Some(table) = &mut self.table {
+            table.on_command(node, Message::Command(command));
         }
     }
 
-    fn push(&mut self) {
-        let (id, force) = (self.random_node(), self.random.bool());
-        let change = format!("c{}", self.random.u32(..));
-        if !self.members.contains(&id) {
+    /// Calls `work` for a member, with connections to all nodes.
+    fn with<T>(&mut self, me: u32, work: impl FnOnce(&mut Member, &Network<'_>) -> T) -> T {
+        let export = |node: &u32| Some((*node, self.nodes[index(*node)].member.as_ref()?.export()));
+        let exports: BTreeMap<u32, Export> = self.members.iter().filter_map(export).collect();
+        let connect =
+            |node| exports.get(&node).cloned().map(direct::connect).ok_or("away".to_owned());
+        let table = &self.table.as_ref().unwrap().0;
+        let network = Network { me, group: GROUP, table, connect: &connect, has_ended: &|_| false };
+        work(self.nodes[index(me)].member.as_mut().unwrap(), &network)
+    }
+
+    /// A user runs `push`, `accept` or `revert`, with or without files and `--force`.
+    fn push(&mut self, node: u32) {
+        let Some(table) = self.table.as_ref().filter(|_| self.members.contains(&node)) else {
+            return;
+        };
+        let (group, installed) = (
+            table.0.group(GROUP),
+            self.nodes[index(node)].member.as_ref().unwrap().store.installed(),
+        );
+        let is_ready =
+            group.is_some_and(|it| it.change.is_none() && it.agreed.has_same_files(&installed));
+        if !is_ready || self.users.borrow().running.is_some() {
             return;
         }
-        let Some(store) = self.node(id).store.as_mut() else { return };
-        store.rescan();
-        let entries: Vec<Entry> =
-            store.edits().into_iter().map(|entry| Entry { since: 0, ..entry }).collect();
-        let is_outdated = entries.iter().any(|it| store.base().kept.contains_key(&it.path));
-        if entries.is_empty() || (is_outdated && !force) {
-            return;
+        let (random, mut request) =
+            (&mut self.random, Request { source: node, ..Request::default() });
+        request.details.record.id = format!("c{}", random.u64(..));
+        (request.force, request.allow_removals, request.may_sum) =
+            (random.u8(..3) == 0, random.bool(), random.u8(..8) == 0);
+        if random.u8(..3) == 0 {
+            let path =
+                self.users.borrow().hosts[index(node)].path(PATHS[random.usize(..PATHS.len())]);
+            request.files.push(path.as_os_str().as_encoded_bytes().to_vec());
         }
-        let (base, manifest) = (store.installed(), store.base().manifest.clone().with(&entries));
-        let result = Version { number: base.number + 1, digest: manifest.digest(), term: 0 };
-        let replaces = if force { Replaces::All } else { Replaces::None };
-        self.node(id).change = Some((change.clone(), entries));
-        let waiting = BTreeSet::new();
-        let change =
-            table::Change { id: change, proposer: id, source: id, result, replaces, waiting };
-        self.commands.push((id, Command::Propose { group: GROUP.to_owned(), base, change }));
+        match random.u8(..10) {
+            0 => request.version = Some(random.u64(..=installed.number)),
+            1 => request.source = *random.choice(&self.members).unwrap(),
+            _ => {}
+        }
+        if request.source != node {
+            self.rescan(request.source);
+        }
+        let plan = self.with(node, |member, network| member.propose(&request, network));
+        let paths = plan.as_ref().map(|it| {
+            it.proposal.entries.iter().map(|it| (it.display(), it.kind())).collect::<Vec<_>>()
+        });
+        self.trace(format!(
+            "node {node} pushes from {} {:?}, force {}: {paths:?}",
+            request.source, request.version, request.force
+        ));
+        let Some(plan) =
+            plan.ok().filter(|it| it.large_removal.is_none() && !it.proposal.entries.is_empty())
+        else {
+            return;
+        };
+        self.send(node, plan.command(GROUP, node, &request));
+        if self.table.as_ref().unwrap().0.group(GROUP).is_some_and(|it| it.change.is_some()) {
+            self.expect(node, &request, &plan);
+        }
     }
 
-    fn deliver(&mut self) {
-        let Some(table) = self.table.as_mut().filter(|_| !self.commands.is_empty()) else { return };
-        let (from, command) = self.commands.remove(0);
-        Shared::on_command(table, from, command);
+    /// Records what a push has to achieve.
+    fn expect(&mut self, node: u32, request: &Request, plan: &Plan) {
+        let (base, entries) = (
+            &self.nodes[index(node)].member.as_ref().unwrap().store.base().manifest,
+            &plan.proposal.entries,
+        );
+        let (result, users) = (base.with_shared(entries), &mut *self.users.borrow_mut());
+        let has_files =
+            |it: &crate::manifest::Manifest| it.entries().any(|it| it.kind() != Kind::Directory);
+        assert!(
+            request.allow_removals || has_files(&result) || !has_files(base),
+            "the whole tree is removed"
+        );
+        let id = request.details.record.id.clone();
+        if request.force || request.source != node || request.version.is_some() {
+            users.overruled.extend(entries.iter().map(|it| base.inode(&it.path).content.clone()));
+            self.forced.extend((request.force || request.source != node).then(|| id.clone()));
+        }
+        let mut files = BTreeMap::new();
+        for path in entries.iter().flat_map(|it| result.links_to(&it.path).chain([&it.path[..]])) {
+            let (entry, name) = (
+                result.inode(path),
+                str::from_utf8(&path[ROOT.len()..]).unwrap().trim_start_matches('/'),
+            );
+            let content = match entry.kind() {
+                Kind::Missing => String::new(),
+                Kind::Directory => "directory".to_owned(),
+                Kind::Symlink => format!("link {}", str::from_utf8(&entry.content).unwrap()),
+                Kind::File | Kind::Hardlink => hex(&entry.content),
+            };
+            let source = &users.hosts[index(request.source)];
+            let hidden =
+                name.strip_prefix("m/").filter(|_| !source.is_mounted && request.version.is_none());
+            let hidden = hidden
+                .map(|it| host::contents(&source.root.join("disk").join(it)))
+                .unwrap_or_default();
+            let agreed = &base.inode(path).content;
+            let is_hidden = hidden.values().any(|it| it == agreed) && !users.seen.contains(agreed);
+            assert!(!(entry.is_missing() && is_hidden), "an unmounted file is removed");
+            let [found, rights] = source.describe(name);
+            let is_nameless = entry.user.is_empty()
+                || entry.attributes.iter().any(|it| it.value.ends_with(b" \n"));
+            let is_original = request.version.is_none()
+                && found == content
+                && !is_nameless
+                && entries.iter().any(|it| it.path == path);
+            files.insert(name.to_owned(), (content, is_original.then_some(rights)));
+        }
+        let (number, arrived) = (plan.result.number, BTreeSet::new());
+        users.running = Some(Running {
+            id,
+            node,
+            number,
+            is_agreed: false,
+            result,
+            files,
+            arrived,
+            is_disturbed: false,
+        });
+        (0..3).for_each(|host| users.sample(host));
     }
 
-    /// Performs the next step of a node. After `steps` changes on its disk, the node fails.
-    fn act(&mut self, id: u32, steps: Option<u32>) {
-        let Some(table) = self.table.clone().filter(|_| self.members.contains(&id)) else { return };
-        for (name, group) in table.groups() {
-            let known = self.node(id).agreed.entry(name.to_owned()).or_default();
+    /// Performs the next step of a node. With `has_faults`, it may be killed or disturbed in it.
+    fn act(&mut self, node: u32, has_faults: bool) {
+        let Some(table) = self.table.as_mut().filter(|_| self.members.contains(&node)) else {
+            return;
+        };
+        let Node { member: Some(member), agreed, acting } = &mut self.nodes[index(node)] else {
+            return;
+        };
+        if let Some(changed) = member.begin_actions() {
+            assert!(acting.replace(changed).is_none(), "an action runs twice");
+        } else if let Some(changed) = acting.take() {
+            let has_run = |name: &String| {
+                changed.installed.iter().any(|it| it.ends_with(format!("/etc/{name}").as_bytes()))
+            };
+            self.users.borrow_mut().owed[index(node)].retain(|it| !has_run(it));
+            member.acted(Vec::new());
+        }
+        for (name, group) in table.0.groups() {
+            let known = agreed.entry(name.to_owned()).or_default();
             *known = known.clone().max(group.agreed.clone());
         }
-        let report = self.node(id).report().unwrap();
-        if table.report(id) != Some(&report) {
-            self.commands.push((id, Command::Report(report)));
-            return;
-        }
-        let local = self.node(id).local().unwrap();
-        let group = GROUP.to_owned();
-        interrupt_after(steps);
-        let result = match next(&table, GROUP, id, &local) {
-            Next::Nothing | Next::WaitFor(_) => Ok(()),
-            Next::Confirm(id_) => {
-                self.commands.push((id, Command::Prepared { group, id: id_ }));
-                Ok(())
+        let (local, note) = (member.local(), member.note(0));
+        let installed = BTreeMap::from([(GROUP.to_owned(), local.installed.clone())]);
+        let report = Report { installed, agreed: agreed.clone(), ..Report::default() };
+        table.on_command(node, Message::Command(Command::Report(report)));
+        table.on_command(node, Message::Notes([(GROUP.to_owned(), note.clone())].into()));
+        match next(&table.0, GROUP, node, &local) {
+            Next::Confirm(id) => self.send(node, Command::Prepared { group: GROUP.to_owned(), id }),
+            Next::WaitFor(_) => {}
+            Next::Nothing
+                if local.prepared.is_some()
+                    || (note.pending.is_none() && note.failure.is_none()) => {}
+            Next::Nothing if self.random.u8(..3) > 0 => {}
+            step @ (Next::Nothing
+            | Next::Prepare { .. }
+            | Next::Commit
+            | Next::Discard
+            | Next::Update { .. }) => {
+                self.work(
+                    node,
+                    &step,
+                    has_faults,
+                    local.prepared.is_some_and(|it| self.forced.contains(&it.id)),
+                );
             }
-            Next::Prepare { change, replace } => self.prepare(id, &change, replace),
-            Next::Commit => self.commit(id),
-            Next::Discard => self.node(id).store.as_mut().unwrap().discard(),
-            Next::Update { version, sources } => self.update(id, &version, &sources),
+        }
+        self.check_push();
+    }
+
+    fn work(&mut self, node: u32, step: &Next, has_faults: bool, is_forced: bool) {
+        let (host, after) = (index(node), self.random.u32(..30));
+        let outside = {
+            let users = &mut *self.users.borrow_mut();
+            (users.before, users.written) = (users.hosts[host].contents(), BTreeSet::new());
+            users.hosts[host].outside()
         };
+        if matches!(step, Next::Update { .. }) {
+            self.excuse_unchanged(host);
+        }
+        let fault = if has_faults { self.random.u8(..10) } else { u8::MAX };
+        if fault == 0 {
+            interrupt_after(Some(after));
+        } else if fault < 3 {
+            let (users, is_quiet, mut random) =
+                (Rc::clone(&self.users), host == self.quiet, self.random.fork());
+            call_after(Some((
+                after,
+                Box::new(move || user_acts(&users, host, is_quiet, &mut random)),
+            )));
+        }
+        let refusal = self.with(node, |member, network| member.step(step, network));
+        let is_killed = is_interrupted();
         interrupt_after(None);
-        if result.is_err() && self.random.bool() {
-            self.crash(id);
-        }
-        self.check(id);
-    }
-
-    fn prepare(&mut self, id: u32, change: &table::Change, replace: bool) -> std::io::Result<()> {
-        let group = GROUP.to_owned();
-        let entries = self.node(change.proposer).change.clone();
-        let entries = entries.filter(|(known, _)| *known == change.id).map(|(_, entries)| entries);
-        let mut source = Copier(vec![self.node(change.source).rules()]);
-        let mode = if replace { Mode::Replace } else { Mode::Refuse };
-        let prepared = entries.ok_or_else(|| "gone".to_owned().into()).and_then(|entries| {
-            let number = change.result.number;
-            let new =
-                Change { id: change.id.clone(), number, entries, is_own: change.source == id };
-            self.node(id).store.as_mut().unwrap().prepare(new, mode, &mut source)
-        });
-        if let Err(refusal) = prepared {
-            let (id_, refusal) = (change.id.clone(), refusal.into());
-            self.node(id).refused = Some(id_.clone());
-            self.commands.push((id, Command::Refuse { group, id: id_, refusal }));
-        }
-        Ok(())
-    }
-
-    fn commit(&mut self, id: u32) -> std::io::Result<()> {
-        let written = self.written;
-        let node = self.node(id);
-        let begun = *node.begun.get_or_insert(written);
-        let store = node.store.as_mut().unwrap();
-        let replaced = store.replaced();
-        store.commit()?;
-        node.begun = None;
-        // A file that was edited after it had been installed stays.
-        let is_replaced =
-            |name: &str| replaced.contains(&format!("%root%/etc/{name}").into_bytes());
-        node.edited.retain(|name, edit| *edit > begun || !is_replaced(name));
-        Ok(())
-    }
-
-    fn update(&mut self, id: u32, version: &Version, sources: &[u32]) -> std::io::Result<()> {
-        let manifest: Manifest =
-            self.node(sources[0]).store.as_ref().unwrap().base().manifest.clone();
-        assert_eq!(manifest.digest(), version.digest);
-        let rules = sources.iter().map(|source| self.node(*source).rules());
-        let mut copier = Copier(rules.collect());
-        let store = self.node(id).store.as_mut().unwrap();
-        let entries = store.base().manifest.changes_to(&manifest);
-        let number = version.number;
-        let change = Change { id: format!("update{number}"), number, entries, is_own: false };
-        match store.prepare(change, Mode::Keep, &mut copier) {
-            Ok(_) => self.commit(id),
-            // The disk is full.
-            Err(_) => Ok(()),
-        }
-    }
-
-    /// A node has all files of a version, except those that its user has edited, and those that the
-    /// users of all other nodes had edited when it returned.
-    fn check(&mut self, id: u32) {
-        let node = self.node(id);
-        let Some(store) = node.store.as_mut().filter(|store| store.prepared().is_none()) else {
-            return;
+        call_after(None);
+        let member = self.nodes[host].member.as_mut().unwrap();
+        let (name, note) = (format!("{step:?}"), member.note(0));
+        let edits = if member.store.prepared().is_none() && host == self.quiet && !is_killed {
+            member.store.user_edits()
+        } else {
+            Vec::new()
         };
-        store.rescan();
-        for edit in store.edits() {
-            let name = edit.display().replace("%root%/etc/", "");
-            let is_old = store.base().kept.get(&edit.path).is_some_and(|it| it.is_same(&edit));
-            let is_known =
-                node.edited.contains_key(&name) || is_old || edit.kind() == Kind::Directory;
-            assert!(is_known, "node {id}: {} is not of version {}", name, store.base().number);
+        self.trace(format!(
+            "node {node}: {:.7}, killed {is_killed}: {refusal:?} {:?}",
+            name,
+            note.problems()
+        ));
+        let is_edit = |it: &&Arc<crate::entry::Entry>| {
+            it.kind() != Kind::Directory && !it.path.starts_with(format!("{ROOT}/m").as_bytes())
+        };
+        assert!(
+            !self.is_calm(host) || !edits.iter().any(|it| is_edit(&it)),
+            "edits without a user: {edits:?}"
+        );
+        self.check_step(host, is_forced, &outside);
+        if is_killed {
+            self.kill(node);
+        } else if let (Some(refusal), Next::Prepare { change, .. }) = (refusal, step) {
+            self.send(
+                node,
+                Command::Refuse { group: GROUP.to_owned(), id: change.id.clone(), refusal },
+            );
         }
+    }
+
+    /// Whether the files of a host have never had further names, which a fault can separate.
+    fn is_calm(&self, host: usize) -> bool {
+        let trace = &self.users.borrow().trace;
+        host == self.quiet && !trace.iter().any(|it| it.contains("Hardlink"))
     }
 
     fn step(&mut self) {
-        match self.random.u8(0..100) {
-            0..10 => self.edit(),
-            10..20 => self.push(),
-            20..50 => self.deliver(),
-            50..90 => {
-                let id = self.random_node();
-                let steps = (self.random.u8(0..4) == 0).then(|| self.random.u32(0..30));
-                self.act(id, steps);
+        let node = self.random.u32(..NODES);
+        match self.random.u8(..100) {
+            0..14 => {
+                user_acts(&self.users, index(node), index(node) == self.quiet, &mut self.random);
             }
-            90..93 => {
-                let id = self.random_node();
-                self.crash(id);
-            }
-            93..94 => (0..NODES).for_each(|id| self.crash(id)),
-            94..96 => {
-                let id = self.random_node();
-                self.form(Some(id));
-            }
-            _ => {
-                let id = self.random_node();
-                if self.node(id).store.is_none() {
-                    self.node(id).start();
-                }
-                self.form(None);
-            }
+            14..26 => self.push(node),
+            26..29 => self.rescan(node),
+            29 => self.kill(node),
+            30 if self.random.u8(..3) == 0 => (0..NODES).for_each(|node| self.kill(node)),
+            31 => self.form(Some(node)),
+            32..38 if self.members.len() < 3 => self.join(node),
+            _ => self.act(node, true),
         }
     }
 
-    /// Without further faults, all nodes get the agreed version, and nothing is lost.
-    fn settle(&mut self) {
-        for id in 0..NODES {
-            if self.node(id).store.is_none() {
-                self.node(id).start();
-            }
+    fn join(&mut self, node: u32) {
+        if self.nodes[index(node)].member.is_none() {
+            self.start(node);
         }
         self.form(None);
-        for _ in 0..100 {
-            (0..NODES).for_each(|id| self.act(id, None));
-            while !self.commands.is_empty() {
-                self.deliver();
+    }
+
+    fn run(&mut self) {
+        (0..NODES).for_each(|node| self.join(node));
+        (0..300).for_each(|_| self.step());
+        self.users.borrow().hosts.iter().for_each(Host::free_disks);
+        (0..NODES).for_each(|node| self.join(node));
+        (0..16 * NODES).for_each(|turn| self.act(turn % NODES, false));
+        self.check_end();
+    }
+}
+
+/// Runs one seed. Returns the number of checked pushes, or the steps that have led to a failure.
+fn run(seed: u64, directory: &Path) -> Result<usize, String> {
+    host::tmpfs(directory, "size=1m");
+    let mut world = World::new(seed, directory);
+    let result = catch_unwind(AssertUnwindSafe(|| world.run()));
+    interrupt_after(None);
+    call_after(None);
+    let result =
+        result.map(|()| world.completed).map_err(|_| world.users.borrow().trace.join("\n"));
+    drop(world);
+    host::unmount(directory);
+    result
+}
+
+/// Gives this thread a mount namespace of its own. Without root, prints a line and returns `None`.
+fn private_mounts() -> Option<tempfile::TempDir> {
+    if let Err(why) = unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_FS) {
+        // Writes to standard error directly, because the test harness captures normal output.
+        let _ = writeln!(
+            std::io::stderr(),
+            "SKIPPED the model of cluster-files mounts file systems: {why}"
+        );
+        return None;
+    }
+    mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_PRIVATE, None::<&str>)
+        .unwrap();
+    Some(tempfile::tempdir().unwrap())
+}
+
+fn variable(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |text| text.parse().unwrap())
+}
+
+#[test]
+fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
+    let Some(directory) = private_mounts() else { return };
+    let (first, count, mut completed) = (variable("FILES_FROM", 0), variable("FILES_SEEDS", 30), 0);
+    let mut failed = Vec::new();
+    for seed in first..first + count {
+        match run(seed, directory.path()) {
+            Ok(pushes) => completed += pushes,
+            Err(trace) if count == 1 => panic!("{trace}"),
+            Err(_) => {
+                println!("seed {seed} has failed");
+                failed.push(seed);
             }
         }
-        let agreed = self.table.as_ref().and_then(|it| it.group(GROUP)).map(|it| it.agreed.clone());
-        let agreed = agreed.unwrap_or_default();
-        for node in &self.nodes {
-            let local = node.local().unwrap();
-            assert!(
-                local.prepared.is_none() && local.installed.has_same_files(&agreed),
-                "{local:?}"
-            );
-        }
-        let mut present = BTreeSet::new();
-        self.nodes.iter().for_each(|node| collect(&node.root, &mut present));
-        let lost: Vec<&String> = self.contents.difference(&present).collect();
-        assert!(lost.is_empty(), "lost contents: {lost:?}");
     }
+    assert_eq!(failed, [0; 0], "repeat one with FILES_FROM=SEED FILES_SEEDS=1");
+    println!("{completed} pushes were checked");
+    assert!(count < 30 || completed >= 30, "only {completed} pushes were checked");
 }
 
-/// Adds the contents of all files below a directory.
-fn collect(directory: &Path, contents: &mut BTreeSet<String>) {
-    for file in fs::read_dir(directory).unwrap() {
-        let path = file.unwrap().path();
-        if path.is_dir() {
-            collect(&path, contents);
-        } else if let Ok(content) = fs::read_to_string(&path) {
-            contents.insert(content);
-        }
-    }
-}
+/// Bugs that the simulation must find, with the first seed that does.
+const BUGS: [(&str, u64); 15] = [
+    ("EarlyInstallation", 106),
+    ("ForeignOwner", 275),
+    ("HalfInstallation", 0),
+    ("LostActions", 22),
+    ("NoBackup", 0),
+    ("NoRemovalGuard", 5),
+    ("NumericAcl", 25),
+    ("OpenParents", 2),
+    ("OutdatedPush", 46),
+    ("OverwriteLateEdit", 0),
+    ("OwnState", 0),
+    ("RepeatedActions", 0),
+    ("SilentFailure", 0),
+    ("StuckOnObstacle", 24),
+    ("UnmountedIsRemoved", 279),
+];
 
-fn run(seed: u64) {
-    // Tests of other threads run the same seeds.
-    let name = format!("files-{}-{:?}-{seed}", std::process::id(), std::thread::current().id());
-    let directory = std::env::temp_dir().join(name);
-    let _ = fs::remove_dir_all(&directory);
-    let mut world = World::new(seed, &directory);
-    (0..400).for_each(|_| world.step());
-    world.settle();
-    fs::remove_dir_all(&directory).unwrap();
-}
-
-/// Bugs that the simulation must find, with seeds that do.
-const BUGS: [(&str, Range<u64>); 3] =
-    [("EarlyInstallation", 1165..1166), ("NoBackup", 0..50), ("HalfInstallation", 0..50)];
-
-/// With a name of [`BUGS`] in `FILES_BUG`, finds the first seed that detects it.
-#[test]
-fn nodes_have_whole_versions_and_no_edit_is_lost() {
-    let bug = std::env::var("FILES_BUG").ok();
-    planted::plant(BUGS.into_iter().map(|(name, _)| name).find(|it| Some(*it) == bug.as_deref()));
-    let seeds = std::env::var("FILES_SEEDS").map_or(30, |text| text.parse().unwrap());
-    let first = std::env::var("FILES_FROM").map_or(0, |text| text.parse().unwrap());
-    for seed in first..first + seeds {
-        let result = std::panic::catch_unwind(|| run(seed));
-        assert!(result.is_ok(), "repeat with FILES_FROM={seed} FILES_SEEDS=1");
-    }
-}
-
+/// After a change of the simulation, `FILES_SEEDS=1000` finds and prints new seeds, and
+/// `FILES_BUG` selects one bug.
 #[test]
 fn the_simulation_finds_planted_bugs() {
-    for (bug, mut seeds) in BUGS {
-        planted::plant(Some(bug));
-        let found = seeds.any(|seed| std::panic::catch_unwind(|| run(seed)).is_err());
-        planted::plant(None);
-        assert!(found, "{bug} was not found");
+    let Some(directory) = private_mounts() else { return };
+    let mut missed = Vec::new();
+    let only = std::env::var("FILES_BUG").unwrap_or_default();
+    for (bug, first) in BUGS.into_iter().filter(|(bug, _)| bug.contains(&only)) {
+        let finds = |seed: &u64| {
+            planted::plant(Some(bug));
+            let has_failed = run(*seed, directory.path()).is_err();
+            planted::plant(None);
+            has_failed && run(*seed, directory.path()).is_ok()
+        };
+        match (first..first + variable("FILES_SEEDS", 100)).find(finds) {
+            Some(seed) => println!("(\"{bug}\", {seed}),"),
+            None => missed.push(bug),
+        }
     }
+    assert_eq!(missed, [""; 0]);
 }

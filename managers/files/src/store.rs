@@ -1,41 +1,57 @@
 //! The files of one group on this host. A new version is installed completely or not at all, and
 //! local edits are detected by comparison with the installed version.
 //!
-//! A new version is first [prepared](Store::prepare): the contents are written to temporary files
-//! beside their targets, and a journal lists them. After that, [`Store::commit`] only renames
-//! files, and continues after a crash where it was. [`Store::discard`] removes everything again.
+//! A new version is first [prepared](Store::prepare): the new files are written to hidden
+//! directories beside their targets, and a journal lists them. After that, [`Store::commit`] only
+//! renames files, and continues after a crash where it was. [`Store::discard`] removes everything
+//! again.
+//!
+//! A file that cannot be replaced after all is *kept*: the store records the older version that it
+//! is based on. If a user has edited it, it is a conflict. Otherwise it is *pending*, and is
+//! installed as soon as that is possible.
 
 mod commit;
+mod compare;
+mod journal;
 mod prepare;
+mod stage;
+mod state;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use prost::Message;
+use sha2::{Digest, Sha256};
 
+use self::journal::Journal;
+use self::state::State;
+use crate::accounts::{Accounts, Class};
 use crate::agent::Prepared;
 use crate::backup::Backups;
-use crate::disk;
-use crate::entry::{Entry, Kind, as_path};
+use crate::entry::{Entry, display};
+use crate::history::History;
 use crate::index::Index;
-use crate::manifest::{Base, Installed};
-use crate::rules::Rules;
-use crate::scan::{Scan, scan};
+use crate::manifest::{Base, hex};
+use crate::protected::Protected;
+use crate::rules::{Rules, TEMPORARY, is_below};
+use crate::scan::{Found, Reader, Scan, Scanner, Scope};
 use crate::table::Version;
 
+pub(crate) use self::compare::Contest;
+pub(crate) use self::prepare::Update;
 pub use self::prepare::{Change, Mode, Refusal};
+pub(crate) use self::stage::fetch;
 
 /// Files in the directory of a group.
-const INSTALLED: &str = "installed";
 const INDEX: &str = "index";
-const JOURNAL: &str = "journal";
-/// Name of the journal while some temporary files are missing. Such a version is never installed.
-const INCOMPLETE: &str = "incomplete";
 const CHANGED: &str = "changed";
+
+/// With more paths than this, all files are scanned.
+pub(crate) const MAX_PATHS: usize = 1000;
 
 /// Provides the contents of files, for example from another node.
 pub trait Source {
@@ -49,6 +65,17 @@ pub trait Source {
     /// Uses another origin after this many failures for one file. Returns `false` if there is none.
     fn switch(&mut self, _failures: usize) -> bool {
         false
+    }
+
+    /// Announces the next entries that will be fetched, in their order.
+    fn expect(&mut self, _entries: &[&Entry]) {}
+
+    /// The directory with this common path at the origin, if the origin can describe it.
+    ///
+    /// # Errors
+    /// The origin has no such directory, or cannot be reached.
+    fn directory(&mut self, _path: &[u8]) -> Result<Option<Entry>, FetchError> {
+        Ok(None)
     }
 }
 
@@ -76,21 +103,43 @@ impl From<io::Error> for FetchError {
     }
 }
 
+/// Settings of a store besides its patterns and backups.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Options {
+    pub(crate) protected: Protected,
+    /// Accounts that have precedence over those of the system.
+    pub(crate) accounts: Accounts,
+    /// Local paths of the lists of users and groups.
+    pub(crate) account_files: Vec<(Class, Vec<u8>)>,
+    /// The files are copies that only root can reach, so any owner is acceptable.
+    pub(crate) is_private: bool,
+    /// The group has no actions, so changed files need not be recorded.
+    pub(crate) has_no_actions: bool,
+    /// In bytes.
+    pub(crate) history_size: u64,
+}
+
 /// The files of a group on this host.
 #[derive(Debug)]
 pub struct Store {
     /// Directory for the state of this group.
     directory: PathBuf,
-    rules: Rules,
+    /// Beginning of the names of the temporary files of this store.
+    tag: String,
+    scope: Arc<Scope>,
     backups: Backups,
-    base: Base,
+    options: Options,
+    state: State,
+    history: Arc<History>,
     index: Index,
     scan: Scan,
-    scan_time: Duration,
+    found: Found,
+    /// Duration of the last scan of all files; `None` before the first with these patterns.
+    scan_time: Option<Duration>,
     journal: Option<Journal>,
-    /// All temporary files of the journal exist.
-    is_complete: bool,
     changed: Changed,
+    /// For files that were kept since the start: the version that they have missed, and why.
+    missed: BTreeMap<Vec<u8>, (u64, String)>,
 }
 
 /// Files with pending actions, as local paths. Also the format on disk.
@@ -111,41 +160,15 @@ impl Changed {
     }
 }
 
-/// A prepared version. Also the format on disk.
-#[derive(Clone, PartialEq, Eq, Message)]
-struct Journal {
-    /// Identifies the change among all nodes.
-    #[prost(string, tag = "1")]
-    change: String,
-    /// Number of the new version.
-    #[prost(uint64, tag = "2")]
-    number: u64,
-    /// All differences to the installed version.
-    #[prost(message, repeated, tag = "3")]
-    entries: Vec<Entry>,
-    /// Files of this host that will be replaced, created or removed.
-    #[prost(message, repeated, tag = "4")]
-    steps: Vec<Step>,
-    /// The files come from this host.
-    #[prost(bool, tag = "6")]
-    is_own: bool,
-    /// Files may have been replaced already, so the rest has to follow.
-    #[prost(bool, tag = "7")]
-    has_begun: bool,
-    /// Edited files that stay, with the version that the edit is based on.
-    #[prost(message, repeated, tag = "5")]
-    kept: Vec<Entry>,
-}
-
-/// A file that will be replaced, created or removed.
-#[derive(Clone, PartialEq, Eq, Message)]
-struct Step {
-    /// The new version.
-    #[prost(message, required, tag = "1")]
-    entry: Entry,
-    /// Local path of the prepared content; empty if none is needed.
-    #[prost(bytes = "vec", tag = "2")]
-    temporary: Vec<u8>,
+/// A file that does not have the agreed version, though this host has installed its number.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Kept<'s> {
+    pub(crate) path: &'s [u8],
+    /// No user has edited the file.
+    pub(crate) is_pending: bool,
+    /// The newest version that it may have missed.
+    pub(crate) missed: u64,
+    pub(crate) why: Option<&'s str>,
 }
 
 impl Store {
@@ -154,48 +177,125 @@ impl Store {
     /// # Errors
     /// The directory cannot be used, or its state is damaged.
     pub fn open(directory: &Path, rules: Rules, backups: Backups) -> io::Result<Self> {
+        Self::open_with(directory, rules, backups, Options::default())
+    }
+
+    pub(crate) fn open_with(
+        directory: &Path,
+        rules: Rules,
+        backups: Backups,
+        options: Options,
+    ) -> io::Result<Self> {
         fs::create_dir_all(directory)?;
-        let installed: Option<Installed> = read(&directory.join(INSTALLED))?;
+        let damaged = |why: io::Error| {
+            if why.kind() != io::ErrorKind::InvalidData {
+                return why;
+            }
+            let text = format!(
+                "{} is damaged ({why}): remove its directory and restart cluster-files. No file of \
+                 the group is changed by that",
+                directory.join("*").display()
+            );
+            io::Error::new(why.kind(), text)
+        };
+        let changed = crate::place::optional(fs::read(directory.join(CHANGED)))?;
+        let changed = Changed::decode(&changed.unwrap_or_default()[..]);
+        let tag = hex(&Sha256::digest(directory.as_os_str().as_encoded_bytes())[..4]);
         let mut store = Self {
             directory: directory.to_owned(),
-            rules,
+            tag: format!("{TEMPORARY}{tag}"),
+            scope: Arc::new(Scope::new(rules, options.protected.clone())),
             backups,
-            base: Base::new(installed.unwrap_or_default()),
+            state: State::load(directory).map_err(damaged)?,
+            history: Arc::new(History::open(directory.join("history"), options.history_size)),
+            options,
             index: Index::load(&directory.join(INDEX)),
             scan: Scan::default(),
-            scan_time: Duration::ZERO,
-            journal: read(&directory.join(INCOMPLETE))?,
-            is_complete: false,
-            changed: read(&directory.join(CHANGED))?.unwrap_or_default(),
+            found: Found::default(),
+            scan_time: None,
+            journal: None,
+            changed: changed.map_err(|why| damaged(why.into()))?,
+            missed: BTreeMap::new(),
         };
-        // The program has ended during a preparation, or while it removed one.
-        store.discard()?;
-        store.journal = read(&directory.join(JOURNAL))?;
-        store.is_complete = store.journal.is_some();
+        store.recover().map_err(damaged)?;
         Ok(store)
     }
 
     /// Uses other patterns from now on.
     pub fn set_rules(&mut self, rules: Rules, backups: Backups) {
-        (self.rules, self.backups) = (rules, backups);
+        self.configure(rules, backups, self.options.clone());
+    }
+
+    pub(crate) fn configure(&mut self, rules: Rules, backups: Backups, options: Options) {
+        self.scope = Arc::new(Scope::new(rules, options.protected.clone()));
+        self.history.set_limit(options.history_size);
+        (self.backups, self.options, self.scan_time) = (backups, options, None);
+    }
+
+    fn scanner(&mut self) -> Scanner<'_> {
+        let reader = Reader::new(&mut self.index, self.options.accounts.clone());
+        let known = &self.state.base.manifest;
+        Scanner::new(&self.scope, reader, known, &mut self.scan, &mut self.found)
     }
 
     /// Searches for changed files.
     pub fn rescan(&mut self) -> &Scan {
-        // The old result takes as much memory as the new one.
-        self.scan = Scan::default();
         let began = Instant::now();
-        self.scan = scan(&self.rules, &mut self.index, &self.base.manifest);
-        // Without the index, files are read again.
+        let is_changing = self.journal.is_some();
+        self.scanner().all(is_changing);
+        // Without the index, files are read again. An installation needs its mounts, and retries.
         let _ = self.index.store_changes(&self.directory.join(INDEX));
-        self.scan_time = began.elapsed();
+        self.scan_time = Some(began.elapsed());
+        self.after_scan();
         &self.scan
+    }
+
+    /// Searches for changed files at and below these local paths.
+    pub(crate) fn rescan_paths(&mut self, paths: &[Vec<u8>]) {
+        let is_possible = self.scan_time.is_some() && paths.len() <= MAX_PATHS;
+        let mut scanner = self.scanner();
+        let mut last: Option<&[u8]> = None;
+        let is_done = is_possible
+            && paths.iter().all(|path| {
+                last.is_some_and(|last| is_below(path, last)) || scanner.below(last.insert(path))
+            });
+        if is_done {
+            self.after_scan();
+        } else {
+            self.rescan();
+        }
+    }
+
+    fn rescan_entries(&mut self, entries: &[Arc<Entry>]) {
+        let paths = entries.iter().take(MAX_PATHS + 1).map(|it| self.scope.local(&it.path));
+        self.rescan_paths(&paths.collect::<Vec<_>>());
+    }
+
+    /// Forgets kept files that have the agreed version now, and removes abandoned temporary files.
+    fn after_scan(&mut self) {
+        let Base { manifest, kept, .. } = &self.state.base;
+        let is_settled = |path: &&Vec<u8>| {
+            self.scan.reason(path).is_none()
+                && self.scan.manifest.version_shared(path).is_same(&manifest.version_shared(path))
+                && (manifest.get(path).is_none() || self.scope.includes(&self.scope.local(path)))
+        };
+        let settled: Vec<Vec<u8>> = kept.keys().filter(is_settled).cloned().collect();
+        if !settled.is_empty() && self.journal.as_ref().is_none_or(|it| !it.has_begun) {
+            // The next scan tries again.
+            let _ = self.state.set_kept(&[], &settled);
+        }
+        self.missed.retain(|path, _| self.state.base.kept.contains_key(path));
+        self.remove_abandoned();
     }
 
     /// Duration of the last [`Store::rescan`].
     #[must_use]
     pub const fn scan_time(&self) -> Duration {
-        self.scan_time
+        if let Some(time) = self.scan_time { time } else { Duration::ZERO }
+    }
+
+    pub(crate) const fn is_scanned(&self) -> bool {
+        self.scan_time.is_some()
     }
 
     /// The result of the last [`Store::rescan`].
@@ -205,8 +305,29 @@ impl Store {
     }
 
     #[must_use]
-    pub const fn rules(&self) -> &Rules {
-        &self.rules
+    pub fn rules(&self) -> &Rules {
+        &self.scope.rules
+    }
+
+    pub(crate) const fn scope(&self) -> &Arc<Scope> {
+        &self.scope
+    }
+
+    pub(crate) const fn history(&self) -> &Arc<History> {
+        &self.history
+    }
+
+    pub(crate) fn accounts(&self) -> Accounts {
+        self.options.accounts.clone()
+    }
+
+    pub(crate) const fn found(&self) -> &Found {
+        &self.found
+    }
+
+    /// Directories that scans have visited since the last call.
+    pub(crate) fn take_visited(&mut self) -> BTreeSet<Vec<u8>> {
+        std::mem::take(&mut self.found.visited)
     }
 
     /// Where this host keeps replaced files.
@@ -218,25 +339,50 @@ impl Store {
     /// The installed version with its files.
     #[must_use]
     pub const fn base(&self) -> &Base {
-        &self.base
+        &self.state.base
     }
 
     /// Files of this host that differ from the installed version, as of the last scan.
     #[must_use]
     pub fn edits(&self) -> Vec<Entry> {
-        self.scan.edits(&self.base, &self.rules)
+        self.scan.edits(self.base(), self.rules())
+    }
+
+    /// Like [`Store::edits`], without pending files.
+    pub(crate) fn user_edits(&self) -> Vec<Arc<Entry>> {
+        if !self.is_scanned() {
+            return Vec::new();
+        }
+        let (mut edits, mut accounts) =
+            (self.scan.edits_shared(self.base(), self.rules()), self.accounts());
+        edits.retain(|edit| {
+            let origin = self.base().kept.get(&edit.path);
+            origin.is_none_or(|it| !accounts.is_same(it, edit))
+        });
+        edits
+    }
+
+    /// The kept files of the group, as of the last scan.
+    pub(crate) fn kept(&self) -> impl Iterator<Item = Kept<'_>> {
+        let mut accounts = self.accounts();
+        let kept = self.base().kept.iter().filter(|_| self.is_scanned());
+        let kept = kept.filter(|(path, _)| self.scope.includes(&self.scope.local(path)));
+        kept.map(move |(path, origin)| {
+            let (unknown, missed) = (self.scan.reason(path), self.missed.get(path));
+            let present = self.scan.manifest.version_shared(path);
+            Kept {
+                path,
+                is_pending: unknown.is_some() || accounts.is_same(origin, &present),
+                missed: missed.map_or(self.base().number, |(number, _)| *number),
+                why: unknown.or(missed.map(|(_, why)| &why[..])),
+            }
+        })
     }
 
     /// Directories where files of the group are or can be created, as of the last scan.
     #[must_use]
     pub fn directories(&self) -> BTreeSet<Vec<u8>> {
-        let entries = self.scan.manifest.entries();
-        let own = entries.filter(|entry| entry.kind() == Kind::Directory);
-        let own = own.map(|entry| self.rules.prefixes().to_local(&entry.path));
-        let roots = self.rules.roots();
-        let parents = roots.iter().filter_map(|root| as_path(root).parent());
-        let parents = parents.map(|parent| parent.as_os_str().as_bytes().to_vec());
-        self.index.directories().cloned().chain(own).chain(parents).collect()
+        self.found.directories.clone()
     }
 
     /// Gives the files of this host precedence: a push from here may replace versions that this
@@ -245,8 +391,34 @@ impl Store {
     /// # Errors
     /// The state cannot be stored.
     pub fn forget_kept(&mut self) -> io::Result<()> {
-        self.base.kept.clear();
-        write(&self.directory.join(INSTALLED), &self.base.to_installed())
+        self.state.set_kept(&[], &self.base().kept.keys().cloned().collect::<Vec<_>>())
+    }
+
+    /// Accepts the present file system at a local path. Its missing files become pending, and
+    /// different ones become conflicts. Returns whether another file system was recorded there.
+    pub(crate) fn refill(&mut self, path: &[u8]) -> io::Result<bool> {
+        self.rescan();
+        if !self.found.moved.contains(path) {
+            return Ok(false);
+        } else if self.journal.is_some() {
+            return Err(io::Error::other("a change is being installed: try again in a minute"));
+        }
+        let agreed = self.scope.below(&self.base().manifest, path);
+        let origin = |agreed: &Arc<Entry>| match self.scan.manifest.get_shared(&agreed.path) {
+            Some(present) if self.scan.manifest.is_directory(&agreed.path) => Entry::clone(present),
+            _ => Entry::missing(&agreed.path, 0),
+        };
+        self.state.set_kept(&agreed.iter().map(origin).collect::<Vec<_>>(), &[])?;
+        let mut mounts = self.index.mounts().clone();
+        let root = self.scope.tree.root_of(path) == Some(path);
+        mounts.retain(|it, _| !is_below(it, path));
+        // Without a record of the root, the scan accepts all file systems below it.
+        if !root {
+            mounts.insert(path.to_vec(), crate::mounts::identity(&self.scope.tree, path)?);
+        }
+        self.index.set_mounts(mounts);
+        self.rescan();
+        Ok(true)
     }
 
     /// Files that [`Store::commit`] will replace, create or remove.
@@ -259,42 +431,25 @@ impl Store {
     /// The change that is prepared here.
     #[must_use]
     pub fn prepared(&self) -> Option<Prepared> {
-        let journal = self.journal.as_ref().filter(|_| self.is_complete)?;
-        let manifest = self.base.manifest.clone().with(&journal.entries);
-        let version = Version { number: journal.number, digest: manifest.digest(), term: 0 };
-        let (id, has_begun) = (journal.change.clone(), journal.has_begun);
-        Some(Prepared { id, version, has_begun })
+        let Journal { head, has_begun, .. } = self.journal.as_ref()?;
+        let version = Version { number: head.number, digest: head.digest.clone(), term: 0 };
+        Some(Prepared { id: head.id.clone(), version, has_begun: *has_begun })
     }
 
     /// The version that is installed here.
     #[must_use]
     pub fn installed(&self) -> Version {
-        match self.base.number {
+        let State { base, format, .. } = &self.state;
+        match base.number {
             0 => Version::default(),
-            number => Version { number, digest: self.base.manifest.digest(), term: 0 },
+            number => Version { number, digest: base.manifest.digest_as(*format), term: 0 },
         }
     }
-}
 
-fn read<T: Message + Default>(path: &Path) -> io::Result<Option<T>> {
-    let bytes = match fs::read(path) {
-        Ok(bytes) => bytes,
-        Err(why) if why.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(why) => return Err(why),
-    };
-    let damaged = |why| {
-        let text = format!(
-            "{} is damaged ({why}): remove its directory and restart cluster-files. No file of the \
-             group is changed by that",
-            path.display()
-        );
-        io::Error::new(io::ErrorKind::InvalidData, text)
-    };
-    T::decode(&bytes[..]).map(Some).map_err(damaged)
-}
-
-fn write(path: &Path, message: &impl Message) -> io::Result<()> {
-    disk::replace(path, &message.encode_to_vec())
+    /// A common path as it is on this host, for messages.
+    pub(crate) fn display(&self, path: &[u8]) -> String {
+        display(&self.scope.local(path))
+    }
 }
 
 #[cfg(test)]

@@ -21,6 +21,8 @@ use common::planted;
 use common::replica::Shared;
 use serde::{Deserialize, Serialize};
 
+use crate::notes::Notes;
+
 /// An agreed version of a group.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 pub struct Version {
@@ -50,6 +52,11 @@ pub struct Table {
     groups: BTreeMap<String, Group>,
     /// See [`Version::term`]. 0 until all nodes have reported after a restart of the whole cluster.
     term: u64,
+    /// Results and problems of the nodes. No decision depends on them.
+    pub(crate) notes: BTreeMap<u32, Notes>,
+    /// A present node has release 0.3, which sends no notes.
+    #[serde(skip)]
+    pub(crate) is_mixed: bool,
 }
 
 /// State that a node sends when it joins, and after each change.

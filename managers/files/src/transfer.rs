@@ -13,10 +13,12 @@
 
 mod blocks;
 pub mod client;
+pub(crate) mod export;
 pub mod server;
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::TcpStream;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use nix::sys::socket::{setsockopt, sockopt};
@@ -24,12 +26,17 @@ use prost::{Message, Oneof};
 use tools::channel::{Keys, MAX_MESSAGE};
 
 use crate::entry::Entry;
+use crate::history::{Item, Record};
 
 /// Time for each message. A hanging disk or host ends the connection.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Size of a part of a file in bytes. Compression can add a little.
 const MAX_PART: usize = MAX_MESSAGE / 2;
+
+/// An empty part, and its compressed form. Files with large holes have many of them.
+static ZEROS: [u8; MAX_PART] = [0; MAX_PART];
+static HOLE: LazyLock<Vec<u8>> = LazyLock::new(|| lz4_flex::compress_prepend_size(&ZEROS));
 
 /// The DSCP "Lower Effort" (RFC 8622), as the value of the TOS or traffic class field.
 const LOWER_EFFORT: i32 = 1 << 2;
@@ -46,7 +53,7 @@ const SEND_BUFFER: usize = 128 << 10;
 struct Request {
     #[prost(string, tag = "1")]
     group: String,
-    #[prost(oneof = "Ask", tags = "2, 3, 4, 5, 6")]
+    #[prost(oneof = "Ask", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
     ask: Option<Ask>,
 }
 
@@ -67,6 +74,42 @@ enum Ask {
     /// A part of a file.
     #[prost(message, tag = "6")]
     Read(Part),
+    /// Search for changes below these paths, or everywhere. This and the following are new in 0.4.
+    #[prost(message, tag = "7")]
+    Scan(Paths),
+    /// Owner and permissions of a directory that leads to files of the group.
+    #[prost(bytes, tag = "8")]
+    Directory(Vec<u8>),
+    /// The content with this digest, from the history.
+    #[prost(bytes, tag = "9")]
+    Content(Vec<u8>),
+    /// The log of a version.
+    #[prost(uint64, tag = "10")]
+    Log(u64),
+}
+
+/// The reply of a node to a request that it does not support.
+const UNSUPPORTED: &str = "the node has an older release";
+
+#[derive(Clone, PartialEq, Eq, Message)]
+struct Paths {
+    #[prost(bytes = "vec", repeated, tag = "1")]
+    paths: Vec<Vec<u8>>,
+}
+
+/// Properties of a change that release 0.3 does not send.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Details {
+    #[prost(message, required, tag = "1")]
+    pub(crate) record: Record,
+    /// The contents are those of an older version, not the files of the source.
+    #[prost(bool, tag = "2")]
+    pub(crate) is_revert: bool,
+    /// No user has requested the change, so no rule resolves its conflicts.
+    #[prost(bool, tag = "3")]
+    pub(crate) is_automatic: bool,
+    #[prost(bool, tag = "4")]
+    pub(crate) may_renumber: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -101,6 +144,11 @@ struct Reply {
     /// Part of the reply to [`Ask::Edits`]. Older releases do not send it.
     #[prost(message, repeated, tag = "6")]
     unreadable: Vec<Unreadable>,
+    /// Part of the reply to [`Ask::Change`] and [`Ask::Log`].
+    #[prost(message, tag = "7")]
+    details: Option<Details>,
+    #[prost(message, repeated, tag = "8")]
+    items: Vec<Item>,
 }
 
 /// A file that a node cannot read.

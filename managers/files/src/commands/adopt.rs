@@ -22,9 +22,10 @@ use self::hardware::Hardware;
 use self::packages::Packages;
 use self::plan::Plan;
 use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session, unexpected};
-use crate::control::{Adopted, Answer, Ask};
+use crate::control::Adopted;
 use crate::disk;
 use crate::hosts::{ADOPTION, OWN};
+use crate::requests::{Reply, Request};
 use crate::shell::DIRECTORY;
 
 /// Files that the installation of packages uses.
@@ -119,12 +120,12 @@ impl Session<'_> {
     /// Gets the packages and units of the replaced host. Prints it if no other node has them, and
     /// returns `None`.
     fn plan(&mut self) -> io::Result<Option<Plan>> {
-        let answer = self.ask(&Ask::Inventory)?;
-        if let Answer::Refused(why) = &answer {
+        let answer = self.ask(&Request::Inventory)?;
+        if let Reply::Refused(why) = &answer {
             writeln!(self.out, "Nothing was changed: {why}")?;
             return Ok(None);
         }
-        let Answer::File { content: Some(text), .. } = answer else { return Err(unexpected()) };
+        let Reply::File { content: Some(text), .. } = answer else { return Err(unexpected()) };
         let text = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
         let inventory = Plan::parse(&String::from_utf8_lossy(&text));
         Ok(Some(Plan { enabled_before: enabled(), ..inventory }))
@@ -135,12 +136,12 @@ impl Session<'_> {
     fn adopt_files(&mut self, keep: bool, files: &[&str]) -> io::Result<Option<Adopted>> {
         let accounts = Accounts::read();
         let files = files.iter().map(|file| (*file).to_owned()).collect();
-        let answer = self.ask(&Ask::Adopt { keep, files })?;
-        if let Answer::Refused(why) = &answer {
+        let answer = self.ask(&Request::Adopt { keep, files })?;
+        if let Reply::Refused(why) = &answer {
             writeln!(self.out, "The files were not installed: {why}")?;
             return Ok(None);
         }
-        let Answer::Adopted(adopted) = answer else { return Err(unexpected()) };
+        let Reply::Adopted(adopted) = answer else { return Err(unexpected()) };
         let changed = accounts.renumber(&Accounts::read())?;
         if changed > 0 {
             writeln!(self.out, "Owners: {changed} files have the new numbers of their owners")?;

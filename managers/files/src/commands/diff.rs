@@ -10,7 +10,7 @@ use base64::prelude::BASE64_STANDARD;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session, unexpected};
-use crate::control::{Answer, Ask};
+use crate::requests::{Described, Reply, Request, Selector};
 
 /// Maximum number of lines of the difference that a refused push prints.
 const MAX_CONFLICT_LINES: usize = 40;
@@ -25,11 +25,11 @@ struct Version {
 impl Session<'_> {
     /// Compares a file of this host with that of `node`, or of every node that differs.
     pub(super) fn diff(&mut self, file: &str, node: Option<String>) -> io::Result<u8> {
+        let Some(own) = self.content(file, None)? else { return Ok(EXIT_REFUSED) };
         let nodes = match node {
             Some(node) => vec![node],
             None => self.different_nodes(file)?,
         };
-        let Some(own) = self.content(file, None)? else { return Ok(EXIT_REFUSED) };
         let mut status = 0;
         for node in nodes.into_iter().filter(|node| *node != own.node) {
             let Some(other) = self.content(file, Some(node))? else { return Ok(EXIT_REFUSED) };
@@ -42,6 +42,56 @@ impl Session<'_> {
             writeln!(self.out, "{file} is identical.")?;
         }
         Ok(status)
+    }
+
+    /// Prints the differences between two versions of a group.
+    pub(super) fn diff_versions(
+        &mut self,
+        scope: Selector,
+        from: u64,
+        to: Option<u64>,
+    ) -> io::Result<u8> {
+        let reply = self.ask(&Request::Compare { scope, from, to })?;
+        if self.json {
+            return self.print_json(&reply);
+        }
+        let Reply::Compared { group, to, files, more } = reply else { return self.refused(reply) };
+        for [old, new] in &files {
+            if old.summary != new.summary {
+                let change = format!("{}: {} -> {}", old.path, old.summary, new.summary);
+                writeln!(self.out, "{}", text::printable(&change))?;
+            }
+            if old.digest != new.digest {
+                match (self.stored(&group, old, from)?, self.stored(&group, new, to)?) {
+                    (Ok(one), Ok(other)) => {
+                        self.out.write_all(&difference(&old.path, [&one, &other])?)?;
+                    }
+                    (Err(why), _) | (_, Err(why)) => {
+                        writeln!(self.out, "{} differs: {why}", old.path)?;
+                    }
+                }
+            }
+        }
+        if more > 0 {
+            writeln!(self.out, "and {more} more files")?;
+        }
+        Ok(if files.is_empty() { 0 } else { EXIT_DIFFERENT })
+    }
+
+    /// The content of a file in a version, or why it cannot be shown.
+    fn stored(
+        &self,
+        group: &str,
+        file: &Described,
+        version: u64,
+    ) -> io::Result<Result<Version, String>> {
+        let node = format!("version {version}");
+        if file.digest.is_empty() {
+            return Ok(Ok(Version { node, content: None }));
+        }
+        let reply = self.ask(&Request::Content { group: group.to_owned(), file: file.clone() })?;
+        let Reply::File { content, .. } = reply else { return Ok(Err(reply.into_text())) };
+        Ok(Ok(Version { node, content: content.map(decode).transpose()? }))
     }
 
     /// Prints how a push from `source` would change the file that was edited on `node`. Without a
@@ -64,7 +114,7 @@ impl Session<'_> {
     }
 
     fn different_nodes(&mut self, file: &str) -> io::Result<Vec<String>> {
-        let Answer::Status(status) = self.ask(&Ask::Status)? else { return Err(unexpected()) };
+        let Reply::Status(status) = self.ask(&Request::Status)? else { return Err(unexpected()) };
         let nodes =
             status.groups.iter().filter(|group| group.files.iter().any(|it| it.path == file));
         let nodes =
@@ -74,26 +124,17 @@ impl Session<'_> {
 
     /// The file of a node. Prints why it cannot be read, and returns `None` then.
     fn content(&mut self, file: &str, node: Option<String>) -> io::Result<Option<Version>> {
-        match self.ask(&Ask::Show { file: file.to_owned(), node })? {
-            Answer::File { node, content } => {
-                let decode = |text: String| BASE64_STANDARD.decode(text).map_err(io::Error::other);
-                Ok(Some(Version { node, content: content.map(decode).transpose()? }))
-            }
-            Answer::Refused(why) => {
-                writeln!(self.out, "{why}")?;
-                Ok(None)
-            }
-            Answer::Status(_)
-            | Answer::Pushed(_)
-            | Answer::Conflict { .. }
-            | Answer::Adopted(_)
-            | Answer::Summary(_)
-            | Answer::Follow(_) => Err(unexpected()),
-        }
+        let reply = self.ask(&Request::Show { file: file.to_owned(), node })?;
+        let Reply::File { node, content } = reply else { return self.refused(reply).map(|_| None) };
+        Ok(Some(Version { node, content: content.map(decode).transpose()? }))
     }
 }
 
-/// The output of `diff` for two versions of a file.
+fn decode(text: String) -> io::Result<Vec<u8>> {
+    BASE64_STANDARD.decode(text).map_err(io::Error::other)
+}
+
+/// The output of `diff` for two versions of a file, without control characters.
 fn difference(name: &str, versions: [&Version; 2]) -> io::Result<Vec<u8>> {
     let files = versions.map(|Version { content, .. }| {
         let memory = memfd_create("file", MemfdFlags::empty())?;
@@ -110,5 +151,6 @@ fn difference(name: &str, versions: [&Version; 2]) -> io::Result<Vec<u8>> {
     // The program inherits both.
     let paths = [&one, &other].map(|file| format!("/dev/fd/{}", file.as_raw_fd()));
     let output = diff.arg("-u").args(paths).stdin(Stdio::null()).output()?;
-    Ok([output.stdout, output.stderr].concat())
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    Ok(text::printable_lines(&text).as_bytes().to_vec())
 }

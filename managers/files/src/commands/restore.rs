@@ -10,13 +10,21 @@ use jiff::tz::TimeZone;
 
 use super::{EXIT_REFUSED, Session};
 use crate::backup::Backups;
+use crate::entry::{argument, display};
 
 impl Session<'_> {
     pub(super) fn restore(&mut self, file: &Path, generation: Option<u32>) -> io::Result<u8> {
         let backups = self.backups()?;
         let found: Vec<(u32, PathBuf)> = backups.generations_of(file).collect();
-        let (name, directory) = (file.display(), backups.directory.display());
-        if found.is_empty() {
+        let bytes = file.as_os_str().as_encoded_bytes();
+        let (name, directory) = (display(bytes), backups.directory.display());
+        let is_missing = |path: &PathBuf| path.symlink_metadata().is_err();
+        let is_file = generation
+            .and_then(|it| backups.path(file, it).symlink_metadata().ok())
+            .is_some_and(|it| !it.is_dir());
+        let missing: Vec<PathBuf> =
+            backups.below(file).into_iter().filter(|it| !is_file && is_missing(it)).collect();
+        if found.is_empty() && missing.is_empty() {
             writeln!(self.out, "{directory} has no backup of {name}.")?;
             return Ok(EXIT_REFUSED);
         }
@@ -25,16 +33,35 @@ impl Session<'_> {
                 let modified = Timestamp::try_from(std::fs::symlink_metadata(&path)?.modified()?);
                 let modified = modified.unwrap_or_default().to_zoned(TimeZone::system());
                 let modified = modified.strftime("%Y-%m-%d %H:%M");
-                writeln!(self.out, "{number}  {modified}  {}", path.display())?;
+                writeln!(
+                    self.out,
+                    "{number}  {modified}  {}",
+                    display(path.as_os_str().as_encoded_bytes())
+                )?;
             }
-            writeln!(self.out, "Restore one of them: cluster files restore {name} NUMBER")?;
+            if !missing.is_empty() {
+                writeln!(
+                    self.out,
+                    "{} missing files below it have backups; 1 restores them.",
+                    missing.len()
+                )?;
+            }
+            writeln!(
+                self.out,
+                "Restore one of them: cluster files restore {} NUMBER",
+                argument(bytes)
+            )?;
             return Ok(0);
         };
-        if !found.iter().any(|(number, _)| *number == generation) {
+        let has_own = found.iter().any(|(number, _)| *number == generation);
+        if !has_own && (missing.is_empty() || generation != 1) {
             writeln!(self.out, "{directory} has no backup {generation} of {name}.")?;
             return Ok(EXIT_REFUSED);
         }
-        backups.restore(file, generation)?;
+        if has_own {
+            backups.restore(file, generation)?;
+        }
+        restore_missing(&backups, file, &missing)?;
         writeln!(
             self.out,
             "Restored {name}. cluster files push distributes it to the other nodes."
@@ -56,4 +83,20 @@ impl Session<'_> {
             generations: files.backup_generations,
         })
     }
+}
+
+/// Restores the newest backups of files below the directory `file`.
+fn restore_missing(backups: &Backups, file: &Path, missing: &[PathBuf]) -> io::Result<()> {
+    // Only directories lead to a restored file: a link could lead anywhere.
+    let is_inside = |path: &Path| {
+        let mut above = path.ancestors().skip(1).take_while(|it| it.starts_with(file));
+        above.all(|it| it.symlink_metadata().map_or(true, |it| it.is_dir()))
+    };
+    for path in missing.iter().filter(|it| it.symlink_metadata().is_err() && is_inside(it)) {
+        backups
+            .generations_of(path)
+            .next()
+            .map_or(Ok(()), |(newest, _)| backups.restore(path, newest))?;
+    }
+    Ok(())
 }

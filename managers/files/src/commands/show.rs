@@ -5,30 +5,22 @@ use std::io;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session, unexpected};
-use crate::control::{Answer, Ask, Group, Node, State, UnreadableFile};
+use super::{EXIT_DIFFERENT, Session};
+use crate::control::{Group, Node, State, UnreadableFile};
+use crate::requests::{Reply, Request};
 
 impl Session<'_> {
     pub(super) fn status(&mut self) -> io::Result<u8> {
-        let answer = self.ask(&Ask::Status)?;
+        let answer = self.ask(&Request::Status)?;
         if self.json {
             return self.print_json(&answer);
         }
-        let status = match answer {
-            Answer::Status(status) => status,
-            Answer::Refused(why) => {
-                writeln!(self.out, "{why}")?;
-                return Ok(EXIT_REFUSED);
-            }
-            Answer::Pushed(_)
-            | Answer::Conflict { .. }
-            | Answer::File { .. }
-            | Answer::Adopted(_)
-            | Answer::Summary(_)
-            | Answer::Follow(_) => {
-                return Err(unexpected());
-            }
-        };
+        let Reply::Status(status) = answer else { return self.refused(answer) };
+        let cluster = client::Connection::open(&self.paths.socket, "cluster-files")
+            .and_then(|mut it| it.status());
+        if cluster.is_ok_and(|it| health::access::has_no_key(&it)) {
+            writeln!(self.err, "{}", health::access::no_key_warning())?;
+        }
         if status.groups.is_empty() {
             writeln!(self.out, "This node belongs to no group of files: see docs/files.md")?;
         }
@@ -55,7 +47,7 @@ impl Session<'_> {
         }
         for node in &group.nodes {
             if let Some(problem) = problem(node, group.version) {
-                writeln!(self.out, "  {}: {problem}", node.name)?;
+                writeln!(self.out, "  {}: {}", node.name, text::printable(&problem))?;
             }
         }
         let mut rows = vec![["FILE", "NODE", "STATE", "SINCE"].map(str::to_owned)];
@@ -113,7 +105,7 @@ fn problem(node: &Node, agreed: u64) -> Option<String> {
 }
 
 /// Formats a time in the time zone of this host.
-fn time(unix: i64) -> String {
+pub(super) fn time(unix: i64) -> String {
     if unix == 0 {
         return "unknown".to_owned();
     }

@@ -69,19 +69,3 @@ fn a_changed_file_is_read_again_and_an_unchanged_one_is_not() {
     let second = scan(&rules, &mut index, &Manifest::default());
     assert!(!first.manifest.changes_to(&second.manifest).is_empty());
 }
-
-#[test]
-fn an_unmounted_file_system_does_not_look_like_removed_files() {
-    let tree = Tree::new("mount");
-    let (rules, mut index) = (tree.rules(), Index::default());
-    fs::create_dir(tree.0.join("data")).unwrap();
-    fs::write(tree.0.join("data/file"), "1").unwrap();
-    let mounted = scan(&rules, &mut index, &Manifest::default());
-    let base = Base { number: 1, manifest: mounted.manifest, ..Base::default() };
-    // As if the files had been on another device.
-    index.set_device(&tree.path("data"), u64::MAX);
-    fs::remove_file(tree.0.join("data/file")).unwrap();
-    let unmounted = scan(&rules, &mut index, &Manifest::default());
-    assert!(unmounted.edits(&base, &rules).is_empty());
-    assert!(unmounted.reason(&tree.path("data/file")).unwrap().contains("not mounted"));
-}

@@ -3,74 +3,64 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use agents::Call;
-use confdb::cluster::files::{Action, Group};
-use fast_glob::glob_match;
-use tracing::{info, warn};
+use agents::{Call, Ended};
+use confdb::cluster::files::Action;
+use tracing::info;
 
 use super::Manager;
 use super::worker::Job;
 use crate::entry::as_path;
+use crate::rules::Rules;
 use crate::store::Changed;
+use crate::transfer::export::Provider;
 
 /// Maximum size of the arguments of a command. The kernel allows 2 MiB, including the environment.
 const MAX_ARGUMENTS: usize = 1 << 20;
 
-/// The actions of a group have run for these files.
-pub(super) struct Acted {
-    group: String,
-    changed: Changed,
-}
-
 impl Manager {
     /// Runs the actions for files that have changed on this node, each once.
-    pub(super) fn act(&mut self, name: String, changed: Changed) {
-        let Some(group) = self.groups.get_mut(&name) else { return };
-        // The files stay in the list, and their actions run when the present ones have ended.
-        if std::mem::replace(&mut group.is_acting, true) {
-            return;
-        }
+    pub(super) fn act(&self, name: String, changed: &Changed) {
+        let (worker, scope) =
+            (self.worker.clone(), self.worker.export(&name).unwrap_or_default().scope);
         let configured = self.settings.iter().flat_map(|files| &files.groups);
-        let actions =
-            configured.filter(|group| group.name == name).flat_map(|it: &Group| &it.actions);
-        let calls: Vec<(String, Call)> =
-            actions.filter_map(|it| Some((it.command.clone(), call(it, &changed)?))).collect();
-        let ended = self.acted.0.clone();
+        let actions = configured.filter(|group| group.name == name).flat_map(|it| &it.actions);
+        let calls = actions.enumerate().filter_map(|(index, it)| {
+            Some((index, label(index, it), call(it, &scope.rules, changed)?))
+        });
+        let calls: Vec<(usize, String, Call)> = calls.collect();
         tokio::spawn(async move {
-            for (command, call) in calls {
+            let mut results = Vec::new();
+            for (index, label, call) in calls {
                 let outcome = agents::run(&call).await;
-                if outcome.is_success() {
-                    info!(group = name, "group {name}: ran {command:?}");
-                } else {
-                    let error = outcome.reason();
-                    warn!(group = name, error, "group {name}: {command:?} failed: {error}");
+                let failure = match outcome.ended {
+                    Ended::Exited(0) => None,
+                    Ended::Exited(status) => Some(format!("exit status {status}")),
+                    Ended::Killed(signal) => Some(format!("signal {signal}")),
+                    Ended::Overdue => Some(format!("timeout after {:?}", call.limit)),
+                    Ended::Impossible(why) => Some(why),
+                };
+                if failure.is_none() {
+                    info!(group = name, "group {name}: ran {label}");
                 }
+                results.push((index, failure.map(|why| format!("failed to run {label}: {why}"))));
             }
-            // Without a receiver, the daemon is ending, and the actions run again after its
-            // restart.
-            let _ = ended.send(Acted { group: name, changed });
+            worker.give(Job::Acted(name, results));
         });
     }
+}
 
-    pub(super) fn on_acted(&mut self, acted: Acted) {
-        let Acted { group: name, changed } = acted;
-        if let Some(group) = self.groups.get_mut(&name) {
-            group.is_acting = false;
-        }
-        self.worker.give(Job::Acted(name, changed));
-    }
+/// Names an action in messages, which every user can read. Arguments and output may have secrets.
+fn label(index: usize, action: &Action) -> String {
+    let program = action.command.split_whitespace().next().filter(|word| !word.contains('='));
+    format!("command {} of the group ({})", index + 1, text::printable(program.unwrap_or("sh")))
 }
 
 /// The call of an action; `None` if it applies to none of the changed files. The shell gets the
 /// files as arguments, so their names cannot be commands. `%%` in the command stands for them, as
 /// in csync2.
-fn call(action: &Action, changed: &Changed) -> Option<Call> {
+fn call(action: &Action, rules: &Rules, changed: &Changed) -> Option<Call> {
     let concerns = |file: &&Vec<u8>| {
-        let matches = |pattern: &String| {
-            as_path(file)
-                .ancestors()
-                .any(|path| glob_match(pattern, path.as_os_str().as_encoded_bytes()))
-        };
+        let matches = |pattern: &String| rules.action_matches(pattern, file);
         action.patterns.is_empty() || action.patterns.iter().any(matches)
     };
     let distributed = changed.distributed.iter().filter(|_| action.local);
@@ -100,6 +90,10 @@ fn fitting(mut files: BTreeSet<&Path>) -> BTreeSet<&Path> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn call(action: &Action, changed: &Changed) -> Option<Call> {
+        super::call(action, &Rules::default(), changed)
+    }
 
     #[tokio::test]
     async fn an_action_gets_only_its_files_and_never_runs_their_names() {

@@ -16,20 +16,26 @@ use common::host_paths::HostPaths;
 use common::outbox::Outbox;
 use common::replica::{ReplicaHandle, State};
 use confdb::cluster::Cluster;
-use confdb::cluster::files::Files;
+use confdb::cluster::files::{Files, Group, Policies};
 use tokio::sync::{mpsc, watch};
 use tools::channel::Token;
 use tracing::{info, warn};
 
 use super::save::Save;
 use super::watch::Watch;
-use super::worker::{Job, Settings, Worker};
+use super::worker::{self, Handle, Job, Settings};
 use super::{AGREED, DIRECTORY, GROUP, Manager, SCAN_INTERVAL};
+use crate::accounts::Class;
 use crate::backup::Backups;
 use crate::hosts;
+use crate::member::Roles;
+use crate::place::Tree;
+use crate::protected::Protected;
+use crate::requests::Reply;
 use crate::rules::Rules;
+use crate::store::Options;
 use crate::table::Report;
-use crate::transfer::server::{self, Offers};
+use crate::transfer::server;
 
 impl Manager {
     pub(super) async fn start(paths: HostPaths) -> Result<Self, Box<dyn StdError>> {
@@ -43,8 +49,8 @@ impl Manager {
         let agreed = agreed.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default();
         let token = Token::random()?;
         let report = Report { token: token.to_string(), agreed, ..Report::default() };
-        let offers = Offers::default();
-        let worker = Worker::start(directory, me.id, me.name.clone(), Arc::clone(&offers));
+        let states = watch::Sender::new(State::default());
+        let (worker, done) = worker::start(directory, me.id, me.name.clone(), states.subscribe());
         let mut manager = Self {
             replica: ReplicaHandle::join(&paths.socket, GROUP, "cluster-files")?,
             daemon,
@@ -52,19 +58,22 @@ impl Manager {
             name: me.name,
             names: Arc::new(BTreeMap::new()),
             settings: None,
-            server: Server { token, offers, port: None, ports: BTreeSet::new() },
+            policies: Policies::default(),
+            server: Server { token, worker: worker.clone(), port: None, ports: BTreeSet::new() },
             report,
-            states: watch::Sender::new(State::default()),
-            summaries: watch::Sender::default(),
+            states,
+            summaries: watch::Sender::new(Reply::Summary(BTreeMap::new())),
             outbox: Outbox::default(),
             worker,
+            done,
+            damaged: BTreeMap::new(),
+            record_failure: None,
             groups: BTreeMap::new(),
             watch: Watch::default(),
             proposed: BTreeMap::new(),
             proposals: mpsc::unbounded_channel(),
-            acted: mpsc::unbounded_channel(),
             push_lock: Arc::default(),
-            saved: mpsc::unbounded_channel(),
+            events: mpsc::unbounded_channel(),
             save: Save::default(),
             scan_at: SCAN_INTERVAL,
             began: Instant::now(),
@@ -104,9 +113,11 @@ impl Manager {
                 return Ok(());
             }
         };
-        if settings == self.settings && self.names == names_before {
+        let policies = Policies::read(&tree);
+        if settings == self.settings && policies == self.policies && self.names == names_before {
             return Ok(());
         }
+        self.policies = policies;
         self.worker.give(Job::Configure(self.groups_of(settings.as_ref())));
         match &settings {
             None => info!("cluster.conf has no element files: nothing to do"),
@@ -134,26 +145,68 @@ impl Manager {
             generations,
         };
         let groups = files.groups.iter().filter(|group| group.has_node(&self.name));
-        let groups = groups.map(|group| Settings {
-            name: group.name.clone(),
-            rules: Rules::new(group, &files.prefixes, &self.name),
-            backups: backups(files.backup_generations),
+        let groups = groups.map(|group| {
+            let rules = Rules::new(group, &files.prefixes, &self.name);
+            let roles = self.roles(group);
+            let options = Options {
+                protected: Protected::new(
+                    &Tree::new(&rules),
+                    &self.own_paths(files),
+                    roles.policy.host_files,
+                ),
+                account_files: vec![
+                    (Class::User, b"/etc/passwd".to_vec()),
+                    (Class::Group, b"/etc/group".to_vec()),
+                ],
+                has_no_actions: group.actions.is_empty(),
+                history_size: self.policies.history_size,
+                ..Options::default()
+            };
+            Settings {
+                name: group.name.clone(),
+                rules,
+                backups: backups(files.backup_generations),
+                options,
+                roles,
+            }
         });
         let directory = self.paths.lib_dir.join(DIRECTORY);
         let hosts = self.names.values().filter_map(|host| {
             let rules = hosts::rules(files, host, &self.name, &directory)?;
             // Nobody edits the copies of other hosts.
             let generations = if *host == self.name { files.backup_generations } else { 0 };
-            Some(Settings { name: hosts::group_of(host), rules, backups: backups(generations) })
+            let options = Options {
+                is_private: *host != self.name,
+                has_no_actions: true,
+                ..Options::default()
+            };
+            let (name, roles) = (hosts::group_of(host), Roles::default());
+            Some(Settings { name, rules, backups: backups(generations), options, roles })
         });
         groups.chain(hosts).collect()
+    }
+
+    fn roles(&self, group: &Group) -> Roles {
+        let nodes = self.names.iter().filter(|(_, name)| group.has_node(name));
+        let mut nodes: Vec<(u32, String)> = nodes.map(|(id, name)| (*id, name.clone())).collect();
+        nodes.sort_by_key(|(_, name)| group.nodes.iter().position(|it| it == name));
+        Roles { policy: self.policies.groups.get(&group.name).cloned().unwrap_or_default(), nodes }
+    }
+
+    /// The state of the cluster on this host.
+    fn own_paths(&self, files: &Files) -> Vec<PathBuf> {
+        let HostPaths { run_dir, log_dir, lib_dir, .. } = self.paths.clone();
+        let configured = ["CLUSTER_CONF", "COROSYNC_CLUSTER_CONFIG_FILE"].map(std::env::var_os);
+        let paths = [run_dir, log_dir, lib_dir, PathBuf::from(&files.backup_directory)];
+        let paths = paths.into_iter().chain(configured.into_iter().flatten().map(PathBuf::from));
+        paths.filter(|path| path.is_absolute()).collect()
     }
 }
 
 /// The server for other nodes.
 pub(super) struct Server {
     token: Token,
-    pub(super) offers: Offers,
+    worker: Handle,
     port: Option<u16>,
     /// All ports since the start. Other nodes may still use the previous one.
     ports: BTreeSet<u16>,
@@ -169,7 +222,7 @@ impl Server {
         // One socket for both families, unless IPv6 is turned off.
         let listener = TcpListener::bind((Ipv6Addr::UNSPECIFIED, port))
             .or_else(|_| TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)))?;
-        server::start(listener, self.token.clone(), Arc::clone(&self.offers));
+        server::start_with(listener, self.token.clone(), Box::new(self.worker.clone()));
         self.port = Some(port);
         self.ports.insert(port);
         Ok(())

@@ -1,314 +1,435 @@
-//! Distributes files for a user: `push` and `accept`.
+//! Distributes files: `push`, `accept`, `revert`, and automatic pushes.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::mpsc::Sender;
-use std::sync::{Arc, PoisonError};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use common::replica::{Standing, State};
 use confdb::cluster::files;
-use tokio::sync::{Mutex, mpsc, oneshot, watch};
-use tokio::time::{Instant, timeout_at};
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::Instant;
 use tools::channel::Token;
 
-use super::worker::{Job, Proposal, Proposed};
-use crate::control::{Answer, Push, Pushed};
+use super::context::Context;
+use super::worker::Job;
 use crate::entry::{display, parse};
-use crate::table::{Change, Command, Outcome, Replaces, Report, Table, Version};
-use crate::transfer::server::Offers;
+use crate::history::Record;
+use crate::member::{Plan, Request};
+use crate::notes::Progress;
+use crate::requests::{Push, Pushed, Reply};
+use crate::table::{Command, Refusal, Table, Version};
+use crate::transfer::Details;
+use crate::transfer::client::Peer;
 
-/// Time for all nodes to copy the files.
+/// Time for all nodes to copy the files, and to install them and run their actions.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// Time for all nodes to install the files after that.
-const INSTALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time for a node of release 0.3 to install the files. It does not report failures.
+const OLDER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Time for a new machine to copy all files.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
+/// Time for this node to become ready for a change, or to see its cancellation.
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Maximum number of files that are left out because they are not available.
-const MAX_LEFT_OUT: usize = 1000;
+/// Interval of the check whether the user still waits.
+const TICK: Duration = Duration::from_millis(200);
 
-/// Files whose content is not available, as the nodes name them in common, with the reason.
-type Unavailable = BTreeMap<String, String>;
+/// Interval of the check whether slow nodes still answer.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Result of a push in one group.
-pub(super) struct Distributed {
-    /// Names of nodes that get the files later.
-    later: Vec<String>,
-    left_out: Unavailable,
-}
+/// Maximum number of attempts, each after another change or without further files.
+const MAX_ATTEMPTS: usize = 20;
 
-/// Begins or ends the proposal of a change.
-pub(super) struct ProposalUpdate {
-    pub(super) group: String,
-    /// `None` if the change has ended.
-    pub(super) command: Option<Command>,
-}
+/// Maximum length of a message in bytes.
+const MAX_MESSAGE: usize = 4096;
 
-/// Access of a user's request to the state of the daemon.
-pub(super) struct Context {
-    pub(super) me: u32,
-    pub(super) names: Arc<BTreeMap<u32, String>>,
-    /// Groups of this node.
-    pub(super) groups: Vec<files::Group>,
-    /// Names of the groups that the configuration gives this node, with that of its own files.
-    /// Right after the start, `groups` does not have them yet.
-    pub(super) configured: Vec<String>,
-    pub(super) offers: Offers,
-    pub(super) jobs: Sender<Job>,
-    pub(super) states: watch::Receiver<State<Table>>,
-    pub(super) proposals: mpsc::UnboundedSender<ProposalUpdate>,
-    pub(super) push_lock: Arc<Mutex<()>>,
-}
-
-impl Context {
-    pub(super) fn name(&self, node: u32) -> String {
-        self.names.get(&node).cloned().unwrap_or_else(|| format!("node {node}"))
-    }
-
-    /// A node by its name; this one without a name.
-    pub(super) fn node(&self, name: Option<&str>) -> Result<u32, String> {
-        let Some(name) = name else { return Ok(self.me) };
-        let node = self.names.iter().find(|(_, known)| *known == name).map(|(node, _)| *node);
-        node.ok_or_else(|| format!("{name} is no node of the cluster"))
-    }
-
-    /// A path that all nodes have in common, as it is on this node.
-    pub(super) fn local(&self, group: &str, path: &str) -> String {
-        let offers = self.offers.lock().unwrap_or_else(PoisonError::into_inner);
-        let rules = offers.get(group).map(|offer| Arc::clone(&offer.rules)).unwrap_or_default();
-        display(&rules.prefixes().to_local(&parse(path)))
-    }
-
-    /// Removes the list of files of a change that has ended. It can be long.
-    fn forget(&self, group: &str, id: &str) {
-        let mut offers = self.offers.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(offer) = offers.get_mut(group) {
-            offer.change.take_if(|(change, _)| change == id);
-        }
-    }
-
-    pub(super) fn table(&self) -> Arc<Table> {
-        Arc::clone(&self.states.borrow().shared)
-    }
-
-    /// Waits until the replicated state has a value. Returns `None` after `limit`.
-    pub(super) async fn wait<T>(
-        &mut self,
-        limit: Duration,
-        found: impl Fn(&Table) -> Option<T>,
-    ) -> Option<T> {
-        let end = Instant::now() + limit;
-        loop {
-            let value = {
-                let state = self.states.borrow_and_update();
-                if state.standing == Standing::Acting { found(&state.shared) } else { None }
-            };
-            if value.is_some() {
-                return value;
-            }
-            timeout_at(end, self.states.changed()).await.ok()?.ok()?;
-        }
-    }
-
-    /// Waits until this node has the agreed versions of all its groups. After a start, they are
-    /// decided only when all nodes have reported, and a new machine needs time to copy the files.
-    pub(super) async fn catch_up(&mut self) -> Result<(), String> {
-        let (names, me) = (self.configured.clone(), self.me);
-        let is_current = |table: &Table| {
-            let installed = &table.report(me)?.installed;
-            let has_it = |name: &String| {
-                let agreed = table.group(name).map(|group| &group.agreed);
-                let own = installed.get(name);
-                own.is_some_and(|own| agreed.is_none_or(|agreed| own.has_same_files(agreed)))
-            };
-            (table.silent().next().is_none() && names.iter().all(has_it)).then_some(())
-        };
-        let found = self.wait(CATCH_UP_TIMEOUT, is_current).await;
-        found.ok_or_else(|| {
-            "this node does not have the newest files of the cluster yet: see cluster files status"
-                .to_owned()
-        })
-    }
-
-    /// Finds the files to distribute in a group, except those in `without`.
-    async fn propose(
-        &self,
-        group: &str,
-        id: &str,
-        push: &Push,
-        without: &Unavailable,
-    ) -> Result<Proposed, String> {
-        let source = self.node(push.from.as_deref())?;
-        let report: Option<Report> = self.table().report(source).cloned();
-        let name = self.name(source);
-        let report = report.ok_or_else(|| format!("cluster-files does not run on {name}"))?;
-        let proposal = Proposal {
-            group: group.to_owned(),
-            id: id.to_owned(),
-            push: push.clone(),
-            without: without.keys().cloned().collect(),
-            me: self.me,
-            source: (source, report),
-        };
-        let (to, answer) = oneshot::channel();
-        let ended = "cluster-files is ending";
-        self.jobs.send(Job::Propose(Box::new(proposal), to)).map_err(|_| ended)?;
-        answer.await.map_err(|_| ended)?
-    }
-}
+/// Groups with more files use the digest that needs no pass over all of them.
+const MIN_FOR_SUM: usize = 5000;
 
 /// Distributes files, one group after the other. In each group, all nodes get them or none.
-pub(super) async fn push(context: &mut Context, push: Push) -> Result<Answer, Answer> {
-    let push_lock = Arc::clone(&context.push_lock);
-    let busy = |_| Answer::Refused("another push is running: try again after it".to_owned());
-    let _lock = push_lock.try_lock().map_err(busy)?;
-    if context.states.borrow().standing != Standing::Acting {
-        return Err(Answer::Refused("this node is not in a quorate cluster".to_owned()));
+pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, Reply> {
+    context.report("another push on this node".to_owned());
+    let _lock = Arc::clone(&context.push_lock).lock_owned().await;
+    if !context.is_quorate() {
+        return Err(Reply::Refused("this node is not in a quorate cluster".to_owned()));
     }
-    let mut pushed = Pushed::default();
-    let mut unmatched: Option<BTreeMap<String, String>> = None;
-    let search = Push { dry_run: true, ..push.clone() };
-    let mut groups = Vec::new();
-    for group in context.groups.clone() {
-        let found = context.propose(&group.name, "", &search, &Unavailable::new()).await;
-        let found = found.map_err(Answer::Refused)?;
-        let missing = unmatched.get_or_insert_with(|| found.unmatched.clone());
-        missing.retain(|file, _| found.unmatched.contains_key(file));
-        if push.from.is_none() {
-            pushed.unreadable.extend(found.unreadable);
+    let planned = plan(context, push).await.map_err(Reply::Refused)?;
+    let (mut pushed, max) = (Pushed::default(), push.max_listed.unwrap_or(usize::MAX));
+    if let Some(why) = planned.iter().find_map(|(_, _, plan)| plan.large_removal.as_ref()) {
+        let why = format!("{why}. If that is intended, add --allow-removals");
+        if !push.base.dry_run {
+            return Err(Reply::Refused(why));
         }
-        if !found.files.is_empty() {
-            pushed.files.extend(found.files.into_iter().map(|file| (group.name.clone(), file)));
-            groups.push(group);
+        pushed.large_removal = Some(why);
+    }
+    for (group, request, plan) in planned {
+        if push.base.from.is_none() {
+            pushed.unreadable.extend(plan.unreadable.clone());
+            pushed.left_out.extend(plan.protected.clone());
         }
-    }
-    let Some(unmatched) = unmatched else {
-        let why = "this node belongs to no group of files: see docs/files.md".to_owned();
-        return Err(Answer::Refused(why));
-    };
-    if let Some((file, why)) = unmatched.first_key_value() {
-        return Err(Answer::Refused(format!("{file} {why}")));
-    }
-    if !push.dry_run {
-        for group in groups {
-            let Distributed { later, left_out } = push_group(context, &group, &push).await?;
-            pushed.later.extend(later);
-            for (file, why) in left_out {
-                let file = context.local(&group.name, &file);
-                pushed.files.retain(|(name, pushed)| (name, pushed) != (&group.name, &file));
-                pushed.unreadable.insert(file, why);
+        if push.base.dry_run || plan.proposal.entries.is_empty() {
+            list(context, &group.name, &plan, &mut pushed, max);
+            continue;
+        }
+        drop(plan);
+        let request = Request { dry_run: false, is_scanned: true, ..request };
+        match push_group(context, &group, request, &mut pushed).await {
+            Ok(plan) => list(context, &group.name, &plan, &mut pushed, max),
+            Err(refusal) if pushed.versions.is_empty() => return Err(refusal),
+            Err(refusal) => {
+                pushed.stopped = Some((group.name, Box::new(refusal)));
+                break;
             }
         }
-        pushed.later.sort();
-        pushed.later.dedup();
     }
-    Ok(Answer::Pushed(pushed))
+    pushed.later.sort();
+    pushed.later.dedup();
+    Ok(pushed)
 }
 
-/// Distributes files of a group. A file that a program writes all the time is left out, because the
-/// nodes would have different versions of it.
+/// Finds the files in each group, before anything changes.
+async fn plan(
+    context: &mut Context,
+    push: &Push,
+) -> Result<Vec<(files::Group, Request, Plan)>, String> {
+    let source = context.node(push.base.from.as_deref())?;
+    if context.shared().0.report(source).is_none() && source != context.me {
+        return Err(format!("cluster-files does not run on {}", context.name(source)));
+    } else if push.message.len() + push.user.len() > MAX_MESSAGE {
+        return Err(format!("the message has more than {MAX_MESSAGE} bytes"));
+    }
+    let groups = match push.revert {
+        Some(_) => {
+            vec![super::history::one_group(context, push.group.as_deref(), &push.base.files)?]
+        }
+        None => super::history::groups(context, push.group.as_deref())?,
+    };
+    let (mut planned, mut unmatched) = (Vec::new(), None::<BTreeMap<String, String>>);
+    for group in groups {
+        ready(context, &group.name).await?;
+        let files = context.paths(&group.name, &push.base.files);
+        context.report("the search for changed files".to_owned());
+        if !push.base.dry_run && push.base.force || source != context.me {
+            refresh(context, &group.name, &files).await;
+        }
+        let record =
+            Record { user: push.user.clone(), message: push.message.clone(), ..Record::default() };
+        let request = Request {
+            details: Details { record, may_renumber: push.allow_renumbering, ..Details::default() },
+            files,
+            source,
+            version: push.revert,
+            force: push.base.force,
+            allow_removals: push.allow_removals,
+            dry_run: true,
+            ..Request::default()
+        };
+        let plan = propose(context, &group.name, &request).await?;
+        let missing = unmatched.get_or_insert_with(|| plan.unmatched.clone());
+        missing.retain(|file, why| {
+            plan.unmatched.get(file).inspect(|it| *why = why.clone().max((*it).clone())).is_some()
+        });
+        planned.push((group, request, plan));
+    }
+    match unmatched.unwrap_or_default().pop_first() {
+        Some((file, why)) if why.is_empty() => {
+            Err(format!("{file} does not belong to a group of this node"))
+        }
+        Some((file, why)) => Err(format!("{file} {why}")),
+        None => Ok(planned),
+    }
+}
+
+async fn propose(context: &Context, group: &str, request: &Request) -> Result<Plan, String> {
+    context.worker.ask(|to| Job::Propose(group.to_owned(), Box::new(request.clone()), to)).await
+}
+
+/// Lets the other nodes search for edits, which the change may replace or distribute.
+async fn refresh(context: &Context, group: &str, files: &[Vec<u8>]) {
+    let (shared, scope, mut scans) =
+        (context.shared(), context.export(group).scope, JoinSet::new());
+    let paths: Vec<Vec<u8>> = files.iter().map(|file| scope.common(file)).collect();
+    for (_, report) in shared.0.reports().filter(|(node, _)| *node != context.me) {
+        let (report, group, paths) = (report.clone(), group.to_owned(), paths.clone());
+        scans.spawn_blocking(move || Peer::connect(&report, &group)?.scan(&paths));
+    }
+    // A node that fails here refuses the change, or keeps its edit in its own backups.
+    scans.join_all().await;
+}
+
+fn list(context: &Context, group: &str, plan: &Plan, pushed: &mut Pushed, max: usize) {
+    let scope = context.export(group).scope;
+    for entry in &plan.proposal.entries {
+        let count =
+            if entry.is_missing() { &mut pushed.removed_count } else { &mut pushed.changed_count };
+        *count += 1;
+        if *count <= max {
+            let file = (group.to_owned(), display(&scope.local(&entry.path)));
+            pushed.removed.extend(entry.is_missing().then(|| file.clone()));
+            pushed.files.push(file);
+        }
+    }
+}
+
+/// Waits until this node has the agreed version, and no other change is being made.
+async fn ready(context: &mut Context, group: &str) -> Result<(), String> {
+    let (me, end) = (context.me, Instant::now() + READY_TIMEOUT);
+    loop {
+        let is_ready = |table: &Table| {
+            let is_idle = table.group(group).is_none_or(|it| it.change.is_none());
+            (is_idle && Context::is_current(table, me, group)).then_some(())
+        };
+        if context.wait(TICK, is_ready).await.is_some() {
+            return Ok(());
+        }
+        let shared = context.shared();
+        let why = match (
+            shared.0.silent().next(),
+            shared.0.group(group).and_then(|it| it.change.as_ref()),
+        ) {
+            _ if !context.is_quorate() => {
+                return Err("this node is not in a quorate cluster".to_owned());
+            }
+            (Some(node), _) => {
+                format!("cluster-files on {}, which has not reported", context.name(node))
+            }
+            (None, Some(change)) => {
+                format!("a push of {} in the group {group}", context.name(change.proposer))
+            }
+            (None, None) => format!("the newest version of the group {group}"),
+        };
+        // The first scan reads all files.
+        let is_scanned = shared.0.note(me, group).is_some();
+        if let Some(failure) = shared.0.note(me, group).and_then(|it| it.failure.as_ref()) {
+            return Err(format!("group {group}: this node {failure}"));
+        } else if context.is_cancelled() || (Instant::now() > end && is_scanned) {
+            return Err(format!("this node still waits for {why}: try again later"));
+        }
+        context.report(why);
+    }
+}
+
+/// Distributes files of a group, and returns them. A file that a program writes all the time is
+/// left out, and so is a conflict of an automatic push.
 pub(super) async fn push_group(
     context: &mut Context,
     group: &files::Group,
-    push: &Push,
-) -> Result<Distributed, Answer> {
-    let mut left_out = Unavailable::new();
-    loop {
-        match change(context, group, push, &left_out).await {
-            Ok(Some(later)) => return Ok(Distributed { later, left_out }),
-            // Somebody has undone the change in the meantime.
-            Ok(None) if left_out.is_empty() => {
-                return Ok(Distributed { later: Vec::new(), left_out });
-            }
-            // Only unavailable files were to be distributed.
-            Ok(None) => {
-                let (file, why) = left_out.pop_first().unwrap_or_default();
-                let file = context.local(&group.name, &file);
-                return Err(Answer::Refused(format!("{file}: {why}")));
-            }
-            Err(Answer::Conflict { refusal, .. })
-                if left_out.len() < MAX_LEFT_OUT
-                    && refusal.unavailable.keys().any(|file| !left_out.contains_key(file)) =>
-            {
-                left_out.extend(refusal.unavailable);
-            }
-            Err(answer) => return Err(answer),
+    mut request: Request,
+    pushed: &mut Pushed,
+) -> Result<Plan, Reply> {
+    let name = &group.name[..];
+    let refused = |why: String| Reply::Refused(format!("group {name}: {why}"));
+    let mut last = None;
+    for _ in 0..MAX_ATTEMPTS {
+        ready(context, name).await.map_err(Reply::Refused)?;
+        let (shared, export) = (context.shared(), context.export(name));
+        let is_new = |node: &u32| shared.0.report(*node).is_some() && !shared.0.is_mixed;
+        let size = export.installed.1.len() + export.edits.len();
+        request.may_sum = size > MIN_FOR_SUM && context.nodes(group).iter().all(is_new);
+        drop(export);
+        let record = &mut request.details.record;
+        record.id = Token::random().map_err(|why| refused(why.to_string()))?.to_string();
+        (record.node, record.time) = (context.name(context.me), jiff::Timestamp::now().as_second());
+        let plan = propose(context, name, &request).await.map_err(refused)?;
+        if let Some(why) = plan.large_removal {
+            return Err(refused(why));
+        } else if plan.proposal.entries.is_empty() {
+            return last.map_or(Ok(plan), Err);
         }
+        if context.is_cancelled() {
+            context.worker.give(Job::EndProposal(name.to_owned()));
+            return Err(refused("the user has cancelled the push".to_owned()));
+        }
+        let outcome = agree(context, name, plan.command(name, context.me, &request), &plan).await;
+        // Without a receiver, the daemon is ending.
+        let _ = context.proposals.send((name.to_owned(), None));
+        context.worker.give(Job::EndProposal(name.to_owned()));
+        let (node, mut refusal) = match outcome.map_err(refused)? {
+            Outcome::Agreed => {
+                pushed.versions.insert(name.to_owned(), plan.result.number);
+                finish(context, group, plan.result.number, pushed).await;
+                return Ok(plan);
+            }
+            Outcome::Overtaken => continue,
+            Outcome::Refused(node, refusal) => (context.name(node), refusal),
+        };
+        let conflicts = refusal.conflicts.iter().filter(|_| request.details.is_automatic);
+        let unavailable = refusal.unavailable.keys().filter(|_| request.version.is_none());
+        let before = request.without.len();
+        request.without.extend(conflicts.chain(unavailable).map(|path| parse(path)));
+        pushed.unreadable.extend(
+            refusal.unavailable.iter().map(|(it, why)| (context.local(name, it), why.clone())),
+        );
+        refusal.conflicts.iter_mut().for_each(|path| *path = context.local(name, path));
+        if request.without.len() == before {
+            return Err(Reply::Conflict { node, refusal });
+        }
+        last = Some(Reply::Refused(refusal.why));
     }
+    Err(last.unwrap_or_else(|| refused("other changes were faster: try again".to_owned())))
 }
 
-/// Makes one change of a group. Returns the names of nodes that get it later, or `None` if there is
-/// nothing to distribute.
-async fn change(
-    context: &mut Context,
-    group: &files::Group,
-    push: &Push,
-    without: &Unavailable,
-) -> Result<Option<Vec<String>>, Answer> {
-    let (configured, group) = (group, &group.name[..]);
-    let refused = |why: String| Answer::Refused(format!("group {group}: {why}"));
-    let id = Token::random().map_err(|why| refused(why.to_string()))?.to_string();
-    let proposed = context.propose(group, &id, push, without).await.map_err(refused)?;
-    let Proposed { base, result, files, .. } = proposed;
-    if files.is_empty() {
-        return Ok(None);
-    }
-    let source = context.node(push.from.as_deref()).map_err(refused)?;
-    let replaces = match (push.force, &push.from) {
-        (true, _) => Replaces::All,
-        (false, Some(_)) => Replaces::Proposer,
-        (false, None) => Replaces::None,
-    };
-    let (proposer, waiting) = (context.me, BTreeSet::new());
-    let change =
-        Change { id: id.clone(), proposer, source, result: result.clone(), replaces, waiting };
-    let command = Command::Propose { group: group.to_owned(), base: base.clone(), change };
-    // Without a receiver, the daemon is ending, and the wait ends too.
-    let proposals = context.proposals.clone();
-    let propose = |command| {
-        let group = group.to_owned();
-        let _ = proposals.send(ProposalUpdate { group, command });
-    };
-    propose(Some(command));
-    let outcome = context.wait(CHANGE_TIMEOUT, |table| outcome(table, group, &id, &base)).await;
-    propose(None);
-    context.forget(group, &id);
-    match outcome {
-        None => return Err(refused("the nodes did not copy the files in time".to_owned())),
-        Some(Err(why)) => return Err(refused(why.to_owned())),
-        Some(Ok(Outcome { refused: Some((node, mut refusal)), .. })) => {
-            refusal.conflicts.iter_mut().for_each(|path| *path = context.local(group, path));
-            return Err(Answer::Conflict { node: context.name(node), refusal });
-        }
-        Some(Ok(_)) => {}
-    }
-    let has_it = |table: &Table, node: u32| {
-        let installed = table.report(node).and_then(|report| report.installed.get(group));
-        installed.is_some_and(|installed| installed.number >= result.number)
-    };
-    let is_installed =
-        |table: &Table| table.members(group).all(|node| has_it(table, node)).then_some(());
-    let _ = context.wait(INSTALL_TIMEOUT, is_installed).await;
-    let table = context.table();
-    let nodes = context.names.iter().filter(|(_, name)| configured.has_node(name));
-    let later = nodes.filter(|(node, _)| !has_it(&table, **node)).map(|(_, name)| name.clone());
-    Ok(Some(later.collect()))
+enum Outcome {
+    Agreed,
+    Refused(u32, Refusal),
+    /// Another change was faster.
+    Overtaken,
 }
 
-/// The outcome of a change, when there is one. Fails if another change was faster.
-fn outcome(
-    table: &Table,
-    group: &str,
-    id: &str,
-    base: &Version,
-) -> Option<Result<Outcome, &'static str>> {
+fn outcome(table: &Table, group: &str, id: &str, base: &Version) -> Option<Outcome> {
     let group = table.group(group)?;
     if let Some(last) = group.last.as_ref().filter(|last| last.id == id) {
-        return Some(Ok(last.clone()));
+        return Some(
+            last.refused.clone().map_or(Outcome::Agreed, |(node, it)| Outcome::Refused(node, it)),
+        );
     }
     let is_under_way = group.change.as_ref().is_some_and(|change| change.id == id);
-    let is_late = !is_under_way && !group.agreed.has_same_files(base);
-    is_late.then_some(Err("another change was faster: try again"))
+    (!is_under_way && !group.agreed.has_same_files(base)).then_some(Outcome::Overtaken)
+}
+
+/// Proposes a change, and waits for its outcome. Cancels it if the user or a node is gone.
+async fn agree(
+    context: &mut Context,
+    group: &str,
+    command: Command,
+    plan: &Plan,
+) -> Result<Outcome, String> {
+    let (id, began) = (&plan.proposal.details.record.id, Instant::now());
+    let outcome = |table: &Table| outcome(table, group, id, &plan.base);
+    // Without a receiver, the daemon is ending, and the wait ends too.
+    let _ = context.proposals.send((group.to_owned(), Some(command)));
+    let (mut probes, mut next_probe) = (Probes::new(), began + PROBE_INTERVAL);
+    let (why, found) = loop {
+        if let Some(found) = context.wait(TICK, outcome).await {
+            break (None, Some(found));
+        }
+        let shared = context.shared();
+        let change = shared.0.group(group).and_then(|it| it.change.as_ref());
+        let waiting: Vec<u32> =
+            change.iter().flat_map(|it| it.waiting.clone()).chain(shared.0.silent()).collect();
+        context.report(format!("{} to copy the files", names(context, &waiting)));
+        probe(context, group, &waiting, &mut probes, &mut next_probe);
+        let why = match probes.try_join_next() {
+            Some(Ok((node, Err(why)))) if waiting.contains(&node) => {
+                format!("{}: {why}", context.name(node))
+            }
+            _ if context.is_cancelled() => "the user has cancelled the push".to_owned(),
+            _ if !context.is_quorate() && began.elapsed() > READY_TIMEOUT => {
+                "this node has lost the quorum".to_owned()
+            }
+            _ if began.elapsed() > CHANGE_TIMEOUT => {
+                format!("{} did not copy the files in time", names(context, &waiting))
+            }
+            _ => continue,
+        };
+        let refusal = Refusal { why: why.clone(), ..Refusal::default() };
+        let cancel = Command::Refuse { group: group.to_owned(), id: id.clone(), refusal };
+        let _ = context.proposals.send((group.to_owned(), Some(cancel)));
+        break (Some(why), context.wait(PROBE_INTERVAL, outcome).await);
+    };
+    match (found, why) {
+        // A later change may have replaced the outcome of this one.
+        (Some(Outcome::Overtaken), _) => {
+            let me = context.me;
+            context
+                .wait(READY_TIMEOUT, |table| Context::is_current(table, me, group).then_some(()))
+                .await;
+            Ok(if context.export(group).recent.contains(id) {
+                Outcome::Agreed
+            } else {
+                Outcome::Overtaken
+            })
+        }
+        (Some(Outcome::Agreed), _) => Ok(Outcome::Agreed),
+        (Some(found), None) => Ok(found),
+        (None, Some(why)) if !context.is_quorate() => {
+            Err(format!("{why}; cluster files log shows later whether the others have the version"))
+        }
+        (_, why) => Err(why.unwrap_or_default()),
+    }
+}
+
+type Probes = JoinSet<(u32, Result<(), String>)>;
+
+/// Checks from time to time whether the daemons of slow nodes still accept connections.
+fn probe(context: &Context, group: &str, nodes: &[u32], probes: &mut Probes, next: &mut Instant) {
+    if !probes.is_empty() || Instant::now() < *next {
+        return;
+    }
+    *next = Instant::now() + PROBE_INTERVAL;
+    for node in nodes.iter().copied().filter(|node| *node != context.me) {
+        let Some(report) = context.shared().0.report(node).cloned() else { continue };
+        let group = group.to_owned();
+        probes.spawn(async move {
+            // A busy link can delay one attempt.
+            let connect =
+                move || Peer::connect(&report, &group).or_else(|_| Peer::connect(&report, &group));
+            (node, spawn_blocking(connect).await.map_or(Ok(()), |it| it.map(drop)))
+        });
+    }
+}
+
+fn names(context: &Context, nodes: &[u32]) -> String {
+    nodes.iter().map(|node| context.name(*node)).collect::<Vec<_>>().join(", ")
+}
+
+/// Waits until all present nodes have installed a version and run their actions, or have failed.
+async fn finish(context: &mut Context, group: &files::Group, number: u64, pushed: &mut Pushed) {
+    let (name, began, mut working) = (&group.name[..], Instant::now(), context.nodes(group));
+    let (mut probes, mut next_probe) = (Probes::new(), began + PROBE_INTERVAL);
+    while !working.is_empty() && !context.is_cancelled() {
+        let has_news = |table: &Table| {
+            working
+                .iter()
+                .any(|it| {
+                    !table.present().any(|node| node == *it)
+                        || table.progress(*it, name, number) != Progress::Working
+                })
+                .then_some(())
+        };
+        context.wait(TICK, has_news).await;
+        let (shared, probed) = (context.shared(), probes.try_join_next().and_then(Result::ok));
+        // No node installs a version before all have stored its number.
+        let is_behind = |node: u32| {
+            shared
+                .0
+                .report(node)
+                .is_some_and(|it| it.agreed.get(name).is_none_or(|it| it.number < number))
+        };
+        let has_failed = |node: u32| {
+            shared
+                .0
+                .notes
+                .get(&node)
+                .is_some_and(|it| !it.is_empty() && it.values().all(|it| it.failure.is_some()))
+        };
+        let blocker = shared
+            .0
+            .present()
+            .find(|it| is_behind(*it) && has_failed(*it) && began.elapsed() > PROBE_INTERVAL);
+        working.retain(|node| {
+            let limit = if shared.0.is_older(*node) { OLDER_TIMEOUT } else { CHANGE_TIMEOUT };
+            let problems = match (shared.0.progress(*node, name, number), &probed) {
+                (Progress::Done, _) => Vec::new(),
+                (Progress::Failed(problems), _) => problems,
+                _ if !context.is_quorate() && began.elapsed() > PROBE_INTERVAL => {
+                    vec!["is unknown: this node has lost the quorum".to_owned()]
+                }
+                _ if !shared.0.present().any(|it| it == *node) => {
+                    pushed.later.push(context.name(*node));
+                    Vec::new()
+                }
+                _ if blocker.is_some() => {
+                    vec![format!("waits for {}", names(context, blocker.as_slice()))]
+                }
+                (_, Some((probed, Err(why)))) if probed == node => vec![why.clone()],
+                _ if began.elapsed() > limit => {
+                    vec!["has not installed the version in time: see its log".to_owned()]
+                }
+                _ => return true,
+            };
+            pushed.problems.extend(problems.into_iter().map(|why| (context.name(*node), why)));
+            false
+        });
+        context.report(format!("{} to install the files", names(context, &working)));
+        probe(context, name, &working, &mut probes, &mut next_probe);
+    }
 }

@@ -6,18 +6,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use confdb::cluster::files;
-use tokio::sync::{Mutex, oneshot};
+use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 use tracing::{info, warn};
 
+use super::context::Context;
 use super::inventory::Inventory;
-use super::push::{Context, push_group};
-use super::status::{content, encode, installed};
+use super::push::push_group;
+use super::status::{content, encode};
 use super::worker::Job;
-use super::{DIRECTORY, Manager};
-use crate::control::{Answer, Push};
+use super::{DIRECTORY, Event, Manager};
 use crate::entry::parse;
 use crate::hosts::{INVENTORY_PATH, OWN, group_of};
+use crate::member::Request;
+use crate::requests::{Pushed, Reply};
 use crate::transfer::client::Peer;
 
 /// Time between two copies of changed files.
@@ -60,8 +62,8 @@ impl Manager {
         let Some(group) = self.groups.get(&name) else { return };
         if now >= self.save.inventory_at {
             self.save.inventory_at = now + SAVE_INTERVAL;
-            let (directory, jobs) =
-                (self.paths.lib_dir.join(DIRECTORY).join(OWN), self.worker.jobs());
+            let (directory, events) =
+                (self.paths.lib_dir.join(DIRECTORY).join(OWN), self.events.0.clone());
             let (name, inventory) = (name.clone(), Arc::clone(&self.save.inventory));
             let has_inventory = Arc::clone(&self.save.has_inventory);
             tokio::spawn(async move {
@@ -72,7 +74,7 @@ impl Manager {
                     Ok(true) => {
                         has_inventory.store(true, Ordering::Relaxed);
                         // Without a receiver, the daemon is ending.
-                        drop(jobs.send(Job::Scan(name)));
+                        drop(events.send(Event::Scan(name)));
                     }
                     Err(why) => {
                         warn!(error = %why, "the inventory of this host cannot be written: {why}");
@@ -80,26 +82,27 @@ impl Manager {
                 }
             });
         }
-        let table = &self.states.borrow().shared;
+        let table = &Arc::clone(&self.states.borrow().shared).0;
         let is_ready = table.report(self.me).is_some();
         let is_current =
             table.group(&name).is_none_or(|it| it.agreed.has_same_files(&group.local.installed));
-        self.save.is_needed = group.edits > 0 && is_ready && is_current && !self.save.is_busy;
+        self.save.is_needed = group.note.as_ref().is_some_and(|it| it.edited > 0)
+            && is_ready
+            && is_current
+            && !self.save.is_busy;
         if !self.save.is_needed || now < self.save.at {
             return;
         }
         (self.save.is_busy, self.save.at) = (true, now + SAVE_INTERVAL);
-        let (mut context, saved) = (self.context(), self.saved.0.clone());
+        let (mut context, saved) = (self.context(), self.events.0.clone());
         tokio::spawn(async move {
             let group = files::Group { name, ..files::Group::default() };
-            let result = match push_group(&mut context, &group, &Push::default()).await {
-                Ok(_) => Ok(()),
-                Err(Answer::Refused(why)) => Err(why),
-                Err(Answer::Conflict { node, refusal }) => Err(format!("{node}: {}", refusal.why)),
-                Err(_) => Err("the daemon has failed".to_owned()),
-            };
+            let request =
+                Request { source: context.me, allow_removals: true, ..Request::default() };
+            let result = push_group(&mut context, &group, request, &mut Pushed::default()).await;
+            let result = result.map(drop).map_err(Reply::into_text);
             // Without a receiver, the daemon is ending.
-            let _ = saved.send(result);
+            let _ = saved.send(Event::Saved(result));
         });
     }
 
@@ -120,55 +123,44 @@ impl Manager {
 }
 
 /// Returns the inventory that this host had, from another node.
-pub(super) async fn inventory(context: &mut Context) -> Answer {
+pub(super) async fn inventory(context: &mut Context) -> Reply {
     if let Err(why) = context.catch_up().await {
-        return Answer::Refused(why);
+        return Reply::Refused(why);
     }
     let group = group_of(&context.name(context.me));
-    let installed = installed(context, &group);
+    let installed = context.export(&group).installed.1;
     let entry = installed.version(INVENTORY_PATH);
     if installed.is_empty() {
         let why = "no other node has files of this host: add <host/> to the element files";
-        return Answer::Refused(why.to_owned());
+        return Reply::Refused(why.to_owned());
     } else if entry.is_missing() {
         // The host was lost before its first inventory.
-        return Answer::File { node: context.name(context.me), content: Some(String::new()) };
+        return Reply::File { node: context.name(context.me), content: Some(String::new()) };
     }
-    let table = context.table();
+    let table = &context.shared().0;
     let others = table.reports().filter(|(node, _)| *node != context.me);
     let others: Vec<_> = others.map(|(node, report)| (node, report.clone())).collect();
     for (node, report) in others {
         let (group, entry) = (group.clone(), entry.clone());
         let found = spawn_blocking(move || {
-            Peer::connect(&report, &group).and_then(|mut peer| content(&mut peer, &entry))
+            Peer::connect(&report, &group).and_then(|mut peer| content(&mut peer, &entry, false))
         });
         if let Ok(Ok(Some(bytes))) = found.await {
             let (node, content) = (context.name(node), Some(encode(&bytes)));
-            return Answer::File { node, content };
+            return Reply::File { node, content };
         }
     }
-    Answer::Refused("no other node with the files of this host can be reached".to_owned())
+    Reply::Refused("no other node with the files of this host can be reached".to_owned())
 }
 
 /// Replaces the files of this host by those of the cluster.
-pub(super) async fn adopt(context: &mut Context, keep: bool, files: &[String]) -> Answer {
-    if let Err(why) = context.catch_up().await {
-        return Answer::Refused(why);
-    }
-    let Ok(_lock) = context.push_lock.try_lock() else {
-        return Answer::Refused("a push is running: try again after it".to_owned());
-    };
-    let (answer, adopted) = oneshot::channel();
-    // If the thread has ended, so has the other end of the answer.
-    let _ = context.jobs.send(Job::Adopt {
-        keep,
-        files: files.iter().map(|file| parse(file)).collect(),
-        table: context.table(),
-        answer,
-    });
-    match adopted.await {
-        Ok(Ok(adopted)) => Answer::Adopted(adopted),
-        Ok(Err(why)) => Answer::Refused(why),
-        Err(_) => Answer::Refused("the daemon is ending".to_owned()),
-    }
+pub(super) async fn adopt(
+    context: &mut Context,
+    keep: bool,
+    files: &[String],
+) -> Result<Reply, String> {
+    context.catch_up().await?;
+    let _lock = context.push_lock.lock().await;
+    let files = files.iter().map(|file| parse(file)).collect();
+    context.worker.ask(|answer| Job::Adopt { keep, files, answer }).await.map(Reply::Adopted)
 }

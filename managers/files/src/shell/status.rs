@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File as OpenFile;
 use std::io::{Read, Seek};
 use std::path::Path;
-use std::sync::PoisonError;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -12,17 +11,18 @@ use confdb::cluster::files;
 use rustix::fs::{MemfdFlags, memfd_create};
 use tokio::task::{JoinSet, spawn_blocking};
 
-use super::push::Context;
-use crate::control::{Answer, File, FileVersion, Group, Node, State, Status, UnreadableFile};
+use super::context::Context;
+use crate::control::{File, FileVersion, Group, Node, State, Status, UnreadableFile};
 use crate::entry::{Entry, Kind, display, parse};
 use crate::manifest::Manifest;
-use crate::store::{FetchError, Source};
+use crate::requests::Reply;
+use crate::store::{FetchError, Source, fetch};
 use crate::table::Table;
 use crate::transfer::client::Peer;
 use crate::transfer::{Differences, Unreadable};
 
 /// Maximum number of files in the list of a group.
-const MAX_FILES: usize = 1000;
+pub(super) const MAX_FILES: usize = 1000;
 
 /// Maximum size of a file that is shown, in bytes.
 const MAX_SHOWN: u64 = 1 << 20;
@@ -31,8 +31,8 @@ const MAX_SHOWN: u64 = 1 << 20;
 type Edits = BTreeMap<u32, Result<Differences, String>>;
 
 /// Compares all nodes.
-pub(super) async fn compare(context: &Context) -> Answer {
-    let table = context.table();
+pub(super) async fn compare(context: &Context) -> Reply {
+    let table = &context.shared().0;
     let mut groups = Vec::new();
     for group in &context.groups {
         let mut requests = JoinSet::new();
@@ -40,14 +40,18 @@ pub(super) async fn compare(context: &Context) -> Answer {
             if report.installed.contains_key(&group.name) {
                 let (report, name) = (report.clone(), group.name.clone());
                 requests.spawn_blocking(move || {
-                    (node, Peer::connect(&report, &name).and_then(|mut peer| peer.differences()))
+                    (
+                        node,
+                        Peer::connect(&report, &name)
+                            .and_then(|mut peer| peer.scan(&[]).and_then(|()| peer.differences())),
+                    )
                 });
             }
         }
         let edits: Edits = requests.join_all().await.into_iter().collect();
-        groups.push(describe(context, &table, group, &edits));
+        groups.push(describe(context, table, group, &edits));
     }
-    Answer::Status(Box::new(Status { groups }))
+    Reply::Status(Box::new(Status { groups }))
 }
 
 fn describe(context: &Context, table: &Table, group: &files::Group, edits: &Edits) -> Group {
@@ -59,13 +63,16 @@ fn describe(context: &Context, table: &Table, group: &files::Group, edits: &Edit
         let is_starting = report.is_some() && installed.is_none();
         let starting = is_starting.then(|| "is reading its files for the first time".to_owned());
         let failure = edits.get(node).and_then(|edits| edits.as_ref().err().cloned());
+        // A file that cannot be read has a line of its own.
+        let problems = table.note(*node, &group.name).map(|it| it.problems_since(0).join("; "));
+        let failure = problems.filter(|it| !it.is_empty()).or(failure);
         Node {
             name: name.clone(),
             version: installed.map(|version| version.number),
             problem: failure.or(starting),
         }
     });
-    let manifest = installed(context, &group.name);
+    let manifest = context.export(&group.name).installed.1;
     let mut files = differences(context, &manifest, edits);
     files.iter_mut().for_each(|file| file.path = context.local(&group.name, &file.path));
     let more = files.len().saturating_sub(MAX_FILES);
@@ -94,12 +101,6 @@ fn unreadable(context: &Context, group: &str, edits: &Edits) -> Vec<UnreadableFi
         found.unreadable.iter().map(file).collect::<Vec<_>>()
     };
     found.flat_map(describe).collect()
-}
-
-/// The version that is installed on this node.
-pub(super) fn installed(context: &Context, group: &str) -> Manifest {
-    let offers = context.offers.lock().unwrap_or_else(PoisonError::into_inner);
-    offers.get(group).map(|offer| offer.installed.1.clone()).unwrap_or_default()
 }
 
 /// Files that are not the same on all nodes.
@@ -137,27 +138,27 @@ fn differences(context: &Context, agreed: &Manifest, edits: &Edits) -> Vec<File>
 }
 
 /// Returns the file of a node.
-pub(super) async fn show(context: &Context, file: &str, node: Option<&str>) -> Answer {
+pub(super) async fn show(context: &Context, file: &str, node: Option<&str>) -> Reply {
     let id = match context.node(node) {
         Ok(id) => id,
-        Err(why) => return Answer::Refused(why),
+        Err(why) => return Reply::Refused(why),
     };
-    let (name, table, path) = (context.name(id), context.table(), parse(file));
-    let Some(report) = table.report(id).cloned() else {
-        return Answer::Refused(format!("cluster-files does not run on {name}"));
+    let (name, shared, path) = (context.name(id), context.shared(), parse(file));
+    let Some(report) = shared.0.report(id).cloned() else {
+        return Reply::Refused(format!("cluster-files does not run on {name}"));
     };
     let group = context.groups.iter().map(|group| &group.name).find_map(|group| {
-        let offers = context.offers.lock().unwrap_or_else(PoisonError::into_inner);
-        let rules = &offers.get(group)?.rules;
-        let path = rules.prefixes().to_local(&path);
-        rules.includes(&path).then(|| (group.clone(), rules.prefixes().to_common(&path)))
+        let scope = context.export(group).scope;
+        let path = scope.local(&path);
+        scope.includes(&path).then(|| (group.clone(), scope.common(&path)))
     });
     let Some((group, path)) = group else {
-        return Answer::Refused(format!("{file} does not belong to a group of this node"));
+        return Reply::Refused(format!("{file} does not belong to a group of this node"));
     };
-    let agreed = installed(context, &group);
+    let agreed = context.export(&group).installed.1;
     let content = spawn_blocking(move || {
         let mut peer = Peer::connect(&report, &group)?;
+        peer.scan(std::slice::from_ref(&path))?;
         let edits = peer.edits()?;
         let version = |path: &[u8]| {
             let edit = edits.iter().find(|entry| entry.path == path);
@@ -165,15 +166,15 @@ pub(super) async fn show(context: &Context, file: &str, node: Option<&str>) -> A
         };
         let entry = version(&path);
         let is_link = entry.kind() == Kind::Hardlink;
-        content(&mut peer, &if is_link { version(&entry.content) } else { entry })
+        content(&mut peer, &if is_link { version(&entry.content) } else { entry }, false)
     });
     match content.await {
         Ok(Ok(content)) => {
             let content = content.map(|bytes| encode(&bytes));
-            Answer::File { node: name, content }
+            Reply::File { node: name, content }
         }
-        Ok(Err(why)) => Answer::Refused(format!("{file} on {name}: {why}")),
-        Err(why) => Answer::Refused(why.to_string()),
+        Ok(Err(why)) => Reply::Refused(format!("{file} on {name}: {why}")),
+        Err(why) => Reply::Refused(why.to_string()),
     }
 }
 
@@ -182,8 +183,13 @@ pub(super) fn encode(content: &[u8]) -> String {
     BASE64_STANDARD.encode(content)
 }
 
-/// The content of a file, or the target of a link. `None` if there is no file.
-pub(super) fn content(peer: &mut Peer, entry: &Entry) -> Result<Option<Vec<u8>>, String> {
+/// The content of a file, or the target of a link. `None` if there is no file. With `is_exact`,
+/// only the content of `entry` is accepted.
+pub(super) fn content(
+    source: &mut dyn Source,
+    entry: &Entry,
+    is_exact: bool,
+) -> Result<Option<Vec<u8>>, String> {
     match entry.kind() {
         Kind::Missing => return Ok(None),
         Kind::Symlink | Kind::Hardlink => return Ok(Some(entry.content.clone())),
@@ -196,9 +202,13 @@ pub(super) fn content(peer: &mut Peer, entry: &Entry) -> Result<Option<Vec<u8>>,
     let text = |why: std::io::Error| why.to_string();
     let memory = memfd_create("file", MemfdFlags::CLOEXEC).map_err(|why| why.to_string())?;
     let (mut file, mut content) = (OpenFile::from(memory), Vec::new());
-    peer.fetch(entry, Path::new(""), &mut file).map_err(|why| match why {
-        FetchError::Changed(why) | FetchError::Failed(why) => why,
-    })?;
+    let old = Path::new("");
+    let fetched = if is_exact {
+        fetch(entry, old, &mut file, source)
+    } else {
+        source.fetch(entry, old, &mut file)
+    };
+    fetched.map_err(FetchError::into_text)?;
     file.rewind().map_err(text)?;
     file.read_to_end(&mut content).map_err(text)?;
     Ok(Some(content))

@@ -3,48 +3,60 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
+use std::time::{Duration, Instant};
 
+use common::replica::State;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
-use super::steps;
-use super::watch::Scanned;
 use crate::agent::{Local, Next};
 use crate::backup::Backups;
-use crate::control::{Adopted, Push};
-use crate::entry::display;
+use crate::control::Adopted;
+use crate::entry::as_path;
 use crate::hosts;
+use crate::member::{Member, Network, Plan, Request, Roles};
+use crate::notes::{Note, Replicated};
 use crate::rules::Rules;
-use crate::store::{Changed, Mode, Store};
-use crate::table::{self, Report, Table, Version};
-use crate::transfer::Unreadable;
+use crate::store::{Changed, Options, Store};
+use crate::table::Refusal;
 use crate::transfer::client::Peer;
-use crate::transfer::server::{Offer, Offers};
+use crate::transfer::export::{Export, Provider};
+
+/// Time for a scan that another node has requested. Its connection ends after 30 s.
+const SCAN_TIMEOUT: Duration = Duration::from_secs(25);
+
+/// Backups of a removed file are deleted after this many days.
+const MAX_BACKUP_DAYS: i64 = 30;
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// A task for the thread.
 #[derive(Debug)]
 pub(super) enum Job {
     /// Use these settings from now on, and scan all groups.
     Configure(Vec<Settings>),
-    /// Search for changed files.
-    Scan(String),
-    /// Carry out the next step of a group.
-    Step { group: String, next: Next, table: Arc<Table> },
+    /// Search for changes below these local paths, or everywhere. The main loop has at most one
+    /// such job for each group.
+    Scan(String, Vec<Vec<u8>>),
+    /// The same for a user. Nothing happens after the deadline.
+    Refresh(String, Vec<Vec<u8>>, Instant, mpsc::SyncSender<()>),
+    /// Carry out the next step of a group. [`Next::Nothing`] installs pending files.
+    Step(String, Next),
     /// Find the files that a user wants to distribute, and offer them to the other nodes.
-    Propose(Box<Proposal>, oneshot::Sender<Result<Proposed, String>>),
-    /// Replace the files of this host by the agreed ones. With `keep`, files that belong to this
-    /// host alone stay, and replace their copies on the other nodes.
+    Propose(String, Box<Request>, oneshot::Sender<Result<Plan, String>>),
+    EndProposal(String),
+    /// Replace the files of this host below these local paths by the agreed ones. With `keep`,
+    /// files that belong to this host alone stay, and replace their copies on the other nodes.
     Adopt {
         keep: bool,
-        /// Local files and directories; empty for all.
         files: Vec<Vec<u8>>,
-        table: Arc<Table>,
         answer: oneshot::Sender<Result<Adopted, String>>,
     },
-    /// All actions for these changes of a group have run.
-    Acted(String, Changed),
+    Refill(Vec<u8>, oneshot::Sender<Result<(), String>>),
+    /// The actions of a group have ended, see [`Member::acted`].
+    Acted(String, Vec<(usize, Option<String>)>),
 }
 
 /// Settings of a group.
@@ -53,296 +65,310 @@ pub(super) struct Settings {
     pub(super) name: String,
     pub(super) rules: Rules,
     pub(super) backups: Backups,
+    pub(super) options: Options,
+    pub(super) roles: Roles,
 }
 
-/// A change that a user has requested.
-#[derive(Clone, Debug)]
-pub(super) struct Proposal {
+/// The job of the main loop that has ended.
+#[derive(Debug)]
+pub(super) enum Finished {
+    Other,
+    Scan(Duration),
+    /// With the id of a change that this node refuses.
+    Step(Option<(String, Refusal)>),
+}
+
+/// The state of a group after a job.
+#[derive(Debug)]
+pub(super) struct Published {
     pub(super) group: String,
-    pub(super) id: String,
-    pub(super) push: Push,
-    /// Files that are left out, as the nodes name them in common.
-    pub(super) without: BTreeSet<String>,
-    /// Id of this node, and of the node that has the files with its report.
-    pub(super) me: u32,
-    pub(super) source: (u32, Report),
+    pub(super) finished: Finished,
+    pub(super) local: Local,
+    pub(super) note: Note,
+    /// Directories that have to be watched.
+    pub(super) visited: BTreeSet<Vec<u8>>,
+    /// Files whose actions have to run now.
+    pub(super) changed: Option<Arc<Changed>>,
 }
 
 /// A result of the thread.
 #[derive(Debug)]
 pub(super) enum Done {
-    /// A group has this state now.
-    State {
-        group: String,
-        local: Local,
-        /// Files that were edited here.
-        edits: Vec<Vec<u8>>,
-        scanned: Scanned,
-    },
-    /// This node does not belong to any other groups.
-    Groups(Vec<String>),
-    /// A step has failed, and will be repeated.
-    Failed { group: String, why: String },
-    /// This node cannot install a change.
-    Refused { group: String, id: String, refusal: table::Refusal },
-    /// Files have changed here, so actions have to run.
-    Changed { group: String, changed: Changed },
+    State(Box<Published>),
+    /// The groups of this node, and those whose state cannot be read, with the reason.
+    Groups(Vec<String>, BTreeMap<String, String>),
 }
 
-/// The files of a group that a user wants to distribute.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Proposed {
-    /// The installed version.
-    pub(super) base: Version,
-    /// The version with these files.
-    pub(super) result: Version,
-    pub(super) files: Vec<String>,
-    /// Files that the user has named, and that do not belong to the group, with the reason.
-    pub(super) unmatched: BTreeMap<String, String>,
-    /// Files that this node cannot read, with the reason. They are left out.
-    pub(super) unreadable: BTreeMap<String, String>,
-}
-
-/// Handle of the thread. It ends when this is dropped.
-#[derive(Debug)]
-pub(super) struct Worker {
+/// Access to the thread and its results, for tasks and for other nodes.
+#[derive(Clone, Debug)]
+pub(super) struct Handle {
     jobs: mpsc::Sender<Job>,
-    pub(super) done: UnboundedReceiver<Done>,
+    exports: Arc<Mutex<BTreeMap<String, Export>>>,
 }
 
-impl Worker {
-    /// Starts the thread for the node `me` with the name `host`. `directory` has the state of all
-    /// groups.
-    pub(super) fn start(directory: PathBuf, me: u32, host: String, offers: Offers) -> Self {
-        let (jobs, queue) = mpsc::channel();
-        let (to, done) = unbounded_channel();
-        let mut state = Stores { directory, me, host, offers, to, stores: BTreeMap::new() };
-        thread::spawn(move || {
-            while let Ok(job) = queue.recv() {
-                state.run(job);
-            }
-        });
-        Self { jobs, done }
-    }
-
-    /// A handle for other tasks.
-    pub(super) fn jobs(&self) -> mpsc::Sender<Job> {
-        self.jobs.clone()
-    }
-
+impl Handle {
     pub(super) fn give(&self, job: Job) {
-        // The thread ends only with this handle.
+        // The thread ends only with the process.
         let _ = self.jobs.send(job);
     }
+
+    pub(super) async fn ask<T>(
+        &self,
+        job: impl FnOnce(oneshot::Sender<Result<T, String>>) -> Job,
+    ) -> Result<T, String> {
+        let (to, answer) = oneshot::channel();
+        self.give(job(to));
+        answer.await.map_err(|_| "cluster-files is ending")?
+    }
 }
 
-/// Files of all groups, owned by the thread.
-struct Stores {
+impl Provider for Handle {
+    fn export(&self, group: &str) -> Option<Export> {
+        self.exports.lock().unwrap_or_else(PoisonError::into_inner).get(group).cloned()
+    }
+
+    fn scan(&self, group: &str, paths: Vec<Vec<u8>>) -> Result<(), String> {
+        let (to, done) = mpsc::sync_channel(1);
+        self.give(Job::Refresh(group.to_owned(), paths, Instant::now() + SCAN_TIMEOUT, to));
+        done.recv_timeout(SCAN_TIMEOUT)
+            .map_err(|_| "is busy with a large scan or transfer".to_owned())
+    }
+}
+
+/// Starts the thread for the node `me` with the name `host`. `directory` has the state of all
+/// groups.
+pub(super) fn start(
     directory: PathBuf,
     me: u32,
     host: String,
-    offers: Offers,
-    to: UnboundedSender<Done>,
-    stores: BTreeMap<String, Store>,
+    states: watch::Receiver<State<Replicated>>,
+) -> (Handle, UnboundedReceiver<Done>) {
+    let ((jobs, queue), (to, done)) = (mpsc::channel(), unbounded_channel());
+    let handle = Handle { jobs, exports: Arc::default() };
+    let (exports, members) = (Arc::clone(&handle.exports), BTreeMap::new());
+    let mut worker = Worker { directory, me, host, exports, states, to, members, expired: None };
+    thread::spawn(move || queue.into_iter().for_each(|job| worker.run(job)));
+    (handle, done)
 }
 
-impl Stores {
+/// Files of all groups, owned by the thread.
+struct Worker {
+    directory: PathBuf,
+    me: u32,
+    host: String,
+    exports: Arc<Mutex<BTreeMap<String, Export>>>,
+    states: watch::Receiver<State<Replicated>>,
+    to: UnboundedSender<Done>,
+    members: BTreeMap<String, Member>,
+    /// When old backups were last deleted.
+    expired: Option<Instant>,
+}
+
+impl Worker {
+    /// Answers are dropped if the user has given up.
     fn run(&mut self, job: Job) {
         match job {
             Job::Configure(groups) => self.configure(groups),
-            Job::Scan(group) => {
-                if let Some(store) = self.stores.get_mut(&group) {
-                    store.rescan();
-                }
-                self.publish(&group);
-            }
-            Job::Step { group, next, table } => {
-                let result = self.step(&group, next, &table);
-                self.publish(&group);
-                if let Err(why) = result {
-                    self.send(Done::Failed { group, why });
+            Job::Scan(group, paths) => {
+                let began = Instant::now();
+                self.scan(&group, &paths);
+                self.publish(&group, Finished::Scan(began.elapsed()));
+                if paths.is_empty() {
+                    self.expire();
                 }
             }
-            // Without a receiver, the user has given up.
-            Job::Propose(proposal, answer) => drop(answer.send(self.propose(&proposal))),
-            // Without a receiver, the user has given up.
-            Job::Adopt { keep, files, table, answer } => {
-                drop(answer.send(self.adopt(keep, &files, &table)));
+            Job::Refresh(group, paths, deadline, done) if Instant::now() < deadline => {
+                self.scan(&group, &paths);
+                self.publish(&group, Finished::Other);
+                let _ = done.send(());
             }
-            Job::Acted(group, changed) => {
-                // If this cannot be stored, the actions run again after a restart.
-                let cleared =
-                    self.stores.get_mut(&group).map(|store| store.clear_changed(&changed));
-                self.report_changed(&group);
-                if let Some(Err(why)) = cleared {
-                    self.send(Done::Failed { group, why: why.to_string() });
+            Job::Refresh(..) => {}
+            Job::Step(group, next) => {
+                let refusal = self.with(&group, |member, network| Ok(member.step(&next, network)));
+                let id =
+                    if let Next::Prepare { change, .. } = next { Some(change.id) } else { None };
+                self.publish(&group, Finished::Step(id.zip(refusal.ok().flatten())));
+            }
+            Job::Propose(group, request, answer) => {
+                let plan = self.with(&group, |member, network| member.propose(&request, network));
+                self.publish(&group, Finished::Other);
+                drop(answer.send(plan));
+            }
+            Job::EndProposal(group) => {
+                self.members.get_mut(&group).into_iter().for_each(Member::end_proposal);
+                self.publish(&group, Finished::Other);
+            }
+            Job::Adopt { keep, files, answer } => drop(answer.send(self.adopt(keep, &files))),
+            Job::Refill(path, answer) => drop(answer.send(self.refill(&path))),
+            Job::Acted(group, results) => {
+                if let Some(member) = self.members.get_mut(&group) {
+                    member.acted(results);
                 }
+                self.publish(&group, Finished::Other);
             }
         }
     }
 
-    fn send(&self, done: Done) {
-        // Without a receiver, the daemon is ending.
-        let _ = self.to.send(done);
+    fn scan(&mut self, group: &str, paths: &[Vec<u8>]) {
+        let Some(Member { store, .. }) = self.members.get_mut(group) else { return };
+        if paths.is_empty() {
+            store.rescan();
+        } else {
+            store.rescan_paths(paths);
+        }
+    }
+
+    fn with<T>(
+        &mut self,
+        group: &str,
+        work: impl FnOnce(&mut Member, &Network<'_>) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let member = self
+            .members
+            .get_mut(group)
+            .ok_or_else(|| format!("this node does not belong to the group {group}"))?;
+        let shared = Arc::clone(&self.states.borrow().shared);
+        let connect = |node| {
+            Peer::connect(shared.0.report(node).ok_or("the node has left the cluster")?, group)
+        };
+        let has_ended = |id: &str| {
+            let state = self.states.borrow();
+            state
+                .shared
+                .0
+                .group(group)
+                .and_then(|it| it.change.as_ref())
+                .is_none_or(|it| it.id != id)
+        };
+        work(
+            member,
+            &Network {
+                me: self.me,
+                group,
+                table: &shared.0,
+                connect: &connect,
+                has_ended: &has_ended,
+            },
+        )
     }
 
     fn configure(&mut self, groups: Vec<Settings>) {
-        let mut names = Vec::new();
-        for Settings { name, rules, backups } in groups {
-            if let Some(store) = self.stores.get_mut(&name) {
-                store.set_rules(rules, backups);
+        let (mut names, mut damaged) = (Vec::new(), BTreeMap::new());
+        for Settings { name, rules, backups, options, roles } in groups {
+            let directory = self.directory.join("groups").join(&name);
+            if let Some(member) = self.members.get_mut(&name) {
+                member.store.configure(rules, backups, options);
+                member.roles = roles;
+                member.forget_actions();
             } else {
-                match Store::open(&self.directory.join("groups").join(&name), rules, backups) {
-                    Ok(store) => drop(self.stores.insert(name.clone(), store)),
+                match Store::open_with(&directory, rules, backups, options) {
+                    Ok(store) => drop(
+                        self.members.insert(name.clone(), Member::new(store, roles, &directory)),
+                    ),
                     Err(why) => {
-                        self.send(Done::Failed { group: name, why: why.to_string() });
+                        damaged.insert(name, why.to_string());
                         continue;
                     }
                 }
             }
             names.push(name);
         }
-        self.stores.retain(|name, _| names.contains(name));
-        self.offers
+        self.members.retain(|name, _| names.contains(name));
+        self.exports
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .retain(|it, _| names.contains(it));
-        self.send(Done::Groups(names.clone()));
+        // Without a receiver, the daemon is ending.
+        let _ = self.to.send(Done::Groups(names.clone(), damaged));
         for name in names {
-            if let Some(store) = self.stores.get_mut(&name) {
-                store.rescan();
-            }
-            self.publish(&name);
-            self.report_changed(&name);
+            self.scan(&name, &[]);
+            self.publish(&name, Finished::Other);
         }
     }
 
     /// Makes the state of a group available to the main loop and to other nodes.
-    fn publish(&self, name: &str) {
-        let Some(store) = self.stores.get(name) else { return };
-        let (installed, edits) = (store.installed(), Arc::new(store.edits()));
-        let edited = edits.iter().map(|edit| edit.path.clone()).collect();
-        {
-            let mut offers = self.offers.lock().unwrap_or_else(PoisonError::into_inner);
-            let offer = offers.entry(name.to_owned()).or_default();
-            if offer.installed.0 != installed.digest {
-                offer.installed = (installed.digest.clone(), store.base().manifest.clone());
-            }
-            offer.rules = Arc::new(store.rules().clone());
-            offer.edits = edits;
-            offer.unreadable = Arc::new(unreadable(&store.scan().unknown));
-        }
-        let local = Local { installed, prepared: store.prepared() };
-        let scanned = Scanned { directories: store.directories(), took: store.scan_time() };
-        self.send(Done::State { group: name.to_owned(), local, edits: edited, scanned });
+    fn publish(&mut self, group: &str, finished: Finished) {
+        let Some(member) = self.members.get_mut(group) else { return };
+        let (export, changed) = (member.export(), member.begin_actions());
+        let (local, note) = (member.local(), member.note(export.edits.len()));
+        self.exports
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(group.to_owned(), export);
+        let (group, visited) = (group.to_owned(), member.store.take_visited());
+        let published = Published { group, finished, local, note, visited, changed };
+        // Without a receiver, the daemon is ending.
+        let _ = self.to.send(Done::State(Box::new(published)));
     }
 
-    fn report_changed(&self, group: &str) {
-        let changed = self.stores.get(group).map(|store| store.changed().clone());
-        if let Some(changed) = changed.filter(|changed| !changed.is_empty()) {
-            self.send(Done::Changed { group: group.to_owned(), changed });
-        }
-    }
-
-    fn step(&mut self, name: &str, next: Next, table: &Table) -> Result<(), String> {
-        let Some(store) = self.stores.get_mut(name) else { return Ok(()) };
-        match next {
-            Next::Prepare { change, replace } => {
-                let me = self.me;
-                let mode = if replace { Mode::Replace } else { Mode::Refuse };
-                if let Err(refusal) =
-                    steps::prepare(store, &change, mode, &steps::Peers { me, group: name, table })
-                {
-                    let (group, id) = (name.to_owned(), change.id);
-                    self.send(Done::Refused { group, id, refusal: refusal.into() });
-                }
-            }
-            Next::Commit => {
-                store.commit().map_err(|why| why.to_string())?;
-                store.rescan();
-                self.report_changed(name);
-            }
-            Next::Discard => store.discard().map_err(|why| why.to_string())?,
-            Next::Update { version, sources } => {
-                let sources = sources.iter().filter_map(|node| table.report(*node));
-                steps::update(store, name, &version, sources)?;
-                self.report_changed(name);
-            }
-            Next::Nothing | Next::Confirm(_) | Next::WaitFor(_) => {}
-        }
-        Ok(())
-    }
-
-    fn adopt(&mut self, keep: bool, files: &[Vec<u8>], table: &Table) -> Result<Adopted, String> {
-        let names: Vec<String> = self.stores.keys().cloned().collect();
+    fn adopt(&mut self, keep: bool, files: &[Vec<u8>]) -> Result<Adopted, String> {
         let mut all = Adopted::default();
-        for name in names {
-            let Some(store) = self.stores.get_mut(&name) else { continue };
-            let is_own = hosts::host_of(&name) == Some(&self.host);
-            if is_own && keep {
-                store.forget_kept().map_err(|why| why.to_string())?;
-            } else if store.installed().number > 0 {
-                let peers = steps::Peers { me: self.me, group: &name, table };
-                let adopted = steps::adopt(store, files, &peers)?;
-                all.files += adopted.files;
-                all.unavailable.extend(adopted.unavailable);
-            }
-            self.publish(&name);
-            self.report_changed(&name);
+        for name in self.members.keys().cloned().collect::<Vec<_>>() {
+            let is_kept = keep && hosts::host_of(&name) == Some(&self.host);
+            let adopted = self.with(&name, |member, network| {
+                if is_kept {
+                    return member
+                        .store
+                        .forget_kept()
+                        .map(|()| Adopted::default())
+                        .map_err(|why| why.to_string());
+                }
+                member.adopt(files, network)
+            });
+            self.publish(&name, Finished::Other);
+            let adopted = adopted?;
+            all.files += adopted.files;
+            all.unavailable.extend(adopted.unavailable);
         }
         Ok(all)
     }
 
-    fn propose(&mut self, proposal: &Proposal) -> Result<Proposed, String> {
-        let Proposal { group, id, push, without, me, source } = proposal;
-        let Some(store) = self.stores.get_mut(group) else {
-            return Err(format!("this node does not belong to the group {group}"));
-        };
-        store.rescan();
-        let edits = if source.0 == *me {
-            let edits = store.edits();
-            let outdated = edits.iter().find(|it| store.base().kept.contains_key(&it.path));
-            if let Some(entry) =
-                outdated.filter(|it| !push.force && steps::is_named(store, push, it))
-            {
-                if hosts::host_of(group).is_some() {
-                    let why = "this machine is new, and its predecessor had other files: install \
-                               them with cluster files adopt, or keep the present ones with \
-                               cluster files adopt --keep";
-                    return Err(why.to_owned());
+    fn refill(&mut self, path: &[u8]) -> Result<(), String> {
+        let mut result =
+            Err("no group has recorded another file system there: see cluster files status"
+                .to_owned());
+        for name in self.members.keys().cloned().collect::<Vec<_>>() {
+            let refilled = self.with(&name, |member, network| {
+                if !member.store.refill(path).map_err(|why| why.to_string())? {
+                    return Ok(None);
                 }
-                return Err(format!(
-                    "{0} was changed on other nodes while it was edited here: compare them with \
-                     cluster files diff {0}, then use push --force {0}, or accept NODE {0}",
-                    entry.display()
-                ));
+                member.step(&Next::Nothing, network);
+                let note = member.note(0);
+                Ok(Some(note.failure.or(note.pending)))
+            });
+            self.publish(&name, Finished::Other);
+            match refilled? {
+                Some(Some(why)) => return Err(format!("this node {why}")),
+                Some(None) => result = Ok(()),
+                None => {}
             }
-            edits
-        } else {
-            if source.1.installed.get(group) != Some(&store.installed()) {
-                return Err("the nodes have different versions: try again in a minute".to_owned());
-            }
-            Peer::connect(&source.1, group)?.edits()?
-        };
-        let mut entries = steps::selected(store, push, edits);
-        entries.retain(|entry| !without.contains(&entry.display()));
-        let (base, manifest) = (store.installed(), store.base().manifest.clone().with(&entries));
-        let result = Version { number: base.number + 1, digest: manifest.digest(), term: 0 };
-        let prefixes = store.rules().prefixes();
-        let files = entries.iter().map(|it| display(&prefixes.to_local(&it.path))).collect();
-        let unmatched = steps::unmatched(store, push, &entries);
-        let unreadable = steps::unreadable(store, push);
-        if !push.dry_run {
-            let mut offers = self.offers.lock().unwrap_or_else(PoisonError::into_inner);
-            let offer: &mut Offer = offers.entry(group.clone()).or_default();
-            offer.change = Some((id.clone(), Arc::new(entries)));
         }
-        Ok(Proposed { base, result, files, unmatched, unreadable })
+        result
     }
-}
 
-fn unreadable(unknown: &BTreeMap<Vec<u8>, String>) -> Vec<Unreadable> {
-    let file =
-        |(path, why): (&Vec<u8>, &String)| Unreadable { path: path.clone(), why: why.clone() };
-    unknown.iter().map(file).collect()
+    /// Deletes old backups of files that their group no longer has, once a day.
+    fn expire(&mut self) {
+        if self.expired.is_some_and(|at| at.elapsed() < DAY) {
+            return;
+        }
+        self.expired = Some(Instant::now());
+        let before = jiff::Timestamp::now().as_second() - MAX_BACKUP_DAYS * 24 * 3600;
+        // The backups of release 0.3 get the same time after the upgrade.
+        let marker = self.directory.join("expiry");
+        let _ = std::fs::File::create_new(&marker);
+        if !marker.metadata().is_ok_and(|it| std::os::unix::fs::MetadataExt::mtime(&it) < before) {
+            return;
+        }
+        for Member { store, .. } in self.members.values().filter(|it| it.store.base().number > 0) {
+            let (scope, backups) = (store.scope(), store.backups());
+            for file in scope.tree.roots().iter().flat_map(|root| backups.below(as_path(root))) {
+                let path = file.as_os_str().as_encoded_bytes();
+                let is_agreed = store.base().manifest.get(&scope.common(path)).is_some();
+                if scope.includes(path) && !is_agreed && file.symlink_metadata().is_err() {
+                    // The next day tries again.
+                    let _ = backups.expire(&file, before);
+                }
+            }
+        }
+    }
 }

@@ -1,65 +1,120 @@
-//! Second step of an installation: replaces the files of this host by a prepared version, or
-//! discards that version.
+//! Second step of an installation: replaces the files of this host by a prepared version.
+//!
+//! Users keep working in the meantime. So each file is compared again right before it is replaced,
+//! and once more after the exchange. A file that has changed, or cannot be replaced, is kept.
 
-use std::collections::BTreeSet;
-use std::fs;
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::sync::Arc;
 
 use common::planted;
-use rustix::fs::{AtFlags, CWD, linkat};
+use prost::Message;
+use rustix::fs::{Mode, RenameFlags, fchmod};
 use rustix::io::Errno;
 
-use super::{CHANGED, Changed, INCOMPLETE, INSTALLED, JOURNAL, Journal, Step, Store, write};
-use crate::backup::copy;
-use crate::disk;
+use super::journal::{Action, BEGUN, Journal, PREPARED, Step};
+use super::prepare::WAS_EDITED;
+use super::{CHANGED, Changed, INDEX, Store};
+use crate::disk::{self, Unsynced};
 use crate::entry::{Entry, Kind, as_path};
-use crate::index::Stamp;
+use crate::manifest::Manifest;
 use crate::metadata;
+use crate::place::{Place, Stat, optional};
+use crate::scan::Reader;
+
+/// Installs the steps of a journal.
+struct Installer<'a> {
+    store: &'a Store,
+    journal: &'a Journal,
+    agreed: Manifest,
+    reader: Reader<'a>,
+    /// An earlier attempt may have done some of the steps.
+    is_resumed: bool,
+    unsynced: Unsynced,
+}
 
 impl Store {
     /// Installs the prepared version. Can be repeated after an error or a crash.
     ///
     /// # Errors
-    /// A file cannot be replaced. The version stays prepared.
+    /// The state cannot be stored. The version stays prepared.
     pub fn commit(&mut self) -> io::Result<()> {
-        let Some(journal) = self.journal.as_mut().filter(|_| self.is_complete) else {
-            return Ok(());
-        };
-        if !journal.has_begun {
-            journal.has_begun = true;
-            write(&self.directory.join(JOURNAL), journal)?;
+        let Some(mut journal) = self.journal.take() else { return Ok(()) };
+        if let Err(why) = self.install(&mut journal) {
+            self.journal = Some(journal);
+            return Err(why);
         }
-        let journal = journal.clone();
-        // Files are removed before their directory.
-        for step in journal.steps.iter().rev().filter(|step| step.entry.is_missing()) {
-            self.remove(step).map_err(|why| self.explain(step, &why))?;
-        }
-        // Directories come before the files in them.
-        let last = if planted!(HalfInstallation) { 1 } else { journal.steps.len() };
-        let steps = journal.steps.iter().take(last).filter(|step| !step.entry.is_missing());
-        // Links come after the files that they refer to.
-        let (links, others): (Vec<&Step>, Vec<&Step>) =
-            steps.partition(|step| step.entry.kind() == Kind::Hardlink);
-        for step in others.into_iter().chain(links) {
-            self.install(step).map_err(|why| self.explain(step, &why))?;
-        }
-        self.sync(&journal)?;
         // New files have changed the times of their directories.
-        for Step { entry, .. } in journal.steps.iter().rev() {
-            if entry.kind() == Kind::Directory {
-                metadata::restore(as_path(&self.local(entry)), entry)?;
-            }
+        for step in journal.steps.iter().filter(|step| step.entry.kind() == Kind::Directory) {
+            let place = self.scope.tree.place(&self.scope.local(&step.entry.path));
+            // Times are not compared.
+            let _ = place.and_then(|it| metadata::restore_time(&it.open()?, &step.entry));
         }
-        self.install_manifest(&journal)?;
-        let local = |entry: &Entry| self.rules.prefixes().to_local(&entry.path);
-        self.changed.installed.extend(journal.steps.iter().map(|step| local(&step.entry)));
-        if journal.is_own {
-            self.changed.distributed.extend(journal.entries.iter().map(local));
+        let mut touched = journal.entries;
+        if touched.len() <= super::MAX_PATHS {
+            touched.extend(journal.steps.into_iter().map(|step| step.entry));
+            touched.sort_by(|one, other| one.path.cmp(&other.path));
         }
-        write(&self.directory.join(CHANGED), &self.changed)?;
-        disk::remove(&self.directory.join(JOURNAL))?;
-        (self.journal, self.is_complete) = (None, false);
+        self.rescan_entries(&touched);
+        Ok(())
+    }
+
+    fn install(&mut self, journal: &mut Journal) -> io::Result<()> {
+        let (is_resumed, begun) = (journal.has_begun, self.directory.join(BEGUN));
+        if !is_resumed {
+            disk::rename(&self.directory.join(PREPARED), &begun)?;
+            journal.has_begun = true;
+        }
+        if !is_resumed || self.state.change != journal.head.id {
+            disk::sync_directory_of(&begun)?;
+            self.index.store_mounts(&self.directory.join(INDEX))?;
+            let mut index = std::mem::take(&mut self.index);
+            let installer = Installer {
+                store: self,
+                journal,
+                agreed: self.base().manifest.with_shared(&journal.entries),
+                reader: Reader::new(&mut index, self.accounts()),
+                is_resumed,
+                unsynced: Unsynced::default(),
+            };
+            let failed = installer.run();
+            self.index = index;
+            self.record(journal, failed?, is_resumed)?;
+        }
+        self.clean(&journal.head)?;
+        disk::remove(&begun)
+    }
+
+    /// Stores the files for the actions, the history, and the new version.
+    fn record(
+        &mut self,
+        journal: &Journal,
+        mut kept: BTreeMap<Vec<u8>, String>,
+        is_resumed: bool,
+    ) -> io::Result<()> {
+        let done = journal.steps.iter().filter(|it| it.action != Action::Parent);
+        let done: Vec<&Entry> =
+            done.map(|it| &*it.entry).filter(|it| !kept.contains_key(&it.path)).collect();
+        let is_lost = is_resumed && planted!(LostActions);
+        if !self.options.has_no_actions && !is_lost {
+            let mut changed = self.changed.clone();
+            changed.installed.extend(done.iter().map(|entry| self.scope.local(&entry.path)));
+            let own = journal.entries.iter().filter(|_| journal.head.is_own);
+            changed.distributed.extend(own.map(|entry| self.scope.local(&entry.path)));
+            self.set_changed(changed)?;
+        }
+        kept.extend(journal.held.iter().map(|held| (held.path.clone(), held.why.clone())));
+        let origins = kept.keys().map(|path| self.base().origin(path)).collect();
+        let settled = done.iter().filter(|it| self.base().kept.contains_key(&it.path));
+        let settled = settled.map(|it| it.path.clone()).collect();
+        self.history.commit(journal.head.number);
+        let is_repair = journal.head.number == self.base().number;
+        self.state.install(&journal.head, &journal.entries, origins, settled)?;
+        for (path, why) in kept {
+            let before = self.missed.get(&path).filter(|_| is_repair);
+            let number = before.map_or(journal.head.number, |(number, _)| *number);
+            self.missed.insert(path, (number, why));
+        }
         Ok(())
     }
 
@@ -69,139 +124,245 @@ impl Store {
         &self.changed
     }
 
-    /// Forgets files whose actions have run.
+    /// Forgets files whose actions have run. A file that has changed again since stays.
     ///
     /// # Errors
     /// The state cannot be stored.
     pub fn clear_changed(&mut self, done: &Changed) -> io::Result<()> {
-        let installed: BTreeSet<&Vec<u8>> = done.installed.iter().collect();
-        let distributed: BTreeSet<&Vec<u8>> = done.distributed.iter().collect();
-        self.changed.installed.retain(|path| !installed.contains(path));
-        self.changed.distributed.retain(|path| !distributed.contains(path));
-        write(&self.directory.join(CHANGED), &self.changed)
-    }
-
-    /// Removes the prepared version. Without one, this has no effect.
-    ///
-    /// # Errors
-    /// A temporary file cannot be removed.
-    pub fn discard(&mut self) -> io::Result<()> {
-        let Some(journal) = &self.journal else { return Ok(()) };
-        let incomplete = self.directory.join(INCOMPLETE);
-        // After a crash, the version must not look like a prepared one.
-        match disk::rename(&self.directory.join(JOURNAL), &incomplete) {
-            Err(why) if why.kind() == ErrorKind::NotFound => {}
-            renamed => renamed.and_then(|()| disk::sync_directory_of(&incomplete))?,
+        for (list, done) in [
+            (&mut self.changed.installed, &done.installed),
+            (&mut self.changed.distributed, &done.distributed),
+        ] {
+            let mut counts: BTreeMap<&[u8], usize> = BTreeMap::new();
+            done.iter().for_each(|path| *counts.entry(path).or_default() += 1);
+            list.retain(|path| {
+                let count = counts.get_mut(&path[..]).filter(|count| **count > 0);
+                count.map(|count| *count -= 1).is_none()
+            });
         }
-        self.is_complete = false;
-        for step in journal.steps.iter().filter(|step| !step.temporary.is_empty()) {
-            disk::remove(as_path(&step.temporary))?;
-        }
-        disk::remove(&incomplete)?;
-        self.journal = None;
-        Ok(())
-    }
-
-    fn explain(&self, step: &Step, why: &io::Error) -> io::Error {
-        let path = as_path(&self.local(&step.entry)).display().to_string();
-        io::Error::new(why.kind(), format!("{path}: {why}"))
-    }
-
-    fn local(&self, entry: &Entry) -> Vec<u8> {
-        self.rules.prefixes().to_local(&entry.path)
-    }
-
-    fn install_manifest(&mut self, journal: &Journal) -> io::Result<()> {
-        let mut base = self.base.clone();
-        for entry in &journal.entries {
-            base.kept.remove(&entry.path);
-            base.manifest.set(Entry { since: 0, ..entry.clone() });
-        }
-        base.kept.extend(journal.kept.iter().map(|entry| (entry.path.clone(), entry.clone())));
-        base.number = journal.number;
-        write(&self.directory.join(INSTALLED), &base.to_installed())?;
-        self.base = base;
-        Ok(())
-    }
-
-    fn remove(&self, step: &Step) -> io::Result<()> {
-        let local = self.local(&step.entry);
-        let path = as_path(&local);
-        match fs::symlink_metadata(path) {
-            Err(why) if why.kind() == ErrorKind::NotFound => Ok(()),
-            Err(why) => Err(why),
-            Ok(metadata) if metadata.is_dir() => remove_directory(path),
-            Ok(_) => {
-                self.backups.save(path)?;
-                disk::remove(path)?;
-                disk::step()
-            }
-        }
-    }
-
-    fn install(&self, step: &Step) -> io::Result<()> {
-        let (local, temporary) = (self.local(&step.entry), as_path(&step.temporary));
-        let path = as_path(&local);
-        let present = fs::symlink_metadata(path).ok();
-        if step.entry.kind() == Kind::Directory {
-            if present.is_some_and(|it| it.is_dir()) {
-                return Ok(());
-            }
-            self.backups.save(path)?;
-            disk::remove(path)?;
-            disk::step()?;
-            return fs::create_dir_all(path);
-        }
-        if step.entry.kind() == Kind::Hardlink {
-            let first = self.rules.prefixes().to_local(&step.entry.content);
-            let stamp = Stamp::of_path(as_path(&first));
-            if stamp.is_some() && stamp == present.as_ref().map(Stamp::of) {
-                return disk::remove(temporary);
-            }
-            disk::remove(temporary)?;
-            match linkat(CWD, as_path(&first), CWD, temporary, AtFlags::empty()) {
-                // The user of this host has removed the file, and both names stay as they are.
-                Err(Errno::NOENT) => return Ok(()),
-                // The names are on different file systems here.
-                Err(Errno::XDEV) => copy(as_path(&first), temporary)?,
-                linked => linked?,
-            }
-        } else if fs::symlink_metadata(temporary).is_err() {
-            // Renamed before a crash.
-            return Ok(());
-        }
-        if present.is_some_and(|it| it.is_dir()) {
-            remove_directory(path)?;
+        // The actions must not be repeated because the disk is full.
+        let path = self.directory.join(CHANGED);
+        if self.changed.is_empty() {
+            disk::remove(&path)
         } else {
-            // Also keeps an edit from the time since the preparation.
-            self.backups.save(path)?;
+            disk::replace(&path, &self.changed.encode_to_vec())
         }
-        // The group may have the file only, and not its directory.
-        fs::create_dir_all(path.parent().unwrap_or(Path::new("/")))?;
-        disk::rename(temporary, path)?;
-        disk::step()
     }
 
-    /// Makes all changes of names durable, also those of the backups.
-    fn sync(&self, journal: &Journal) -> io::Result<()> {
-        let mut directories = BTreeSet::new();
-        for step in &journal.steps {
-            let (local, backup) = {
-                let path = self.local(&step.entry);
-                (as_path(&path).to_owned(), self.backups.path(as_path(&path), 1))
-            };
-            let parents = [&local, &backup].map(|path| path.parent().map(Path::to_owned));
-            directories.extend(parents.into_iter().flatten());
+    fn set_changed(&mut self, changed: Changed) -> io::Result<()> {
+        if changed != self.changed {
+            disk::replace(&self.directory.join(CHANGED), &changed.encode_to_vec())?;
+            self.changed = changed;
         }
-        disk::sync(&directories)
+        Ok(())
     }
 }
 
-/// Removes a directory. It stays if it has files that do not belong to the group.
-fn remove_directory(path: &Path) -> io::Result<()> {
-    disk::step()?;
-    match fs::remove_dir(path) {
-        Err(why) if why.kind() == ErrorKind::DirectoryNotEmpty => Ok(()),
-        other => other,
+fn edited() -> io::Error {
+    io::Error::other(WAS_EDITED)
+}
+
+impl Installer<'_> {
+    /// Returns the files that are kept, with the reason.
+    fn run(mut self) -> io::Result<BTreeMap<Vec<u8>, String>> {
+        let of_kind = |wanted: fn(Kind) -> bool| {
+            self.journal.steps.iter().filter(move |it| wanted(it.entry.kind()))
+        };
+        // Files are removed before their directory, and created after it. Links need their file.
+        let removals = of_kind(|kind| kind == Kind::Missing).rev();
+        let files = of_kind(|kind| !matches!(kind, Kind::Missing | Kind::Hardlink));
+        let steps = removals.chain(files).chain(of_kind(|kind| kind == Kind::Hardlink));
+        let mut kept = BTreeMap::new();
+        for step in steps.take(if planted!(HalfInstallation) { 1 } else { usize::MAX }) {
+            match self.step(step) {
+                Err(why) if step.action != Action::Parent => {
+                    kept.insert(step.entry.path.clone(), why.to_string());
+                }
+                // The files below a directory that cannot be created fail too.
+                Err(_) | Ok(()) => {}
+            }
+        }
+        self.unsynced.sync()?;
+        Ok(kept)
+    }
+
+    /// The present version of a file. A hard link is described as a file.
+    fn examine(&mut self, place: &Place, step: &Step) -> io::Result<Option<(Arc<Entry>, Stat)>> {
+        let Some(stat) = place.stat()? else { return Ok(None) };
+        let likely = [step.present.as_ref(), Some(&step.entry)];
+        let entry = self.reader.read(place, stat, &step.entry.path, likely)?;
+        Ok(Some((entry.ok_or_else(edited)?, stat)))
+    }
+
+    fn step(&mut self, step: &Step) -> io::Result<()> {
+        let (scope, entry) = (&self.store.scope, &*step.entry);
+        let staged = optional(self.store.staged(&self.journal.head, step))?;
+        let staged =
+            staged.ok_or_else(|| io::Error::other("its directory was removed or unmounted"))?;
+        let local = scope.local(&entry.path);
+        let target = match optional(scope.tree.place(&local))? {
+            Some(target) => target,
+            None if entry.is_missing() => return Ok(()),
+            None => return Err(io::Error::other("its directory is missing")),
+        };
+        self.unsynced.add(&target.directory)?;
+        let found = self.examine(&target, step)?;
+        let accounts = &mut self.reader.accounts;
+        let is_new =
+            found.as_ref().map_or(entry.is_missing(), |(it, _)| accounts.is_same(it, entry));
+        let is_expected = match (&found, &step.present) {
+            (Some((found, _)), Some(present)) => {
+                // A crash may have interrupted the adjustment.
+                let is_similar = (found.kind, &found.content) == (present.kind, &present.content);
+                accounts.is_same(found, present)
+                    || (is_similar && self.is_resumed && step.action == Action::Adjust)
+            }
+            // A directory is removed before its successor gets the name.
+            (None, Some(present)) => {
+                self.is_resumed
+                    && present.kind() == Kind::Directory
+                    && entry.kind() != Kind::Directory
+            }
+            (found, None) => found.is_none(),
+        };
+        let stat = found.map(|(_, stat)| stat);
+        if self.is_resumed && !is_expected {
+            self.rescue(step, &staged, &local)?;
+        }
+        let is_linked = entry.kind() == Kind::Hardlink && self.link(step, &staged, stat)?;
+        // The file may have its new version, but share it with names that it has to leave.
+        let is_shared = is_expected && !self.is_resumed && stat.is_some_and(|it| it.has_links());
+        if (is_new && !is_shared) || is_linked {
+            return Ok(());
+        } else if !is_expected && !planted!(OverwriteLateEdit) {
+            return Err(edited());
+        } else if step.action == Action::Adjust {
+            return self.adjust(step, &target, stat);
+        }
+        match stat {
+            Some(stat) => self.replace(step, [&staged, &target], &stat, &local)?,
+            None => rename(&staged, &target)?,
+        }
+        if let Some(stat) = target.stat()?.filter(|_| entry.kind() == Kind::File) {
+            self.reader.installed(&stat, entry);
+        }
+        Ok(())
+    }
+
+    /// Saves an edit that an exchange has taken away right before a crash.
+    fn rescue(&mut self, step: &Step, staged: &Place, local: &[u8]) -> io::Result<()> {
+        let Some((found, _)) = self.examine(staged, step)? else { return Ok(()) };
+        let new = self.agreed.inode(&step.entry.path);
+        let is_known = step.present.iter().chain([&new]).any(|it| it.content == found.content);
+        if is_known {
+            Ok(())
+        } else {
+            self.store.backups.save(staged, as_path(local), None, &mut self.unsynced)
+        }
+    }
+
+    /// Stages a further name of a file. Returns whether the target is that file already.
+    fn link(&mut self, step: &Step, staged: &Place, target: Option<Stat>) -> io::Result<bool> {
+        let (scope, path) = (&self.store.scope, &step.entry.content);
+        let (first, agreed) =
+            (scope.tree.place(&scope.local(path))?, self.agreed.version_shared(path));
+        let stat = first.stat()?.ok_or(ErrorKind::NotFound)?;
+        if target.is_some_and(|it| (it.device, it.inode) == (stat.device, stat.inode)) {
+            return Ok(true);
+        }
+        let found = self.reader.read(&first, stat, path, [Some(&agreed), None])?;
+        if !found.is_some_and(|found| Arc::ptr_eq(&found, &agreed)) {
+            return Err(io::Error::other(format!(
+                "{} has another version",
+                self.store.display(path)
+            )));
+        }
+        staged.remove()?;
+        first.link(staged).map(|()| false)
+    }
+
+    fn adjust(&mut self, step: &Step, target: &Place, stat: Option<Stat>) -> io::Result<()> {
+        disk::step()?;
+        let file = target.open()?;
+        let now = Stat::of(&file)?;
+        if stat.is_none_or(|it| it.inode != now.inode || (it != now && now.is_file()))
+            || now.has_links()
+        {
+            return Err(edited());
+        }
+        // The new owner must not have the old permissions for a moment.
+        fchmod(&file, Mode::from_raw_mode(now.mode & step.entry.mode))?;
+        metadata::restore(&file, &step.entry, &self.reader.accounts.resolve(&step.entry))?;
+        self.unsynced.add(&file)
+    }
+
+    /// Removes or replaces the existing file `target`.
+    fn replace(
+        &mut self,
+        step: &Step,
+        [staged, target]: [&Place; 2],
+        stat: &Stat,
+        local: &[u8],
+    ) -> io::Result<()> {
+        let is_removal = step.entry.is_missing();
+        if step.needs_backup {
+            let copy = self.store.reserve().join(step.number.to_string());
+            let saved =
+                self.store.backups.save(target, as_path(local), Some(&copy), &mut self.unsynced);
+            saved.map_err(|why| io::Error::other(format!("no backup: {why}")))?;
+        }
+        if stat.is_directory() {
+            disk::step()?;
+            let flags = rustix::fs::AtFlags::REMOVEDIR;
+            return match rustix::fs::unlinkat(&target.directory, &target.name[..], flags) {
+                // It has files that do not belong to the group, or that were kept.
+                Err(Errno::NOTEMPTY) if is_removal && !self.has_files(target, local)? => Ok(()),
+                Err(why) => Err(why.into()),
+                Ok(()) if is_removal => Ok(()),
+                Ok(()) => rename(staged, target),
+            };
+        }
+        let flags = if is_removal { RenameFlags::empty() } else { RenameFlags::EXCHANGE };
+        let swapped =
+            if is_removal { target.rename(staged, flags) } else { staged.rename(target, flags) };
+        if is_unsupported(&swapped) {
+            if step.entry.kind() == Kind::Directory {
+                target.remove()?;
+            }
+            return staged.rename(target, RenameFlags::empty());
+        }
+        let is_unchanged =
+            |place: &Place| io::Result::Ok(place.stat()?.is_some_and(|it| it.is_unchanged(stat)));
+        if swapped.is_ok() && (is_unchanged(staged)? || planted!(OverwriteLateEdit)) {
+            return Ok(());
+        }
+        self.store.backups.unlink(as_path(local), stat);
+        swapped?;
+        let restored =
+            if is_removal { rename(staged, target) } else { staged.rename(target, flags) };
+        self.rescue(step, staged, local)?;
+        restored.and(Err(edited()))
+    }
+
+    /// Whether a directory has files of the group.
+    fn has_files(&self, directory: &Place, local: &[u8]) -> io::Result<bool> {
+        let names = crate::place::names(directory.open()?)?;
+        Ok(names.iter().any(|name| self.store.scope.includes(&crate::place::join(local, name))))
+    }
+}
+
+/// Whether a file system lacks the flags of renameat2(2).
+fn is_unsupported(result: &io::Result<()>) -> bool {
+    result.as_ref().is_err_and(|why| Errno::from_io_error(why) == Some(Errno::INVAL))
+}
+
+/// Renames a file unless the new name exists.
+fn rename(from: &Place, to: &Place) -> io::Result<()> {
+    match from.rename(to, RenameFlags::NOREPLACE) {
+        result if is_unsupported(&result) && to.stat()?.is_none() => {
+            from.rename(to, RenameFlags::empty())
+        }
+        Err(why) if why.kind() == ErrorKind::AlreadyExists => Err(edited()),
+        result => result,
     }
 }

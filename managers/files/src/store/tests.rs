@@ -153,7 +153,7 @@ fn an_incomplete_preparation_is_never_installed() {
         let mut source = Copier(one.store.rules().clone());
         let prepared = other.store.prepare(change, Mode::Refuse, &mut source);
         interrupt_after(None);
-        let (rules, backups) = (other.store.rules.clone(), other.store.backups.clone());
+        let (rules, backups) = (other.store.rules().clone(), other.store.backups.clone());
         other.store = Store::open(&state, rules, backups).unwrap();
         other.store.commit().unwrap();
         let installed = ["a", "b", "c"].map(|name| other.file(name).exists());
@@ -195,8 +195,8 @@ fn a_damaged_state_is_reported_and_can_be_removed() {
     fs::write(one.file("a"), "1").unwrap();
     other.take(&mut one, Mode::Refuse).unwrap();
     let state = other.root.join("state");
-    fs::write(state.join(INSTALLED), b"\xff\xff\xff").unwrap();
-    let (rules, backups) = (other.store.rules.clone(), other.store.backups.clone());
+    fs::write(state.join("installed"), b"\xff\xff\xff").unwrap();
+    let (rules, backups) = (other.store.rules().clone(), other.store.backups.clone());
     let error = Store::open(&state, rules.clone(), backups.clone()).unwrap_err().to_string();
     assert!(error.contains("remove its directory and restart cluster-files"), "{error}");
     fs::remove_dir_all(&state).unwrap();
@@ -205,4 +205,117 @@ fn a_damaged_state_is_reported_and_can_be_removed() {
     assert_eq!(other.store.edits().len(), 2, "the directory and the file");
     other.take(&mut one, Mode::Refuse).unwrap();
     assert_eq!(fs::read_to_string(other.file("a")).unwrap(), "1");
+}
+
+/// The files are those that release 0.3 leaves when it is stopped during an installation.
+#[test]
+fn the_state_and_an_interrupted_installation_of_release_0_3_are_migrated() {
+    let (mut one, mut other) = (Host::new("old-one"), Host::new("old-other"));
+    ["a", "b"].iter().for_each(|name| fs::write(one.file(name), "1").unwrap());
+    other.take(&mut one, Mode::Refuse).unwrap();
+    let (base, state) = (other.store.base().clone(), other.root.join("state"));
+    ["a", "b"].iter().for_each(|name| fs::write(one.file(name), "2").unwrap());
+    let entries = base.manifest.changes_to(&one.store.rescan().manifest);
+    fs::remove_dir_all(&state).unwrap();
+    fs::create_dir(&state).unwrap();
+    fs::write(state.join("installed"), base.to_installed().encode_to_vec()).unwrap();
+    // Number 2, and the installation has begun: `a` is replaced, and `b` is still temporary.
+    let mut journal = vec![0x0a, 1, b'c', 0x10, 2, 0x38, 1];
+    for entry in &entries {
+        let (mut step, temporary) = (Vec::new(), other.file(".cluster-files-c-1"));
+        crate::disk::put(&mut step, 1, entry).unwrap();
+        prost::encoding::string::encode(2, &temporary.to_str().unwrap().to_owned(), &mut step);
+        crate::disk::put(&mut journal, 3, entry).unwrap();
+        prost::encoding::bytes::encode(4, &step, &mut journal);
+    }
+    fs::write(state.join("journal"), journal).unwrap();
+    ["a", ".cluster-files-c-1"].iter().for_each(|name| fs::write(other.file(name), "2").unwrap());
+    let (rules, backups) = (other.store.rules().clone(), other.store.backups.clone());
+    let mut store = Store::open(&state, rules, backups).unwrap();
+    assert_eq!(store.base(), &base);
+    store.commit().unwrap();
+    assert_eq!(store.installed().digest, one.store.scan().manifest.digest());
+    let pending: Vec<_> = store.kept().map(|it| (it.path, it.is_pending)).collect();
+    assert_eq!(pending, [(&b"%root%/etc/b"[..], true)]);
+    assert!(store.user_edits().is_empty() && !other.file(".cluster-files-c-1").exists());
+    assert_eq!(store.changed().installed.len(), 2);
+}
+
+fn reopen(host: &mut Host, options: Options) {
+    let (rules, backups) = (host.store.rules().clone(), host.store.backups.clone());
+    host.store = Store::open_with(&host.root.join("state"), rules, backups, options).unwrap();
+}
+
+#[test]
+fn a_list_of_accounts_with_other_numbers_needs_consent() {
+    let (mut one, mut other) = (Host::new("passwd-one"), Host::new("passwd-other"));
+    let path = other.file("passwd").into_os_string().into_encoded_bytes();
+    reopen(&mut other, Options { account_files: vec![(Class::User, path)], ..Options::default() });
+    fs::write(one.file("passwd"), "db:x:101:1\nmq:x:102:1\n").unwrap();
+    fs::write(other.file("passwd"), "mq:x:101:1\ndb:x:102:1\n").unwrap();
+    let refusal = other.take(&mut one, Mode::Replace).unwrap_err();
+    assert!(refusal.why.contains("the user db would get the number 101"), "{refusal:?}");
+    other.take(&mut one, Mode::Adopt).unwrap();
+    assert!(fs::read_to_string(other.file("passwd")).unwrap().starts_with("db"));
+}
+
+/// A source that must not be used.
+struct Nothing;
+
+impl Source for Nothing {
+    fn fetch(&mut self, entry: &Entry, _: &Path, _: &mut File) -> Result<(), FetchError> {
+        panic!("{} was fetched", entry.display())
+    }
+}
+
+#[test]
+fn a_rename_or_chmod_needs_no_content_and_the_history_keeps_its_limit() {
+    let (mut one, mut other) = (Host::new("move-one"), Host::new("move-other"));
+    reopen(&mut other, Options { history_size: 256 << 10, ..Options::default() });
+    let size = |path: &Path| {
+        fs::read_dir(path).unwrap().map(|it| it.unwrap().metadata().unwrap().len()).sum::<u64>()
+    };
+    let (history, mut random) = (other.root.join("state/history"), fastrand::Rng::with_seed(1));
+    let content: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(50_000).collect();
+    ["a", "b"].iter().for_each(|name| fs::write(one.file(name), &content).unwrap());
+    other.take(&mut one, Mode::Refuse).unwrap();
+    fs::rename(one.file("a"), one.file("c")).unwrap();
+    fs::set_permissions(one.file("b"), PermissionsExt::from_mode(0o600)).unwrap();
+    let entries = other.store.base().manifest.changes_to(&one.store.rescan().manifest);
+    let change = Change { id: "move".to_owned(), number: 2, entries, is_own: false };
+    other.store.prepare(change, Mode::Refuse, &mut Nothing).unwrap();
+    other.store.commit().unwrap();
+    assert!(other.store.edits().is_empty() && fs::read(other.file("c")).unwrap() == content);
+    assert!((50_000..55_000).contains(&size(&history)) && !other.root.join("backups").exists());
+    for _ in 0..10 {
+        fs::write(
+            one.file("b"),
+            std::iter::repeat_with(|| random.u8(..)).take(50_000).collect::<Vec<_>>(),
+        )
+        .unwrap();
+        other.take(&mut one, Mode::Refuse).unwrap();
+        assert!(size(&history) <= 256 << 10);
+    }
+    let base = other.store.base();
+    let previous = other.store.history().version(base.number, &base.manifest, 11).unwrap();
+    other.store.history().content(&previous.version(b"%root%/etc/b").content, |_| Ok(())).unwrap();
+}
+
+#[test]
+fn a_removed_directory_can_be_restored_until_its_backups_expire() {
+    let (mut one, mut other) = (Host::new("tree-one"), Host::new("tree-other"));
+    fs::create_dir(one.file("d")).unwrap();
+    fs::set_permissions(one.file("d"), PermissionsExt::from_mode(0o710)).unwrap();
+    fs::write(one.file("d/a"), "1").unwrap();
+    other.take(&mut one, Mode::Refuse).unwrap();
+    fs::remove_dir_all(one.file("d")).unwrap();
+    other.take(&mut one, Mode::Refuse).unwrap();
+    let (backups, file) = (other.store.backups.clone(), other.file("d/a"));
+    assert_eq!(backups.below(&other.file("")), [other.file("d"), file.clone()]);
+    backups.expire(&file, 0).unwrap();
+    backups.restore(&file, 1).unwrap();
+    assert_eq!(fs::metadata(other.file("d")).unwrap().mode() & 0o777, 0o710);
+    assert_eq!(fs::read_to_string(&file).unwrap(), "1");
+    backups.expire(&file, i64::MAX).unwrap();
+    assert_eq!(backups.generations_of(&file).count(), 0);
 }

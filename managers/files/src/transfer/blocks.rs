@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::path::Path;
+use std::io::{self, Read, Seek, SeekFrom};
 
 use fastcdc::v2020::StreamCDC;
 use sha2::{Digest, Sha256};
 
 use super::Block;
+use crate::disk::Sparse;
 
 /// Sizes of blocks in bytes. Both sides must use the same.
 const MIN: usize = 4 << 10;
@@ -25,9 +25,9 @@ pub(super) fn blocks(file: impl Read) -> impl Iterator<Item = io::Result<Block>>
 }
 
 /// Positions of the blocks in an old version of a file.
-pub(super) fn known(old: &Path) -> io::Result<BTreeMap<Vec<u8>, u64>> {
+pub(super) fn known(old: &File) -> io::Result<BTreeMap<Vec<u8>, u64>> {
     let (mut known, mut offset) = (BTreeMap::new(), 0);
-    for block in blocks(File::open(old)?) {
+    for block in blocks(old) {
         let block = block?;
         known.insert(block.digest, offset);
         offset += block.len;
@@ -47,32 +47,4 @@ pub(super) fn copy(
     let mut data = Vec::new();
     old.take(len).read_to_end(&mut data)?;
     target.write_all(&data)
-}
-
-/// Writes a file, and leaves holes where it is empty.
-pub(super) struct Sparse<'f> {
-    file: &'f mut File,
-    len: u64,
-}
-
-impl<'f> Sparse<'f> {
-    pub(super) fn new(file: &'f mut File) -> Self {
-        Self { file, len: 0 }
-    }
-
-    pub(super) fn write_all(&mut self, data: &[u8]) -> io::Result<()> {
-        let len = u64::try_from(data.len()).map_err(io::Error::other)?;
-        if data.iter().all(|byte| *byte == 0) {
-            self.file.seek_relative(i64::try_from(len).map_err(io::Error::other)?)?;
-        } else {
-            self.file.write_all(data)?;
-        }
-        self.len += len;
-        Ok(())
-    }
-
-    /// Sets the length, because the file may end with a hole.
-    pub(super) fn finish(self) -> io::Result<()> {
-        self.file.set_len(self.len)
-    }
 }

@@ -1,32 +1,99 @@
 //! Client for the transfer of files between nodes: gets lists of files and their contents.
 
+use std::collections::VecDeque;
 use std::fs::File;
-use std::io;
+use std::io::{self, BufReader, BufWriter, Seek, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::panic::RefUnwindSafe;
 use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
+use prost::Message;
 use tools::channel::{self, Keys, Token};
 
-use super::blocks::{self, Sparse};
 use super::{
-    Ask, Block, Differences, Empty, MAX_PART, Part, Reply, Request, TIMEOUT, configure, receive,
-    send,
+    Ask, Block, Details, Differences, Empty, MAX_PART, Part, Paths, Reply, Request, TIMEOUT,
+    UNSUPPORTED, blocks, configure, receive, send,
 };
+use crate::disk::Sparse;
 use crate::entry::Entry;
+use crate::history::{Item, Record};
+use crate::place::Place;
 use crate::store::{FetchError, Source};
 use crate::table::Report;
 
 /// Smaller files are sent as a whole.
 const MIN_FOR_BLOCKS: u64 = 64 << 10;
 
+/// Time for a node to accept a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Maximum size of the requests that are sent together, in bytes. The buffers of the sockets take
+/// them without a reader.
+const MAX_PIPELINE: usize = 24 << 10;
+
+/// Carries requests and replies.
+pub(super) trait Link:
+    std::fmt::Debug + Send + Sync + std::panic::UnwindSafe + RefUnwindSafe
+{
+    fn send(&mut self, requests: &[Request]) -> io::Result<()>;
+    fn receive(&mut self) -> io::Result<Reply>;
+}
+
+#[derive(Debug)]
+struct Connection {
+    address: SocketAddr,
+    token: Token,
+    stream: BufReader<TcpStream>,
+    keys: Keys,
+    used: Instant,
+}
+
+impl Connection {
+    fn open(address: SocketAddr, token: Token) -> io::Result<Self> {
+        let stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)?;
+        configure(&stream)?;
+        stream.set_read_timeout(Some(CONNECT_TIMEOUT))?;
+        let keys = channel::connect(&stream, &token).map_err(|why| {
+            let is_late = why.kind() == io::ErrorKind::WouldBlock;
+            if is_late { io::Error::other("cluster-files does not answer") } else { why }
+        })?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        let stream = BufReader::with_capacity(64 << 10, stream);
+        Ok(Self { address, token, stream, keys, used: Instant::now() })
+    }
+}
+
+impl Link for Connection {
+    fn send(&mut self, requests: &[Request]) -> io::Result<()> {
+        // The server closes an idle connection.
+        if self.used.elapsed() > TIMEOUT / 2 {
+            *self = Self::open(self.address, self.token.clone())?;
+        }
+        let mut writer = BufWriter::with_capacity(2 * MAX_PIPELINE, self.stream.get_ref());
+        requests.iter().try_for_each(|request| send(&mut writer, &mut self.keys, request))?;
+        writer.flush()
+    }
+
+    fn receive(&mut self) -> io::Result<Reply> {
+        receive(&mut self.stream, &mut self.keys).inspect(|_| self.used = Instant::now())
+    }
+}
+
 /// A connection to another node, for one group.
 #[derive(Debug)]
 pub struct Peer {
-    stream: TcpStream,
-    keys: Keys,
+    link: Box<dyn Link>,
     group: String,
     /// Bytes of file contents that were received, before decompression.
     received: u64,
+    /// Small files that were requested in advance, by path.
+    prefetched: VecDeque<(Vec<u8>, Vec<u8>)>,
+}
+
+fn lost(why: &io::Error) -> FetchError {
+    FetchError::Failed(format!("the connection has failed: {why}"))
 }
 
 impl Peer {
@@ -38,16 +105,9 @@ impl Peer {
         let token: Token = report.token.parse().map_err(str::to_owned)?;
         let mut failure = "the node has no address for cluster-files".to_owned();
         for address in &report.addresses {
-            let connected = address.parse().map_err(io::Error::other).and_then(|address| {
-                let stream = TcpStream::connect_timeout(&SocketAddr::clone(&address), TIMEOUT)?;
-                configure(&stream)?;
-                let keys = channel::connect(&stream, &token)?;
-                Ok((stream, keys))
-            });
-            match connected {
-                Ok((stream, keys)) => {
-                    return Ok(Self { stream, keys, group: group.to_owned(), received: 0 });
-                }
+            let parsed = address.parse().map_err(io::Error::other);
+            match parsed.and_then(|address| Connection::open(address, token.clone())) {
+                Ok(connection) => return Ok(Self::new(Box::new(connection), group)),
                 Err(why) => {
                     failure = format!(
                         "no connection to {address}: {why}; cluster-files needs this TCP port"
@@ -58,12 +118,25 @@ impl Peer {
         Err(failure)
     }
 
+    pub(super) fn new(link: Box<dyn Link>, group: &str) -> Self {
+        Self { link, group: group.to_owned(), received: 0, prefetched: VecDeque::new() }
+    }
+
     /// The entries of a change that the node has proposed.
     ///
     /// # Errors
     /// The change has ended, or the connection.
     pub fn change(&mut self, id: &str) -> Result<Vec<Entry>, String> {
-        self.entries(Ask::Change(id.to_owned()))
+        self.entries(Ask::Change(id.to_owned()), |entry| entry).map(|(entries, _)| entries)
+    }
+
+    /// Like [`Peer::change`]. `share` may replace each entry by one that is in memory already.
+    pub(crate) fn proposal(
+        &mut self,
+        id: &str,
+        share: impl Fn(Entry) -> Arc<Entry>,
+    ) -> Result<(Vec<Arc<Entry>>, Details), String> {
+        self.entries(Ask::Change(id.to_owned()), share)
     }
 
     /// All entries of the installed version.
@@ -71,7 +144,15 @@ impl Peer {
     /// # Errors
     /// The node has another version, or the connection has ended.
     pub fn installed(&mut self, digest: &str) -> Result<Vec<Entry>, String> {
-        self.entries(Ask::Installed(digest.to_owned()))
+        self.version(digest, |entry| entry)
+    }
+
+    pub(crate) fn version<T>(
+        &mut self,
+        digest: &str,
+        share: impl Fn(Entry) -> T,
+    ) -> Result<Vec<T>, String> {
+        self.entries(Ask::Installed(digest.to_owned()), share).map(|(entries, _)| entries)
     }
 
     /// Files that were edited on the node.
@@ -96,54 +177,86 @@ impl Peer {
         asked.map(|()| found).map_err(FetchError::into_text)
     }
 
+    /// Waits until the node has searched for changes below these common paths, or everywhere. A
+    /// node of release 0.3 does not search.
+    pub(crate) fn scan(&mut self, paths: &[Vec<u8>]) -> Result<(), String> {
+        let paths = Some(Paths { paths: paths.to_vec() }).filter(|it| it.encoded_len() < MAX_PART);
+        match self.ask(Ask::Scan(paths.unwrap_or_default()), |_| Ok(())) {
+            Err(FetchError::Changed(why)) if why == UNSUPPORTED => Ok(()),
+            asked => asked.map_err(FetchError::into_text),
+        }
+    }
+
+    pub(crate) fn log(&mut self, number: u64) -> Result<(Record, Vec<Item>), String> {
+        let (mut details, mut items) = (None, Vec::new());
+        let asked = self.ask(Ask::Log(number), |reply| {
+            items.extend(reply.items);
+            details = reply.details.or(details.take());
+            Ok(())
+        });
+        asked.map_err(FetchError::into_text)?;
+        Ok((details.ok_or(UNSUPPORTED)?.record, items))
+    }
+
+    /// Gets a content from the history of the node.
+    pub(crate) fn stored(&mut self, entry: &Entry, target: &mut File) -> Result<(), FetchError> {
+        let mut target = Sparse::new(target);
+        self.read(Ask::Content(entry.content.clone()), &mut target)?;
+        Ok(target.finish()?)
+    }
+
     /// Bytes of file contents that were received so far.
     #[must_use]
     pub const fn received(&self) -> u64 {
         self.received
     }
 
-    fn entries(&mut self, ask: Ask) -> Result<Vec<Entry>, String> {
-        let mut entries = Vec::new();
+    fn entries<T>(
+        &mut self,
+        ask: Ask,
+        convert: impl Fn(Entry) -> T,
+    ) -> Result<(Vec<T>, Details), String> {
+        let (mut entries, mut details) = (Vec::new(), None);
         let asked = self.ask(ask, |reply| {
-            entries.extend(reply.entries);
+            entries.extend(reply.entries.into_iter().map(&convert));
+            details = reply.details.or(details.take());
             Ok(())
         });
-        asked.map(|()| entries).map_err(FetchError::into_text)
+        asked.map(|()| (entries, details.unwrap_or_default())).map_err(FetchError::into_text)
     }
 
     /// Sends a request, and passes every message of the reply to `take`.
     fn ask(
         &mut self,
         ask: Ask,
-        mut take: impl FnMut(Reply) -> io::Result<()>,
+        take: impl FnMut(Reply) -> io::Result<()>,
     ) -> Result<(), FetchError> {
         let request = Request { group: self.group.clone(), ask: Some(ask) };
-        let lost = |why: io::Error| FetchError::Failed(format!("the connection has failed: {why}"));
-        send(&mut self.stream, &mut self.keys, &request).map_err(lost)?;
+        self.link.send(&[request]).map_err(|why| lost(&why))?;
+        self.replies(take)
+    }
+
+    /// Reads the whole reply, also after an error of `take`, so that the next one can follow.
+    fn replies(&mut self, mut take: impl FnMut(Reply) -> io::Result<()>) -> Result<(), FetchError> {
+        let mut taken = Ok(());
         loop {
-            let reply: Reply = receive(&mut self.stream, &mut self.keys).map_err(lost)?;
+            let reply = self.link.receive().map_err(|why| lost(&why))?;
             if !reply.error.is_empty() {
                 return Err(FetchError::Changed(reply.error));
             }
             let is_last = reply.is_last;
-            take(reply)?;
+            self.received += u64::try_from(reply.data.len()).unwrap_or_default();
+            taken = taken.and_then(|()| take(reply));
             if is_last {
-                return Ok(());
+                return Ok(taken?);
             }
         }
     }
 
-    fn read(&mut self, part: Part, target: &mut Sparse<'_>) -> Result<(), FetchError> {
-        let mut received = 0;
-        let read = self.ask(Ask::Read(part), |reply| {
-            if reply.data.is_empty() {
-                return Ok(());
-            }
-            received += u64::try_from(reply.data.len()).unwrap_or_default();
-            target.write_all(&decompress(&reply.data)?)
-        });
-        self.received += received;
-        read
+    fn read(&mut self, ask: Ask, target: &mut Sparse<'_>) -> Result<(), FetchError> {
+        self.ask(ask, |reply| {
+            if reply.data.is_empty() { Ok(()) } else { target.write_all(&decompress(&reply.data)?) }
+        })
     }
 
     fn blocks(&mut self, path: &[u8]) -> Result<Vec<Block>, FetchError> {
@@ -159,16 +272,15 @@ impl Peer {
     fn update(
         &mut self,
         entry: &Entry,
-        old: &Path,
+        mut old: File,
         target: &mut Sparse<'_>,
     ) -> Result<(), FetchError> {
-        let known = blocks::known(old)?;
-        let mut old = File::open(old)?;
+        let known = blocks::known(&old)?;
         let (mut offset, mut missing) = (0, Part { path: entry.path.clone(), offset: 0, len: 0 });
         for Block { len, digest } in self.blocks(&entry.path)? {
             if let Some(place) = known.get(&digest) {
                 if missing.len > 0 {
-                    self.read(missing.clone(), target)?;
+                    self.read(Ask::Read(missing.clone()), target)?;
                     missing.len = 0;
                 }
                 blocks::copy(&mut old, *place, len, target)?;
@@ -181,11 +293,14 @@ impl Peer {
             }
             offset += len;
         }
-        if missing.len > 0 { self.read(missing, target) } else { Ok(()) }
+        if missing.len > 0 { self.read(Ask::Read(missing), target) } else { Ok(()) }
     }
 }
 
 fn decompress(data: &[u8]) -> io::Result<Vec<u8>> {
+    if data == *super::HOLE {
+        return Ok(super::ZEROS.to_vec());
+    }
     let (len, data) = lz4_flex::block::uncompressed_size(data).map_err(io::Error::other)?;
     if len > MAX_PART {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "a part is too long"));
@@ -193,17 +308,70 @@ fn decompress(data: &[u8]) -> io::Result<Vec<u8>> {
     lz4_flex::block::decompress(data, len).map_err(io::Error::other)
 }
 
+fn whole(entry: &Entry) -> Ask {
+    Ask::Read(Part { path: entry.path.clone(), offset: 0, len: entry.size })
+}
+
 impl Source for Peer {
     fn fetch(&mut self, entry: &Entry, old: &Path, target: &mut File) -> Result<(), FetchError> {
         let mut target = Sparse::new(target);
-        let has_old = std::fs::symlink_metadata(old).is_ok_and(|it| it.is_file() && it.len() > 0);
-        if has_old && entry.size >= MIN_FOR_BLOCKS {
+        let index = self.prefetched.iter().position(|(path, _)| *path == entry.path);
+        let old = || {
+            let place = Place::of(old).ok().filter(|_| entry.size >= MIN_FOR_BLOCKS)?;
+            place
+                .stat()
+                .ok()?
+                .filter(|it| it.is_file() && it.size > 0)
+                .and_then(|_| place.open().ok())
+        };
+        if let Some((_, content)) = index.and_then(|index| self.prefetched.remove(index)) {
+            target.write_all(&content)?;
+        } else if let Some(old) = old() {
             self.update(entry, old, &mut target)?;
         } else {
-            let part = Part { path: entry.path.clone(), offset: 0, len: entry.size };
-            self.read(part, &mut target)?;
+            self.read(whole(entry), &mut target)?;
         }
         Ok(target.finish()?)
+    }
+
+    /// Requests small files together, which saves a round trip for each.
+    fn expect(&mut self, entries: &[&Entry]) {
+        let (mut size, group) = (0, &self.group);
+        let small = entries.iter().filter(|it| it.size < MIN_FOR_BLOCKS).take_while(|entry| {
+            size += entry.path.len() + group.len() + 40;
+            size <= MAX_PIPELINE
+        });
+        let small: Vec<&Entry> = small.copied().collect();
+        let request = |entry: &&Entry| Request { group: group.clone(), ask: Some(whole(entry)) };
+        self.prefetched.clear();
+        // After an error, the request for a single file reports it.
+        if small.len() < 2
+            || self.link.send(&small.iter().map(request).collect::<Vec<_>>()).is_err()
+        {
+            return;
+        }
+        for entry in small {
+            let mut content = Vec::new();
+            let received = self.replies(|reply| {
+                if !reply.data.is_empty() {
+                    content.extend(decompress(&reply.data)?);
+                }
+                Ok(())
+            });
+            match received {
+                Ok(()) => self.prefetched.push_back((entry.path.clone(), content)),
+                Err(FetchError::Changed(_)) => {}
+                Err(FetchError::Failed(_)) => return,
+            }
+        }
+    }
+
+    fn directory(&mut self, path: &[u8]) -> Result<Option<Entry>, FetchError> {
+        match self.entries(Ask::Directory(path.to_vec()), |entry| entry) {
+            Ok((mut entries, _)) => Ok(entries.pop()),
+            Err(why) if why == UNSUPPORTED => Ok(None),
+            Err(why) => Err(FetchError::Changed(why)),
+        }
     }
 }
 
@@ -212,12 +380,18 @@ impl Source for Peer {
 pub struct Peers {
     /// The first is in use.
     peers: Vec<Peer>,
+    /// The files of all nodes were tried, and their histories are next.
+    is_stored: bool,
 }
 
 impl Peers {
     #[must_use]
     pub const fn new(peers: Vec<Peer>) -> Self {
-        Self { peers }
+        Self { peers, is_stored: false }
+    }
+
+    pub(crate) fn first(&mut self) -> Option<&mut Peer> {
+        self.peers.first_mut()
     }
 }
 
@@ -226,14 +400,34 @@ impl Source for Peers {
         let Some(peer) = self.peers.first_mut() else {
             return Err(FetchError::Failed("no node has the agreed version".to_owned()));
         };
-        peer.fetch(entry, old, target)
+        if !std::mem::take(&mut self.is_stored) {
+            return peer.fetch(entry, old, target);
+        }
+        target.rewind()?;
+        peer.stored(entry, target).map_err(|why| match why {
+            FetchError::Changed(_) => {
+                FetchError::Changed("no node has this content any more".to_owned())
+            }
+            failed @ FetchError::Failed(_) => failed,
+        })
     }
 
     fn switch(&mut self, failures: usize) -> bool {
-        let has_another = failures < self.peers.len();
+        let has_another = failures < 2 * self.peers.len();
         if has_another {
             self.peers.rotate_left(1);
+            self.is_stored = failures >= self.peers.len();
         }
         has_another
+    }
+
+    fn expect(&mut self, entries: &[&Entry]) {
+        self.peers.iter_mut().take(1).for_each(|peer| peer.expect(entries));
+    }
+
+    fn directory(&mut self, path: &[u8]) -> Result<Option<Entry>, FetchError> {
+        let mut results = self.peers.iter_mut().map(|peer| peer.directory(path));
+        let none = || FetchError::Changed("no node has its directory".to_owned());
+        results.find(Result::is_ok).unwrap_or_else(|| Err(none()))
     }
 }

@@ -1,27 +1,31 @@
-//! Server for the transfer of files between nodes: provides the files of this node.
+//! Accepts the connections of other nodes.
+//!
+//! A connection is a stranger until its first request proves that it has the secret. Strangers have
+//! a limit of their own, and a new one closes the oldest of the busiest address. So idle
+//! connections cannot lock the members out.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
-use std::net::{TcpListener, TcpStream};
+use std::io::{self, BufReader, BufWriter, Write};
+use std::net::{IpAddr, Shutdown, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use tools::channel::{self, Keys, Token};
+use tools::channel::{self, Token};
 
-use super::{
-    Ask, Block, MAX_PART, Part, Reply, Request, Unreadable, blocks, configure, receive, send,
-};
-use crate::entry::{Entry, as_path};
+use super::export::{Export, Proposal, Provider, answer};
+use super::{Request, Unreadable, configure, receive, send};
+use crate::entry::Entry;
 use crate::manifest::Manifest;
+use crate::protected::Protected;
 use crate::rules::Rules;
+use crate::scan::Scope;
 
-/// Maximum number of connections. More are closed.
-const MAX_CONNECTIONS: usize = 32;
+/// Maximum number of connections that have not sent a request yet.
+const MAX_STRANGERS: usize = 128;
 
-/// Maximum number of entries or blocks in a message.
-const MAX_ITEMS: usize = 256;
+/// Maximum number of all connections. More are closed.
+const MAX_CONNECTIONS: usize = 640;
 
 /// Delay after an error of the kernel, such as too many open files.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -43,18 +47,57 @@ pub struct Offer {
     pub change: Option<(String, Arc<Vec<Entry>>)>,
 }
 
+impl Provider for Offers {
+    fn export(&self, group: &str) -> Option<Export> {
+        let offer = self.lock().unwrap_or_else(PoisonError::into_inner).get(group)?.clone();
+        let shared = |entries: &[Entry]| entries.iter().cloned().map(Arc::new).collect();
+        let change = offer.change.map(|(id, entries)| {
+            let mut proposal = Proposal { entries: shared(&entries), ..Proposal::default() };
+            proposal.details.record.id = id;
+            Arc::new(proposal)
+        });
+        Some(Export {
+            scope: Arc::new(Scope::new(Rules::clone(&offer.rules), Protected::default())),
+            installed: offer.installed,
+            edits: Arc::new(shared(&offer.edits)),
+            unreadable: offer.unreadable,
+            change,
+            ..Export::default()
+        })
+    }
+}
+
 /// Accepts connections in the background until the process ends.
 pub fn start(listener: TcpListener, token: Token, offers: Offers) {
-    let shared = Arc::new((token, offers));
+    start_with(listener, token, Box::new(offers));
+}
+
+struct Server {
+    token: Token,
+    provider: Box<dyn Provider + Send + Sync>,
+    /// The oldest first.
+    strangers: Mutex<Vec<(IpAddr, Arc<TcpStream>)>>,
+}
+
+pub(crate) fn start_with(
+    listener: TcpListener,
+    token: Token,
+    provider: Box<dyn Provider + Send + Sync>,
+) {
+    let server = Arc::new(Server { token, provider, strangers: Mutex::default() });
     thread::spawn(move || {
         loop {
             match listener.accept() {
                 // Every connection holds a reference.
-                Ok(_) if Arc::strong_count(&shared) > MAX_CONNECTIONS => {}
-                Ok((stream, _)) => {
-                    let shared = Arc::clone(&shared);
+                Ok(_) if Arc::strong_count(&server) > MAX_CONNECTIONS => {}
+                Ok((stream, address)) => {
+                    let (server, stream) = (Arc::clone(&server), Arc::new(stream));
+                    server.admit(address.ip(), &stream);
                     // A failed connection concerns only the other node, which reports it.
-                    thread::spawn(move || drop(serve(&stream, &shared.0, &shared.1)));
+                    let _ = thread::Builder::new().spawn(move || {
+                        let _ = server.serve(&stream);
+                        server.forget(&stream);
+                    });
                 }
                 Err(_) => thread::park_timeout(RETRY_DELAY),
             }
@@ -62,144 +105,38 @@ pub fn start(listener: TcpListener, token: Token, offers: Offers) {
     });
 }
 
-fn serve(mut stream: &TcpStream, token: &Token, offers: &Offers) -> io::Result<()> {
-    configure(stream)?;
-    let mut keys = channel::accept(stream, token)?;
-    loop {
-        let request: Request = receive(&mut stream, &mut keys)?;
-        let offer = {
-            let offers = offers.lock().unwrap_or_else(PoisonError::into_inner);
-            offers.get(&request.group).cloned()
-        };
-        let mut answer = Answer { stream, keys: &mut keys };
-        let result = match (offer, request.ask) {
-            (Some(offer), Some(ask)) => answer.answer(&offer, ask),
-            (None, _) => Err(Failure::Text("the node does not belong to the group".to_owned())),
-            (_, None) => Err(Failure::Text("the node has an older release".to_owned())),
-        };
-        let last = match result {
-            Ok(()) => Reply { is_last: true, ..Reply::default() },
-            Err(Failure::Text(error)) => Reply { is_last: true, error, ..Reply::default() },
-            Err(Failure::Connection(why)) => return Err(why),
-        };
-        send(&mut stream, &mut keys, &last)?;
-    }
-}
-
-/// Why a request failed.
-enum Failure {
-    /// For the user of the other node.
-    Text(String),
-    Connection(io::Error),
-}
-
-/// Converts an error of a file to the reply.
-fn text(why: impl Into<io::Error>) -> Failure {
-    Failure::Text(why.into().to_string())
-}
-
-struct Answer<'c> {
-    stream: &'c TcpStream,
-    keys: &'c mut Keys,
-}
-
-impl Answer<'_> {
-    fn answer(&mut self, offer: &Offer, ask: Ask) -> Result<(), Failure> {
-        match ask {
-            Ask::Change(id) => match &offer.change {
-                Some((known, entries)) if *known == id => self.entries(entries.iter()),
-                _ => Err(Failure::Text("the change has ended".to_owned())),
-            },
-            Ask::Installed(digest) if digest == offer.installed.0 => {
-                self.entries(offer.installed.1.entries())
-            }
-            Ask::Installed(_) => Err(Failure::Text("the node has another version".to_owned())),
-            Ask::Edits(_) => {
-                self.entries(offer.edits.iter())?;
-                let unreadable = offer.unreadable.iter().take(MAX_ITEMS).cloned().collect();
-                self.reply(&Reply { unreadable, ..Reply::default() })
-            }
-            Ask::Blocks(path) => {
-                let file = open(offer, &path)?;
-                let mut list = Vec::new();
-                for block in blocks::blocks(file) {
-                    list.push(block.map_err(text)?);
-                    if list.len() == MAX_ITEMS {
-                        self.blocks(std::mem::take(&mut list))?;
-                    }
-                }
-                self.blocks(list)
-            }
-            Ask::Read(part) => self.read(&part, open(offer, &part.path)?),
+impl Server {
+    fn admit(&self, address: IpAddr, stream: &Arc<TcpStream>) {
+        let mut strangers = self.strangers.lock().unwrap_or_else(PoisonError::into_inner);
+        if strangers.len() >= MAX_STRANGERS {
+            let count =
+                |index: &usize| strangers.iter().filter(|it| it.0 == strangers[*index].0).count();
+            let oldest = (0..strangers.len()).rev().max_by_key(count).unwrap_or_default();
+            // Its thread ends with the next read.
+            let _ = strangers.remove(oldest).1.shutdown(Shutdown::Both);
         }
+        strangers.push((address, Arc::clone(stream)));
     }
 
-    fn reply(&mut self, reply: &Reply) -> Result<(), Failure> {
-        send(&mut self.stream, self.keys, reply).map_err(Failure::Connection)
+    fn forget(&self, stream: &Arc<TcpStream>) {
+        let mut strangers = self.strangers.lock().unwrap_or_else(PoisonError::into_inner);
+        strangers.retain(|(_, it)| !Arc::ptr_eq(it, stream));
     }
 
-    fn entries<'e>(&mut self, entries: impl Iterator<Item = &'e Entry>) -> Result<(), Failure> {
-        let mut batch = Batch::default();
-        for entry in entries {
-            if batch.is_full(entry) {
-                self.reply(&batch.take())?;
+    fn serve(&self, stream: &Arc<TcpStream>) -> io::Result<()> {
+        configure(stream)?;
+        let mut keys = channel::accept(&**stream, &self.token)?;
+        let mut reader = BufReader::new(&**stream);
+        let mut request: Request = receive(&mut reader, &mut keys)?;
+        self.forget(stream);
+        let mut writer = BufWriter::with_capacity(64 << 10, &**stream);
+        loop {
+            answer(&*self.provider, request, &mut |reply| send(&mut writer, &mut keys, &reply))?;
+            // Replies to requests that have arrived together leave together.
+            if reader.buffer().is_empty() {
+                writer.flush()?;
             }
-            batch.add(entry);
+            request = receive(&mut reader, &mut keys)?;
         }
-        self.reply(&batch.take())
-    }
-
-    fn blocks(&mut self, blocks: Vec<Block>) -> Result<(), Failure> {
-        self.reply(&Reply { blocks, ..Reply::default() })
-    }
-
-    fn read(&mut self, part: &Part, mut file: File) -> Result<(), Failure> {
-        file.seek(SeekFrom::Start(part.offset)).map_err(text)?;
-        let (mut left, mut buffer) = (part.len, vec![0; MAX_PART]);
-        while left > 0 {
-            let want = usize::try_from(left).unwrap_or(MAX_PART).min(MAX_PART);
-            let len = file.read(buffer.get_mut(..want).unwrap_or_default()).map_err(text)?;
-            if len == 0 {
-                return Ok(());
-            }
-            let data = lz4_flex::compress_prepend_size(buffer.get(..len).unwrap_or_default());
-            self.reply(&Reply { data, ..Reply::default() })?;
-            left -= u64::try_from(len).unwrap_or(left);
-        }
-        Ok(())
-    }
-}
-
-/// Opens a file of the group. Other files of this host are private.
-fn open(offer: &Offer, path: &[u8]) -> Result<File, Failure> {
-    let path = offer.rules.prefixes().to_local(path);
-    if !offer.rules.includes(&path) || as_path(&path).components().any(|it| it.as_os_str() == "..")
-    {
-        return Err(Failure::Text("it does not belong to the group on that node".to_owned()));
-    }
-    File::open(as_path(&path)).map_err(text)
-}
-
-/// Entries for one message.
-#[derive(Default)]
-struct Batch {
-    entries: Vec<Entry>,
-    len: usize,
-}
-
-impl Batch {
-    fn is_full(&self, next: &Entry) -> bool {
-        let len = self.len + prost::Message::encoded_len(next);
-        !self.entries.is_empty() && (len > MAX_PART || self.entries.len() == MAX_ITEMS)
-    }
-
-    fn add(&mut self, entry: &Entry) {
-        self.len += prost::Message::encoded_len(entry);
-        self.entries.push(entry.clone());
-    }
-
-    fn take(&mut self) -> Reply {
-        let Self { entries, .. } = std::mem::take(self);
-        Reply { entries, ..Reply::default() }
     }
 }

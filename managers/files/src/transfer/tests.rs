@@ -81,3 +81,12 @@ fn nobody_gets_files_outside_of_the_group_or_without_the_secret() {
     assert!(Peer::connect(&stranger, "web").and_then(|mut peer| peer.edits()).is_err());
     fs::remove_dir_all(&directory).unwrap();
 }
+
+#[test]
+fn idle_strangers_do_not_lock_members_out() {
+    let directory = tempfile::tempdir().unwrap();
+    let (report, manifest) = serve(directory.path());
+    let connect = |_| std::net::TcpStream::connect(&report.addresses[0]).unwrap();
+    let _strangers: Vec<_> = (0..200).map(connect).collect();
+    Peer::connect(&report, "web").unwrap().installed(&manifest.digest()).unwrap();
+}

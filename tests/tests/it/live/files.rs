@@ -2,6 +2,7 @@
 //! that was away gets what it has missed.
 
 mod etc;
+mod faults;
 mod machines;
 mod ring;
 mod speed;
@@ -40,9 +41,13 @@ fn conf(files: &Scratch) -> String {
 
 impl Hosts {
     fn start() -> Option<Self> {
+        Self::start_with(|conf| conf)
+    }
+
+    fn start_with(change: impl FnOnce(String) -> String) -> Option<Self> {
         let programs = programs()?;
         let files = Scratch::new("files").expect("the temporary directory is writable");
-        let mut lab = Lab::new(&Setup::new(&conf(&files), 3))?;
+        let mut lab = Lab::new(&Setup::new(&change(conf(&files)), 3))?;
         lab.start_all();
         lab.agree(&[0, 1, 2]);
         let mut hosts = Self { daemons: vec![None, None, None], lab, files };
@@ -54,14 +59,24 @@ impl Hosts {
         Some(hosts)
     }
 
-    fn launch(&mut self, host: usize, programs: &std::path::Path) {
-        let mut command = Command::new(programs.join("cluster-files"));
+    /// Each daemon has its own mounts.
+    fn spawn_daemon(&mut self, host: usize, programs: &std::path::Path) {
+        let mut command = Command::new("unshare");
+        command.arg("--mount").arg(programs.join("cluster-files"));
         self.lab.home(host).settle(&mut command);
         let command = command.arg("serve").stderr(Stdio::null());
         self.daemons[host] = Some(self.lab.spawn(host, command));
+    }
+
+    fn launch(&mut self, host: usize, programs: &std::path::Path) {
+        self.spawn_daemon(host, programs);
         self.until(host, "cluster-files status", |ran| {
+            let is_starting =
+                |state| ran.stdout.contains(&format!("iscsi{}: is {state}", host + 1));
             // The name of a group.
-            !ran.stdout.contains("belongs to no group") && ran.stdout.contains(": ")
+            let has_group =
+                !ran.stdout.contains("belongs to no group") && ran.stdout.contains(": ");
+            has_group && !is_starting("away") && !is_starting("reading")
         });
     }
 

@@ -7,8 +7,9 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use crate::entry::Kind;
-use crate::metadata::{Owners, restore};
+use crate::accounts::parse_list as numbers;
+use crate::metadata::change_owner;
+use crate::place::Place;
 
 /// File systems that a machine has for itself. Others may be shared, and have the right numbers.
 const OWN: [&str; 9] =
@@ -42,16 +43,6 @@ impl Accounts {
     }
 }
 
-/// Reads a list in the format of `/etc/passwd` or `/etc/group`.
-fn numbers(text: &[u8]) -> BTreeMap<String, u32> {
-    let text = String::from_utf8_lossy(text);
-    let entry = |line: &str| {
-        let mut fields = line.split(':');
-        Some((fields.next()?.to_owned(), fields.nth(1)?.parse().ok()?))
-    };
-    text.lines().filter_map(entry).collect()
-}
-
 /// New numbers by their old ones.
 fn changes(old: &BTreeMap<String, u32>, new: &BTreeMap<String, u32>) -> BTreeMap<u32, u32> {
     let pair = |(name, old): (&String, &u32)| Some((*old, *new.get(name)?));
@@ -66,7 +57,7 @@ struct Changes {
 impl Changes {
     fn apply(&self, root: &Path, devices: &BTreeSet<u64>) -> io::Result<usize> {
         let (mut pending, mut count) = (vec![root.to_owned()], 0);
-        let (mut owners, mut links) = (Owners::default(), BTreeSet::new());
+        let mut links = BTreeSet::new();
         while let Some(path) = pending.pop() {
             let metadata = match fs::symlink_metadata(&path) {
                 Ok(metadata) if devices.contains(&metadata.dev()) => metadata,
@@ -78,7 +69,7 @@ impl Changes {
                 || metadata.is_dir()
                 || links.insert((metadata.dev(), metadata.ino()));
             if is_first && self.concern(&metadata) {
-                match self.change(&path, &metadata, &mut owners) {
+                match self.change(&path, &metadata) {
                     Ok(()) => count += 1,
                     Err(why) if why.kind() == ErrorKind::NotFound => {}
                     Err(why) => {
@@ -99,17 +90,10 @@ impl Changes {
         self.users.contains_key(&metadata.uid()) || self.groups.contains_key(&metadata.gid())
     }
 
-    /// Also preserves everything that the kernel resets with the owner, such as capabilities.
-    fn change(&self, path: &Path, metadata: &Metadata, owners: &mut Owners) -> io::Result<()> {
-        let mut entry = owners.read(path, metadata)?;
-        let kind = if metadata.is_symlink() { Kind::Symlink } else { Kind::File };
-        entry.kind = kind.into();
-        entry.uid = self.users.get(&entry.uid).copied().unwrap_or(entry.uid);
-        entry.gid = self.groups.get(&entry.gid).copied().unwrap_or(entry.gid);
-        // The numbers count, not the names that the old numbers have now.
-        entry.user.clear();
-        entry.group.clear();
-        restore(path, &entry)
+    fn change(&self, path: &Path, metadata: &Metadata) -> io::Result<()> {
+        let new = |changes: &BTreeMap<u32, u32>, old| changes.get(&old).copied().unwrap_or(old);
+        let (uid, gid) = (new(&self.users, metadata.uid()), new(&self.groups, metadata.gid()));
+        change_owner(&Place::of(path)?, uid, gid)
     }
 }
 

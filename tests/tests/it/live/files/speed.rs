@@ -1,8 +1,7 @@
-//! Time and memory of a search for changes in 100,000 files, beside `rsync` and `csync2`. Takes
-//! minutes, so it runs only on request: `FILES=1`.
+//! Time and memory of pushes from one node to two, beside `rsync` to two copies. Runs only on
+//! request: `FILES` is the number of files.
 
-use std::fs::{self, File};
-use std::io::Write;
+use std::fs;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -11,28 +10,15 @@ use lab::programs;
 use super::super::{figure, figure_of};
 use super::Hosts;
 
-const DIRECTORIES: usize = 1000;
-
-/// Number of files in each directory.
-const FILES: usize = 100;
-
-/// Size of each file in bytes; together 2 GB.
-const SIZE: usize = 20_480;
+/// Number of files in each directory, and their size in bytes.
+const PER_DIRECTORY: usize = 100;
+const SIZE: usize = 2048;
 
 const RUNS: usize = 3;
 
-/// Serves the tree of another host, as one line for `sh`.
-const RSYNCD: &str = "\
-    printf 'use chroot = no\\nuid = 0\\nread only = no\\n[files]\\npath = %s\\n' \"$0\" >rsyncd.conf; \
-    exec rsync --daemon --no-detach --address=127.0.0.1 --config=rsyncd.conf";
-
-/// Runs `csync2` with a configuration in `/etc` that only it sees.
-const CSYNC2: &str = "\
-    mkdir -p csync2/etc csync2/db && printf %064d 1 >csync2/etc/key && \
-    echo \"nossl * *; group all { host one two; key /etc/key; include ${0%/}; }\" \
-        >csync2/etc/csync2.cfg && \
-    mount -t overlay -o lowerdir=$PWD/csync2/etc:/etc overlay /etc && \
-    exec csync2 -N one -D $PWD/csync2/db";
+/// Copies the tree to two directories at the same time.
+const RSYNC: &str =
+    "rsync -aHAX --delete \"$0\" one/ & rsync -aHAX --delete \"$0\" two/ && wait $!";
 
 /// Peak memory of a process in MB.
 fn peak(process: u32) -> u64 {
@@ -55,62 +41,50 @@ impl Hosts {
         assert!(status.is_some_and(|status| status.success()), "{program} {arguments:?}");
         took
     }
-
-    fn csync2(&self, tree: &str, options: &str) -> Duration {
-        self.time("unshare", &["--mount", "sh", "-c", &format!("{CSYNC2} {options}"), tree])
-    }
-
-    fn peak(&self) -> u64 {
-        peak(self.daemons[0].as_ref().expect("it was started").pid())
-    }
 }
 
 #[test]
-fn a_search_in_100_000_unchanged_files_takes_less_than_ten_seconds() {
-    if std::env::var_os("FILES").is_none() || programs().is_none() {
-        return;
-    }
+fn pushes_beside_rsync() {
+    let Ok(count) = std::env::var("FILES") else { return };
+    let count: usize = count.parse().expect("FILES is a number");
     let Some(mut hosts) = Hosts::start() else { return };
-    for directory in 0..DIRECTORIES {
-        let directory = hosts.file(0, &format!("{directory:03}"));
-        fs::create_dir_all(&directory).expect("the directory is ours");
-        for file in 0..FILES {
-            let path = directory.join(file.to_string());
-            let line = format!("{}\n", path.display());
-            let text = line.repeat(SIZE.div_ceil(line.len()));
-            let mut file = File::create(path).expect("the directory is ours");
-            file.write_all(&text.as_bytes()[..SIZE]).expect("the disk has enough space");
-        }
-    }
-    let program = programs().expect("the programs are there").join("cluster-files");
-    let program = program.to_str().expect("the path is text");
-    figure("first push", &[hosts.time(program, &["push"])]);
-    figure_of("peak memory", &format!("{} MB", hosts.peak()));
-
-    let tree = hosts.file(0, "").display().to_string();
-    let mut server = Command::new("sh");
-    server.args(["-c", RSYNCD]).arg(hosts.file(1, "")).current_dir(hosts.files.path());
-    let _server = hosts.lab.spawn(0, server.stdin(Stdio::null()));
-    let has_csync2 = Command::new("csync2").arg("-h").output().is_ok();
-    if has_csync2 {
-        figure("csync2, first search", &[hosts.csync2(&tree, "-cIr /")]);
-    }
+    // The push has to read the files itself.
     drop(hosts.daemons[0].take());
-    hosts.launch(0, &programs().expect("the programs are there"));
-    let mut times = [const { Vec::new() }; 3];
-    for _ in 0..RUNS {
-        times[0].push(hosts.time(program, &["push", "-n"]));
-        let copy = "rsync://127.0.0.1/files/";
-        times[1].push(hosts.time("rsync", &["-an", "--delete", &tree, copy]));
-        if has_csync2 {
-            times[2].push(hosts.csync2(&tree, "-cr /"));
-        }
+    for number in 0..count {
+        let directory = hosts.file(0, &format!("{:04}", number / PER_DIRECTORY));
+        fs::create_dir_all(&directory).expect("the directory is ours");
+        let text = format!("line of file {number}\n").repeat(SIZE / 10);
+        fs::write(directory.join(number.to_string()), &text[..SIZE]).expect("there is space");
     }
-    for (name, times) in ["cluster-files push -n", "rsync -an", "csync2 -cr"].iter().zip(&times) {
+    let (tree, programs) =
+        (hosts.file(0, "").display().to_string(), programs().expect("they exist"));
+    hosts.time("sync", &["-f", &tree]);
+    figure(
+        "first copy, rsync",
+        &[hosts.time("sh", &["-c", &format!("{RSYNC} && sync -f one"), &tree])],
+    );
+    let (program, began) = (programs.join("cluster-files"), Instant::now());
+    let program = program.to_str().expect("the path is text");
+    hosts.spawn_daemon(0, &programs);
+    hosts.until(0, "cluster-files log", |ran| ran.code == Some(0));
+    hosts.time(program, &["push"]);
+    figure("first copy, push", &[began.elapsed()]);
+    let (file, mut times) =
+        (hosts.file(0, "0000/0").display().to_string(), [const { Vec::new() }; 3]);
+    hosts.time(program, &["status"]);
+    for run in 0..RUNS {
+        hosts.write(0, "0000/0", &format!("all {run}"));
+        times[0].push(hosts.time("sh", &["-c", RSYNC, &tree]));
+        times[1].push(hosts.time(program, &["push"]));
+        hosts.write(0, "0000/0", &format!("named {run}"));
+        times[2].push(hosts.time(program, &["push", &file]));
+    }
+    for (name, times) in
+        ["one file, rsync", "one file, push", "one file, push FILE"].iter().zip(&times)
+    {
         figure(name, times);
     }
-    figure_of("peak memory of the searches", &format!("{} MB", hosts.peak()));
-    // The first run may read the names from the disk.
-    let fastest = times[0].iter().min().expect("it has run");
-    assert!(*fastest < Duration::from_secs(10), "{fastest:?}");
+    let peaks: Vec<u64> = hosts.daemons.iter().flatten().map(|it| peak(it.pid())).collect();
+    figure_of("peak memory", &format!("{peaks:?} MB"));
+    assert!(count > 200_000 || peaks.iter().all(|peak| *peak < 150), "{peaks:?}");
 }

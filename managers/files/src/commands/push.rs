@@ -1,0 +1,169 @@
+//! Requests a push, and prints its progress and its result.
+
+use std::io;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use nix::unistd::{Uid, User};
+use text::{printable, printable_lines, quote};
+
+use super::{
+    ChangeOptions, EXIT_DIFFERENT, EXIT_REFUSED, MAX_PRINTED, REPLY_TIMEOUT, Session, hanging,
+    selector, unexpected,
+};
+use crate::control;
+use crate::entry::{argument, parse};
+use crate::requests::{Push, Pushed, Reply, Request};
+
+/// A push that takes longer prints what it waits for.
+const QUIET_TIME: Duration = Duration::from_secs(3);
+
+impl Session<'_> {
+    /// The files are those of this node, of the node `from`, or of the version `revert`.
+    pub(super) fn push(
+        &mut self,
+        from: Option<String>,
+        revert: Option<u64>,
+        files: &[PathBuf],
+        change: ChangeOptions,
+    ) -> io::Result<u8> {
+        let ChangeOptions { message, group, allow_removals, allow_renumbering, force, dry_run } =
+            change;
+        let base = control::Push { files: selector(None, files)?.files, from, force, dry_run };
+        let message = message
+            .or_else(|| revert.map(|it| format!("revert to version {it}")))
+            .unwrap_or_default();
+        let max_listed = Some(MAX_PRINTED).filter(|_| !self.json);
+        let push = Push {
+            base,
+            group,
+            revert,
+            allow_removals,
+            allow_renumbering,
+            user: user(),
+            message,
+            max_listed,
+            follow: true,
+        };
+        // The daemon of release 0.3 would take a revert for a push.
+        if revert.is_some()
+            && let reply @ Reply::Refused(_) =
+                self.ask(&Request::Log { scope: Default::default(), count: 0 })?
+        {
+            return self.refused(reply);
+        }
+        let (mut daemon, mut shown) = (self.connect()?, (Instant::now(), String::new()));
+        let mut reply = daemon.ask(&Request::Push(push.clone()))?;
+        daemon.set_patience(Some(REPLY_TIMEOUT))?;
+        while let Reply::Waiting(text) = reply {
+            if text != shown.1 && shown.0.elapsed() > QUIET_TIME {
+                // The terminal may be gone.
+                let _ = writeln!(self.err, "Waiting for {}", printable(&text));
+                shown = (Instant::now(), text);
+            }
+            reply = daemon.next_answer().map_err(hanging)?;
+        }
+        if self.json {
+            return self.print_json(&reply);
+        }
+        let Reply::Pushed(pushed) = reply else {
+            return self.print_refusal("Nothing was changed", reply, &push).map(|()| EXIT_REFUSED);
+        };
+        self.print_pushed(&pushed, &push)
+    }
+
+    fn print_refusal(&mut self, result: &str, reply: Reply, push: &Push) -> io::Result<()> {
+        let Reply::Conflict { node, refusal } = reply else {
+            let Reply::Refused(why) = reply else { return Err(unexpected()) };
+            return writeln!(self.out, "{result}: {}", printable_lines(&why));
+        };
+        writeln!(self.out, "{result}. {node} has refused: {}", printable(&refusal.why))?;
+        refusal.conflicts.iter().try_for_each(|file| writeln!(self.out, "  {file}"))?;
+        let Some(first) = refusal.conflicts.first() else { return Ok(()) };
+        let (file, other) = (argument(&parse(first)), quote(&node));
+        if push.revert.is_some() {
+            return writeln!(self.out, "To replace these edits, add --force. Backups keep them.");
+        }
+        self.print_conflict(first, &node, push.base.from.clone())?;
+        let own = push
+            .base
+            .from
+            .as_ref()
+            .map_or("push --force".to_owned(), |it| format!("accept --force {}", quote(it)));
+        writeln!(self.out, "Compare:               cluster files diff {file} {other}")?;
+        writeln!(self.out, "Use this version:      cluster files {own} {file}")?;
+        writeln!(self.out, "Use that of {node}: cluster files accept {other} {file}")
+    }
+
+    fn print_pushed(&mut self, pushed: &Pushed, push: &Push) -> io::Result<u8> {
+        let changed: Vec<_> =
+            pushed.files.iter().filter(|it| !pushed.removed.contains(it)).collect();
+        let would = if push.base.dry_run { "would be " } else { "" };
+        if pushed.files.is_empty() {
+            let text = if push.revert.is_some() {
+                "The files have that version already."
+            } else {
+                "This node has not changed any file."
+            };
+            writeln!(self.out, "{text}")?;
+        }
+        for (files, count, done) in [
+            (changed, pushed.changed_count, "distributed"),
+            (pushed.removed.iter().collect(), pushed.removed_count, "removed on all nodes"),
+        ] {
+            let count = count.max(files.len());
+            if count > 0 {
+                writeln!(
+                    self.out,
+                    "{count} file{} {would}{done}:",
+                    if count == 1 { "" } else { "s" }
+                )?;
+            }
+            files
+                .iter()
+                .take(MAX_PRINTED)
+                .try_for_each(|(_, file)| writeln!(self.out, "  {file}"))?;
+            if count > MAX_PRINTED {
+                writeln!(self.out, "  and {} more", count - MAX_PRINTED)?;
+            }
+        }
+        for (file, why) in &pushed.unreadable {
+            writeln!(self.out, "Left out: {file}, which cannot be read: {}", printable(why))?;
+        }
+        pushed
+            .left_out
+            .iter()
+            .try_for_each(|(file, why)| writeln!(self.out, "Left out: {file}, which {why}"))?;
+        pushed
+            .large_removal
+            .iter()
+            .try_for_each(|why| writeln!(self.out, "The push would be refused: {why}"))?;
+        if !pushed.later.is_empty() {
+            writeln!(self.out, "When they return: {}", pushed.later.join(", "))?;
+        }
+        pushed.problems.iter().try_for_each(|(node, why)| {
+            writeln!(self.out, "Incomplete: {node} {}", printable(why))
+        })?;
+        if let Some((group, refusal)) = pushed.stopped.clone() {
+            self.print_refusal(
+                &format!("The group {group} and later ones were not distributed"),
+                *refusal,
+                push,
+            )?;
+        }
+        Ok(if pushed.problems.is_empty() && pushed.stopped.is_none() { 0 } else { EXIT_DIFFERENT })
+    }
+}
+
+/// The user who has logged in, also after `sudo` or `su`.
+fn user() -> String {
+    let login =
+        std::fs::read_to_string("/proc/self/loginuid").ok().and_then(|it| it.trim().parse().ok());
+    let name = |uid| User::from_uid(uid).ok().flatten().map(|user| user.name);
+    let login = || name(Uid::from_raw(login?));
+    std::env::var("SUDO_USER")
+        .ok()
+        .or_else(login)
+        .or_else(|| name(Uid::current()))
+        .unwrap_or_default()
+}

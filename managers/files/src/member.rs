@@ -1,0 +1,475 @@
+//! The part of this node in one group: performs the steps that [`agent`](crate::agent) decides,
+//! with the store and the other nodes. The daemon and the simulation both use it.
+
+mod propose;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use common::planted;
+use confdb::cluster::files::Policy;
+
+use crate::agent::{Local, Next};
+use crate::control::Adopted;
+use crate::entry::{Entry, Kind, argument, as_path, display};
+use crate::history::Record;
+use crate::manifest::{Format, Manifest};
+use crate::notes::Note;
+use crate::selection::is_named;
+use crate::store::{Changed, Contest, FetchError, Kept, Mode, Refusal, Source, Store, Update};
+use crate::table::{self, Replaces, Table, Version};
+use crate::transfer::Unreadable;
+use crate::transfer::client::{Peer, Peers};
+use crate::transfer::export::{Export, Proposal};
+
+pub(crate) use self::propose::{Plan, Request};
+
+/// Number of ids in [`Export::recent`].
+const MAX_RECENT: usize = 32;
+
+/// Maximum number of logs that a returning node copies.
+const MAX_IMPORTED: usize = 1000;
+
+/// The other nodes of a group.
+pub(crate) struct Network<'a> {
+    pub(crate) me: u32,
+    pub(crate) group: &'a str,
+    pub(crate) table: &'a Table,
+    pub(crate) connect: &'a dyn Fn(u32) -> Result<Peer, String>,
+    /// Whether the change with this id has ended.
+    pub(crate) has_ended: &'a dyn Fn(&str) -> bool,
+}
+
+impl Network<'_> {
+    /// Connections to all other nodes that can be reached.
+    fn others(&self) -> Peers {
+        let others = self.table.members(self.group).filter(|node| *node != self.me);
+        Peers::new(others.filter_map(|node| (self.connect)(node).ok()).collect())
+    }
+}
+
+/// Settings of a group that concern several nodes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Roles {
+    pub(crate) policy: Policy,
+    /// Ids and names of the nodes, in the order of the configuration.
+    pub(crate) nodes: Vec<(u32, String)>,
+}
+
+impl Roles {
+    fn name(&self, node: u32) -> &str {
+        self.nodes.iter().find(|(id, _)| *id == node).map_or("", |(_, name)| name)
+    }
+
+    fn check_sender(&self, node: u32) -> Result<(), String> {
+        let name = self.name(node);
+        if self.policy.receive_only.iter().any(|it| it == name) {
+            return Err(format!("{name} only receives the files of this group (receive_only)"));
+        }
+        Ok(())
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Member {
+    pub(crate) store: Store,
+    pub(crate) roles: Roles,
+    /// Directory for the contents of a revert.
+    contents: PathBuf,
+    proposal: Option<Arc<Proposal>>,
+    recent: Arc<VecDeque<String>>,
+    /// Files whose actions are running, and the version that was installed when they began.
+    acting: Option<(Arc<Changed>, u64)>,
+    done: u64,
+    /// Failed actions by their position in the group.
+    failed_actions: BTreeMap<usize, (u64, String)>,
+    failure: Option<String>,
+}
+
+impl Member {
+    pub(crate) fn new(store: Store, roles: Roles, directory: &Path) -> Self {
+        let (proposal, recent, acting, done, failed_actions, failure) = Default::default();
+        let contents = directory.join("revert");
+        let mut member = Self {
+            store,
+            roles,
+            contents,
+            proposal,
+            recent,
+            acting,
+            done,
+            failed_actions,
+            failure,
+        };
+        member.end_proposal();
+        member
+    }
+
+    pub(crate) fn local(&self) -> Local {
+        Local { installed: self.store.installed(), prepared: self.store.prepared() }
+    }
+
+    pub(crate) fn export(&self) -> Export {
+        let store = &self.store;
+        let unreadable = store.scan().unknown.iter();
+        let unreadable =
+            unreadable.map(|(path, why)| Unreadable { path: path.clone(), why: why.clone() });
+        Export {
+            scope: Arc::clone(store.scope()),
+            accounts: Arc::new(store.accounts()),
+            installed: (store.installed().digest, store.base().manifest.clone()),
+            number: store.base().number,
+            recent: Arc::clone(&self.recent),
+            edits: Arc::new(store.user_edits()),
+            unreadable: Arc::new(unreadable.collect()),
+            change: self.proposal.clone(),
+            history: Some(Arc::clone(store.history())),
+        }
+    }
+
+    /// The state for other nodes. `edited` is the number of edits.
+    pub(crate) fn note(&mut self, edited: usize) -> Note {
+        let store = &self.store;
+        if self.acting.is_none()
+            && store.changed().is_empty()
+            && store.is_scanned()
+            && !self.is_installing()
+        {
+            self.done = store.base().number;
+        }
+        let (pending, conflicts): (Vec<Kept<'_>>, Vec<Kept<'_>>) =
+            store.kept().partition(|it| it.is_pending);
+        let files = |first: &Kept<'_>, count: usize| match count {
+            1 => store.display(first.path),
+            count => format!("{} and {} more", store.display(first.path), count - 1),
+        };
+        let lacking = pending.first().map(|first| {
+            format!(
+                "lacks the agreed version of {}: {}",
+                files(first, pending.len()),
+                first.why.unwrap_or("it was not available")
+            )
+        });
+        let conflict = conflicts.iter().max_by_key(|it| it.missed).map(|first| {
+            let remedy =
+                format!("cluster files diff {}", argument(&store.scope().local(first.path)));
+            (
+                first.missed,
+                format!(
+                    "keeps its own edit of {}. Compare: {remedy}",
+                    files(first, conflicts.len())
+                ),
+            )
+        });
+        let unmounted = store.found().moved.first();
+        Note {
+            done: self.done,
+            failure: self.failure.clone(),
+            pending: lacking,
+            conflicts: conflict,
+            actions: self.failed_actions.values().cloned().collect(),
+            unmounted: unmounted
+                .map(|it| format!("cannot read {}: {}", display(it), crate::mounts::reason(it))),
+            edited,
+        }
+    }
+
+    fn is_installing(&self) -> bool {
+        self.store.prepared().is_some_and(|it| it.has_begun)
+    }
+
+    /// Returns the files whose actions have to run now. [`Member::acted`] must follow.
+    pub(crate) fn begin_actions(&mut self) -> Option<Arc<Changed>> {
+        if (self.acting.is_some() && !planted!(RepeatedActions))
+            || self.store.changed().is_empty()
+            || self.is_installing()
+        {
+            return None;
+        }
+        let changed = Arc::new(self.store.changed().clone());
+        self.acting = Some((Arc::clone(&changed), self.store.base().number));
+        Some(changed)
+    }
+
+    /// Ends the actions. `results` has the position of each one that ran, and its failure.
+    pub(crate) fn acted(&mut self, results: Vec<(usize, Option<String>)>) {
+        let Some((changed, number)) = self.acting.take() else { return };
+        for (index, failure) in results {
+            self.failed_actions.remove(&index);
+            self.failed_actions.extend(failure.map(|why| (index, (number, why))));
+        }
+        self.done = self.done.max(number);
+        // If this cannot be stored, the actions run again after a restart.
+        let _ = self.store.clear_changed(&changed);
+    }
+
+    /// Forgets failures of actions, whose positions a new configuration may have changed.
+    pub(crate) fn forget_actions(&mut self) {
+        self.failed_actions.clear();
+    }
+
+    /// Performs a step. Returns the refusal of a change. Other failures appear in the note.
+    pub(crate) fn step(&mut self, next: &Next, network: &Network<'_>) -> Option<table::Refusal> {
+        let result = match next {
+            Next::Prepare { change, replace } => {
+                self.failure = None;
+                return self.prepare(change, *replace, network).err().map(Into::into);
+            }
+            Next::Commit => self.commit(),
+            Next::Discard => self.store.discard().map_err(|why| why.to_string()),
+            Next::Update { version, sources } => self.update(version, sources, network),
+            Next::Nothing => self.repair(network),
+            Next::Confirm(_) | Next::WaitFor(_) => return None,
+        };
+        self.failure = result.err().map(|why| format!("cannot install the agreed version: {why}"));
+        None
+    }
+
+    fn commit(&mut self) -> Result<(), String> {
+        let id = self.store.prepared().map(|it| it.id);
+        self.store.commit().map_err(|why| why.to_string())?;
+        let recent = Arc::make_mut(&mut self.recent);
+        id.into_iter().for_each(|id| recent.push_front(id));
+        recent.truncate(MAX_RECENT);
+        Ok(())
+    }
+
+    /// Replaces an entry by the same one of this host, which saves memory.
+    fn share(&self, entry: Entry) -> Arc<Entry> {
+        let known = [&self.store.base().manifest, &self.store.scan().manifest];
+        let known = known
+            .into_iter()
+            .filter_map(|it| it.get_shared(&entry.path))
+            .find(|it| it.is_same(&entry));
+        known.map_or_else(|| Arc::new(entry), Arc::clone)
+    }
+
+    fn prepare(
+        &mut self,
+        change: &table::Change,
+        replace: bool,
+        network: &Network<'_>,
+    ) -> Result<(), Refusal> {
+        self.roles.check_sender(change.source)?;
+        let own = self.proposal.as_ref().filter(|it| it.details.record.id == change.id);
+        let (entries, mut details) = match own {
+            Some(own) => (own.entries.clone(), own.details.clone()),
+            None => {
+                (network.connect)(change.proposer)?.proposal(&change.id, |it| self.share(it))?
+            }
+        };
+        let (result, format) = (&change.result, Format::of(&change.result.digest));
+        if self.store.base().manifest.with_shared(&entries).digest_as(format) != result.digest {
+            return Err("the nodes disagree on the present version: try again".to_owned().into());
+        }
+        if details.record.id.is_empty() {
+            details.record.node = self.roles.name(change.proposer).to_owned();
+            details.record.time = jiff::Timestamp::now().as_second();
+        }
+        self.save_edits(change, &entries, network)?;
+        let position = |node| self.roles.nodes.iter().position(|(id, _)| *id == node);
+        let order = Some(position(change.source).cmp(&position(network.me)));
+        let contest = Contest { rule: self.roles.policy.conflicts, order };
+        let record = Record { id: change.id.clone(), number: result.number, ..details.record };
+        let mode = if replace { Mode::Replace } else { Mode::Refuse };
+        let update = Update {
+            is_own: change.source == network.me && !details.is_revert,
+            contest: if details.is_automatic || details.is_revert {
+                Contest::default()
+            } else {
+                contest
+            },
+            may_renumber: details.may_renumber,
+            ..Update::new(record, entries, mode, &result.digest)
+        };
+        let peer = if update.is_own { None } else { Some((network.connect)(change.source)?) };
+        let mut source = Cancellable { peer, has_ended: &|| (network.has_ended)(&change.id) };
+        self.store.prepare_update(update, &mut source).map(drop)
+    }
+
+    /// Copies the edited files that a change replaces on other nodes into the backups of this one.
+    /// So they are not lost with their node.
+    fn save_edits(
+        &self,
+        change: &table::Change,
+        entries: &[Arc<Entry>],
+        network: &Network<'_>,
+    ) -> Result<(), String> {
+        let is_replaced = |edit: &&Entry| {
+            let index = entries.binary_search_by(|it| it.path.cmp(&edit.path));
+            edit.kind() == Kind::File && index.is_ok_and(|it| entries[it].content != edit.content)
+        };
+        let nodes = network.table.members(network.group).filter(|node| match change.replaces {
+            Replaces::None => false,
+            Replaces::Proposer => *node == change.proposer,
+            Replaces::All => true,
+        });
+        let mut accounts = self.store.accounts();
+        for node in nodes.filter(|node| *node != network.me) {
+            let mut peer = (network.connect)(node)?;
+            for edit in peer.edits()?.iter().filter(is_replaced) {
+                let (path, mut has_changed) = (self.store.scope().local(&edit.path), false);
+                let mut write = |file: &mut File| {
+                    crate::store::fetch(edit, Path::new(""), file, &mut peer).map_err(|why| {
+                        has_changed = matches!(why, FetchError::Changed(_));
+                        io::Error::other(why.into_text())
+                    })
+                };
+                if self.store.scope().includes(&path) {
+                    let saved = self.store.backups().add(
+                        as_path(&path),
+                        edit,
+                        &accounts.resolve(edit),
+                        &mut write,
+                    );
+                    // The node of a newer edit keeps that itself.
+                    saved.or_else(|why| {
+                        if has_changed {
+                            Ok(())
+                        } else {
+                            Err(format!("no backup of {}: {why}", display(&path)))
+                        }
+                    })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Installs the agreed version, which the nodes in `sources` have. Edited files stay.
+    fn update(
+        &mut self,
+        version: &Version,
+        sources: &[u32],
+        network: &Network<'_>,
+    ) -> Result<(), String> {
+        let (mut peers, mut manifest) = (Vec::new(), None);
+        let mut failure = "no node has the agreed version".to_owned();
+        for node in sources {
+            let found = (network.connect)(*node).and_then(|mut peer| {
+                if manifest.is_none() {
+                    let found: Manifest =
+                        peer.version(&version.digest, |it| self.share(it))?.into_iter().collect();
+                    if found.digest_as(Format::of(&version.digest)) != version.digest {
+                        return Err("the node has sent another version".to_owned());
+                    }
+                    manifest = Some(found);
+                }
+                Ok(peer)
+            });
+            match found {
+                Ok(peer) => peers.push(peer),
+                Err(why) => failure = why,
+            }
+        }
+        let entries = self.store.base().manifest.differences(&manifest.ok_or(failure)?);
+        let (number, before, mut peers) =
+            (version.number, self.store.base().number, Peers::new(peers));
+        let (id, time) = (format!("update{number}"), jiff::Timestamp::now().as_second());
+        let update = Update::new(
+            Record { id, number, time, ..Record::default() },
+            entries,
+            Mode::Keep,
+            &version.digest,
+        );
+        self.store.prepare_update(update, &mut peers).map_err(|refusal| refusal.why)?;
+        self.commit()?;
+        let mut next = number;
+        for _ in 0..MAX_IMPORTED {
+            let log = peers.first().filter(|_| next > before).and_then(|peer| peer.log(next).ok());
+            // The history is no condition of an installation.
+            let Some((record, items)) = log else { break };
+            let _ = self.store.history().import(&record, items);
+            next = record.previous;
+        }
+        Ok(())
+    }
+
+    /// Installs pending files.
+    fn repair(&mut self, network: &Network<'_>) -> Result<(), String> {
+        let pending = self
+            .store
+            .kept()
+            .filter(|it| it.is_pending && self.store.scan().reason(it.path).is_none());
+        let entries =
+            pending.map(|it| self.store.base().manifest.version_shared(it.path)).collect();
+        self.reinstall(entries, Mode::Keep, network).map(drop)
+    }
+
+    /// Reinstalls the local paths `files`, over edited ones too. An empty list stands for all.
+    pub(crate) fn adopt(
+        &mut self,
+        files: &[Vec<u8>],
+        network: &Network<'_>,
+    ) -> Result<Adopted, String> {
+        let entries = self.store.base().manifest.shared();
+        let entries = entries.filter(|it| is_named(self.store.scope(), files, &it.path));
+        self.reinstall(entries.cloned().collect(), Mode::Adopt, network)
+    }
+
+    fn reinstall(
+        &mut self,
+        entries: Vec<Arc<Entry>>,
+        mode: Mode,
+        network: &Network<'_>,
+    ) -> Result<Adopted, String> {
+        if entries.is_empty() {
+            return Ok(Adopted::default());
+        } else if self.store.prepared().is_some() {
+            return Err("another change is being installed: try again in a minute".to_owned());
+        }
+        let Version { number, digest, .. } = self.store.installed();
+        let id = format!("again{}", jiff::Timestamp::now().as_nanosecond());
+        let update =
+            Update::new(Record { id, number, ..Record::default() }, entries, mode, &digest);
+        let unavailable = self
+            .store
+            .prepare_update(update, &mut network.others())
+            .map_err(|refusal| refusal.why)?;
+        let files = self.store.replaced().len();
+        self.store.commit().map_err(|why| why.to_string())?;
+        let unavailable =
+            unavailable.into_iter().map(|(path, why)| (self.store.display(&path), why));
+        Ok(Adopted { files, unavailable: unavailable.collect() })
+    }
+}
+
+/// Stops copying when the change has ended.
+struct Cancellable<'a> {
+    /// `None` on the node that has the files.
+    peer: Option<Peer>,
+    has_ended: &'a dyn Fn() -> bool,
+}
+
+impl Cancellable<'_> {
+    fn peer(&mut self) -> Result<&mut Peer, FetchError> {
+        let peer = self.peer.as_mut().filter(|_| !(self.has_ended)());
+        peer.ok_or_else(|| FetchError::Failed("the change has ended".to_owned()))
+    }
+}
+
+impl Source for Cancellable<'_> {
+    fn fetch(&mut self, entry: &Entry, old: &Path, target: &mut File) -> Result<(), FetchError> {
+        self.peer()?.fetch(entry, old, target)
+    }
+
+    fn expect(&mut self, entries: &[&Entry]) {
+        self.peer.iter_mut().for_each(|peer| peer.expect(entries));
+    }
+
+    fn directory(&mut self, path: &[u8]) -> Result<Option<Entry>, FetchError> {
+        self.peer()?.directory(path)
+    }
+}
+
+impl From<Refusal> for table::Refusal {
+    fn from(refusal: Refusal) -> Self {
+        let conflicts = refusal.conflicts.iter().map(|path| display(path)).collect();
+        let unavailable = refusal.unavailable.into_iter();
+        let unavailable = unavailable.map(|(path, why)| (display(&path), why)).collect();
+        Self { why: refusal.why, conflicts, unavailable }
+    }
+}

@@ -1,0 +1,358 @@
+//! Makes a change from the request of a user: `push`, `accept`, `revert`, or an automatic push.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use common::planted;
+
+use super::{Member, Network};
+use crate::disk::{self, Sparse};
+use crate::entry::{Entry, Kind, argument, display};
+use crate::manifest::{Format, Manifest, hex};
+use crate::metadata;
+use crate::selection::{self, is_named};
+use crate::store::{Contest, Store, fetch};
+use crate::table::{Change, Command, Replaces, Version};
+use crate::transfer::Details;
+use crate::transfer::export::Proposal;
+
+/// Which files of a group a user wants to distribute.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Request {
+    pub(crate) details: Details,
+    /// Local paths; empty for all.
+    pub(crate) files: Vec<Vec<u8>>,
+    /// The node that has the files.
+    pub(crate) source: u32,
+    /// The version that has the files, for a revert.
+    pub(crate) version: Option<u64>,
+    /// For an automatic push: the edits of a moment ago. Files that have changed since stay.
+    pub(crate) settled: Option<Arc<Vec<Arc<Entry>>>>,
+    /// Common paths that are left out.
+    pub(crate) without: BTreeSet<Vec<u8>>,
+    pub(crate) force: bool,
+    pub(crate) allow_removals: bool,
+    pub(crate) dry_run: bool,
+    /// The files were scanned for this request already.
+    pub(crate) is_scanned: bool,
+    /// The group may use [`Format::Sum`] from now on.
+    pub(crate) may_sum: bool,
+}
+
+/// The result of a request.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Plan {
+    pub(crate) proposal: Arc<Proposal>,
+    pub(crate) base: Version,
+    pub(crate) result: Version,
+    /// Why the change needs `--allow-removals`, if the user has not given it.
+    pub(crate) large_removal: Option<String>,
+    /// Local paths that the user has named, and that are not in the group, with the reason.
+    pub(crate) unmatched: BTreeMap<String, String>,
+    /// Local paths that cannot be read, and those that are never distributed, with the reason.
+    pub(crate) unreadable: BTreeMap<String, String>,
+    pub(crate) protected: BTreeMap<String, String>,
+}
+
+impl Plan {
+    /// The command that begins the change.
+    pub(crate) fn command(&self, group: &str, me: u32, request: &Request) -> Command {
+        let replaces = match (request.force, request.source == me) {
+            (true, _) => Replaces::All,
+            (false, false) => Replaces::Proposer,
+            (false, true) => Replaces::None,
+        };
+        let (id, result) = (self.proposal.details.record.id.clone(), self.result.clone());
+        let change = Change {
+            id,
+            proposer: me,
+            source: request.source,
+            result,
+            replaces,
+            waiting: BTreeSet::new(),
+        };
+        Command::Propose { group: group.to_owned(), base: self.base.clone(), change }
+    }
+}
+
+impl Member {
+    /// Selects the files of a request, and offers them to the other nodes unless it is a dry run.
+    pub(crate) fn propose(
+        &mut self,
+        request: &Request,
+        network: &Network<'_>,
+    ) -> Result<Plan, String> {
+        if !request.is_scanned || !self.store.is_scanned() {
+            if request.files.is_empty() {
+                self.store.rescan();
+            } else {
+                self.store.rescan_paths(&request.files);
+            }
+        }
+        let mut entries = match request.version {
+            Some(version) => self.reverted(request, version)?,
+            None => self.edited(request, network)?,
+        };
+        selection::leave_out(&self.store, &mut entries, request.without.clone());
+        if !entries.is_empty() {
+            self.roles.check_sender(request.source)?;
+        }
+        let store = &self.store;
+        let mut result = store.base().manifest.with_shared(&entries);
+        let mut large_removal =
+            selection::large_removal(store, &entries, &result).filter(|_| !request.allow_removals);
+        if request.settled.is_some() && large_removal.take().is_some() {
+            let base = &store.base().manifest;
+            let is_removal = |it: &&Arc<Entry>| {
+                it.is_missing()
+                    || (it.kind() == Kind::Directory
+                        && base.get(&it.path).is_some_and(|it| it.kind() != Kind::Directory))
+            };
+            let removals = entries.iter().filter(is_removal).map(|it| it.path.clone()).collect();
+            selection::leave_out(store, &mut entries, removals);
+            result = store.base().manifest.with_shared(&entries);
+        }
+        check_directories(store, &entries, &result)?;
+        let base = store.installed();
+        let format = if request.may_sum { Format::Sum } else { Format::of(&base.digest) };
+        let digest = if entries.is_empty() || request.dry_run {
+            String::new()
+        } else {
+            result.digest_as(format)
+        };
+        let result = Version { number: base.number + 1, digest, term: 0 };
+        let mut plan = Plan { base, result, large_removal, ..self.left_out(request, &entries) };
+        let details = Details { is_revert: request.version.is_some(), ..request.details.clone() };
+        let mut proposal = Proposal { details, entries, contents: None };
+        let is_offered =
+            !request.dry_run && plan.large_removal.is_none() && !proposal.entries.is_empty();
+        if is_offered && proposal.details.is_revert {
+            self.collect(&proposal.entries, network).inspect_err(|_| self.end_proposal())?;
+            proposal.contents = Some(self.contents.clone());
+        }
+        plan.proposal = Arc::new(proposal);
+        if is_offered {
+            self.proposal = Some(Arc::clone(&plan.proposal));
+        }
+        Ok(plan)
+    }
+
+    /// Removes the list and the contents of a change that has ended.
+    pub(crate) fn end_proposal(&mut self) {
+        self.proposal = None;
+        // Only a revert has the directory.
+        let _ = fs::remove_dir_all(&self.contents);
+    }
+
+    /// The edits of the source. Files that the user has named are sent even if the source has not
+    /// changed them, because another node may have.
+    fn edited(&self, request: &Request, network: &Network<'_>) -> Result<Vec<Arc<Entry>>, String> {
+        let (store, is_own) = (&self.store, request.source == network.me);
+        let edits = if is_own {
+            self.with_directories(store.user_edits())
+        } else {
+            let installed =
+                network.table.report(request.source).and_then(|it| it.installed.get(network.group));
+            if installed.is_some_and(|it| !it.has_same_files(&store.installed())) {
+                return Err("the nodes have different versions: try again in a minute".to_owned());
+            }
+            let edits = installed.map(|_| (network.connect)(request.source)?.edits());
+            edits.unwrap_or(Ok(Vec::new()))?.into_iter().map(Arc::new).collect()
+        };
+        let mut entries = selection::named(store, &request.files, edits);
+        let contest = Contest { rule: self.roles.policy.conflicts, order: None };
+        let is_outdated = |entry: &&Arc<Entry>| store.base().kept.contains_key(&entry.path);
+        let mut outdated = entries.iter().filter(is_outdated).filter(|_| !planted!(OutdatedPush));
+        if let Some(settled) = &request.settled {
+            let without = self
+                .unsettled(&entries, settled)
+                .into_iter()
+                .chain(outdated.map(|it| it.path.clone()))
+                .collect();
+            selection::leave_out(store, &mut entries, without);
+        } else if let Some(entry) =
+            outdated.find(|it| !contest.wins(it, &store.base().manifest.version(&it.path)))
+            && is_own
+            && !request.force
+        {
+            return Err(outdated_text(network.group, &store.scope().local(&entry.path)));
+        }
+        let named =
+            request.files.iter().flat_map(|file| store.scope().below(&store.base().manifest, file));
+        let is_usable = |entry: &Arc<Entry>| {
+            let is_there = store.scan().reason(&entry.path).is_none()
+                && !store.base().kept.contains_key(&entry.path);
+            (is_there || !is_own) && store.scope().includes(&store.scope().local(&entry.path))
+        };
+        // The sort is stable, so an edit comes before the unchanged entry.
+        entries.extend(named.filter(is_usable));
+        entries.sort_by(|one, other| one.path.cmp(&other.path));
+        entries.dedup_by(|one, other| one.path == other.path);
+        Ok(entries)
+    }
+
+    /// Adds the directories of edited files that the agreed version has removed or replaced.
+    fn with_directories(&self, mut edits: Vec<Arc<Entry>>) -> Vec<Arc<Entry>> {
+        let (store, present) = (&self.store, &self.store.scan().manifest);
+        let is_needed = |path: &&Vec<u8>| {
+            let is_edit =
+                |it: &Arc<Entry>| edits.binary_search_by(|edit| edit.path.cmp(&it.path)).is_ok();
+            present.is_directory(path)
+                && !store.base().manifest.is_directory(path)
+                && present.below(path).any(is_edit)
+        };
+        let directories: Vec<_> = store
+            .base()
+            .kept
+            .keys()
+            .filter(is_needed)
+            .map(|it| present.version_shared(it))
+            .collect();
+        edits.extend(directories);
+        edits.sort_by(|one, other| one.path.cmp(&other.path));
+        edits.dedup_by(|one, other| one.path == other.path);
+        edits
+    }
+
+    /// Edits that an automatic push leaves out: those that are still changing, removed directories
+    /// with their files, and all removals while more files disappear.
+    fn unsettled(&self, edits: &[Arc<Entry>], settled: &[Arc<Entry>]) -> Vec<Vec<u8>> {
+        let is_new = |edit: &Entry| {
+            let index = settled.binary_search_by(|it| it.path.cmp(&edit.path));
+            !index.is_ok_and(|it| settled[it].is_same(edit))
+        };
+        let is_removing = edits.iter().any(|it| it.is_missing() && is_new(it));
+        let base = &self.store.base().manifest;
+        let is_tree = |edit: &Entry| {
+            edit.kind() != Kind::Directory && base.below(&edit.path).nth(1).is_some()
+        };
+        let unsettled =
+            edits.iter().filter(|it| is_new(it) || (it.is_missing() && is_removing) || is_tree(it));
+        unsettled.map(|it| it.path.clone()).collect()
+    }
+
+    /// The entries that lead back to an older version. Files that were edited here are among them.
+    fn reverted(&self, request: &Request, version: u64) -> Result<Vec<Arc<Entry>>, String> {
+        let (store, base) = (&self.store, self.store.base());
+        if version == 0 || version > base.number {
+            return Err(format!("there is no version {version}: see cluster files log"));
+        }
+        let old = store.history().version(base.number, &base.manifest, version)?;
+        let mut entries = base.manifest.differences(&old);
+        let edited =
+            store.user_edits().into_iter().filter_map(|it| old.get_shared(&it.path).cloned());
+        entries.extend(edited);
+        entries.sort_by(|one, other| one.path.cmp(&other.path));
+        entries.dedup_by(|one, other| one.path == other.path);
+        entries.retain(|it| store.scope().includes(&store.scope().local(&it.path)));
+        Ok(selection::named(store, &request.files, entries))
+    }
+
+    /// Gets the contents of a revert from the history and the files of all nodes.
+    fn collect(&self, entries: &[Arc<Entry>], network: &Network<'_>) -> Result<(), String> {
+        let (store, mut peers) = (&self.store, network.others());
+        let files = entries.iter().filter(|it| it.kind() == Kind::File);
+        let mut present: BTreeMap<&[u8], Option<&Entry>> =
+            files.clone().map(|it| (&it.content[..], None)).collect();
+        for entry in store.scan().manifest.entries() {
+            present.get_mut(&entry.content[..]).into_iter().for_each(|it| *it = Some(entry));
+        }
+        fs::create_dir_all(&self.contents)
+            .map_err(|why| disk::explain(&self.contents, &why).to_string())?;
+        for entry in files {
+            let Some(copy) = present.remove(&entry.content[..]) else { continue };
+            let path = self.contents.join(hex(&entry.content));
+            let attempt = |write: &mut dyn FnMut(&mut fs::File) -> std::io::Result<()>| {
+                let mut file = disk::create(&path)?;
+                write(&mut file)?;
+                let is_right = metadata::digest(&file, entry.size)? == entry.content;
+                if is_right { Ok(()) } else { Err(std::io::Error::other("its content is damaged")) }
+            };
+            let stored = attempt(&mut |file| {
+                let mut target = Sparse::new(file);
+                store.history().content(&entry.content, |part| target.write_all(part))?;
+                target.finish()
+            });
+            let mut local = |file: &mut fs::File| {
+                let from = store
+                    .scope()
+                    .tree
+                    .open_file(&store.scope().local(&copy.unwrap_or(entry).path))?;
+                metadata::copy_content(&from, entry.size, file)
+            };
+            let mut remote = |file: &mut fs::File| {
+                fetch(entry, Path::new(""), file, &mut peers)
+                    .map_err(|it| std::io::Error::other(it.into_text()))
+            };
+            let found = stored.or_else(|_| attempt(&mut local)).or_else(|_| attempt(&mut remote));
+            found.map_err(|why| {
+                format!("{} cannot be restored: {why}", store.display(&entry.path))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Describes the files that the user has named, and that are not among `entries`.
+    fn left_out(&self, request: &Request, entries: &[Arc<Entry>]) -> Plan {
+        let (store, scope, mut plan) = (&self.store, self.store.scope(), Plan::default());
+        for file in &request.files {
+            let (files, common) = (std::slice::from_ref(file), scope.common(file));
+            let is_unchanged =
+                request.version.is_some() && store.base().manifest.below(&common).next().is_some();
+            if !is_unchanged && !entries.iter().any(|it| is_named(scope, files, &it.path)) {
+                let unknown =
+                    store.scan().reason(&common).map(|why| format!("cannot be read: {why}"));
+                let protected = scope.protected.reason(file).map(str::to_owned);
+                let pending =
+                    store.base().kept.get(&common).map(|_| "is not installed here yet".to_owned());
+                plan.unmatched
+                    .insert(display(file), unknown.or(protected).or(pending).unwrap_or_default());
+            }
+        }
+        let unknown =
+            store.scan().unknown.iter().filter(|(path, _)| is_named(scope, &request.files, path));
+        plan.unreadable = unknown.map(|(path, why)| (store.display(path), why.clone())).collect();
+        let protected =
+            store.found().protected.iter().filter(|it| is_named(scope, &request.files, it));
+        plan.protected = protected
+            .filter_map(|it| Some((display(it), scope.protected.reason(it)?.to_owned())))
+            .collect();
+        plan
+    }
+}
+
+/// Refuses a version that would have a file below another one.
+fn check_directories(
+    store: &Store,
+    entries: &[Arc<Entry>],
+    result: &Manifest,
+) -> Result<(), String> {
+    let has_no_directory = |entry: &&Arc<Entry>| {
+        let parent = result.get(crate::place::split(&entry.path).0);
+        !entry.is_missing() && parent.is_some_and(|it| it.kind() != Kind::Directory)
+    };
+    if let Some(entry) = entries.iter().find(has_no_directory) {
+        return Err(format!(
+            "the agreed version has no directory for {}",
+            store.display(&entry.path)
+        ));
+    }
+    Ok(())
+}
+
+fn outdated_text(group: &str, path: &[u8]) -> String {
+    if crate::hosts::host_of(group).is_some() {
+        return "this machine is new, and its predecessor had other files: install them with \
+                cluster files adopt, or keep the present ones with cluster files adopt --keep"
+            .to_owned();
+    }
+    let (file, argument) = (display(path), argument(path));
+    format!(
+        "{file} was changed on other nodes while it was edited here.\n\
+         Compare:             cluster files diff {argument}\n\
+         Use this version:    cluster files push --force {argument}\n\
+         Use that of a node:  cluster files accept NODE {argument}"
+    )
+}

@@ -1,0 +1,131 @@
+//! Access of a user's request to the state of the daemon.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use common::replica::{Standing, State};
+use confdb::cluster::files;
+use tokio::sync::{Mutex, mpsc, watch};
+use tokio::time::{Instant, timeout_at};
+
+use super::worker::Handle;
+use crate::entry::{display, parse};
+use crate::notes::Replicated;
+use crate::requests::Reply;
+use crate::table::{Command, Table};
+use crate::transfer::export::{Export, Provider};
+
+/// Time for a new machine to copy all files.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The command of a group that is repeated until it has had its effect; `None` after that.
+pub(super) type ProposalUpdate = (String, Option<Command>);
+
+#[derive(Clone)]
+pub(super) struct Context {
+    pub(super) me: u32,
+    pub(super) names: Arc<BTreeMap<u32, String>>,
+    /// Groups that the configuration gives this node.
+    pub(super) groups: Vec<files::Group>,
+    /// Their names, with that of the own files of this host.
+    pub(super) configured: Vec<String>,
+    pub(super) worker: Handle,
+    pub(super) states: watch::Receiver<State<Replicated>>,
+    pub(super) proposals: mpsc::UnboundedSender<ProposalUpdate>,
+    /// Locked while files are distributed.
+    pub(super) push_lock: Arc<Mutex<()>>,
+    /// The channel to a client that follows its push.
+    pub(super) progress: Option<watch::Sender<Reply>>,
+}
+
+impl Context {
+    pub(super) fn name(&self, node: u32) -> String {
+        self.names.get(&node).cloned().unwrap_or_else(|| format!("node {node}"))
+    }
+
+    /// A node by its name; this one without a name.
+    pub(super) fn node(&self, name: Option<&str>) -> Result<u32, String> {
+        let Some(name) = name else { return Ok(self.me) };
+        let node = self.names.iter().find(|(_, known)| *known == name).map(|(node, _)| *node);
+        node.ok_or_else(|| format!("{name} is no node of the cluster"))
+    }
+
+    /// The configured nodes of a group.
+    pub(super) fn nodes(&self, group: &files::Group) -> Vec<u32> {
+        self.names.iter().filter(|(_, name)| group.has_node(name)).map(|(node, _)| *node).collect()
+    }
+
+    pub(super) fn export(&self, group: &str) -> Export {
+        self.worker.export(group).unwrap_or_default()
+    }
+
+    /// A path that all nodes have in common, as it is on this node.
+    pub(super) fn local(&self, group: &str, path: &str) -> String {
+        display(&self.export(group).scope.local(&parse(path)))
+    }
+
+    /// The local paths of files that a user has named.
+    pub(super) fn paths(&self, group: &str, files: &[String]) -> Vec<Vec<u8>> {
+        let scope = self.export(group).scope;
+        files.iter().map(|file| scope.local(&parse(file))).collect()
+    }
+
+    pub(super) fn shared(&self) -> Arc<Replicated> {
+        Arc::clone(&self.states.borrow().shared)
+    }
+
+    pub(super) fn is_quorate(&self) -> bool {
+        self.states.borrow().standing == Standing::Acting
+    }
+
+    /// Shows the user what the request waits for.
+    pub(super) fn report(&self, text: String) {
+        if let Some(progress) = &self.progress {
+            progress.send_replace(Reply::Waiting(text));
+        }
+    }
+
+    /// Whether the user has ended the command.
+    pub(super) fn is_cancelled(&self) -> bool {
+        self.progress.as_ref().is_some_and(watch::Sender::is_closed)
+    }
+
+    /// Waits until the replicated state has a value. Returns `None` after `limit`.
+    pub(super) async fn wait<T>(
+        &mut self,
+        limit: Duration,
+        found: impl Fn(&Table) -> Option<T>,
+    ) -> Option<T> {
+        let end = Instant::now() + limit;
+        loop {
+            let value = {
+                let state = self.states.borrow_and_update();
+                if state.standing == Standing::Acting { found(&state.shared.0) } else { None }
+            };
+            if value.is_some() {
+                return value;
+            }
+            timeout_at(end, self.states.changed()).await.ok()?.ok()?;
+        }
+    }
+
+    /// Whether this node has the agreed version of a group. After a start, that is decided only
+    /// when all nodes have reported.
+    pub(super) fn is_current(table: &Table, me: u32, group: &str) -> bool {
+        let own = table.report(me).and_then(|report| report.installed.get(group));
+        let agreed = table.group(group).map(|group| &group.agreed);
+        table.silent().next().is_none()
+            && own.is_some_and(|own| agreed.is_none_or(|it| own.has_same_files(it)))
+    }
+
+    /// Waits until this node has the agreed versions of all its groups.
+    pub(super) async fn catch_up(&mut self) -> Result<(), String> {
+        let (names, me) = (self.configured.clone(), self.me);
+        let is_current =
+            |table: &Table| names.iter().all(|it| Self::is_current(table, me, it)).then_some(());
+        let why =
+            "this node does not have the newest files of the cluster yet: see cluster files status";
+        self.wait(CATCH_UP_TIMEOUT, is_current).await.ok_or_else(|| why.to_owned())
+    }
+}

@@ -1,0 +1,175 @@
+//! The installed version on disk: a list of all entries, as release 0.3 has written it, and the
+//! changes that were appended since. So a small change takes the same time in every group.
+
+use std::fs::OpenOptions;
+use std::io::{self, ErrorKind, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use prost::Message;
+use sha2::{Digest, Sha256};
+
+use crate::disk::{self, Field};
+use crate::entry::Entry;
+use crate::manifest::{Base, Format, Installed};
+
+const INSTALLED: &str = "installed";
+
+/// Tags of the records. The first three are those of [`Installed`].
+const NUMBER: u64 = 1;
+const ENTRY: u32 = 2;
+const KEPT: u32 = 3;
+const DELTA: u32 = 4;
+
+/// The list is written again after changes of this many entries, and a quarter of its length.
+const MAX_APPENDED: usize = 1000;
+
+/// A change of the state. An empty one ends the list.
+#[derive(Clone, PartialEq, Eq, Message)]
+struct Delta {
+    #[prost(uint64, tag = "1")]
+    number: u64,
+    #[prost(bool, tag = "2")]
+    is_sum: bool,
+    #[prost(string, tag = "3")]
+    change: String,
+    #[prost(message, repeated, tag = "4")]
+    entries: Vec<Entry>,
+    #[prost(message, repeated, tag = "5")]
+    kept: Vec<Entry>,
+    #[prost(bytes = "vec", repeated, tag = "6")]
+    settled: Vec<Vec<u8>>,
+}
+
+/// An encoded [`Delta`] with its SHA-256, which shows a write that a crash has interrupted.
+#[derive(Clone, PartialEq, Eq, Message)]
+struct Sealed {
+    #[prost(bytes = "vec", tag = "1")]
+    delta: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    digest: Vec<u8>,
+}
+
+/// The installed version.
+#[derive(Clone, Debug, Default)]
+pub(super) struct State {
+    path: PathBuf,
+    pub(super) base: Base,
+    pub(super) format: Format,
+    /// Id of the last change that was installed.
+    pub(super) change: String,
+    /// Size of the appended changes in entries; `None` if nothing can be appended to the file.
+    appended: Option<usize>,
+}
+
+impl State {
+    pub(super) fn load(directory: &Path) -> io::Result<Self> {
+        let mut state = Self { path: directory.join(INSTALLED), ..Self::default() };
+        let mut entries: Vec<Arc<Entry>> = Vec::new();
+        let read = disk::read_records(&state.path.clone(), |tag, field| {
+            match (u32::try_from(tag), field) {
+                (_, Field::Number(number)) if tag == NUMBER => state.base.number = number,
+                (Ok(ENTRY), _) => entries.push(Arc::new(field.decode()?)),
+                (Ok(KEPT), _) => {
+                    let entry: Entry = field.decode()?;
+                    state.base.kept.insert(entry.path.clone(), entry);
+                }
+                (Ok(DELTA), _) => {
+                    let Sealed { delta, digest } = field.decode()?;
+                    if digest[..] != Sha256::digest(&delta)[..] {
+                        return Err(io::Error::new(ErrorKind::InvalidData, "wrong checksum"));
+                    } else if state.appended.is_none() {
+                        state.base.manifest = std::mem::take(&mut entries).into_iter().collect();
+                    }
+                    let mut delta = Delta::decode(&delta[..])?;
+                    let entries: Vec<_> = delta.entries.drain(..).map(Arc::new).collect();
+                    state.apply(&delta, &entries);
+                }
+                _ => {}
+            }
+            Ok(())
+        });
+        match read {
+            // The last change is incomplete. Its journal still exists.
+            Err(why) if why.kind() == ErrorKind::InvalidData && state.appended.is_some() => {
+                state.appended = None;
+            }
+            Err(why) => return Err(why),
+            Ok(_) if state.appended.is_none() => {
+                state.base.manifest = entries.into_iter().collect();
+            }
+            Ok(_) => {}
+        }
+        Ok(state)
+    }
+
+    fn apply(&mut self, delta: &Delta, entries: &[Arc<Entry>]) {
+        let Base { number, manifest, kept } = &mut self.base;
+        (*number, self.format) = (delta.number, Format::new(delta.is_sum));
+        self.change.clone_from(&delta.change);
+        for entry in entries {
+            kept.remove(&entry.path);
+            manifest.set_shared(entry);
+        }
+        delta.settled.iter().for_each(|path| drop(kept.remove(path)));
+        kept.extend(delta.kept.iter().map(|entry| (entry.path.clone(), entry.clone())));
+        *self.appended.get_or_insert(0) +=
+            1 + entries.len() + delta.kept.len() + delta.settled.len();
+    }
+
+    fn unchanged(&self) -> Delta {
+        let (number, is_sum) = (self.base.number, self.format == Format::Sum);
+        Delta { number, is_sum, change: self.change.clone(), ..Delta::default() }
+    }
+
+    /// Records origins of kept files, and forgets those of `settled`.
+    pub(super) fn set_kept(&mut self, kept: &[Entry], settled: &[Vec<u8>]) -> io::Result<()> {
+        let delta = Delta { kept: kept.to_vec(), settled: settled.to_vec(), ..self.unchanged() };
+        self.store(delta, &[])
+    }
+
+    /// Records an installation.
+    pub(super) fn install(
+        &mut self,
+        head: &super::journal::Head,
+        entries: &[Arc<Entry>],
+        kept: Vec<Entry>,
+        settled: Vec<Vec<u8>>,
+    ) -> io::Result<()> {
+        let (number, change) = (head.number, head.id.clone());
+        let is_sum = Format::of(&head.digest) == Format::Sum;
+        self.store(Delta { number, is_sum, change, kept, settled, entries: Vec::new() }, entries)
+    }
+
+    /// Changes the state on disk, and then in memory.
+    fn store(&mut self, mut delta: Delta, entries: &[Arc<Entry>]) -> io::Result<()> {
+        let mut next = self.clone();
+        next.apply(&delta, entries);
+        let limit = MAX_APPENDED + self.base.manifest.len() / 4;
+        if self.appended.take().is_some() && next.appended.is_some_and(|size| size <= limit) {
+            delta.entries = entries.iter().map(|entry| Entry::clone(entry)).collect();
+            disk::step()?;
+            let mut file = OpenOptions::new().append(true).open(&self.path)?;
+            let appended = put_delta(&mut file, &delta).and_then(|()| file.sync_data());
+            appended.map_err(|why| disk::explain(&self.path, &why))?;
+        } else {
+            disk::replace_with(&self.path, |file| {
+                let Base { number, manifest, kept } = &next.base;
+                file.write_all(
+                    &Installed { number: *number, ..Installed::default() }.encode_to_vec(),
+                )?;
+                manifest.entries().try_for_each(|entry| disk::put(file, ENTRY, entry))?;
+                kept.values().try_for_each(|entry| disk::put(file, KEPT, entry))?;
+                put_delta(file, &next.unchanged())
+            })?;
+            next.appended = Some(0);
+        }
+        *self = next;
+        Ok(())
+    }
+}
+
+fn put_delta(file: &mut impl Write, delta: &Delta) -> io::Result<()> {
+    let delta = delta.encode_to_vec();
+    disk::put(file, DELTA, &Sealed { digest: Sha256::digest(&delta).to_vec(), delta })
+}

@@ -1,0 +1,245 @@
+//! Pushes that used to lose files or to report a false success, the history, and the policies of a
+//! group.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+use lab::{Ran, TIMEOUT, programs};
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::Hosts;
+
+impl Hosts {
+    fn path(&self, host: usize, name: &str) -> String {
+        self.file(host, name).display().to_string().trim_end_matches('/').to_owned()
+    }
+
+    /// Runs a command that has to end with this status, and to print this text.
+    fn expect(&self, host: usize, line: &str, status: i32, text: &str) -> Ran {
+        let ran = self.lab.run(host, line);
+        let is_right = ran.code == Some(status) && ran.stdout.contains(text);
+        assert!(is_right, "{line}: {ran:?}\n{}", self.logs());
+        ran
+    }
+
+    /// Runs a command in the mount namespace of a daemon.
+    fn beside(&self, host: usize, line: &str) {
+        let pid = self.daemons[host].as_ref().expect("it runs").pid();
+        self.ok(host, &format!("nsenter --mount --target {pid} sh -c '{line}'"));
+    }
+
+    fn signal(&self, host: usize, signal: Signal) {
+        let pid = self.daemons[host].as_ref().expect("it runs").pid().cast_signed();
+        kill_process(Pid::from_raw(pid).expect("it is not 0"), signal).expect("it is ours");
+    }
+
+    fn restart(&mut self, host: usize) {
+        drop(self.daemons[host].take());
+        self.launch(host, &programs().expect("the programs are there"));
+    }
+}
+
+#[test]
+fn an_unmounted_disk_removes_nothing_and_large_removals_need_consent() {
+    let Some(hosts) = Hosts::start() else { return };
+    let (etc, disk) = (hosts.path(0, ""), hosts.path(0, "disk"));
+    fs::create_dir(&disk).expect("the directory is ours");
+    hosts.write(0, "disk/stray", "below the mount\n");
+    hosts.beside(0, &format!("mount -t tmpfs test {disk} && echo data >{disk}/data"));
+    hosts.ok(0, "cluster-files push");
+    hosts.beside(0, &format!("umount {disk}"));
+    hosts.write(0, "other", "1\n");
+    let pushed = hosts.expect(0, "cluster-files push --force", 0, "is not mounted");
+    assert_eq!(hosts.contents("disk/data"), ["", "data\n", "data\n"]);
+    let remedy = pushed.stdout.split_once("other nodes: cluster files").expect("it has one").1;
+    hosts.ok(0, &format!("cluster-files {}", remedy.lines().next().unwrap_or_default()));
+    assert_eq!(hosts.contents("disk/data"), ["data\n"; 3]);
+
+    hosts.ok(0, &format!("cd {etc} && touch $(seq 51) && cluster-files push && rm $(seq 51)"));
+    hosts.expect(0, "cluster-files push", 3, "51 files would be removed");
+    hosts.expect(0, "cluster-files push --allow-removals", 0, "51 files removed on all nodes");
+    hosts.expect(0, &format!("rm -r {etc} && cluster-files push"), 3, "--allow-removals");
+    hosts.ok(0, "cluster-files push --allow-removals");
+    hosts.ok(1, &format!("cluster-files restore {} 1", hosts.path(1, "")));
+    assert_eq!(hosts.contents("disk/data"), ["", "data\n", ""]);
+}
+
+#[test]
+fn a_returning_node_overwrites_nothing_and_gets_the_rest() {
+    let Some(mut hosts) = Hosts::start() else { return };
+    ["a", "b"].iter().for_each(|name| hosts.write(0, name, "1\n"));
+    hosts.ok(0, "cluster-files push");
+    drop(hosts.daemons[2].take());
+    ["a", "b", "new"].iter().for_each(|name| hosts.write(2, name, "away\n"));
+    fs::create_dir(hosts.file(0, "new")).expect("the directory is ours");
+    ["a", "b", "new/file", "z"].iter().for_each(|name| hosts.write(0, name, "2\n"));
+    hosts.ok(0, "cluster-files push");
+    hosts.restart(2);
+    hosts.until(2, "true", |_| hosts.contents("z") == ["2\n"; 3]);
+    let line = format!("cluster-files push {}", hosts.path(2, "b"));
+    hosts.expect(2, &line, 3, "was changed on other nodes");
+    assert_eq!(hosts.contents("b"), ["2\n", "2\n", "away\n"]);
+    hosts.expect(0, "cluster-files status", 1, "iscsi3: ");
+    hosts.ok(2, &format!("cluster-files accept iscsi1 {}", hosts.path(2, "new")));
+    assert_eq!(hosts.contents("new/file"), ["2\n"; 3]);
+}
+
+#[test]
+fn an_edit_during_a_push_stays_and_is_reported() {
+    let Some(hosts) = Hosts::start() else { return };
+    hosts.write(0, "a", "1\n");
+    hosts.ok(0, "cluster-files push");
+    hosts.write(0, "a", "2\n");
+    hosts.signal(2, Signal::STOP);
+    let mut push = Command::new(programs().expect("the programs are there").join("cluster-files"));
+    hosts.lab.home(0).settle(&mut push);
+    let mut push = hosts.lab.spawn(0, push.arg("push").stdout(Stdio::null()));
+    let group = hosts.lab.home(1).dir().join("lib/files/groups/web");
+    hosts.until(1, "true", |_| ["prepared", "journal"].iter().any(|it| group.join(it).exists()));
+    hosts.write(1, "a", "urgent\n");
+    hosts.signal(2, Signal::CONT);
+    let status = push.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
+    assert_eq!(hosts.contents("a"), ["2\n", "urgent\n", "2\n"]);
+    assert_eq!(status.and_then(|it| it.code()), Some(1));
+    hosts.expect(0, "cluster-files status", 1, "iscsi2: keeps its own edit");
+}
+
+#[test]
+fn a_link_becomes_a_directory_and_obstacles_refuse_the_whole_push() {
+    let Some(hosts) = Hosts::start() else { return };
+    fs::create_dir(hosts.file(0, "v1")).expect("the directory is ours");
+    symlink("v1", hosts.file(0, "www")).expect("the directory is ours");
+    ["a", "b"].iter().for_each(|name| hosts.write(0, name, &"1".repeat(100_000)));
+    hosts.ok(0, "cluster-files push");
+    hosts.ok(
+        0,
+        &format!("cd {} && rm www && mkdir www && echo hello >www/index", hosts.path(0, "")),
+    );
+    hosts.expect(0, "cluster-files status", 1, "www/index");
+    hosts.ok(0, "cluster-files push");
+    assert_eq!(hosts.contents("www/index"), ["hello\n"; 3]);
+
+    ["a", "b"].iter().for_each(|name| hosts.write(0, name, "2"));
+    let (b, backups) = (hosts.path(1, "b"), hosts.files.path().join("backups"));
+    let backups = backups.display();
+    for (fault, repair, text) in [
+        (format!("mount --bind {b} {b}"), format!("umount {b}"), "mount point"),
+        (
+            format!("mkdir -p {backups}; mount -t tmpfs -o size=150k test {backups}"),
+            format!("umount {backups}"),
+            "No space",
+        ),
+    ] {
+        hosts.beside(1, &fault);
+        hosts.expect(0, "cluster-files push", 3, text);
+        assert_eq!(hosts.contents("a")[1..], ["1".repeat(100_000), "1".repeat(100_000)]);
+        hosts.beside(1, &repair);
+    }
+    hosts.ok(0, "cluster-files push");
+}
+
+#[test]
+fn failures_of_a_node_of_an_action_and_of_a_second_group_are_reported() {
+    let Some(mut hosts) = Hosts::start_with(|conf| {
+        let second = "<run command=\"false --password secret\" path=\"%root%/etc/fail\"/></group>\
+                      <group name=\"second\"><include path=\"%root%/second\"/></group>";
+        conf.replace("</group>", second)
+    }) else {
+        return;
+    };
+    hosts.write(0, "fail", "1\n");
+    hosts.expect(0, "cluster-files push", 1, "iscsi2 failed to run command 2 of the group (false)");
+    assert!(!hosts.logs().contains("secret"));
+    hosts.write(0, "a", "1\n");
+    (0..2).for_each(|host| hosts.write(host, "../second", &host.to_string()));
+    let ran = hosts.expect(0, "cluster-files push", 1, "The group second and later ones were not");
+    assert!(!ran.stdout.contains("Nothing was changed") && hosts.contents("a") == ["1\n"; 3]);
+
+    let installed = hosts.lab.home(2).dir().join("lib/files/groups/web/installed");
+    fs::write(installed, b"\xff\xff\xff").expect("the directory is ours");
+    hosts.restart(2);
+    hosts.write(0, "a", "2\n");
+    let line = format!("cluster-files push {}", hosts.path(0, "a"));
+    hosts.expect(0, &line, 1, "iscsi3 cannot read its state");
+}
+
+#[test]
+fn printed_commands_can_be_pasted_and_diffs_have_no_control_characters() {
+    let Some(hosts) = Hosts::start() else { return };
+    let name = "my 'file' $(touch pasted)";
+    hosts.write(0, name, "mine\x1b[2J\n");
+    hosts.write(1, name, "yours\n");
+    let refused = hosts.expect(0, "cluster-files push", 3, "+mine\\x1b[2J").stdout;
+    let directory = hosts.files.path().display();
+    for (begin, status) in [("Compare:", 1), ("Use this version:", 0)] {
+        let line = refused.lines().find_map(|line| line.strip_prefix(begin)).expect("it is there");
+        hosts.expect(0, &format!("cd {directory} && {line}"), status, "");
+    }
+    assert_eq!(hosts.contents(name), ["mine\x1b[2J\n"; 3]);
+    assert!(!hosts.files.path().join("pasted").exists());
+}
+
+#[test]
+fn the_history_shows_compares_and_reverts_versions() {
+    let Some(mut hosts) = Hosts::start() else { return };
+    ["a", "b"].iter().for_each(|name| hosts.write(0, name, "1\n"));
+    hosts.ok(0, "cluster-files push -m first");
+    drop(hosts.daemons[2].take());
+    for content in ["2\n", "3\n"] {
+        ["a", "b", "c"].iter().for_each(|name| hosts.write(1, name, content));
+        hosts.ok(1, &format!("SUDO_USER=admin cluster-files push -m 'now {content}'"));
+    }
+    hosts.restart(2);
+    hosts.until(2, "cluster-files log", |ran| ran.stdout.contains("iscsi2  admin\n    now 2\n"));
+    hosts.expect(2, "cluster-files diff --from 1 --to 2", 1, "-1\n+2\n");
+    hosts.ok(2, &format!("cluster-files revert 2 {}", hosts.path(2, "a")));
+    assert_eq!([hosts.contents("a"), hosts.contents("b")], [["2\n"; 3], ["3\n"; 3]]);
+    hosts.write(1, "b", "edit\n");
+    hosts.expect(0, "cluster-files revert 1", 3, "iscsi2 has refused");
+    hosts.ok(0, "cluster-files revert 1 --force");
+    assert_eq!([hosts.contents("b"), hosts.contents("c")], [["1\n"; 3], [""; 3]]);
+}
+
+#[test]
+fn an_automatic_push_leaves_conflicts_trees_and_receivers_alone() {
+    let policy = "name=\"web\" auto_push=\"yes\" receive_only=\"iscsi3\" conflicts=\"bigger\"";
+    let Some(hosts) = Hosts::start_with(|conf| conf.replace("name=\"web\"", policy)) else {
+        return;
+    };
+    fs::create_dir(hosts.file(0, "tree")).expect("the directory is ours");
+    ["a", "tree/file"].iter().for_each(|name| hosts.write(0, name, "1\n"));
+    hosts.until(0, "true", |_| hosts.contents("tree/file") == ["1\n"; 3]);
+    hosts.write(2, "a", "3\n");
+    hosts.expect(2, "cluster-files push", 3, "only receives");
+    fs::remove_dir_all(hosts.file(0, "tree")).expect("the directory is ours");
+    ["a", "b"].iter().for_each(|name| hosts.write(0, name, "bigger\n"));
+    let began = Instant::now();
+    hosts.until(0, "true", |_| hosts.contents("b") == ["bigger\n"; 3]);
+    super::super::figure("automatic push", &[began.elapsed()]);
+    assert_eq!(hosts.contents("a"), ["bigger\n", "1\n", "3\n"]);
+    assert_eq!(hosts.contents("tree/file"), ["", "1\n", "1\n"]);
+    hosts.ok(0, "cluster-files push");
+    assert_eq!(hosts.contents("a"), ["bigger\n"; 3]);
+}
+
+#[test]
+fn a_node_of_the_last_release_takes_part_and_keeps_its_state_after_the_upgrade() {
+    let Some(mut hosts) = Hosts::start() else { return };
+    let Some(old) = lab::old_release::built("0.3.0") else { return };
+    drop(hosts.daemons[2].take());
+    fs::remove_dir_all(hosts.lab.home(2).dir().join("lib/files")).expect("the directory is ours");
+    hosts.launch(2, &old.programs);
+    hosts.until(0, "cluster-files status", |ran| !ran.stdout.contains("iscsi3"));
+    for (host, content) in [(0, "1\n"), (2, "2\n"), (1, "3\n")] {
+        hosts.write(host, "a", content);
+        hosts.ok(host, "cluster-files push");
+        assert_eq!(hosts.contents("a"), [content; 3]);
+    }
+    hosts.ok(0, "cluster-files revert 2");
+    hosts.restart(2);
+    hosts.until(2, "cluster-files status", |ran| ran.code == Some(0));
+    hosts.ok(2, &format!("cluster-files restore {} 1", hosts.path(2, "a")));
+    assert_eq!(hosts.contents("a"), ["2\n", "2\n", "3\n"]);
+}
