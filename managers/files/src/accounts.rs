@@ -98,9 +98,15 @@ impl Access {
 pub(crate) struct Accounts {
     numbers: [BTreeMap<String, Option<u32>>; 2],
     names: BTreeMap<(Class, u32), String>,
+    /// The files are copies that only root can reach, so any owner is acceptable.
+    is_lenient: bool,
 }
 
 impl Accounts {
+    pub(crate) fn new(is_lenient: bool) -> Self {
+        Self { is_lenient, ..Self::default() }
+    }
+
     /// Gives a list precedence over the accounts of the system.
     pub(crate) fn add(&mut self, class: Class, list: &List) {
         for (name, number) in list {
@@ -201,12 +207,14 @@ impl Accounts {
             || (one.kind, one.size, &one.content) == (other.kind, other.size, &other.content)
                 && (one.mode == other.mode || one.kind() == Kind::Symlink)
                 && self.resolve(one) == self.resolve(other)
+                && self.check(one).is_ok()
+                && self.check(other).is_ok()
     }
 
     /// Fails if the number of a name that this host lacks belongs to another account here.
     pub(crate) fn check(&mut self, entry: &Entry) -> Result<(), String> {
         for (class, number, name) in named(entry) {
-            if self.number(class, name).is_none() && !planted!(ForeignOwner) {
+            if !self.is_lenient && self.number(class, name).is_none() && !planted!(ForeignOwner) {
                 let (word, other) = (class.word(), self.name(class, number));
                 if !other.is_empty() {
                     return Err(format!(

@@ -252,7 +252,7 @@ impl World {
             users.overruled.extend(entries.iter().map(|it| base.inode(&it.path).content.clone()));
             self.forced.extend((request.force || request.source != node).then(|| id.clone()));
         }
-        let mut files = BTreeMap::new();
+        let (mut files, mut arrived) = (BTreeMap::new(), BTreeSet::new());
         for path in entries.iter().flat_map(|it| result.links_to(&it.path).chain([&it.path[..]])) {
             let (entry, name) = (
                 result.inode(path),
@@ -276,13 +276,14 @@ impl World {
             let [found, rights] = source.describe(name);
             let is_nameless = entry.user.is_empty()
                 || entry.attributes.iter().any(|it| it.value.ends_with(b" \n"));
-            let is_original = request.version.is_none()
-                && found == content
-                && !is_nameless
-                && entries.iter().any(|it| it.path == path);
+            let is_listed = entries.iter().any(|it| it.path == path);
+            let is_original =
+                request.version.is_none() && found == content && !is_nameless && is_listed;
+            // The sender keeps its edits of further names that it does not push.
+            arrived.extend((!is_listed).then(|| (index(request.source), name.to_owned())));
             files.insert(name.to_owned(), (content, is_original.then_some(rights)));
         }
-        let (number, arrived) = (plan.result.number, BTreeSet::new());
+        let number = plan.result.number;
         users.running = Some(Running {
             id,
             node,

@@ -111,7 +111,7 @@ pub(crate) struct Options {
     pub(crate) accounts: Accounts,
     /// Local paths of the lists of users and groups.
     pub(crate) account_files: Vec<(Class, Vec<u8>)>,
-    /// The files are copies that only root can reach, so any owner is acceptable.
+    /// The files are copies that only root can reach, in directories of its own.
     pub(crate) is_private: bool,
     /// The group has no actions, so changed files need not be recorded.
     pub(crate) has_no_actions: bool,

@@ -45,7 +45,7 @@ impl<'a> Reader<'a> {
     ) -> io::Result<Option<Arc<Entry>>> {
         for entry in likely.into_iter().flatten() {
             let fingerprint = fingerprint(&stat, entry, &self.accounts.resolve(entry));
-            if self.index.files.contains(&fingerprint) {
+            if self.index.files.contains(&fingerprint) && self.accounts.check(entry).is_ok() {
                 self.used.push(fingerprint);
                 return Ok(Some(Arc::clone(entry)));
             }

@@ -25,7 +25,7 @@ use super::save::Save;
 use super::watch::Watch;
 use super::worker::{self, Handle, Job, Settings};
 use super::{AGREED, DIRECTORY, GROUP, Manager, SCAN_INTERVAL};
-use crate::accounts::Class;
+use crate::accounts::{Accounts, Class};
 use crate::backup::Backups;
 use crate::hosts;
 use crate::member::Roles;
@@ -177,6 +177,7 @@ impl Manager {
             let generations = if *host == self.name { files.backup_generations } else { 0 };
             let options = Options {
                 is_private: *host != self.name,
+                accounts: Accounts::new(*host != self.name),
                 has_no_actions: true,
                 ..Options::default()
             };

@@ -77,6 +77,14 @@ impl Store {
         for entry in &update.entries {
             comparison.decide(entry);
         }
+        // A hard link has the content of its first name, even if the link itself is unchanged.
+        for link in update.entries.iter().filter(|it| it.kind() == Kind::Hardlink) {
+            if !update.is_own {
+                comparison.add_links(link);
+            } else if !comparison.decide(&agreed.version_shared(&link.content)) {
+                comparison.hold(&link.path, HAS_CHANGED);
+            }
+        }
         if update.is_own {
             let changed = comparison.held.into_iter().filter(|(_, why)| why == HAS_CHANGED);
             let changed: BTreeMap<_, _> = changed.collect();

@@ -341,7 +341,7 @@ impl<'a> Stage<'a> {
         head: &Head,
     ) -> Result<(), Failure> {
         let (store, entry) = (self.store, &*step.entry);
-        if !entry.is_missing() && !store.options.is_private {
+        if !entry.is_missing() {
             self.accounts.check(entry).or_else(obstacle)?;
         }
         if step.action == Action::Adjust || matches!(entry.kind(), Kind::Missing | Kind::Hardlink) {
