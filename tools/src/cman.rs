@@ -33,7 +33,7 @@ pub mod cluster_view;
 mod commands;
 mod debug;
 mod failure;
-mod history;
+pub(crate) mod history;
 mod join;
 mod kill;
 mod leave;
@@ -138,7 +138,7 @@ impl Environment {
 }
 
 /// Path of another program of this project: in `program_dir` if it exists there, else in `PATH`.
-fn find_program(program_dir: Option<&Path>, name: &str) -> PathBuf {
+pub(crate) fn find_program(program_dir: Option<&Path>, name: &str) -> PathBuf {
     let sibling = program_dir.map(|dir| dir.join(name)).filter(|program| program.is_file());
     sibling.unwrap_or_else(|| PathBuf::from(name))
 }

@@ -1,8 +1,9 @@
 //! Problems that `fenced` reports: nodes that could not be fenced, or whose fencing would fail.
 
 use serde::{Deserialize, Serialize};
+use text::quote;
 
-use crate::{Found, Kind, List};
+use crate::{Found, Kind, List, Remedy};
 
 /// Condition for the command that confirms that a node is off. Only an operator can verify that.
 pub const MADE_SURE: &str = "once you have made sure that it is off";
@@ -14,6 +15,7 @@ pub const NO_METHOD: &str = "no fence method: when it is lost, its services stay
 /// Command that adds a device for a node. The operator replaces the words in capital letters.
 #[must_use]
 pub fn command_to_add_device(node: &str) -> String {
+    let node = quote(node);
     format!("cluster fence add NAME --agent fence_ipmilan --node {node} ip=ADDRESS username=USER")
 }
 
@@ -63,7 +65,8 @@ impl FencedNode {
         if self.failures > 0 {
             return Some(format!(
                 "{name} {lost} and may still run: it could not be stopped ({output}), and is tried \
-                 again; if you have made sure that it is off: fence_tool confirm {name}"
+                 again; if you have made sure that it is off: {}",
+                Remedy::Confirm(name.clone()).for_cman()
             ));
         }
         if !lost.is_empty() {
@@ -95,7 +98,7 @@ pub(crate) fn problem(node: &FencedNode, since: Option<i64>) -> List {
     };
     if node.failures > 0 {
         let why = format!("it {lost} and may still run; fencing is tried again: {output}");
-        let remedy = format!("{MADE_SURE}: fence_tool confirm {name}");
+        let remedy = format!("{MADE_SURE}: {}", Remedy::Confirm(name.clone()));
         return found(Kind::FencingFailed, "could not be fenced", why, remedy);
     }
     if !lost.is_empty() && *restart_grace > 0 && !begun {
@@ -108,14 +111,14 @@ pub(crate) fn problem(node: &FencedNode, since: Option<i64>) -> List {
     }
     if node.outside {
         let why = "its fenced is not in the fence domain".to_owned();
-        let remedy = format!("on {name}: systemctl restart fenced");
+        let remedy = format!("on {}: systemctl restart fenced", quote(name));
         return found(Kind::FencingWouldFail, "runs services without fencing", why, remedy);
     }
     if node.joined && !trouble.is_empty() {
         let remedy = if trouble == NO_METHOD {
             command_to_add_device(name)
         } else {
-            "repair the device, then test it with: fence_tool check".to_owned()
+            "repair the device, then test it with: cluster fence check".to_owned()
         };
         let predicate = "could not be fenced if it were lost";
         return found(Kind::FencingWouldFail, predicate, trouble.clone(), remedy);

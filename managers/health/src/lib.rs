@@ -13,6 +13,7 @@
 //! | [`programs`] | members without `fenced` or `rgmanager` |
 //! | [`modes`] | modes that an operator has turned on |
 //! | [`services`] | services |
+//! | [`remedy`] | the commands that resolve them |
 //! | [`times`] | when nodes and quorum were lost, and the text of a duration |
 
 pub mod access;
@@ -20,15 +21,18 @@ pub mod fencing;
 pub mod modes;
 pub mod nodes;
 pub mod programs;
+pub mod remedy;
 pub mod services;
 pub mod times;
 
 use client::HistoryEvent;
 use client::picture::{Picture, several};
 use serde::{Deserialize, Serialize};
+use text::{printable, quote};
 
 pub use self::fencing::FencedNode;
 pub use self::programs::{ManagerView, MissingProgram, Program, Programs};
+pub use self::remedy::Remedy;
 pub use self::services::Service;
 pub use self::times::{Times, duration};
 
@@ -247,6 +251,9 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
     for service in facts.services.unwrap_or_default() {
         list.extend(services::problem(service, facts.fencing.unwrap_or_default(), &times));
     }
+    if list.iter().all(|(kind, _)| kind.severity() > Severity::Critical) {
+        list.extend(services::none_runs(facts.services.unwrap_or_default()));
+    }
     list.extend(facts.missing_programs.iter().map(programs::problem));
     list.extend(modes::problems(facts.maintenance, facts.standby));
     // A fencing problem of a node includes that the node is missing.
@@ -259,22 +266,24 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
     merge(list).into_iter().chain(facts.picture.and_then(access::no_key)).collect()
 }
 
-/// Replaces Unicode characters that control the text direction (bidi). In the name of a node or
-/// service, they could reverse the words of a headline.
+/// Replaces control characters. In the name of a node or service, or in the output of an agent,
+/// they could reverse or overwrite the words of a headline.
 fn visible(text: &str) -> String {
-    let turns = |letter| {
-        matches!(letter, '\u{200e}' | '\u{200f}')
+    let is_mark = |letter: char| {
+        letter.is_control()
+            || matches!(letter, '\u{200e}' | '\u{200f}')
             || ('\u{202a}'..='\u{202e}').contains(&letter)
             || ('\u{2066}'..='\u{2069}').contains(&letter)
     };
-    text.chars().map(|letter| if turns(letter) { '\u{fffd}' } else { letter }).collect()
+    printable(&text.replace(is_mark, "\u{fffd}")).into_owned()
 }
 
 fn merge(list: List) -> Vec<Problem> {
     let mut merged: Vec<(Kind, Found, Vec<String>)> = Vec::new();
     // Remedies that differ only in the name count as the same.
-    let text =
-        |it: &Found| (it.predicate.clone(), it.why.clone(), it.remedy.replace(&it.name, "{}"));
+    let text = |it: &Found| {
+        (it.predicate.clone(), it.why.clone(), it.remedy.replace(&*quote(&it.name), "{}"))
+    };
     for (kind, found) in list {
         let same = merged.iter_mut().find(|(other, first, names)| {
             *other == kind && text(first) == text(&found) && !names.is_empty()
@@ -295,7 +304,7 @@ fn merge(list: List) -> Vec<Problem> {
             (_, _) => format!("{} {}", several(&shown), found.predicate),
         };
         let Found { name, why, mut remedy, since, .. } = found;
-        if names.len() > 1 && remedy.contains(&name) {
+        if names.len() > 1 && remedy.contains(&*quote(&name)) {
             remedy = format!("for each of them: {remedy}");
         }
         let [what, why, remedy] = [what, why, remedy].map(|text| visible(&text));

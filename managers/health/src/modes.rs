@@ -1,5 +1,7 @@
 //! Modes that an operator turns on: maintenance of the cluster, and standby of single nodes.
 
+use text::quote;
+
 use crate::{Found, Kind, List};
 
 /// The modes that are on, each with the command that ends it. `standby` contains node names.
@@ -14,7 +16,7 @@ pub(crate) fn problems(maintenance: bool, standby: &[String]) -> List {
         name: node.clone(),
         predicate: "is in standby".to_owned(),
         why: "no service runs there".to_owned(),
-        remedy: format!("cluster unstandby {node}"),
+        remedy: format!("cluster unstandby {}", quote(node)),
         since: None,
     });
     let maintenance = maintenance.into_iter().map(|found| (Kind::Maintenance, found));

@@ -3,6 +3,7 @@
 use client::picture::{Picture, is_there};
 use client::proto::Departure;
 use client::{Link, Node, NodeState};
+use text::quote;
 
 use crate::{Found, Kind, List, Severity, Times};
 
@@ -72,7 +73,8 @@ fn quorum(picture: &Picture, times: &Times, remedy: Option<String>) -> Option<(K
     if quorum.quorate {
         return None;
     }
-    let command = remedy.map(|it| format!("only if no missing node is running: {it}"));
+    let start = "start the missing nodes";
+    let command = remedy.map(|it| format!("{start}; or, only if no missing node is running: {it}"));
     // Other nodes may be running while this one cannot join them.
     let is_held_up = !picture.status.waits.is_empty();
     let command = if is_held_up { Some(CHECK.to_owned()) } else { command };
@@ -82,7 +84,7 @@ fn quorum(picture: &Picture, times: &Times, remedy: Option<String>) -> Option<(K
             "{} of {} needed votes are here ({})",
             quorum.present, quorum.needed, quorum.why
         ),
-        remedy: command.unwrap_or_else(|| "start the missing nodes".to_owned()),
+        remedy: command.unwrap_or_else(|| start.to_owned()),
         since: times.quorum,
         ..Found::default()
     };
@@ -106,10 +108,10 @@ fn missing_votes(picture: &Picture) -> Option<Found> {
 fn missing(node: &Node, times: &Times) -> Found {
     let (_, text) = state(node);
     let remedy = match node.departure {
-        Some(Departure::Left) => format!("to bring it back: cluster start {}", node.name),
+        Some(Departure::Left) => format!("to bring it back: cluster start {}", quote(&node.name)),
         // Its host may have been fenced or rebooted by an operator.
         Some(Departure::Refused | Departure::Restarted) => {
-            format!("if it does not return by itself: cluster start {}", node.name)
+            format!("if it does not return by itself: cluster start {}", quote(&node.name))
         }
         _ => CHECK.to_owned(),
     };

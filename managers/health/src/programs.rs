@@ -1,6 +1,7 @@
 //! Members that do not run `fenced` or `rgmanager`, although the configuration has work for them.
 
 use client::picture::{Picture, is_there};
+use text::quote;
 
 use crate::{FencedNode, Found, Kind};
 
@@ -127,7 +128,7 @@ pub(crate) fn problem(missing: &MissingProgram) -> (Kind, Found) {
         name: node.clone(),
         predicate: program.consequence().to_owned(),
         why: format!("{} does not run there", program.name()),
-        remedy: format!("on {node}: {}", program.installation()),
+        remedy: format!("on {}: {}", quote(node), program.installation()),
         since: None,
     };
     (Kind::ProgramMissing, found)

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::fencing::MADE_SURE;
-use crate::{FencedNode, Found, Kind, Severity, Times};
+use crate::{FencedNode, Found, Kind, Remedy, Severity, Times};
 
 /// Reason why a node cannot start a service while its manager probes the node.
 pub const STILL_CHECKING: &str = "its manager still checks what runs there";
@@ -166,8 +166,11 @@ pub(crate) fn problem(
     let reason = service.reason.strip_prefix(NOT_RUNNING).unwrap_or(&service.reason);
     let mut why = reason.replace('\n', "; ");
     let mut remedy = command(&condition, next);
-    let lost = next.strip_prefix("fence_tool confirm ");
-    let lost = lost.and_then(|name| fencing.iter().find(|node| node.name == name));
+    let is_awaited = |node: &&FencedNode| {
+        let confirm = Remedy::Confirm(node.name.clone());
+        *next == confirm.to_string() || *next == confirm.for_cman()
+    };
+    let lost = fencing.iter().filter(|_| !next.is_empty()).find(is_awaited);
     if let Some(pending) = lost.and_then(FencedNode::pending_fencing) {
         (why, remedy) = (format!("{why}; {pending}"), String::new());
     } else if !waits.is_empty() {
@@ -210,6 +213,19 @@ pub(crate) fn problem(
         found.predicate = format!("is {state}");
     }
     Some((kind, found))
+}
+
+/// The problem of a cluster whose services are all disabled or stopped. It may be intended, but
+/// such a cluster serves nobody.
+pub(crate) fn none_runs(services: &[Service]) -> Option<(Kind, Found)> {
+    let first = services.first().filter(|_| services.iter().all(|it| !it.is_running()))?;
+    let found = Found {
+        predicate: format!("0 of {} services run", services.len()),
+        why: "they are disabled or stopped".to_owned(),
+        remedy: command("to start the first one", &first.next),
+        ..Found::default()
+    };
+    services.iter().all(|it| it.kind().is_none()).then_some((Kind::Waiting, found))
 }
 
 fn command(condition: &str, next: &str) -> String {

@@ -213,7 +213,7 @@ fn a_service_on_an_unfenced_node_is_the_first_problem() {
         Service {
             reason: "not running: iscsi3 is lost".to_owned(),
             waits_for: format!("proof; {}", fencing::MADE_SURE),
-            next: "fence_tool confirm iscsi3".to_owned(),
+            next: "cluster fence confirm iscsi3".to_owned(),
             ..service("www", "recovering")
         },
         Service {
@@ -230,7 +230,7 @@ fn a_service_on_an_unfenced_node_is_the_first_problem() {
     };
     let all = problems(&facts);
     assert_eq!(kinds(&facts), [Kind::ServiceDown, Kind::FencingFailed, Kind::ServiceFrozen]);
-    let remedy = "once you have made sure that it is off: fence_tool confirm iscsi3";
+    let remedy = "once you have made sure that it is off: cluster fence confirm iscsi3";
     assert_eq!((all[0].remedy.as_str(), all[1].remedy.as_str()), (remedy, remedy));
     assert_eq!(all[0].why, "iscsi3 is lost; it waits for proof");
     assert_eq!(headline(&facts, &all).text, "service:www is not running");
@@ -242,7 +242,7 @@ fn an_operator_is_only_asked_to_confirm_a_loss_if_fencing_does_not_work() {
     let service = Service {
         reason: "not running: iscsi3 is lost".to_owned(),
         waits_for: format!("proof; {}", fencing::MADE_SURE),
-        next: "fence_tool confirm iscsi3".to_owned(),
+        next: "cluster fence confirm iscsi3".to_owned(),
         ..service("www", "recovering")
     };
     let shown = |node: FencedNode| {
@@ -264,7 +264,7 @@ fn an_operator_is_only_asked_to_confirm_a_loss_if_fencing_does_not_work() {
         shown(FencedNode { restart_grace: 15, ..lost() }),
         alone("iscsi3 is lost; iscsi3 is fenced if it does not join again within 15 s")
     );
-    let confirm = "once you have made sure that it is off: fence_tool confirm iscsi3";
+    let confirm = "once you have made sure that it is off: cluster fence confirm iscsi3";
     let manual = ("iscsi3 is lost; it waits for proof".to_owned(), confirm.to_owned());
     assert_eq!(shown(FencedNode { failures: 1, ..lost() }), manual);
     assert_eq!(shown(FencedNode { trouble: fencing::NO_METHOD.to_owned(), ..lost() }), manual);

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use health::Remedy;
 use serde::{Deserialize, Serialize};
 use services::shell::control::View as ServiceView;
 
@@ -128,7 +129,8 @@ impl Action {
         if !view.acting || view.services.is_held(&service.name) {
             return Vec::new();
         }
-        if service.next.ends_with(&format!("clusvcadm -e {}", service.name)) {
+        let remedy = view.services.remedy(&service.name, &view.members);
+        if [Remedy::Enable(name()), Remedy::Recover(name())].map(Some).contains(&remedy) {
             return vec![Self::Start { service: name() }];
         }
         if !service.is_running() {
@@ -152,10 +154,11 @@ impl Action {
         }
         let known = state.fencing()?.domain.nodes().get(&node.id).filter(|it| !it.member)?;
         let has_failed = known.victim.as_ref().is_some_and(|victim| victim.attempt > 0);
-        let command = format!("fence_tool confirm {}", node.name);
+        let confirm = Some(Remedy::Confirm(name()));
         let is_awaited = || {
-            let services = state.services().map(ServiceView::facts).unwrap_or_default();
-            services.iter().any(|service| service.next == command)
+            state.services().is_some_and(|ServiceView { services, members, .. }| {
+                services.services().keys().any(|it| services.remedy(it, members) == confirm)
+            })
         };
         (has_failed || is_awaited())
             .then(|| Self::Confirm { node: name(), incarnation: known.incarnation })

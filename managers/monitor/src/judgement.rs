@@ -1,11 +1,9 @@
 //! Evaluates the health of the cluster with [`health`]. The status page displays the result, and
 //! the monitors of other clusters query its summary.
 
-use fence::shell::control::View;
-use health::{Facts, Headline, ManagerView, Problem, Programs, Service, Severity, Times};
+use api::{Assessment, Sources, Unknown};
+use health::{Headline, Problem, Service, Severity, Times};
 use serde::{Deserialize, Serialize};
-use services::policy::ClusterPolicy;
-use services::shell::control::View as ServiceView;
 
 use crate::state::ClusterState;
 
@@ -25,33 +23,18 @@ impl Judgement {
     /// Evaluates the state at the Unix time `now`.
     #[must_use]
     pub fn of(state: &ClusterState, now: i64) -> Self {
-        let fencing = state.fencing().map(|View { domain, .. }| domain.facts());
-        let mut services = state.services().map(ServiceView::facts);
-        let policies = state.services().map(|view| view.services.policies());
-        let rgmanagers: Option<Vec<u32>> =
-            state.services().map(|view| view.services.present().collect());
-        let managers = ManagerView {
-            required: state.required(),
-            here: Programs { fenced: fencing.is_some(), rgmanager: services.is_some() },
-            fencing: fencing.as_deref(),
-            rgmanagers: rgmanagers.as_deref(),
-        };
-        let missing = state.picture().map(|picture| managers.missing(picture, now));
-        let standby = policies.map(ClusterPolicy::standby_nodes).unwrap_or_default();
-        let facts = Facts {
+        let modes = state.services().map(api::facts::modes).unwrap_or_default();
+        let sources = Sources {
             away: state.away().map(|away| (away.why.as_str(), Some(away.since))),
             picture: state.picture(),
             history: state.history(),
-            fencing: fencing.as_deref(),
-            services: services.as_deref(),
-            missing_programs: missing.as_deref().unwrap_or_default(),
-            standby: &standby,
-            maintenance: policies.is_some_and(|policies| policies.maintenance),
+            required: state.required(),
+            modes: &modes,
+            fencing: state.fencing().ok_or(&Unknown::NotRunning),
+            services: state.services().ok_or(&Unknown::NotRunning),
         };
-        let problems = health::problems(&facts);
-        let headline = health::headline(&facts, &problems);
-        let times = Times::of(&facts);
-        let mut services = services.take().unwrap_or_default();
+        let Assessment { headline, problems, services, times, .. } = Assessment::of(&sources, now);
+        let mut services = services.unwrap_or_default();
         services.sort_by_key(Service::severity);
         Self { headline, problems, services, times }
     }

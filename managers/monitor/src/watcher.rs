@@ -13,7 +13,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use client::corosync::CorosyncState;
-use client::map::{FENCE_DEVICES, SERVICES};
 use client::picture::Picture;
 use client::tasks::Daemon;
 use client::{Connection, Error, HistoryEvent};
@@ -177,10 +176,7 @@ fn query(daemon: &mut Connection) -> Result<Reply, Error> {
         Err(Error::Refused { .. }) => Vec::new(),
         Err(why) => return Err(why),
     };
-    let required = Programs {
-        fenced: daemon.map_has_any(FENCE_DEVICES)?,
-        rgmanager: daemon.map_has_any(SERVICES)?,
-    };
+    let required = api::facts::required(daemon)?;
     let members = daemon.group_members(PACEMAKER_GROUP);
     let has_pacemaker = members.is_ok_and(|members| !members.is_empty());
     Ok(Reply { picture, history, required, has_pacemaker })

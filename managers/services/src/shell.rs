@@ -35,6 +35,7 @@ use self::jobs::{Jobs, News};
 use self::journal::Journal;
 use self::requests::Requests;
 pub use self::serve::{ClusterDown, serve};
+pub use self::settings::cluster_policy;
 use self::settings::{Settings, Text};
 use crate::machine::{Code, Command, Request, Services, Ticket, Wish};
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};

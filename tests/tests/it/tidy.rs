@@ -33,6 +33,7 @@ const CRATES: &[&str] = &[
 /// Crates above the others, which must not refer to them.
 const MANAGERS: &[&str] = &[
     "managers/agents",
+    "managers/api",
     "managers/common",
     "managers/failover",
     "managers/fence",

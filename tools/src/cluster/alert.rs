@@ -6,7 +6,6 @@
 //! both the package and the program.
 
 use std::collections::BTreeMap;
-use std::io;
 
 use clap::Subcommand;
 use confdb::cluster::alerts::{self, Alert, is_web_address};
@@ -14,13 +13,16 @@ use confdb::load::Configuration;
 use confdb::{Handle, Tree};
 use health::Program;
 use serde_json::json;
+use text::quote;
 
-use super::edit::{Draft, Editor, findings, value};
-use super::finding::{Finding, Level, any_problem, list};
+use super::Session;
+use super::command::{Checked, Plan, Status, Step};
+use super::edit::{Draft, Editor, value};
+use super::finding::{Finding, Level, list};
+use super::gate::{self, config::EditOptions, config::Rules};
 use super::host_report::Host;
 use super::plan::shell_quote;
 use super::remote::{Remote, RemoteError, in_parallel, remedy};
-use super::{EXIT_PROBLEM, Session};
 
 const ALERTS: &str = "cluster.alerts";
 
@@ -50,98 +52,43 @@ pub(super) enum AlertCommand {
         /// User that runs the program.
         #[arg(long, default_value = "nobody")]
         user: String,
-        /// Print the change of cluster.conf without making it.
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        options: EditOptions,
     },
     /// Stop calling a program or a web address.
     Remove {
         /// The path or address, as cluster alert list prints it.
         #[arg(value_name = "PROGRAM|URL")]
         receiver: String,
-        /// Print the change of cluster.conf without making it.
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        options: EditOptions,
     },
     /// List all programs and web addresses that receive events.
     List,
 }
 
 impl Session<'_, '_, '_> {
-    pub(super) fn alert(&mut self, command: &AlertCommand) -> io::Result<u8> {
-        if let AlertCommand::List = command {
-            return self.list_alerts();
-        }
-        let mut draft = match self.draft() {
-            Ok(draft) => draft,
-            Err(finding) => return self.refuse(&[finding]),
-        };
+    pub(super) fn alert(&mut self, command: &AlertCommand) -> Status {
         match command {
-            AlertCommand::Add { receiver, user, dry_run } => {
-                self.add_alert(&mut draft, receiver, user, *dry_run)
+            AlertCommand::Add { receiver, user, options } => {
+                self.edit(*options, |draft, force| add(draft, receiver, user, force))
             }
-            AlertCommand::Remove { receiver, dry_run } => {
-                self.remove_alert(&mut draft, receiver, *dry_run)
-            }
-            AlertCommand::List => Ok(0),
+            AlertCommand::Remove { receiver, options } => self.edit(*options, |draft, force| {
+                let removed = match find(draft.editor.tree(), receiver) {
+                    Some(element) => draft.editor.delete(element),
+                    None => Err(format!("{receiver} receives no events")),
+                };
+                let remedy = "cluster alert list shows the programs and addresses";
+                removed.map_err(|why| draft.mistake((why, remedy.to_owned())))?;
+                let plan = gate::config::check(draft, &Rules { force, refuses: &|_| false })?;
+                Ok(plan.with_result(format!("{receiver} receives no more events")))
+            }),
+            AlertCommand::List => self.list_alerts(),
         }
     }
 
-    fn add_alert(
-        &mut self,
-        draft: &mut Draft,
-        receiver: &str,
-        user: &str,
-        dry_run: bool,
-    ) -> io::Result<u8> {
-        let here = draft.here.name.clone();
-        let alert = match parse(receiver, user) {
-            Ok(alert) => alert,
-            Err((what, remedy)) => return self.refuse(&[Finding::problem([here], what, remedy)]),
-        };
-        if let Err(why) = put(&mut draft.editor, &alert) {
-            let remedy = "correct the name of the program or user, or the address";
-            return self.refuse(&[Finding::problem([here], why, remedy)]);
-        }
-        let members = draft.here.members();
-        let remote = self.remote(&members);
-        let mut all = findings(&draft.editor, &here, |_| false);
-        all.extend(check(&remote, &here, &members, &alert));
-        // Adding it again starts the service where it does not run.
-        let is_repeated = !draft.editor.is_changed() && !dry_run && !any_problem(&all);
-        if !is_repeated && let Some(code) = self.finish(draft, &all, dry_run)? {
-            return Ok(code);
-        }
-        let failed = start(&remote, &members);
-        if !failed.is_empty() {
-            super::finding::print(&failed, self.streams.err)?;
-            return Ok(EXIT_PROBLEM);
-        }
-        self.done(&all, &format!("{receiver} receives the events of {}", list(&members)))
-    }
-
-    fn remove_alert(&mut self, draft: &mut Draft, receiver: &str, dry_run: bool) -> io::Result<u8> {
-        let here = draft.here.name.clone();
-        let removed = match find(draft.editor.tree(), receiver) {
-            Some(element) => draft.editor.delete(element),
-            None => Err(format!("{receiver} receives no events")),
-        };
-        if let Err(why) = removed {
-            let remedy = "cluster alert list shows the programs and addresses";
-            return self.refuse(&[Finding::problem([here], why, remedy)]);
-        }
-        let all = findings(&draft.editor, &here, |_| false);
-        match self.finish(draft, &all, dry_run)? {
-            Some(code) => Ok(code),
-            None => self.done(&all, &format!("{receiver} receives no more events")),
-        }
-    }
-
-    fn list_alerts(&mut self) -> io::Result<u8> {
-        let (_, conf) = match self.editable_host(&[]) {
-            Ok(here) => here,
-            Err(finding) => return self.refuse(&[finding]),
-        };
+    fn list_alerts(&mut self) -> Status {
+        let (_, conf) = self.editable_host(&[])?;
         let alerts = alerts::read(&conf.tree);
         if self.options.json {
             let object = |alert: &Alert| match alert {
@@ -162,6 +109,20 @@ impl Session<'_, '_, '_> {
         }
         Ok(0)
     }
+}
+
+fn add(draft: &mut Draft, receiver: &str, user: &str, force: bool) -> Checked<Plan> {
+    let alert = parse(receiver, user).map_err(|it| draft.mistake(it))?;
+    let remedy = "correct the name of the program or user, or the address";
+    put(&mut draft.editor, &alert).map_err(|why| draft.mistake((why, remedy.to_owned())))?;
+    let mut plan = gate::config::check(draft, &Rules { force, refuses: &|_| false })?;
+    let members = draft.here.members();
+    plan.findings.extend(check(&draft.cluster.remote, &draft.here.name, &members, &alert));
+    // Adding it again starts the service where it does not run.
+    plan.steps.push(Step::ensure(&members, START));
+    let name = Program::Alerts.name();
+    plan.way_out = format!("these nodes send no events; on each: systemctl enable --now {name}");
+    Ok(plan.with_result(format!("{receiver} receives the events of {}", list(&members))))
 }
 
 /// The alert, or a problem and its remedy.
@@ -275,30 +236,16 @@ fn problem(status: i32, nodes: &[&String], here: &String, alert: &Alert) -> Find
             (format!("there is no program {path}"), "install it on all nodes first".to_owned())
         }
         NO_PROGRAM => {
-            let copy = |node: &&String| format!("scp -p {path} {node}:{path}");
+            let copy = |node: &&String| format!("scp -p {0} {1}:{0}", quote(path), quote(node));
             let copies: Vec<String> = nodes.iter().map(copy).collect();
             (format!("there is no program {path}"), format!("on {here}: {}", copies.join("; ")))
         }
         _ => (
             format!("user {user} may not execute {path}"),
-            format!("chmod 755 {path}, or choose another user with --user"),
+            format!("chmod 755 {}, or choose another user with --user", quote(path)),
         ),
     };
     Finding::problem(nodes, what, remedy)
-}
-
-/// Starts the service on all nodes. Returns the failures.
-fn start(remote: &Remote, nodes: &[String]) -> Vec<Finding> {
-    let results = in_parallel(nodes, |node| remote.run(node, START, &[], TIMEOUT).err());
-    let failed = nodes.iter().zip(results).filter_map(|(node, why)| Some((node, why?)));
-    let finding = |(node, why): (&String, RemoteError)| {
-        let (RemoteError::Unreachable(output) | RemoteError::Failed(_, output)) = why;
-        let last = output.lines().last().unwrap_or_default();
-        let name = Program::Alerts.name();
-        let what = format!("{name} could not be started, so the node sends no events: {last}");
-        Finding::warning([node], what, format!("on {node}: systemctl enable --now {name}"))
-    };
-    failed.map(finding).collect()
 }
 
 #[cfg(test)]

@@ -9,15 +9,22 @@
 //! the state of the cluster.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
+use api::Unknown;
 use confdb::load::Configuration;
 
+use super::backend::{Backend, Inspect, RealCluster};
 use super::collect;
+use super::condition::{Condition, Unmet};
 use super::diagnosis::{self, has_known_cause};
 use super::finding::{Finding, Level, list};
 use super::host_report::{Host, HostReport, ReportRequest};
 use super::remote::Remote;
-use super::{memory_root, node_names};
+use super::{gate, live, memory_root, node_names, service};
+
+/// Time for services that are starting or moving, before they count as a problem.
+const SETTLE_TIME: Duration = Duration::from_secs(30);
 
 pub(super) enum News<'a> {
     /// A check that takes a while has started.
@@ -65,6 +72,7 @@ pub(super) fn all(
     report.add(super::adopt::findings(&hosts, conf));
     let safety = diagnosis::safety::safety(&hosts, &conf.cluster, &conf.tree, &report.findings);
     report.add(safety);
+    report.add(services(remote, &hosts));
     fence_devices(remote, &mut hosts, conf, &mut report);
     report.findings
 }
@@ -105,6 +113,7 @@ pub(super) fn here(
     report.add(super::adopt::findings(&hosts, conf));
     let safety = diagnosis::safety::safety(&hosts, &conf.cluster, &conf.tree, &report.findings);
     report.add(safety);
+    report.add(services(remote, &hosts));
     fence_devices(remote, &mut hosts, conf, &mut report);
     report.findings
 }
@@ -162,6 +171,58 @@ pub(super) fn missing_packages(hosts: &[Host], conf: &Configuration) -> Vec<Find
     missing.into_iter().map(|it| Finding { level: Level::Warning, ..it }).collect()
 }
 
+/// Services that are down, hosts that could not start a service, and hosts that would not start the
+/// cluster after a reboot.
+fn services(remote: &Remote, hosts: &[Host]) -> Vec<Finding> {
+    let here = hosts.iter().find(|host| Some(&host.name) == remote.own());
+    let text = here.or(hosts.first()).and_then(|host| host.report.conf.as_deref());
+    let mut findings = service::hosts::unable(remote, hosts, text);
+    findings
+        .extend(here.into_iter().flat_map(|_| stopped_services(&RealCluster::new(remote.clone()))));
+    let disabled = diagnosis::names_of(hosts, |host| host.report.disabled_at_boot);
+    if !disabled.is_empty() {
+        let what = "the cluster does not start there at boot";
+        findings.push(Finding::warning(&disabled, what, "on each: cluster enable"));
+    }
+    findings
+}
+
+/// Services that should run and do not. The causes of a missing daemon, quorum or `rgmanager` are
+/// reported elsewhere.
+pub(super) fn stopped_services(cluster: &dyn Backend) -> Vec<Finding> {
+    let mut waited = Duration::ZERO;
+    let facts = loop {
+        let (polled, facts) = (Instant::now(), Inspect::facts(cluster).ok());
+        let Some(facts) = facts.filter(|it| it.required.rgmanager) else { return Vec::new() };
+        let is_pending = matches!(Condition::AllRunning.check(&facts), Err(Unmet::Pending(_)));
+        if !is_pending
+            || waited >= SETTLE_TIME
+            || !facts.services.as_ref().is_ok_and(|it| it.acting)
+        {
+            break facts;
+        }
+        waited += cluster.pause(polled);
+    };
+    let view = match &facts.services {
+        Ok(view) if facts.picture.status.quorum.quorate => view,
+        Ok(_) | Err(Unknown::NotRunning) => return Vec::new(),
+        Err(why) => {
+            let what = format!("the state of the services is unknown: rgmanager {why}");
+            let remedy = "its log may show the cause: /var/log/cluster/rgmanager.log";
+            return vec![Finding::problem([facts.here()], what, remedy)];
+        }
+    };
+    let services = view.services.services().iter();
+    let down = services.filter(|(name, it)| {
+        it.phase == api::Phase::Failed
+            || live::is_due(view, name, it) && !live::is_running(view, name, it)
+    });
+    let finding = |(name, _): (&String, _)| {
+        Finding::problem([facts.here()], live::describe(view, name), gate::show_command(name))
+    };
+    down.map(finding).collect()
+}
+
 /// Leaves out nodes that ignore the packets of the others for a known reason, such as another key.
 /// Their silence does not indicate a firewall.
 fn comparable(hosts: &[Host], causes: &[Finding]) -> Vec<Host> {
@@ -185,7 +246,10 @@ fn fence_devices(
         let begins =
             format!("checking the fence devices from {}, which may take a minute", host.name);
         (report.show)(News::Progress(&begins));
-        host.report.fencing = collect::fence_checks(remote, &host.name);
+        match collect::fence_checks(remote, &host.name) {
+            Ok(checks) => host.report.fencing = checks,
+            Err(unknown) => report.add(vec![unknown]),
+        }
         report.add(diagnosis::safety::devices(host, &mut known));
     }
 }

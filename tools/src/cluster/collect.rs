@@ -106,15 +106,21 @@ fn report_failed(name: &String, destination: &str, why: RemoteError) -> Finding 
 }
 
 /// The result of `fence_tool check` on a host.
-pub(super) fn fence_checks(remote: &Remote, host: &str) -> Vec<FenceCheck> {
+pub(super) fn fence_checks(remote: &Remote, host: &str) -> Result<Vec<FenceCheck>, Finding> {
     #[derive(Deserialize)]
     struct Answer {
         devices: Vec<FenceCheck>,
     }
     // The exit status only repeats the result.
     let output = remote.run(host, "fence_tool check --json || :", &[], FENCE_CHECK_TIMEOUT);
-    let answer = output.ok().and_then(|output| serde_json::from_slice::<Answer>(&output).ok());
-    answer.map(|answer| answer.devices).unwrap_or_default()
+    let answer = match output {
+        Ok(output) => serde_json::from_slice::<Answer>(&output).map_err(|_| "no result".to_owned()),
+        Err(RemoteError::Unreachable(why) | RemoteError::Failed(_, why)) => Err(why),
+    };
+    answer.map(|answer| answer.devices).map_err(|why| {
+        let what = format!("it is unknown whether it can fence other nodes: {}", cause(&why));
+        Finding::problem([host], what, "repeat the test of the fence devices on it")
+    })
 }
 
 /// Problems of the network. Hosts without a running daemon exchange test packets; for the others,

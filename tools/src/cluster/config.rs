@@ -1,37 +1,51 @@
-//! `cluster config`: lists the versions of `cluster.conf` that this node has stored, and restores
-//! one of them, or a backup.
+//! `cluster config`: shows and edits `cluster.conf`, lists the versions that this node has stored,
+//! and restores one of them, or a backup.
 //!
 //! The daemon keeps the latest versions beside the file in use, as `cluster.conf.7` and so on. The
 //! restored text becomes a new version, which all nodes load, or none.
 
 use std::fs;
-use std::io;
-use std::num::NonZeroU32;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use clap::Subcommand;
-use client::{Connection, NodeState};
-use confdb::diff::{Change, between, restart_needed};
+use client::Connection;
+use confdb::diff::{Change, between};
 use confdb::edit::Document;
 use confdb::load::corosync::is_corosync;
 use confdb::load::{Configuration, configuration};
 use jiff::{Timestamp, tz::TimeZone};
 use serde_json::json;
 
-use super::edit::{Draft, descendants, difference, finding_of, findings, value};
+use super::command::{Checked, Plan, Status};
+use super::edit::{Draft, difference, without_secrets};
 use super::engine::uses_directory;
-use super::finding::{Finding, any_problem};
-use super::report::secrets::HIDDEN;
-use super::service::changes;
+use super::finding::Finding;
+use super::gate::{self, config::EditOptions, config::Rules};
+use super::outcome::Outcome;
 use super::{CONF, NAME, Session};
 use crate::ccs::store::Store;
 use crate::loader::{Environment, read_complete, read_file};
+
+const LIST: &str = "cluster config list shows the versions that this node has stored";
 
 /// Maximum number of changes in one line of the list.
 const MAX_SHOWN: usize = 3;
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(super) enum ConfigCommand {
+    /// Print the version in use, or an earlier one.
+    Show {
+        /// Version, as cluster config list shows it.
+        #[arg(id = "number", value_name = "VERSION")]
+        version: Option<u32>,
+        /// Print the passwords, too.
+        #[arg(long)]
+        passwords: bool,
+    },
+    /// Open the version in use in $VISUAL or $EDITOR, then check and activate the result.
+    Edit(EditOptions),
     /// List the version in use and the earlier ones that this node has stored, with their changes.
     List,
     /// Restore an earlier version, or a copy of cluster.conf.
@@ -42,9 +56,8 @@ pub(super) enum ConfigCommand {
         /// Version, as cluster config list shows it, or a file with a name that is no number.
         #[arg(value_name = "VERSION|FILE")]
         from: String,
-        /// Print the change of cluster.conf without making it.
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        options: EditOptions,
     },
 }
 
@@ -62,17 +75,39 @@ impl Stored {
 }
 
 impl Session<'_, '_, '_> {
-    pub(super) fn config(&mut self, command: &ConfigCommand) -> io::Result<u8> {
+    pub(super) fn config(&mut self, command: &ConfigCommand) -> Status {
         match command {
             ConfigCommand::List => self.list_versions(),
-            ConfigCommand::Restore { from, dry_run } => self.restore(from, *dry_run),
+            ConfigCommand::Restore { from, options } => self.restore(from, *options),
+            ConfigCommand::Show { version, passwords } => self.show_version(*version, *passwords),
+            ConfigCommand::Edit(options) => self.edit(*options, edit),
         }
     }
 
-    fn list_versions(&mut self) -> io::Result<u8> {
-        if let Err(finding) = self.editable_host(&[]) {
-            return self.refuse(&[finding]);
+    fn show_version(&mut self, version: Option<u32>, passwords: bool) -> Status {
+        let (here, conf) = self.editable_host(&[])?;
+        let environment = Environment::from_env();
+        let running = Connection::open(&environment.socket, NAME).and_then(|mut it| it.running());
+        // Without a daemon, the file is the version that the node would use.
+        let (used, text) = running.map_or_else(
+            |_| (conf.cluster.config_version.into(), here.report.conf.unwrap_or_default().into()),
+            |running| (running.version, running.text.to_vec()),
+        );
+        let version = version.map_or(used, u64::from);
+        let path = numbered(environment.file(), &version.to_string());
+        let text = if version == used { text } else { read_copy(&path, &here.name)? };
+        let document = Document::parse(CONF, &text).map_err(|_| io::Error::other("invalid XML"))?;
+        let text = if passwords { document.text() } else { without_secrets(&document, None) };
+        if self.options.json {
+            writeln!(self.streams.out, "{}", json!({ "version": version, "text": text }))?;
+        } else {
+            write!(self.streams.out, "{text}")?;
         }
+        Ok(0)
+    }
+
+    fn list_versions(&mut self) -> Status {
+        self.editable_host(&[])?;
         let environment = Environment::from_env();
         let file = environment.file();
         let running = Connection::open(&environment.socket, NAME)
@@ -101,116 +136,127 @@ impl Session<'_, '_, '_> {
             let saved = saved.unwrap_or_else(|| "in use".to_owned());
             let changes = difference.map(|it| summary(&it.changes)).unwrap_or_default();
             let line = format!("{:<5} {saved:<19}  {changes}", it.version());
-            writeln!(self.streams.out, "{}", line.trim_end())?;
+            writeln!(self.streams.out, "{}", text::printable(line.trim_end()))?;
         }
         Ok(0)
     }
 
-    fn restore(&mut self, from: &str, dry_run: bool) -> io::Result<u8> {
-        if let Some(code) = self.restore_version_in_use(from, dry_run)? {
-            return Ok(code);
-        }
-        let mut draft = match self.draft() {
-            Ok(draft) => draft,
-            Err(finding) => return self.refuse(&[finding]),
-        };
-        let is_version = from.parse::<u32>().is_ok();
-        let path = if is_version {
-            numbered(Environment::from_env().file(), from)
-        } else {
-            PathBuf::from(from)
-        };
-        let here = draft.here.name.clone();
-        let read = read_file(&path).map_err(|why| format!("cannot read {}: {why}", path.display()));
-        let replaced = read.and_then(|text| {
-            let source = path.display().to_string();
-            draft.editor.replace(&source, &text)
-        });
-        if let Err(why) = replaced {
-            let remedy = "cluster config list shows the versions that this node has stored";
-            return self.refuse(&[Finding::problem([&here], why, remedy)]);
-        }
-        // A typo in a version that was in use has done no harm.
-        let mut all = findings(&draft.editor, &here, |it| it.misspelled && !is_version);
-        all.extend(obstacles(&mut draft, &here));
-        let services = if dry_run && !any_problem(&all) { changes(&mut draft) } else { Vec::new() };
-        if let Some(code) = self.finish(&mut draft, &all, dry_run)? {
-            if code == 0 && !self.options.json {
-                services.iter().try_for_each(|line| writeln!(self.streams.out, "{line}"))?;
+    fn restore(&mut self, from: &str, options: EditOptions) -> Status {
+        if let Some(outcome) = restore_version_in_use(from, options.dry_run)? {
+            if options.dry_run && !self.options.json {
+                write!(self.streams.out, "{}", outcome.difference)?;
             }
-            return Ok(code);
+            return Ok(outcome.print(self.options.json, self.streams)?);
         }
-        let what = if is_version { format!("version {from}") } else { from.to_owned() };
-        self.done(&all, &format!("{what} is restored"))
+        let is_version = from.parse::<u32>().is_ok();
+        let (path, what) = if is_version {
+            (numbered(Environment::from_env().file(), from), format!("version {from}"))
+        } else {
+            (PathBuf::from(from), from.to_owned())
+        };
+        self.edit(options, |draft, force| {
+            let text = read_copy(&path, &draft.here.name)?;
+            let replaced = draft.editor.replace(&path.display().to_string(), &text);
+            replaced.map_err(|why| draft.mistake((why, LIST.to_owned())))?;
+            // A typo in a version that was in use has done no harm.
+            let rules = Rules { force, refuses: &|it| it.misspelled && !is_version };
+            Ok(gate::config::check(draft, &rules)?.with_result(format!("{what} is restored")))
+        })
     }
 }
 
-impl Session<'_, '_, '_> {
-    /// Replaces the file of this node by the text in use, if `from` is that version. The file may
-    /// contain changes that the cluster has refused.
-    fn restore_version_in_use(&mut self, from: &str, dry_run: bool) -> io::Result<Option<u8>> {
-        let environment = Environment::from_env();
-        let running = Connection::open(&environment.socket, NAME)
-            .and_then(|mut daemon| daemon.running())
-            .ok()
-            .filter(|running| from.parse() == Ok(running.version));
-        let has_file = |text: &[u8]| !uses_directory(&environment) && !is_corosync(CONF, text);
-        let Some(running) = running.filter(|running| has_file(&running.text)) else {
-            return Ok(None);
-        };
-        let file = environment.file();
-        let text = String::from_utf8_lossy(&running.text);
-        if dry_run {
-            let now = read_complete(file).unwrap_or_default();
-            let parse = |text: &[u8]| Document::parse(CONF, text).ok();
-            let shown = match (parse(&now), parse(&running.text)) {
-                (Some(old), Some(new)) => {
-                    difference(&old, &new, [version_of(&now), running.version])
-                }
-                _ => Ok(format!("{CONF} is invalid, and would be replaced\n")),
-            };
-            let difference = shown.map_err(io::Error::other)?;
-            if self.options.json {
-                let object = json!({ "difference": difference, "findings": [] });
-                writeln!(self.streams.out, "{object}")?;
-            } else {
-                write!(self.streams.out, "{difference}")?;
+fn read_copy(path: &Path, here: &str) -> Result<Vec<u8>, Finding> {
+    let unreadable = |why| format!("cannot read {}: {why}", path.display());
+    read_file(path).map_err(|why| Finding::problem([here], unreadable(why), LIST))
+}
+
+/// Lets the user edit a private copy of the text. After a refusal, the copy is kept.
+fn edit(draft: &mut Draft, force: bool) -> Checked<Plan> {
+    let edited = run_editor(draft.editor.original());
+    let (file, text) = edited.map_err(|why| {
+        draft.mistake((format!("the editor has failed: {why}"), "set EDITOR".to_owned()))
+    })?;
+    let planned = draft.editor.replace(CONF, &text).map_err(|why| (why, "correct it".to_owned()));
+    let planned = planned.map_err(|it| vec![draft.mistake(it)]);
+    let rules = Rules { force, refuses: &|it| it.misspelled };
+    let plan =
+        planned.and_then(|()| gate::config::check(draft, &rules)).map_err(|mut problems| {
+            if let Ok(path) = file.keep() {
+                let path = path.display().to_string();
+                let remedy =
+                    format!("correct it, then: cluster config restore {}", text::quote(&path));
+                problems.push(Finding::warning([&draft.here.name], "your text is kept", remedy));
             }
-            return Ok(Some(0));
-        }
-        let written = Store::lock(file).and_then(|store| store.write_complete(&text));
-        written.map_err(|why| io::Error::other(why.to_string()))?;
-        let done = format!("{} has version {from} again, which is in use", file.display());
-        self.done(&[], &done).map(Some)
+            problems
+        })?;
+    Ok(plan.with_result("the changes are active".to_owned()))
+}
+
+fn run_editor(text: &[u8]) -> io::Result<(tempfile::TempPath, Vec<u8>)> {
+    let mut file = tempfile::Builder::new().prefix("cluster-").suffix(".conf").tempfile()?;
+    file.write_all(text)?;
+    let file = file.into_temp_path();
+    let script = r#"exec ${VISUAL:-${EDITOR:-vi}} "$1""#;
+    let status = Command::new("sh").args(["-c", script, "sh"]).arg(&file).status()?;
+    if !status.success() {
+        return Err(io::Error::other(status.to_string()));
     }
+    let text = read_file(&file)?;
+    Ok((file, text))
+}
+
+/// The Unix time at which each stored version became active on this node, with its changes.
+pub(super) fn activations() -> Vec<(i64, String)> {
+    let environment = Environment::from_env();
+    let mut all = stored(environment.file());
+    let text = read_complete(environment.file()).unwrap_or_default();
+    let used = configuration(CONF, &text).ok();
+    all.extend(used.map(|configuration| Stored { configuration, saved: None }));
+    all.sort_by_key(Stored::version);
+    // A version is saved when the next one replaces it.
+    let activation = |pair: &[Stored]| {
+        let [old, new] = pair else { return None };
+        let changes = summary(&between(&old.configuration, &new.configuration).changes);
+        Some((old.saved?.as_second(), format!("version {}: {changes}", new.version())))
+    };
+    all.windows(2).filter_map(activation).collect()
+}
+
+/// Replaces the file of this node by the text in use, if `from` is that version. The file may
+/// contain changes that the cluster has refused.
+fn restore_version_in_use(from: &str, dry_run: bool) -> io::Result<Option<Outcome>> {
+    let environment = Environment::from_env();
+    let running = Connection::open(&environment.socket, NAME)
+        .and_then(|mut daemon| daemon.running())
+        .ok()
+        .filter(|running| from.parse() == Ok(running.version));
+    let has_file = |text: &[u8]| !uses_directory(&environment) && !is_corosync(CONF, text);
+    let Some(running) = running.filter(|running| has_file(&running.text)) else {
+        return Ok(None);
+    };
+    let file = environment.file();
+    let now = read_complete(file).unwrap_or_default();
+    let mut outcome = Outcome { changed: now != running.text, ..Outcome::default() };
+    if dry_run {
+        let parse = |text: &[u8]| Document::parse(CONF, text).ok();
+        let shown = match (parse(&now), parse(&running.text)) {
+            (Some(old), Some(new)) => difference(&old, &new, [version_of(&now), running.version]),
+            _ => Ok(format!("{CONF} is invalid, and would be replaced\n")),
+        };
+        outcome.difference = shown.map_err(io::Error::other)?;
+        outcome.result = format!("dry run: {}", super::outcome::UNCHANGED);
+        return Ok(Some(outcome));
+    }
+    let text = String::from_utf8_lossy(&running.text);
+    let written = Store::lock(file).and_then(|store| store.write_complete(&text));
+    written.map_err(|why| io::Error::other(why.to_string()))?;
+    outcome.result = format!("{} has version {from} again, which is in use", file.display());
+    Ok(Some(outcome))
 }
 
 /// The version of a text; 0 if it is invalid.
 fn version_of(text: &[u8]) -> u64 {
     configuration(CONF, text).map_or(0, |read| read.cluster.config_version.into())
-}
-
-/// Why the running nodes cannot use the new text.
-fn obstacles(draft: &mut Draft, here: &str) -> Vec<Finding> {
-    let new = draft.editor.text();
-    let running = draft.daemon.running().map(|running| running.text).unwrap_or_default();
-    let (Ok(old), Ok(new)) = (configuration(CONF, &running), configuration(CONF, new.as_bytes()))
-    else {
-        return Vec::new();
-    };
-    let nodes = draft.daemon.nodes().unwrap_or_default();
-    let members = nodes.iter().filter(|node| node.state == NodeState::Member);
-    let members = members.filter_map(|node| NonZeroU32::new(node.id));
-    let problems = restart_needed(&old, &new, members);
-    let mut found: Vec<Finding> =
-        problems.into_iter().map(|problem| finding_of(problem, here, true)).collect();
-    let tree = draft.editor.tree();
-    let mut objects = descendants(tree, confdb::Handle::ROOT).into_iter();
-    if objects.any(|it| tree.keys(it).iter().any(|key| value(tree, it, &key.name) == HIDDEN)) {
-        let what = "the file comes from a report, without its passwords";
-        found.push(Finding::problem([here], what, "insert them, or restore another copy"));
-    }
-    found
 }
 
 /// The file of an earlier version.

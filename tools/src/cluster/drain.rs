@@ -5,115 +5,91 @@
 //! and every source of the configuration, and if the command is interrupted, the node returns to
 //! service with its next start. `cluster standby` is for longer absences.
 
-use std::thread;
-use std::time::{Duration, Instant};
-
+use api::forecast::Change;
+use api::{Facts, Unknown};
 use client::Node;
+use text::quote;
 
+use super::backend::Inspect;
+use super::command::{Checked, Detail, Plan, Step};
+use super::condition::Condition;
 use super::finding::Finding;
-use super::live::{LiveCluster, ServiceStatus};
-use super::steps::{StepResult, Steps};
-use super::wait::{WaitFor, wait};
+use super::{gate, live};
 
-/// Time for restarted resource managers to probe the services on their nodes.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
+/// Prints the state of the unit, or that the host has no units.
+const MANAGER_STATE: &str =
+    "test -d /run/systemd/system || { echo none; exit; }; systemctl is-active rgmanager || :";
 
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
-
-/// Reasons against an absence of this node. `--force` accepts them.
-pub(super) fn objections(cluster: &mut LiveCluster, node: &Node, force: bool) -> Vec<Finding> {
-    if force {
-        return Vec::new();
-    }
-    let status = settled_services(cluster);
-    let stranded = if status.maintenance {
-        let what = "the cluster is in maintenance mode, so its services would not move";
-        let remedy = "cluster maintenance off, or accept that with --force";
-        vec![Finding::problem([&node.name], what, remedy)]
-    } else {
-        status.stranded(&node.name)
+/// The hosts on which the unit of the resource manager runs. Fails if one of them cannot be
+/// reached, or has no systemd.
+pub(super) fn with_manager(cluster: &dyn Inspect, hosts: &[String]) -> Checked<Vec<String>> {
+    let states = live::ask(cluster, hosts, MANAGER_STATE)?;
+    let having = |wanted: &[&str]| -> Vec<String> {
+        let found = hosts.iter().zip(&states).filter(|(_, it)| wanted.contains(&it.as_str()));
+        found.map(|(host, _)| host.clone()).collect()
     };
-    cluster.quorum_without(node).into_iter().chain(stranded).collect()
+    let without_units = having(&["none"]);
+    if !without_units.is_empty() {
+        let what = "it does not run systemd, whose units this command controls";
+        let remedy = "stop rgmanager, fenced and clusterd there, in this order";
+        return Err(Finding::problem(&without_units, what, remedy).into());
+    }
+    Ok(having(&["active", "reloading", "activating", "deactivating"]))
 }
 
-/// Waits until all resource managers have probed their nodes, and returns the state of the
-/// services. After `CHECK_TIMEOUT`, an unfinished probe counts as an objection.
-fn settled_services(cluster: &LiveCluster) -> ServiceStatus {
-    let end = Instant::now() + CHECK_TIMEOUT;
-    loop {
-        let status = cluster.services();
-        if !status.is_settling() || Instant::now() >= end {
-            return status;
+/// Plans that the services leave a node. Also returns whether it runs a resource manager.
+pub(super) fn vacate(
+    cluster: &dyn Inspect,
+    facts: &Facts,
+    node: &Node,
+    force: bool,
+) -> Checked<(Plan, bool)> {
+    let effects = gate::check(cluster, facts, &[Change::Leave(node.id)], force)?;
+    let host = std::slice::from_ref(&node.name);
+    let manages = !with_manager(cluster, host)?.is_empty();
+    let mut steps = Vec::new();
+    if manages {
+        steps.push(Step::run(host, "systemctl stop --no-block rgmanager"));
+        if !force || facts.services.is_ok() {
+            let moving = if force { Vec::new() } else { gate::expected(&effects) };
+            let moved = Condition::Moved { node: node.name.clone(), moving, leaves: true };
+            steps.push(Step::Wait(moved));
         }
-        thread::park_timeout(POLL_INTERVAL);
+        // Returns when the unit has stopped. Without an `rgmanager` on this host, only this waits.
+        steps.push(Step::run(host, "systemctl stop rgmanager"));
     }
-}
-
-/// Stops the resource manager of a node, and waits until its services have moved.
-pub(super) fn move_services(
-    cluster: &LiveCluster,
-    name: &str,
-    steps: &mut Steps<'_>,
-) -> StepResult {
-    let host = [name.to_owned()];
-    if !has_manager(steps, name)? {
-        return Ok(());
-    }
-    steps.run(&host, "systemctl stop --no-block rgmanager")?;
-    steps.wait(&format!("the services of {name} have moved"), || {
-        let status = cluster.services();
-        let left = status.on(name).map(|it| format!("{} is {}: {}", it.name, it.state, it.summary));
-        let left = left.collect::<Vec<_>>().join("; ");
-        let is_there = status.manager(name).is_some_and(|it| it.rgmanager);
-        is_there.then(|| if left.is_empty() { "rgmanager stops".to_owned() } else { left })
-    })?;
-    // Returns when the unit has stopped. Without an `rgmanager` on this host, only this waits.
-    steps.run(&host, "systemctl stop rgmanager")
-}
-
-/// Whether a resource manager runs on a node.
-pub(super) fn has_manager(steps: &Steps<'_>, name: &str) -> StepResult<bool> {
-    let state = steps.ask(name, "systemctl is-active rgmanager || :")?;
-    Ok(matches!(state.trim(), "active" | "reloading" | "activating"))
+    Ok((Plan { steps, effects, detail: Detail::Waits, ..Plan::default() }, manages))
 }
 
 /// Waits until a node is a member of the quorate cluster, and its resource manager runs if it
 /// `manages` services.
-pub(super) fn wait_for_return(
-    cluster: &LiveCluster,
-    name: &str,
-    manages: bool,
-    steps: &mut Steps<'_>,
-) -> StepResult {
-    steps.wait(&format!("{name} is a member"), || missing(cluster, name, false))?;
-    if !manages {
-        return Ok(());
+pub(super) fn await_return(facts: &Facts, node: &str, manages: bool) -> Vec<Step> {
+    let mut steps = vec![Step::Wait(Condition::Member(node.to_owned()))];
+    // Without an `rgmanager` on this host, there is no information about the others.
+    if manages && facts.services != Err(Unknown::NotRunning) {
+        steps.push(Step::Wait(Condition::Managed(vec![node.to_owned()])));
     }
-    steps.wait(&format!("rgmanager runs on {name}"), || {
-        let status = cluster.services();
-        // Without an `rgmanager` on this host, there is no information about the others.
-        let is_known = status.members.iter().any(|it| it.rgmanager);
-        let is_there = status.manager(name).is_some_and(|it| it.rgmanager);
-        (is_known && !is_there).then(|| format!("on {name}: systemctl status rgmanager"))
-    })
+    steps
 }
 
-/// Waits until a node has left.
-pub(super) fn wait_until_gone(
-    cluster: &LiveCluster,
+/// `cluster reboot`: moves the services of a node, reboots it, and waits until it is back.
+pub(super) fn reboot(
+    cluster: &dyn Inspect,
+    facts: &Facts,
     name: &str,
-    steps: &mut Steps<'_>,
-) -> StepResult {
-    steps.wait(&format!("{name} has left"), || missing(cluster, name, true))
-}
-
-/// Describes why a node has not joined yet, or with `gone`, why it has not left yet. Returns `None`
-/// once it has.
-fn missing(cluster: &LiveCluster, name: &str, gone: bool) -> Option<String> {
-    let timeout = Duration::ZERO;
-    let wait_for = WaitFor { nodes: vec![name.to_owned()], witness: false, gone, timeout };
-    let why = wait(&cluster.environment.socket, &wait_for).err()?;
-    // The beginning of the message names the timeout, which is zero here.
-    let missing = why.split_once("waiting for ").map(|(_, missing)| missing.to_owned());
-    Some(missing.unwrap_or(why))
+    force: bool,
+) -> Checked<Plan> {
+    let node = live::node(facts, Some(name))?;
+    let name = &node.name;
+    if name == facts.here() {
+        let what = "this command would end with this host, before the node is back";
+        let remedy = "run it on another node, or use systemctl reboot, which moves services too";
+        return Err(Finding::problem([name], what, remedy).into());
+    }
+    let (mut plan, manages) = vacate(cluster, facts, node, force)?;
+    plan.steps.extend([Step::Reboot(name.clone()), Step::Wait(Condition::Gone(name.clone()))]);
+    plan.steps.extend(await_return(facts, name, manages));
+    let way_out =
+        format!("see the console of {0}; then, on {0}: systemctl start cman.target", quote(name));
+    Ok(Plan { result: format!("{name} has rebooted, and is a member again"), way_out, ..plan })
 }

@@ -12,23 +12,23 @@
 //! Each change sets the next version explicitly. If another administrator was faster, the daemon
 //! refuses the change, because the version is not new any more.
 
-use std::io;
 use std::process::Command;
 use std::time::Duration;
 
+use api::Facts;
+use client::Connection;
 use client::confdb::Edit;
-use client::{Connection, Error};
 use confdb::diff::is_secret;
 use confdb::edit::Document;
 use confdb::edit::batch::{PathEdit, apply_step};
 use confdb::load::configuration;
 use confdb::load::normalize::normalize;
 use confdb::{Handle, Path, Problem, Severity, Tree};
-use serde_json::json;
 
-use super::finding::{self, Finding, any_problem};
+use super::backend::RealCluster;
+use super::finding::Finding;
 use super::host_report::Host;
-use super::{CONF, EXIT_REFUSED, NAME, Session, engine};
+use super::{CONF, NAME, Session, engine};
 use crate::ccs::store::Store;
 use crate::cman::version::compare;
 use crate::loader::{Environment, read_complete};
@@ -41,6 +41,7 @@ const WRITE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const ROOT: &str = "cluster";
 
 /// The configuration in use, with edits that are not active yet.
+#[derive(Clone)]
 pub(super) struct Editor {
     /// Version in use.
     version: u64,
@@ -75,16 +76,6 @@ impl Editor {
         self.document.tree()
     }
 
-    /// The configuration in use, without the edits.
-    pub(super) fn original_tree(&self) -> Tree {
-        confdb::load::parse(CONF, &self.original).tree
-    }
-
-    /// The text in use.
-    pub(super) fn original(&self) -> &[u8] {
-        &self.original
-    }
-
     /// The text with all edits.
     pub(super) fn text(&self) -> String {
         self.document.text()
@@ -95,10 +86,19 @@ impl Editor {
         self.version + 1
     }
 
-    /// Whether there are edits besides the new version.
+    /// The text in use.
+    pub(super) fn original(&self) -> &[u8] {
+        &self.original
+    }
+
+    pub(super) const fn is_replaced(&self) -> bool {
+        self.is_replaced
+    }
+
+    /// Whether the text differs from the one in use, apart from its version.
     pub(super) fn is_changed(&self) -> bool {
-        if !self.is_replaced {
-            return self.edits.len() > 1;
+        if !self.is_replaced && self.edits.len() == 1 {
+            return false;
         }
         let mut same = self.document.clone();
         let root = self.find(ROOT).first().copied();
@@ -179,7 +179,7 @@ impl Editor {
         if self.is_replaced {
             return self.load_file(daemon);
         }
-        activate(daemon, &self.edits).map(drop).map_err(|why| why.to_string())
+        retry(|| daemon.tree_edit(&self.edits)).map(drop).map_err(|why| why.to_string())
     }
 
     /// Writes the file of this node, and lets all nodes load it. If they refuse, the file gets the
@@ -200,12 +200,6 @@ impl Editor {
         }
         Err(why.to_string())
     }
-}
-
-/// Activates edits on all nodes, and repeats that while the membership changes. Returns the new
-/// version of the configuration. Nothing is changed if this fails.
-pub(super) fn activate(daemon: &mut Connection, edits: &[Edit]) -> Result<u64, Error> {
-    retry(|| daemon.tree_edit(edits)).map(|done| done.version)
 }
 
 /// The edit in the form that the editor takes. The daemon converts it in the same way.
@@ -260,22 +254,23 @@ pub(super) fn difference(
 }
 
 /// The text with hidden passwords. Those that `before` does not have are marked as new.
-fn without_secrets(document: &Document, before: Option<&Document>) -> String {
+pub(super) fn without_secrets(document: &Document, before: Option<&Document>) -> String {
     let secrets = |document: &Document| {
         let tree = document.tree();
         let all = descendants(tree, Handle::ROOT).into_iter();
         let keys = all.flat_map(|object| tree.keys(object).iter().map(move |key| (object, key)));
         let keys = keys.filter(|(_, key)| is_secret(&key.name));
-        keys.map(|(object, key)| (object, key.name.clone(), key.value.to_string()))
+        let name = |object| value(tree, object, "name");
+        keys.map(|(object, key)| (object, [key.name.clone(), key.value.to_string(), name(object)]))
             .collect::<Vec<_>>()
     };
     let known = before.map(secrets);
     let mut hidden = document.clone();
-    for (object, key, value) in secrets(document) {
-        let is_old = known.as_ref().is_none_or(|known| known.iter().any(|it| it.2 == value));
+    for (object, secret) in secrets(document) {
+        let is_old = known.as_ref().is_none_or(|known| known.iter().any(|it| it.1 == secret));
         let shown = if is_old { "(hidden)" } else { "(hidden, new)" };
         // Setting an attribute keeps the handles, and both names are valid.
-        let _ = hidden.set(object, &key, shown);
+        let _ = hidden.set(object, &secret[0], shown);
     }
     hidden.text()
 }
@@ -307,7 +302,6 @@ fn node_of(tree: &Tree, path: &str) -> Option<String> {
 /// Converts a problem of the configuration.
 pub(super) fn finding_of(problem: Problem, host: &str, is_wrong: bool) -> Finding {
     let remedy = match &problem.expected {
-        _ if problem.what.contains("no fence method") => "cluster fence add adds one".to_owned(),
         Some(expected) => format!("expected: {expected}"),
         None => "ccs_tool explain describes all attributes".to_owned(),
     };
@@ -338,7 +332,8 @@ pub(super) struct Draft {
     /// This host.
     pub(super) here: Host,
     pub(super) editor: Editor,
-    pub(super) daemon: Connection,
+    pub(super) cluster: RealCluster,
+    pub(super) facts: Facts,
 }
 
 impl Session<'_, '_, '_> {
@@ -355,9 +350,9 @@ impl Session<'_, '_, '_> {
         }
         let (here, _) = self.editable_host(&[])?;
         let problem = |what: String, remedy: &str| Finding::problem([&here.name], what, remedy);
-        let connected = Connection::open(&environment.socket, NAME)
-            .and_then(|mut daemon| Ok((daemon.running()?, daemon)));
-        let (running, daemon) = connected.map_err(|why| {
+        let connected =
+            Connection::open(&environment.socket, NAME).and_then(|mut daemon| daemon.running());
+        let running = connected.map_err(|why| {
             problem(why.to_string(), "run this as root on a node of the running cluster")
         })?;
         if here.report.daemon.as_ref().is_some_and(|daemon| !daemon.quorate) {
@@ -376,57 +371,8 @@ impl Session<'_, '_, '_> {
         }
         let editor = Editor::new(running.version, &running.text)
             .map_err(|why| problem(why, "make this change with a text editor"))?;
-        Ok(Draft { here, editor, daemon })
-    }
-
-    /// Activates a draft, unless there are problems. With `dry_run`, prints the difference instead.
-    /// Returns the exit status if the command ends with that.
-    pub(super) fn finish(
-        &mut self,
-        draft: &mut Draft,
-        findings: &[Finding],
-        dry_run: bool,
-    ) -> io::Result<Option<u8>> {
-        if any_problem(findings) {
-            return self.refuse(findings).map(Some);
-        }
-        let json = self.options.json;
-        if !json {
-            finding::print(findings, self.streams.err)?;
-        }
-        if !draft.editor.is_changed() {
-            return self.done(findings, "nothing to change").map(Some);
-        }
-        if dry_run {
-            let difference = draft.editor.difference().map_err(io::Error::other)?;
-            if json {
-                let object = json!({ "difference": difference, "findings": findings });
-                writeln!(self.streams.out, "{object}")?;
-            } else {
-                write!(self.streams.out, "{difference}")?;
-            }
-            return Ok(Some(0));
-        }
-        if let Err(why) = draft.editor.activate(&mut draft.daemon) {
-            writeln!(self.streams.err, "{NAME}: {why}\n{NAME}: nothing was changed")?;
-            return Ok(Some(EXIT_REFUSED));
-        }
-        if !json {
-            let version = draft.editor.next_version();
-            writeln!(self.streams.out, "all nodes use version {version} of the configuration")?;
-            self.streams.out.flush()?;
-        }
-        Ok(None)
-    }
-
-    /// Prints the result of a successful command.
-    pub(super) fn done(&mut self, findings: &[Finding], result: &str) -> io::Result<u8> {
-        if self.options.json {
-            writeln!(self.streams.out, "{}", json!({ "result": result, "findings": findings }))?;
-        } else {
-            writeln!(self.streams.out, "{result}")?;
-        }
-        Ok(0)
+        let (cluster, facts) = self.connect()?;
+        Ok(Draft { here, editor, cluster, facts })
     }
 }
 

@@ -1,22 +1,38 @@
-//! Runs the steps of a plan on their hosts.
-//!
-//! The steps of a stage run in parallel. The next stage starts after all of them have succeeded.
-//! Files are written atomically.
+//! Runs tasks on their hosts. Files are written atomically.
 
 use std::fmt;
 
+use serde::Serialize;
+
 use super::finding::Finding;
-use super::plan::{Action, HostTask, STEP_TIMEOUT, Stages, lines, shell_quote};
+use super::plan::{Action, HostTask, shell_quote};
 use super::remote::{Remote, RemoteError, in_parallel};
 
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// Prints the last warnings of the daemon.
+const JOURNAL: &str = "journalctl -q -u clusterd -p warning -o cat -n 3 --no-pager";
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub(super) struct FailedStep {
+    #[serde(rename = "on")]
     pub(super) host: String,
+    /// Empty if `why` is a complete sentence.
+    #[serde(rename = "deed")]
     pub(super) action: String,
     pub(super) why: String,
 }
 
 impl FailedStep {
+    pub(super) fn because(host: &str, why: &str) -> Self {
+        Self { host: host.to_owned(), action: String::new(), why: why.to_owned() }
+    }
+
+    /// A shell command that has failed.
+    pub(super) fn of(host: &str, line: &str, why: RemoteError) -> Self {
+        let (RemoteError::Unreachable(why) | RemoteError::Failed(_, why)) = why;
+        let action = line.lines().next().unwrap_or_default().to_owned();
+        Self { action, ..Self::because(host, why.trim()) }
+    }
+
     /// A step that these problems prevent.
     pub(super) fn refused(host: &str, action: &str, problems: &[Finding]) -> Self {
         let texts = problems.iter().map(|it| format!("{} ({})", it.what, it.remedy));
@@ -28,61 +44,45 @@ impl FailedStep {
 impl fmt::Display for FailedStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { host, action, why } = self;
-        write!(f, "{host}: {action}: {why}")
+        if action.is_empty() { f.write_str(why) } else { write!(f, "{host}: {action}: {why}") }
     }
 }
 
-/// Runs all stages, and passes each step to `log` when its stage starts. Returns the failed steps
-/// of the first stage that fails.
-pub(super) fn run_stages(
-    remote: &Remote,
-    stages: &Stages,
-    log: &mut dyn FnMut(&str),
-) -> Result<(), Vec<FailedStep>> {
-    for stage in stages.iter().filter(|stage| !stage.is_empty()) {
-        lines(stage).iter().for_each(|line| log(line));
-        let mut hosts: Vec<&str> = stage.iter().map(|step| step.host.as_str()).collect();
-        hosts.dedup();
-        hosts.sort_unstable();
-        hosts.dedup();
-        let done = in_parallel(&hosts, |host| {
-            stage
-                .iter()
-                .filter(|step| step.host == **host)
-                .try_for_each(|step| run_step(remote, step))
-        });
-        let failed: Vec<FailedStep> = done.into_iter().filter_map(Result::err).collect();
-        if !failed.is_empty() {
-            return Err(failed);
-        }
-    }
-    Ok(())
+/// Runs tasks: in parallel on different hosts, and in their order on each. Returns the first
+/// failure of each host.
+pub(super) fn run_tasks(remote: &Remote, tasks: &[HostTask], seconds: u32) -> Vec<FailedStep> {
+    let mut hosts: Vec<&str> = tasks.iter().map(|task| task.host.as_str()).collect();
+    hosts.sort_unstable();
+    hosts.dedup();
+    let done = in_parallel(&hosts, |host| {
+        let mut its = tasks.iter().filter(|task| task.host == **host);
+        its.try_for_each(|task| run_task(remote, task, seconds))
+    });
+    done.into_iter().filter_map(Result::err).collect()
 }
 
-fn run_step(remote: &Remote, step: &HostTask) -> Result<(), FailedStep> {
-    let HostTask { host, action } = step;
-    let run = |host: &str, line: &str, input: &[u8]| remote.run(host, line, input, STEP_TIMEOUT);
+fn run_task(remote: &Remote, task: &HostTask, seconds: u32) -> Result<(), FailedStep> {
+    let HostTask { host, action } = task;
+    let write = |path: &str, mode: u32, content: &[u8]| {
+        remote.run(host, &write_command(path, mode, content.len()), content, seconds).map(drop)
+    };
     let done = match action {
-        Action::Run(line) => run(host, line, &[]).map(drop),
-        Action::Write { path, mode, text } => {
-            run(host, &write_command(path, *mode, text.len()), text.as_bytes()).map(drop)
+        Action::Run(line) | Action::Ensure(line) => {
+            remote.run_idempotent(host, line, seconds).map(drop)
         }
-        Action::Copy { from, source, path, mode } => {
-            run(from, &format!("cat {}", shell_quote(source)), &[]).and_then(|content| {
-                run(host, &write_command(path, *mode, content.len()), &content).map(drop)
-            })
-        }
+        Action::Write { path, mode, text } => write(path, *mode, text.as_bytes()),
+        Action::Copy { from, source, path, mode } => remote
+            .run(from, &format!("cat {}", shell_quote(source)), &[], seconds)
+            .and_then(|content| write(path, *mode, &content)),
     };
     done.map_err(|why| {
-        let action = action.to_string().lines().next().unwrap_or_default().to_owned();
-        let (RemoteError::Unreachable(mut output) | RemoteError::Failed(_, mut output)) = why;
-        if action.starts_with("systemctl start") {
+        let mut failed = FailedStep::of(host, &action.to_string(), why);
+        if failed.action == super::plan::join::START_DAEMON {
             // systemctl only refers to the journal, so the last log lines are added.
-            let log = "journalctl -q -u clusterd -p warning -o cat -n 3 --no-pager";
-            let log = run(host, log, &[]).unwrap_or_default();
-            output = format!("{output}\n{}", String::from_utf8_lossy(&log).trim());
+            let log = remote.run_idempotent(host, JOURNAL, seconds).unwrap_or_default();
+            failed.why = format!("{}\n{}", failed.why, log.trim()).trim().to_owned();
         }
-        FailedStep { host: host.clone(), action, why: output.trim().to_owned() }
+        failed
     })
 }
 

@@ -9,11 +9,13 @@ mod agent;
 pub(super) mod options;
 mod plan;
 mod terminal;
+pub(super) mod verbs;
 
 use std::io;
 use std::path::Path;
 
 use serde_json::json;
+use text::{printable, quote};
 
 use self::agent::{Agent, Parameter, Status};
 use self::options::{DeviceOptions, FenceCommand};
@@ -22,8 +24,10 @@ use self::terminal::Terminal;
 use confdb::error::MAX_VALUE_LEN;
 
 use super::Session;
-use super::edit::{Draft, findings, value};
+use super::command::{Checked, Plan};
+use super::edit::{Draft, value};
 use super::finding::{Finding, list};
+use super::gate::config::{Rules, check};
 use super::remote::{Remote, RemoteError, in_parallel};
 use super::service::resource::{Mistake, assignment};
 
@@ -45,106 +49,42 @@ struct Request<'a> {
 }
 
 impl Session<'_, '_, '_> {
-    pub(super) fn fence(&mut self, command: &FenceCommand) -> io::Result<u8> {
-        if let FenceCommand::List = command {
-            return self.list_devices();
-        }
-        let mut draft = match self.draft() {
-            Ok(draft) => draft,
-            Err(finding) => return self.refuse(&[finding]),
-        };
-        let remote = self.remote(&draft.here.members());
-        let planned = match command {
+    pub(super) fn fence(&mut self, command: &FenceCommand) -> super::Status {
+        match command {
             FenceCommand::Add { name, agent, device } => {
-                add(&mut draft, &remote, name, agent, device)
+                self.edit(device.options, |draft, force| {
+                    let remote = draft.cluster.remote.clone();
+                    let request = add(draft, &remote, name, agent, device);
+                    activate(draft, &request.map_err(|it| draft.mistake(it))?, force)
+                })
             }
             FenceCommand::Change { name, device, without } => {
-                change(&mut draft, &remote, name, device, without)
+                self.edit(device.options, |draft, force| {
+                    let remote = draft.cluster.remote.clone();
+                    let request = change(draft, &remote, name, device, without);
+                    activate(draft, &request.map_err(|it| draft.mistake(it))?, force)
+                })
             }
-            FenceCommand::Remove { name, dry_run } => {
-                return self.remove_device(&mut draft, name, *dry_run);
+            FenceCommand::Remove { name, options } => self.edit(*options, |draft, force| {
+                remove(draft, name).map_err(|it| draft.mistake(it))?;
+                let plan = check(draft, &Rules { force, refuses: &|_| false })?;
+                Ok(plan.with_result(format!("{name} is removed")))
+            }),
+            FenceCommand::List => self.list_devices(),
+            FenceCommand::Node { node, options } => self
+                .command(options.steps, |cluster, facts| {
+                    verbs::fence(cluster, facts, node, options.force)
+                }),
+            FenceCommand::Confirm { node, options } => {
+                self.command(*options, |cluster, facts| verbs::confirm(cluster, facts, node))
             }
-            FenceCommand::List => return Ok(0),
-        };
-        let request = match planned {
-            Ok(request) => request,
-            Err(mistake) => return self.refuse_mistake(&draft, mistake),
-        };
-        let dry_run = match command {
-            FenceCommand::Add { device, .. } | FenceCommand::Change { device, .. } => {
-                device.dry_run
-            }
-            FenceCommand::Remove { .. } | FenceCommand::List => false,
-        };
-        self.activate_device(&mut draft, &remote, &request, dry_run)
-    }
-
-    /// Tests the device, and activates the change.
-    fn activate_device(
-        &mut self,
-        draft: &mut Draft,
-        remote: &Remote,
-        request: &Request<'_>,
-        dry_run: bool,
-    ) -> io::Result<u8> {
-        let here = draft.here.name.clone();
-        let refuses = |it: &confdb::Problem| {
-            it.misspelled
-                || it.severity == confdb::Severity::Schema
-                || it.what.contains(SHARED_PORT)
-        };
-        let mut all = findings(&draft.editor, &here, refuses);
-        if !super::finding::any_problem(&all) {
-            all.extend(test(remote, draft, request));
-            all.extend(missing_agents(remote, draft, request.agent.name()));
-        }
-        if !draft.here.report.fenced {
-            let remedy = "apt install ./fenced_*.deb; systemctl start fenced";
-            let what = "fenced does not run, so this node cannot fence others";
-            all.push(Finding::warning([&here], what, remedy));
-        }
-        let name = request.name;
-        let nodes: Vec<String> =
-            uses(draft.editor.tree(), name).into_iter().map(|(node, _)| node).collect();
-        match self.finish(draft, &all, dry_run)? {
-            Some(code) => Ok(code),
-            None if nodes.is_empty() => self.done(&all, &format!("{name} fences no node")),
-            None => self.done(&all, &format!("{name} fences {}", list(&nodes))),
+            FenceCommand::Check => self.check_devices(),
+            FenceCommand::History => self.fence_history(),
         }
     }
 
-    fn remove_device(&mut self, draft: &mut Draft, name: &str, dry_run: bool) -> io::Result<u8> {
-        let before = plan::unfenced(&draft.editor);
-        let removed = plan::require(&draft.editor, name).and_then(|_| {
-            let editor = &mut draft.editor;
-            let invalid = |why| (why, "remove the device with a text editor".to_owned());
-            plan::release(editor, name, None).map_err(invalid)?;
-            let device = plan::require(editor, name)?;
-            editor.delete(device).map_err(invalid)
-        });
-        if let Err(mistake) = removed {
-            return self.refuse_mistake(draft, mistake);
-        }
-        let here = draft.here.name.clone();
-        let mut all = findings(&draft.editor, &here, |_| false);
-        let mut unfenced = plan::unfenced(&draft.editor);
-        unfenced.retain(|node| !before.contains(node));
-        if !unfenced.is_empty() {
-            all.retain(|it| !it.what.contains("no fence method"));
-            let what = "no fence device is left: nothing can prove that the node has stopped";
-            all.push(Finding::warning(&unfenced, what, "cluster fence add adds one"));
-        }
-        match self.finish(draft, &all, dry_run)? {
-            Some(code) => Ok(code),
-            None => self.done(&all, &format!("{name} is removed")),
-        }
-    }
-
-    fn list_devices(&mut self) -> io::Result<u8> {
-        let (_, conf) = match self.editable_host(&[]) {
-            Ok(here) => here,
-            Err(finding) => return self.refuse(&[finding]),
-        };
+    fn list_devices(&mut self) -> super::Status {
+        let (_, conf) = self.editable_host(&[])?;
         let tree = &conf.tree;
         let mut all = Vec::new();
         for device in plan::devices(tree) {
@@ -160,7 +100,11 @@ impl Session<'_, '_, '_> {
             let nodes: Vec<String> = nodes.collect();
             if !self.options.json {
                 let nodes = if nodes.is_empty() { "no node".to_owned() } else { nodes.join(", ") };
-                writeln!(self.streams.out, "{name}: {agent} for {nodes}")?;
+                writeln!(
+                    self.streams.out,
+                    "{}",
+                    printable(&format!("{name}: {agent} for {nodes}"))
+                )?;
                 continue;
             }
             all.push(json!({ "name": name, "agent": agent, "nodes": nodes }));
@@ -172,6 +116,34 @@ impl Session<'_, '_, '_> {
     }
 }
 
+/// Tests the device, and activates the change.
+fn activate(draft: &Draft, request: &Request<'_>, force: bool) -> Checked<Plan> {
+    let refuses = |it: &confdb::Problem| {
+        it.misspelled || it.severity == confdb::Severity::Schema || it.what.contains(SHARED_PORT)
+    };
+    let (mut plan, remote) =
+        (check(draft, &Rules { force, refuses: &refuses })?, &draft.cluster.remote);
+    plan.findings.extend(test(remote, draft, request));
+    plan.findings.extend(missing_agents(remote, draft, request.agent.name()));
+    if !draft.here.report.fenced {
+        let remedy = "apt install ./fenced_*.deb; systemctl start fenced";
+        let what = "fenced does not run, so this node cannot fence others";
+        plan.findings.push(Finding::warning([&draft.here.name], what, remedy));
+    }
+    let name = request.name;
+    let nodes: Vec<String> = uses(draft.editor.tree(), name).into_iter().map(|it| it.0).collect();
+    let nodes = if nodes.is_empty() { "no node".to_owned() } else { list(&nodes) };
+    Ok(plan.with_result(format!("{name} fences {nodes}")))
+}
+
+fn remove(Draft { editor, .. }: &mut Draft, name: &str) -> Result<(), Mistake> {
+    plan::require(editor, name)?;
+    let invalid = |why| (why, "remove the device with a text editor".to_owned());
+    plan::release(editor, name, None).map_err(invalid)?;
+    let device = plan::require(editor, name)?;
+    editor.delete(device).map_err(invalid)
+}
+
 fn add<'a>(
     draft: &mut Draft,
     remote: &Remote,
@@ -180,7 +152,8 @@ fn add<'a>(
     device: &DeviceOptions,
 ) -> Result<Request<'a>, Mistake> {
     if plan::require(&draft.editor, name).is_ok() {
-        let remedy = format!("choose another name, or change it: cluster fence change {name}");
+        let remedy =
+            format!("choose another name, or change it: cluster fence change {}", quote(name));
         return Err((format!("there is already a fence device {name}"), remedy));
     }
     let mut targets = plan::targets(&draft.editor, &device.nodes)?;
@@ -317,7 +290,7 @@ fn listed(missing: &[&Parameter], without: &[&mut Target]) -> Vec<String> {
         true => "--password-file FILE".to_owned(),
         false => format!("{}=VALUE", it.name),
     };
-    let ports = without.iter().map(|target| format!("--node {}:PORT", target.node));
+    let ports = without.iter().map(|target| format!("--node {}:PORT", quote(&target.node)));
     missing.iter().map(argument).chain(ports).collect()
 }
 
@@ -361,7 +334,7 @@ fn test(remote: &Remote, draft: &Draft, request: &Request<'_>) -> Vec<Finding> {
             Status::Failed(why) => {
                 // The other nodes would fail for the same reason.
                 let what = format!("{name} does not work from here: {why}");
-                let remedy = "repeat fence_tool check until it succeeds";
+                let remedy = "repeat cluster fence check until it succeeds";
                 findings.push(Finding::warning([here], what, remedy));
                 break;
             }

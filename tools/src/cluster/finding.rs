@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use serde::Serialize;
+use text::printable;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -55,8 +56,8 @@ pub(super) fn print(findings: &[Finding], out: &mut dyn Write) -> io::Result<()>
     sorted.sort_by_key(|finding| finding.level);
     for Finding { level, nodes, what, remedy } in sorted {
         let mark = if *level == Level::Problem { "PROBLEM" } else { "WARNING" };
-        writeln!(out, "{mark} {}: {what}", nodes.join(" "))?;
-        writeln!(out, "        {remedy}")?;
+        writeln!(out, "{mark} {}: {}", printable(&nodes.join(" ")), printable(what))?;
+        writeln!(out, "        {}", printable(remedy))?;
     }
     Ok(())
 }

@@ -31,6 +31,8 @@ pub(super) struct HostReport {
     pub(super) clock: i64,
     /// Whether systemd starts the services.
     pub(super) systemd: bool,
+    /// Whether `cluster disable` keeps the cluster from starting at boot.
+    pub(super) disabled_at_boot: bool,
     /// Addresses of the network interfaces.
     pub(super) addresses: Vec<IpAddr>,
     /// Addresses of the requested names as this host resolves them; empty if unknown.

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime};
 
+use api::{FenceRequest, Managers, ServiceRequest};
 use client::corosync::CorosyncState;
 use client::names::look_up;
 use client::picture::Picture;
@@ -21,7 +22,6 @@ use super::host_report::{
     Daemon, HostReport, KeyFile, PeerPath, QdeviceState, ReportRequest, Unwritable,
 };
 use super::{KEY, NAME, engine, memory_root};
-use crate::cman::managers::is_served;
 use crate::loader::exposure::has_readable_secrets;
 use crate::loader::{Environment, interfaces, read_complete, read_file};
 
@@ -49,10 +49,12 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
     let key_path = key_path(corosync_conf.as_deref().or(conf.as_deref()));
     let systemd = Path::new("/run/systemd/system").is_dir();
     let complaints = if daemon.is_some() { Vec::new() } else { last_warnings() };
+    let managers = Managers::beside(&environment.socket);
     HostReport {
         release: env!("CARGO_PKG_VERSION").to_owned(),
         root: rustix::process::geteuid().is_root(),
         systemd,
+        disabled_at_boot: conf.is_some() && is_disabled_at_boot(),
         addresses: interfaces().into_iter().map(|interface| interface.address).collect(),
         names: resolve(request),
         key: key_file(&key_path),
@@ -71,10 +73,9 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         complaints,
         daemon,
         device: device(),
-        fenced: is_served(&environment.socket.with_file_name("fenced.sock")),
+        fenced: managers.is_running::<FenceRequest>(),
         fenced_installed: Some(installed("fenced")),
-        rgmanager: engine::will_run("rgmanager.service")
-            || is_served(&environment.socket.with_file_name("rgmanager.sock")),
+        rgmanager: engine::will_run("rgmanager.service") || managers.is_running::<ServiceRequest>(),
         rgmanager_installed: Some(installed("rgmanager")),
         // Without systemd, nothing shows whether it runs.
         alerts: !systemd || engine::will_run("cluster-alerts.service"),
@@ -89,6 +90,11 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         // it.
         clock: now(),
     }
+}
+
+pub(super) fn is_disabled_at_boot() -> bool {
+    let state = || run("systemctl", &["is-enabled", "cman.target"]);
+    Path::new("/run/systemd/system").is_dir() && state().is_some_and(|it| it.1.trim() == "disabled")
 }
 
 /// Unix time in milliseconds.

@@ -16,9 +16,9 @@ use confdb::edit::escaped;
 use confdb::{Cluster, Configuration, Handle};
 use text::quote;
 
+use super::command::{Detail, Plan, Status, Step};
 use super::edit::{Draft, Editor, descendants, value};
-use super::execute::FailedStep;
-use super::finding::{self, Finding, any_problem, list};
+use super::finding::{self, Finding, list};
 use super::host_report::Host;
 use super::operation::StepOptions;
 use super::plan::{Action, CONF_MODE, HostTask, KEY_MODE, STEP_TIMEOUT, Stages, shell_quote};
@@ -44,14 +44,6 @@ pub(super) enum KeyCommand {
     },
 }
 
-/// One step of a rotation.
-enum Step {
-    /// Tasks that run in parallel.
-    Tasks(Vec<HostTask>),
-    /// A new version of the configuration. It is refused if somebody else has made that version.
-    Activate(Box<Editor>),
-}
-
 /// A planned rotation.
 struct Rotation {
     draft: Draft,
@@ -63,41 +55,14 @@ struct Rotation {
 }
 
 impl Session<'_, '_, '_> {
-    pub(super) fn key(&mut self, command: &KeyCommand) -> io::Result<u8> {
+    pub(super) fn key(&mut self, command: &KeyCommand) -> Status {
         let KeyCommand::Rotate { force, options } = command;
-        let Rotation { mut draft, members, steps, file, findings } = match self.rotation(*force) {
-            Ok(rotation) if any_problem(&rotation.findings) => {
-                return self.refuse(&rotation.findings);
-            }
-            Ok(rotation) => rotation,
-            Err(problem) => return self.refuse(&[problem]),
-        };
-        finding::print(&findings, self.streams.err)?;
+        let Rotation { draft, members, steps, file, findings } = self.rotation(*force)?;
+        let result = format!("the new key of {} is in {file}", list(&members));
         let way_out = "the cluster keeps running; to complete the change: cluster key rotate";
-        self.in_steps(&members, options, way_out, |runner| {
-            for step in steps {
-                let editor = match step {
-                    Step::Tasks(tasks) => {
-                        runner.run_plan(&vec![tasks])?;
-                        continue;
-                    }
-                    Step::Activate(editor) => editor,
-                };
-                let action = format!("activate version {} of cluster.conf", editor.next_version());
-                let failed =
-                    |why| FailedStep { host: draft.here.name.clone(), action: action.clone(), why };
-                if runner.dry_run {
-                    runner.print(editor.difference().map_err(failed)?.trim_end());
-                } else {
-                    runner.print(&action);
-                    editor.activate(&mut draft.daemon).map_err(failed)?;
-                }
-            }
-            if !runner.dry_run {
-                runner.print(format_args!("the new key of {} is in {file}", list(&members)));
-            }
-            Ok(())
-        })
+        let (way_out, detail) = (way_out.to_owned(), Detail::Steps);
+        let plan = Plan { steps, findings, result, way_out, detail, ..Plan::default() };
+        self.carry_out(&draft.cluster, *options, plan)
     }
 
     fn rotation(&self, force: bool) -> Result<Rotation, Finding> {

@@ -1,240 +1,148 @@
-//! The running cluster, as the daemon and the resource manager of this host see it.
+//! Finds nodes and services in the facts of the running cluster, and describes them.
 
-use client::{Connection, Error, Node, NodeState, Step};
-use health::Service;
-use health::services::{NO_MANAGER, STILL_CHECKING, moves_with_another};
-use serde::Deserialize;
+use api::{Facts, Goal, Phase, ServiceRecord, ServiceView};
+use client::{Node, NodeState};
+use confdb::spelling::nearest;
+use health::Remedy;
+use health::services::split_instance;
 
-use super::NAME;
-use super::engine::connects_hosts;
+use super::backend::{Inspect, hostname, uses_corosync_conf};
 use super::finding::{Finding, list};
-use crate::cman::managers::service_status;
-use crate::loader::{Environment, read_file};
+use super::remote::{RemoteError, cause, remedy};
+use crate::loader::Environment;
 
-/// State of the resource manager, from `clustat --json`. Empty if it does not run on this host.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
-#[serde(default)]
-pub(super) struct ServiceStatus {
-    pub(super) maintenance: bool,
-    /// Version of the configuration that the resource managers use. Older releases do not report
-    /// it.
-    pub(super) config_version: Option<u64>,
-    pub(super) members: Vec<Manager>,
-    services: Option<Vec<PlacedService>>,
+/// Refuses a command that stops units, if Pacemaker and its engine run in other ones.
+pub(super) fn require_own_units(remedy: &str) -> Result<(), Finding> {
+    if !uses_corosync_conf(&Environment::from_env()) {
+        return Ok(());
+    }
+    let what = "this cluster is configured in corosync.conf, and other units run it";
+    Err(Finding::problem([hostname()], what, remedy))
 }
 
-/// A node, as the resource manager sees it.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
-#[serde(default)]
-pub(super) struct Manager {
-    pub(super) name: String,
-    /// Whether a resource manager runs there.
-    pub(super) rgmanager: bool,
-    pub(super) standby: bool,
+/// Finds a node by its name, or by the first part of it. Without a name, this node.
+pub(super) fn node<'f>(facts: &'f Facts, name: Option<&str>) -> Result<&'f Node, Finding> {
+    let (name, nodes) = (name.unwrap_or(facts.here()), &facts.picture.nodes);
+    let is = |node: &&Node| node.name.eq_ignore_ascii_case(name);
+    let begins = |node: &&Node| {
+        node.name.split('.').next().is_some_and(|short| short.eq_ignore_ascii_case(name))
+    };
+    nodes.iter().find(is).or_else(|| nodes.iter().find(begins)).ok_or_else(|| {
+        let names: Vec<&String> = nodes.iter().map(|node| &node.name).collect();
+        no_such_node(name, &names)
+    })
 }
 
-/// A service, and the nodes that may run it.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
-#[serde(default)]
-struct PlacedService {
-    #[serde(flatten)]
-    service: Service,
-    nodes: Vec<Candidate>,
+pub(super) fn no_such_node<N: AsRef<str>>(name: &str, all: &[N]) -> Finding {
+    let remedy = format!("the nodes are {}", list(all));
+    Finding::problem([name], "there is no such node in this cluster", remedy)
 }
 
-/// A node, and why a service cannot start there. The reason is empty if it can.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
-#[serde(default)]
-struct Candidate {
-    name: String,
-    refuses: String,
+/// Names of the members.
+pub(super) fn members(facts: &Facts) -> Vec<String> {
+    let members = facts.picture.nodes.iter().filter(|node| node.state == NodeState::Member);
+    members.map(|node| node.name.clone()).collect()
 }
 
-impl ServiceStatus {
-    pub(super) fn services(&self) -> impl Iterator<Item = &Service> {
-        self.services.iter().flatten().map(|placed| &placed.service)
-    }
-
-    /// All services; `None` if no resource manager runs on this host.
-    pub(super) fn into_services(self) -> Option<Vec<Service>> {
-        Some(self.services?.into_iter().map(|placed| placed.service).collect())
-    }
-
-    /// The node with this name.
-    pub(super) fn manager(&self, name: &str) -> Option<&Manager> {
-        self.members.iter().find(|it| it.name == name)
-    }
-
-    /// Services that are starting, running or stopping on a node.
-    pub(super) fn on(&self, node: &str) -> impl Iterator<Item = &Service> {
-        self.services().filter(move |it| it.owner.as_deref() == Some(node))
-    }
-
-    /// Whether a node still checks which services run there. Until then, it can start none.
-    pub(super) fn is_settling(&self) -> bool {
-        let mut candidates = self.services.iter().flatten().flat_map(|it| &it.nodes);
-        candidates.any(|candidate| candidate.refuses == STILL_CHECKING)
-    }
-
-    /// Describes the services that should run and do not, one line each.
-    pub(super) fn not_running(&self) -> Vec<String> {
-        let missing = self.services().filter(|it| it.wanted && !it.is_running());
-        missing.map(|it| format!("{} is {}: {}", it.name, it.state, it.summary)).collect()
-    }
-
-    /// Describes the pending work of the resource managers on these nodes after their start. `None`
-    /// if all services run, or wait for something else.
-    pub(super) fn starting(&self, managers: &[&String]) -> Option<String> {
-        let is_late = |name: &&&String| {
-            let mut candidates = self.services.iter().flatten().flat_map(|it| &it.nodes);
-            self.config_version == Some(0)
-                || !self.manager(name).is_some_and(|it| it.rgmanager)
-                || candidates.any(|it| it.name == ***name && it.refuses == NO_MANAGER)
-        };
-        if let Some(name) = managers.iter().find(is_late) {
-            return Some(format!("rgmanager starts on {name}"));
+/// The output of a shell command on each host. A host that does not reply refuses the command.
+pub(super) fn ask(
+    cluster: &dyn Inspect,
+    hosts: &[String],
+    line: &str,
+) -> Result<Vec<String>, Vec<Finding>> {
+    let (mut outputs, mut problems) = (Vec::new(), Vec::new());
+    for (host, reply) in hosts.iter().zip(cluster.ask(hosts, line)) {
+        match reply {
+            Ok(output) => outputs.push(output.trim().to_owned()),
+            Err(RemoteError::Unreachable(output) | RemoteError::Failed(_, output)) => {
+                let what = format!("ssh failed: {}", cause(&output));
+                problems.push(Finding::problem([host], what, remedy(host, &output)));
+            }
         }
-        let moves = |it: &Service| ["checking", "starting", "stopping"].contains(&&*it.state);
-        let is_busy = self.is_settling() || self.services().any(moves);
-        Some(self.not_running().join("; ")).filter(|lines| is_busy && !lines.is_empty())
     }
+    if problems.is_empty() { Ok(outputs) } else { Err(problems) }
+}
 
-    /// The services on a node that will not move elsewhere: frozen and failed ones, and those that
-    /// no other node can run.
-    pub(super) fn stranded(&self, node: &str) -> Vec<Finding> {
-        let one = |PlacedService { service, nodes }: &PlacedService| {
-            let Service { name, state, frozen, .. } = service;
-            let others = || nodes.iter().filter(|candidate| candidate.name != node);
-            let problem =
-                |what: String, remedy: String| Some(Finding::problem([node], what, remedy));
-            if *frozen {
-                return problem(
-                    format!("{name} is frozen, and stays"),
-                    format!("clusvcadm -U {name}"),
-                );
-            }
-            if state == "failed" {
-                let what = format!("{name} could not be stopped: {}", service.summary);
-                return problem(what, format!("clustat -l -s {name}"));
-            }
-            // An instance of a clone stops with its node.
-            if service.clone_name().is_some() {
-                return None;
-            }
-            // A service that moves with another one can run where that one can.
-            let is_able = |it: &Candidate| it.refuses.is_empty() || moves_with_another(&it.refuses);
-            if others().any(is_able) {
-                return None;
-            }
-            let why =
-                others().map(|candidate| format!("{}: {}", candidate.name, candidate.refuses));
-            let why = why.collect::<Vec<_>>().join("; ");
-            let what = format!("{name} would stop, because no other node can run it ({why})");
-            problem(what, "make another node able to run it, or accept that with --force".into())
+/// The state of the services, for a command that cannot work without it.
+pub(super) fn services(facts: &Facts) -> Result<&ServiceView, Finding> {
+    facts.services.as_ref().map_err(|why| {
+        let remedy = "run this on a node where it works";
+        Finding::problem([facts.here()], format!("rgmanager {why}"), remedy)
+    })
+}
+
+/// The full name of a service, a clone or an instance. The type may be omitted.
+pub(super) fn service_name(facts: &Facts, name: &str) -> Result<String, Finding> {
+    let view = services(facts)?;
+    let typed = ["service", "vm", "clone"].map(|kind| format!("{kind}:{name}"));
+    let mut candidates = std::iter::once(name.to_owned()).chain(typed);
+    candidates.find(|name| parts(view, name).next().is_some()).ok_or_else(|| {
+        let all = view.services.services().keys().map(|name| whole(name));
+        let mut all: Vec<&str> = all.map(|it| it.split_once(':').map_or(it, |it| it.1)).collect();
+        all.dedup();
+        let remedy = match nearest(name, all.iter().copied()) {
+            Some(meant) => format!("did you mean {meant}?"),
+            None => format!("the services are {}", list(&all)),
         };
-        let here = |it: &&PlacedService| it.service.owner.as_deref() == Some(node);
-        self.services.iter().flatten().filter(here).filter_map(one).collect()
+        Finding::problem([facts.here()], format!("there is no service {name}"), remedy)
+    })
+}
+
+/// The clone of an instance, or else the service itself.
+pub(super) fn whole(name: &str) -> &str {
+    split_instance(name).map_or(name, |(clone, _)| clone)
+}
+
+/// The service with this name, or the instances of that clone.
+pub(super) fn parts<'v>(
+    view: &'v ServiceView,
+    name: &str,
+) -> impl Iterator<Item = (&'v String, &'v ServiceRecord)> {
+    view.services.services().get_key_value(name).into_iter().chain(view.services.instances(name))
+}
+
+/// Whether a service is known to run.
+pub(super) fn is_running(view: &ServiceView, name: &str, record: &ServiceRecord) -> bool {
+    record.phase == Phase::Started && view.condition(name).owner.is_some()
+}
+
+/// Whether a service should run now.
+pub(super) fn is_due(view: &ServiceView, name: &str, record: &ServiceRecord) -> bool {
+    matches!(record.goal, Goal::Run | Goal::Pause)
+        && !view.services.is_held(name)
+        && !view.services.is_due_later(name)
+}
+
+/// The reason of the state of a service, and the event that it waits for.
+pub(super) fn reason(view: &ServiceView, name: &str) -> String {
+    let (why, waits) = (view.condition(name).why, view.explain(name).waits);
+    let text = if waits.is_empty() { why } else { format!("{why}; waits for {waits}") };
+    text.replace('\n', "; ")
+}
+
+/// A service with its state and the reason.
+pub(super) fn describe(view: &ServiceView, name: &str) -> String {
+    format!("{name} is {}: {}", view.condition(name).state, reason(view, name))
+}
+
+/// Where a service or a clone runs, or else its state.
+pub(super) fn location(facts: &Facts, name: &str) -> String {
+    let view = facts.services.as_ref().ok();
+    let Some((view, (first, _))) = view.and_then(|view| Some((view, parts(view, name).next()?)))
+    else {
+        return format!("{name} is configured; {} starts it", Remedy::Enable(name.to_owned()));
+    };
+    let running = parts(view, name).filter(|(name, it)| is_running(view, name, it));
+    let owners = running.filter_map(|(_, it)| it.owner);
+    let owners: Vec<String> = owners.map(|id| view.services.policies().name(id)).collect();
+    if !owners.is_empty() {
+        return format!("{name} runs on {}", list(&owners));
     }
-}
-
-/// Recommends a command for a host without `clusterd`.
-fn remedy(environment: &Environment) -> &'static str {
-    if uses_corosync_conf(environment) {
-        "its cluster is configured in corosync.conf: use pcs, crm or ha-manager"
-    } else {
-        "run this on a member of the cluster; to start this one: cluster start"
-    }
-}
-
-fn uses_corosync_conf(environment: &Environment) -> bool {
-    let text = read_file(environment.file_in_use()).unwrap_or_default();
-    connects_hosts(&String::from_utf8_lossy(&text))
-}
-
-pub(super) struct LiveCluster {
-    pub(super) daemon: Connection,
-    pub(super) environment: Environment,
-    /// Name of this node.
-    pub(super) here: String,
-    pub(super) nodes: Vec<Node>,
-}
-
-impl LiveCluster {
-    /// Connects to the daemon of this host.
-    pub(super) fn open() -> Result<Self, Finding> {
-        let environment = Environment::from_env();
-        let hostname = nix::unistd::gethostname().unwrap_or_default();
-        let ask = || {
-            let mut daemon = Connection::open(&environment.socket, NAME)?;
-            let (status, nodes) = (daemon.status()?, daemon.nodes()?);
-            Ok::<_, Error>((daemon, status.me.name, nodes))
-        };
-        let (daemon, here, nodes) = ask().map_err(|why| {
-            Finding::problem([hostname.to_string_lossy()], why.to_string(), remedy(&environment))
-        })?;
-        Ok(Self { daemon, environment, here, nodes })
-    }
-
-    /// Like `open`, for commands that stop units. Pacemaker and its engine run in other units.
-    pub(super) fn open_with_units(remedy: &str) -> Result<Self, Finding> {
-        // Corosync itself may run the cluster, and then there is no daemon to connect to.
-        if !uses_corosync_conf(&Environment::from_env()) {
-            return Self::open();
+    let state = view.condition(first).state;
+    match view.services.remedy(first, &view.members) {
+        Some(Remedy::Enable(needed)) if whole(&needed) == whole(name) => {
+            format!("{name} is {state}; {} starts it", Remedy::Enable(name.to_owned()))
         }
-        let hostname = nix::unistd::gethostname().unwrap_or_default();
-        let what = "this cluster is configured in corosync.conf, and other units run it";
-        Err(Finding::problem([hostname.to_string_lossy()], what, remedy))
-    }
-
-    /// Finds a node by its name, or by the first part of it.
-    pub(super) fn node(&self, name: &str) -> Result<Node, Finding> {
-        let is = |node: &&Node| node.name.eq_ignore_ascii_case(name);
-        let begins = |node: &&Node| {
-            node.name.split('.').next().is_some_and(|short| short.eq_ignore_ascii_case(name))
-        };
-        let found = self.nodes.iter().find(is).or_else(|| self.nodes.iter().find(begins));
-        found.cloned().ok_or_else(|| {
-            let names: Vec<&String> = self.nodes.iter().map(|node| &node.name).collect();
-            let remedy = format!("the nodes are {}", list(&names));
-            Finding::problem([name], "there is no such node in this cluster", remedy)
-        })
-    }
-
-    /// Names of the members.
-    pub(super) fn members(&self) -> Vec<String> {
-        let members = self.nodes.iter().filter(|node| node.state == NodeState::Member);
-        members.map(|node| node.name.clone()).collect()
-    }
-
-    pub(super) fn services(&self) -> ServiceStatus {
-        service_status(&self.environment.socket)
-    }
-
-    /// A problem if the other members would lose quorum without this one.
-    pub(super) fn quorum_without(&mut self, node: &Node) -> Option<Finding> {
-        if node.state != NodeState::Member {
-            return None;
-        }
-        let trial = self.daemon.what_if(&[Step::Leave(vec![node.id])]).ok()?;
-        let verdict = trial.steps.first().filter(|verdict| !verdict.quorate)?;
-        let missing: Vec<&String> = self
-            .nodes
-            .iter()
-            .filter(|node| node.state != NodeState::Member)
-            .map(|node| &node.name)
-            .collect();
-        let what = format!(
-            "without it the cluster would lose quorum: {} of {} needed votes",
-            verdict.present, verdict.needed
-        );
-        let remedy = if missing.is_empty() {
-            "stop the whole cluster with cluster stop --all, or accept that with --force".to_owned()
-        } else {
-            format!("start {} first, or accept that with --force", list(&missing))
-        };
-        Some(Finding::problem([&node.name], what, remedy))
+        Some(_) | None => format!("{name} is {state}"),
     }
 }
-
-#[cfg(test)]
-mod tests;

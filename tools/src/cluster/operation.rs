@@ -1,11 +1,11 @@
 //! Commands for the daily operation: taking nodes and services out of service, and back.
 
-use std::io;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::Session;
+use super::command::Status;
+use super::{Session, drain, modes};
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(super) enum Operation {
@@ -74,6 +74,13 @@ pub(super) enum Operation {
         #[command(flatten)]
         options: AbsenceOptions,
     },
+    /// Stop all nodes, and delete their configurations and keys.
+    Destroy {
+        /// Name of the cluster, as a confirmation.
+        name: String,
+        #[command(flatten)]
+        options: AbsenceOptions,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -113,19 +120,28 @@ pub(super) struct AbsenceOptions {
 }
 
 impl Session<'_, '_, '_> {
-    pub(super) fn operate(&mut self, operation: &Operation) -> io::Result<u8> {
+    pub(super) fn operate(&mut self, operation: &Operation) -> Status {
         match operation {
-            Operation::Standby { node, options } => self.standby(node.as_deref(), options),
-            Operation::Unstandby { node, options } => self.unstandby(node.as_deref(), options),
-            Operation::Maintenance { mode, options } => {
-                self.maintenance(*mode == Switch::On, options)
+            Operation::Standby { node, options } => {
+                self.command(options.steps, |cluster, facts| {
+                    modes::standby(cluster, facts, node.as_deref(), true, options.force)
+                })
             }
-            Operation::Start { scope, options } => self.start(scope, options),
+            Operation::Unstandby { node, options } => self.command(*options, |cluster, facts| {
+                modes::standby(cluster, facts, node.as_deref(), false, false)
+            }),
+            Operation::Maintenance { mode, options } => self.command(*options, |cluster, facts| {
+                modes::maintenance(cluster, facts, *mode == Switch::On)
+            }),
+            Operation::Start { scope, options } => self.start(scope, *options),
             Operation::Stop { scope, options } => self.stop(scope, options),
-            Operation::Enable { scope, options } => self.start_at_boot(true, scope, options),
-            Operation::Disable { scope, options } => self.start_at_boot(false, scope, options),
-            Operation::Reboot { node, options } => self.reboot(node, options),
+            Operation::Enable { scope, options } => self.start_at_boot(true, scope, *options),
+            Operation::Disable { scope, options } => self.start_at_boot(false, scope, *options),
+            Operation::Reboot { node, options } => self.command(options.steps, |cluster, facts| {
+                drain::reboot(cluster, facts, node, options.force)
+            }),
             Operation::Upgrade { files, options } => self.upgrade(files, options),
+            Operation::Destroy { name, options } => self.destroy(name, options),
         }
     }
 }

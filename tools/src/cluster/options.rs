@@ -8,6 +8,7 @@ use clap::{Args, Parser, Subcommand};
 use jiff::Timestamp;
 
 use super::alert::AlertCommand;
+use super::apply::ApplyOptions;
 use super::config::ConfigCommand;
 use super::engine::Engine;
 use super::fence::options::FenceCommand;
@@ -17,9 +18,11 @@ use super::operation::Operation;
 use super::replace::ReplaceOptions;
 use super::report::time;
 use super::service::options::ServiceCommand;
+use super::wait::WaitOptions;
 use super::witness::WitnessCommand;
 use super::{NAME, pcs};
 use crate::ldif::{Streams, parse as parsed};
+use crate::loader::{Environment, read_file};
 
 /// Exit status of a usage error, as in `clap`.
 const EXIT_USAGE: u8 = 2;
@@ -27,15 +30,6 @@ const EXIT_USAGE: u8 = 2;
 const STATUSES: &str = "\
 Exit status: 0 success, and no problems; 1 a step failed, or there are problems; 2 usage error;
 3 refused, nothing was changed. To complete an interrupted command, run it again.";
-
-/// Other programs that manage services and fencing, for the help.
-const SERVICES: &str = "\
-clusvcadm moves a service (-r), and disables (-d), enables (-e) or restarts it (-R).
-clustat -l shows why a service runs where it does, or does not run.";
-
-const FENCING: &str = "\
-fence_tool check tests all devices. fence_node NODE fences a node. fence_tool history shows who was
-fenced, and fence_tool confirm NODE tells the cluster that a lost node is off.";
 
 /// Set up clusters, add and remove nodes, services and fence devices, and diagnose problems.
 #[derive(Clone, PartialEq, Eq, Debug, Parser)]
@@ -47,6 +41,9 @@ pub(super) struct Options {
     /// Print one JSON object.
     #[arg(long, global = true)]
     pub(super) json: bool,
+    /// Print each step.
+    #[arg(short, long, global = true)]
+    pub(super) verbose: bool,
     /// Command that connects to other hosts, with its own options.
     #[arg(long, global = true, env = "CLUSTER_SSH", value_name = "COMMAND", default_value = "ssh")]
     pub(super) ssh: String,
@@ -73,6 +70,8 @@ pub(super) enum Command {
         #[command(flatten)]
         change_options: ChangeOptions,
     },
+    /// Create the cluster of this host, or change it, to match a description.
+    Apply(ApplyOptions),
     /// Add nodes to the cluster of this host.
     Add {
         /// Names of the new nodes.
@@ -87,6 +86,9 @@ pub(super) enum Command {
     Remove {
         /// Name of the node.
         node: String,
+        /// Accept services that stop.
+        #[arg(short, long)]
+        force: bool,
         #[command(flatten)]
         change_options: ChangeOptions,
     },
@@ -101,7 +103,17 @@ pub(super) enum Command {
     ///
     /// The most serious problem and its remedy come first, then services, nodes, votes, links and
     /// fencing. The exit status is 1 if something is wrong.
-    Status,
+    Status {
+        /// Show all nodes, and all problems with their remedies.
+        #[arg(long)]
+        full: bool,
+    },
+    /// Show the history of membership, fencing, services and the configuration.
+    Log {
+        /// Show this many events, the latest ones.
+        #[arg(short = 'n', long, value_name = "N", default_value_t = 100)]
+        lines: usize,
+    },
     /// Diagnose problems of the cluster from all nodes, and print remedies.
     Check {
         /// Check only these nodes.
@@ -126,20 +138,7 @@ pub(super) enum Command {
         file: Option<PathBuf>,
     },
     /// Wait until nodes are members and the cluster is quorate.
-    Wait {
-        /// Names of the nodes; default: all configured ones.
-        #[arg(value_name = "NODE")]
-        nodes: Vec<String>,
-        /// Time out after this many seconds.
-        #[arg(short = 't', long = "timeout", value_name = "SECONDS", default_value_t = 60)]
-        seconds: u32,
-        /// Wait for the vote of the witness too.
-        #[arg(long)]
-        witness: bool,
-        /// Wait until the nodes are no longer members.
-        #[arg(long, requires = "nodes", conflicts_with = "witness")]
-        gone: bool,
-    },
+    Wait(WaitOptions),
     /// Show or select the program that forms the cluster on this host: clusterd or corosync.
     Engine {
         /// The engine to switch to. Pacemaker stops before the switch and starts after it.
@@ -160,11 +159,11 @@ pub(super) enum Command {
         #[arg(long)]
         back: bool,
     },
-    /// Add, change, remove and list services.
-    #[command(subcommand, after_help = SERVICES)]
+    /// Add, change, move, enable, disable and show services.
+    #[command(subcommand)]
     Service(ServiceCommand),
-    /// Add, change, remove and list fence devices.
-    #[command(subcommand, after_help = FENCING)]
+    /// Fence a node, or add, change, remove, list and test fence devices.
+    #[command(subcommand)]
     Fence(FenceCommand),
     /// Send each event of the cluster to programs and web addresses.
     #[command(subcommand)]
@@ -172,7 +171,7 @@ pub(super) enum Command {
     /// Change or create the key of the cluster.
     #[command(subcommand)]
     Key(KeyCommand),
-    /// List earlier versions of cluster.conf, and restore one of them or a backup.
+    /// Show and edit cluster.conf, list its versions, and restore one or a backup.
     #[command(subcommand)]
     Config(ConfigCommand),
     /// Keep files identical on all nodes: status, diff, push, accept, restore and import.
@@ -214,6 +213,9 @@ pub(super) struct ChangeOptions {
 pub(super) fn parse(arguments: Vec<OsString>, streams: &mut Streams<'_>) -> Result<Options, u8> {
     let unknown = Options::try_parse_from(&arguments)
         .is_err_and(|error| error.kind() == ErrorKind::InvalidSubcommand);
+    if unknown && let Some(options) = fence_node(&arguments) {
+        return Ok(options);
+    }
     let words = arguments.iter().skip(1).filter_map(|it| it.to_str());
     let words: Vec<&str> = words.filter(|word| !word.starts_with('-')).collect();
     if let Some((typed, command)) = pcs::replacement(&words).filter(|_| unknown) {
@@ -222,4 +224,15 @@ pub(super) fn parse(arguments: Vec<OsString>, streams: &mut Streams<'_>) -> Resu
         return Err(EXIT_USAGE);
     }
     parsed(arguments, streams)
+}
+
+/// Reads `cluster fence NODE` as `cluster fence node NODE`. Only the name of a configured node is
+/// accepted, so that a misspelled command remains a usage error.
+fn fence_node(arguments: &[OsString]) -> Option<Options> {
+    let mut arguments = arguments.to_vec();
+    arguments.insert(arguments.iter().position(|it| it == "fence")? + 1, "node".into());
+    let options = Options::try_parse_from(arguments).ok()?;
+    let Command::Fence(FenceCommand::Node { node, .. }) = &options.command else { return None };
+    let text = read_file(Environment::from_env().file()).ok()?;
+    confdb::load::configuration("", &text).ok()?.cluster.node(node).is_some().then_some(options)
 }

@@ -45,6 +45,9 @@ pub(super) struct HostTask {
 pub(super) enum Action {
     /// Run a shell command.
     Run(String),
+    /// Run a shell command that waits, or that is not expected to change anything.
+    #[serde(rename = "run")]
+    Ensure(String),
     /// Write a file. An existing one gets the suffix `.old`.
     Write { path: String, mode: u32, text: String },
     /// Write a file with the content of a file on another host.
@@ -62,6 +65,10 @@ impl HostTask {
         Self { host: host.to_owned(), action: Action::Run(line.into()) }
     }
 
+    pub(super) fn ensure(host: &str, line: impl Into<String>) -> Self {
+        Self { host: host.to_owned(), action: Action::Ensure(line.into()) }
+    }
+
     pub(super) fn copy(host: &str, from: &str, source: &str, path: &str, mode: u32) -> Self {
         let [from, source, path] = [from, source, path].map(str::to_owned);
         Self { host: host.to_owned(), action: Action::Copy { from, source, path, mode } }
@@ -71,7 +78,7 @@ impl HostTask {
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Run(line) => f.write_str(line),
+            Self::Run(line) | Self::Ensure(line) => f.write_str(line),
             Self::Write { path, mode, text } => {
                 write!(f, "write {path}, mode {mode:o}:")?;
                 text.lines().try_for_each(|line| write!(f, "\n    {line}"))
@@ -98,13 +105,9 @@ pub(super) fn lines(stage: &[HostTask]) -> Vec<String> {
     groups.into_iter().map(|(hosts, action)| format!("{}: {action}", hosts.join(" "))).collect()
 }
 
-/// Quotes a word for the shell.
+/// Quotes a word for a step. Commands for the user need [`text::quote`].
 pub(super) fn shell_quote(text: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "._-/:=@%+,".contains(c);
-    if !text.is_empty() && text.chars().all(plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', "'\\''"))
+    text::quote_for_script(text).into_owned()
 }
 
 /// Waits on the hosts `at` until all `nodes` are members and the cluster is quorate.
@@ -112,7 +115,7 @@ pub(super) fn wait_for_members(at: &[String], nodes: &[String], witness: bool) -
     let names: String = nodes.iter().map(|node| format!(" {}", shell_quote(node))).collect();
     let witness = if witness { " --witness" } else { "" };
     let line = format!("cluster wait -t {MEMBERSHIP_TIMEOUT}{witness} --{names}");
-    at.iter().map(|host| HostTask::run(host, line.clone())).collect()
+    at.iter().map(|host| HostTask::ensure(host, line.clone())).collect()
 }
 
 #[cfg(test)]

@@ -86,6 +86,12 @@ impl Remote {
         Self { ssh, sudo, own, addresses: BTreeMap::new(), guest: None }
     }
 
+    /// Sets a name of this host, which need not resolve.
+    pub(super) fn with_own(mut self, name: &str) -> Self {
+        self.own.insert(name.to_owned());
+        self
+    }
+
     /// Uses the connection of a joining host.
     pub(super) fn with_guest(self, guest: Option<Guest>) -> Self {
         Self { guest, ..self }
@@ -155,6 +161,21 @@ impl Remote {
         let ended = child.wait_with_output();
         let ended = ended.map_err(|why| RemoteError::Unreachable(why.to_string()))?;
         self.output(host, ended, seconds)
+    }
+
+    /// Runs a shell command without input. A lost connection says nothing about its command, which
+    /// may have ended or still be running, so the command runs again over a new one.
+    pub(super) fn run_idempotent(
+        &self,
+        host: &str,
+        line: &str,
+        seconds: u32,
+    ) -> Result<String, RemoteError> {
+        let mut ran = self.run(host, line, &[], seconds);
+        if matches!(ran, Err(RemoteError::Failed(CONNECTION_LOST, _))) {
+            ran = self.run(host, line, &[], seconds);
+        }
+        ran.map(|output| String::from_utf8_lossy(&output).into_owned())
     }
 
     /// Starts a shell command that gets input while it runs; `None` if it does not start.
@@ -246,6 +267,7 @@ pub(super) fn cause(output: &str) -> &str {
 
 /// The remedy for an error message of `ssh`.
 pub(super) fn remedy(host: &str, output: &str) -> String {
+    let host = text::quote(host);
     let has = |text: &str| output.contains(text);
     if has(HOST_KEY_CHANGED) {
         format!("if it is a new machine: ssh-keygen -R {host}; then ssh {host} once")

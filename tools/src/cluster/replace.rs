@@ -14,7 +14,7 @@ use clap::Args;
 
 use super::host_report::Host;
 use super::options::ChangeOptions;
-use super::plan::{self, PlanResult, Stages, shell_quote};
+use super::plan::{self, PlanResult, Stages};
 use super::{NAME, Session};
 
 /// Directory in which `cluster-files` keeps the files of the other hosts.
@@ -74,7 +74,7 @@ impl Session<'_, '_, '_> {
             self.warn_of_old_host(node, status)?;
         }
         if is_blank.get() && new == node && copies(node).is_dir() && !self.options.json {
-            let command = format!("cluster replace {} --adopt", shell_quote(node));
+            let command = format!("cluster replace {} --adopt", text::quote(node));
             let text = format!("to give a new machine the packages and files of {node}");
             writeln!(self.streams.err, "{NAME}: {text}: {command}")?;
         }

@@ -1,7 +1,8 @@
 //! `cluster status`: the state of the cluster on one screen. The most serious problem and its
 //! remedy come first, then services, nodes, votes, links and fencing.
 //!
-//! Long lists are cut, and begin with the items that have a problem. `--json` prints everything:
+//! A clone has one line. Long lists of nodes and problems are cut, and all lists begin with the
+//! items that have a problem. `--json` prints everything:
 //! the object of `cman_tool top --json` and `works`, `severity` and `headline`.
 
 use std::io::{self, Write};
@@ -15,45 +16,67 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
-use super::{EXIT_PROBLEM, NAME, engine};
+use super::backend::uses_corosync_conf;
+use super::inspect::is_disabled_at_boot;
+use super::{EXIT_PROBLEM, NAME, NO_CLUSTER, engine};
 use crate::cman::cluster_view::{ClusterView, problem_lines};
 use crate::cman::{Environment, local_time, top};
+use crate::loader;
 
 /// Problems below the first one.
 const MAX_PROBLEMS: usize = 3;
 
-/// Rows for services, and for nodes.
+/// Rows for nodes.
 const MAX_ROWS: usize = 4;
 
 /// Prints the state. The exit status is 1 if something is wrong.
-pub(super) fn run(json: bool, out: &mut dyn Write) -> io::Result<u8> {
-    let environment = Environment::from_env();
-    let socket = environment.socket();
-    let view = Connection::open(&socket, NAME).and_then(|mut daemon| {
-        ClusterView::query(&mut daemon, &socket, environment.program_dir.as_deref())
-    });
-    let view = view.or_else(|why| ClusterView::corosync().ok_or(why));
-    let now = Timestamp::now().as_second();
-    let problems = match &view {
-        Ok(view) => health::problems(&view.facts()),
-        Err(why) => {
-            let why = why.to_string();
-            health::problems(&Facts { away: Some((&why, None)), ..Facts::default() })
-        }
+pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8> {
+    let socket = Environment::from_env().socket();
+    let view = Connection::open(&socket, NAME)
+        .and_then(|mut daemon| ClusterView::with_problems(&mut daemon, &socket));
+    let (view, problems) = match view.or_else(|why| corosync().ok_or(why)) {
+        Ok((view, problems)) => (Some(view), problems),
+        Err(why) => (None, without_daemon(&why)),
     };
     if json {
-        writeln!(out, "{}", object(&view, &problems))?;
+        writeln!(out, "{}", object(view.as_ref(), &problems))?;
     } else {
-        out.write_all(text(view.ok().as_ref(), &problems, &TimeZone::system(), now).as_bytes())?;
+        let (zone, now) = (TimeZone::system(), Timestamp::now().as_second());
+        out.write_all(text(view.as_ref(), &problems, full, &zone, now).as_bytes())?;
+        if !uses_corosync_conf(&loader::Environment::from_env()) && is_disabled_at_boot() {
+            writeln!(
+                out,
+                "Boot      the cluster does not start here; to change that: cluster enable"
+            )?;
+        }
     }
     Ok(if health::any_wrong(&problems) { EXIT_PROBLEM } else { 0 })
 }
 
-fn object(view: &Result<ClusterView, Error>, problems: &[Problem]) -> Value {
-    let facts = view.as_ref().map(ClusterView::facts).unwrap_or_default();
+/// The state of Corosync, unless it runs the example that Debian installs, which has one node.
+fn corosync() -> Option<(ClusterView, Vec<Problem>)> {
+    let is_cluster = |(view, _): &(ClusterView, _)| {
+        let status = &view.picture.status;
+        status.cluster != "debian" || uses_corosync_conf(&loader::Environment::from_env())
+    };
+    ClusterView::corosync_with_problems().filter(is_cluster)
+}
+
+fn without_daemon(why: &Error) -> Vec<Problem> {
+    let (environment, why) = (loader::Environment::from_env(), why.to_string());
+    let mut problems = health::problems(&Facts { away: Some((&why, None)), ..Facts::default() });
+    let is_node = environment.file().exists() || uses_corosync_conf(&environment);
+    if !is_node && !engine::uses_directory(&environment) {
+        problems.iter_mut().for_each(|problem| NO_CLUSTER.clone_into(&mut problem.remedy));
+    }
+    problems
+}
+
+fn object(view: Option<&ClusterView>, problems: &[Problem]) -> Value {
+    let facts = view.map(ClusterView::facts).unwrap_or_default();
     let mut object = match view {
-        Ok(view) => top::object(view),
-        Err(_) => json!({ "problems": problems }),
+        Some(view) => top::object(view, problems),
+        None => json!({ "problems": problems }),
     };
     let Headline { severity, text, .. } = health::headline(&facts, problems);
     object["works"] = (!health::any_wrong(problems)).into();
@@ -63,7 +86,13 @@ fn object(view: &Result<ClusterView, Error>, problems: &[Problem]) -> Value {
 }
 
 /// The whole screen. Without a view, it shows only the problems.
-fn text(view: Option<&ClusterView>, problems: &[Problem], zone: &TimeZone, now: i64) -> String {
+fn text(
+    view: Option<&ClusterView>,
+    problems: &[Problem],
+    full: bool,
+    zone: &TimeZone,
+    now: i64,
+) -> String {
     let facts = view.map(ClusterView::facts).unwrap_or_default();
     let headline = health::headline(&facts, problems);
     // A missing key is always shown with its remedy, however many other problems there are.
@@ -72,6 +101,9 @@ fn text(view: Option<&ClusterView>, problems: &[Problem], zone: &TimeZone, now: 
     match more.next_if(|_| headline.severity != Severity::Good) {
         Some(first) => lines.extend(problem_lines(first, now).into_iter().map(|line| line.text)),
         None => lines.push(format!("{:<7} {}", headline.severity.word(), headline.text)),
+    }
+    if full {
+        lines.extend(more.by_ref().flat_map(|it| problem_lines(it, now)).map(|line| line.text));
     }
     for problem in more.clone().take(MAX_PROBLEMS) {
         lines.push(format!("{:<7} {}", problem.severity.word(), problem.headline(now)));
@@ -83,7 +115,7 @@ fn text(view: Option<&ClusterView>, problems: &[Problem], zone: &TimeZone, now: 
     if more.len() > 0 {
         let hidden = more.len().saturating_sub(MAX_PROBLEMS);
         let hidden = if hidden > 0 { format!("{hidden} more. ") } else { String::new() };
-        lines.push(format!("        {hidden}All remedies: cman_tool top --once"));
+        lines.push(format!("        {hidden}All remedies: cluster status --full"));
     }
     lines.extend(no_key.iter().map(|it| format!("{:<7} {}", it.severity.word(), no_key_warning())));
     if let Some(view) = view {
@@ -92,7 +124,7 @@ fn text(view: Option<&ClusterView>, problems: &[Problem], zone: &TimeZone, now: 
         lines.push(String::new());
         lines.extend(section("Cluster", vec![cluster]));
         lines.extend(section("Services", services(view, &times, now)));
-        lines.extend(section("Nodes", nodes(view, &times, now)));
+        lines.extend(section("Nodes", nodes(view, &times, now, full)));
         lines.extend(section("Votes", vec![votes(view)]));
         lines.extend(section("Links", vec![links(view)]));
         lines.extend(section("Fencing", fencing(view, zone)));
@@ -108,11 +140,11 @@ fn section(title: &str, rows: Vec<String>) -> impl Iterator<Item = String> {
 
 /// Formats a table, the most serious rows first. If it is too long, the last line tells how many
 /// rows are missing.
-fn rows(mut rows: Vec<(Severity, [String; 4])>) -> Vec<String> {
+fn rows(mut rows: Vec<(Severity, [String; 4])>, max: usize) -> Vec<String> {
     rows.sort_by_key(|(severity, _)| *severity);
-    let hidden = rows.len().saturating_sub(MAX_ROWS);
-    let worst = rows.get(MAX_ROWS).map_or(Severity::Good, |(severity, _)| *severity);
-    rows.truncate(MAX_ROWS);
+    let hidden = rows.len().saturating_sub(max);
+    let worst = rows.get(max).map_or(Severity::Good, |(severity, _)| *severity);
+    rows.truncate(max);
     let width = |column: usize| {
         rows.iter().map(|(_, cells)| cells[column].chars().count()).max().unwrap_or_default()
     };
@@ -131,7 +163,11 @@ fn rows(mut rows: Vec<(Severity, [String; 4])>) -> Vec<String> {
 
 fn services(view: &ClusterView, times: &Times, now: i64) -> Vec<String> {
     let Some(services) = &view.managers.services else {
-        let state = if engine::will_run("rgmanager.service") { "starts" } else { "does not run" };
+        let state = if engine::will_run("rgmanager.service") {
+            "does not answer yet"
+        } else {
+            "does not answer"
+        };
         return vec![format!("rgmanager {state} here")];
     };
     let row = |service: &Service| {
@@ -143,17 +179,28 @@ fn services(view: &ClusterView, times: &Times, now: i64) -> Vec<String> {
     if services.is_empty() {
         return vec!["none configured".to_owned()];
     }
-    rows(services.iter().map(row).collect())
+    let is_same_clone =
+        |a: &Service, b: &Service| a.clone_name().is_some_and(|it| b.clone_name() == Some(it));
+    let group = |parts: &[Service]| {
+        let worst = parts.iter().min_by_key(|it| it.severity())?;
+        let (severity, mut cells) = row(worst);
+        if let Some(clone) = worst.clone_name() {
+            let running = parts.iter().filter(|it| it.is_running()).count();
+            (cells[0], cells[2]) = (clone.to_owned(), format!("{running} of {} run", parts.len()));
+        }
+        Some((severity, cells))
+    };
+    rows(services.chunk_by(is_same_clone).filter_map(group).collect(), usize::MAX)
 }
 
-fn nodes(view: &ClusterView, times: &Times, now: i64) -> Vec<String> {
+fn nodes(view: &ClusterView, times: &Times, now: i64, full: bool) -> Vec<String> {
     let row = |node: &client::Node| {
         let (severity, state) = health::nodes::state(node);
         let since = node.joined.or_else(|| times.of_node(&node.name));
         let lasts = since.map(|since| duration(now - since)).unwrap_or_default();
         (severity, [node.name.clone(), state.to_owned(), lasts, String::new()])
     };
-    rows(view.picture.nodes.iter().map(row).collect())
+    rows(view.picture.nodes.iter().map(row).collect(), if full { usize::MAX } else { MAX_ROWS })
 }
 
 fn votes(view: &ClusterView) -> String {
@@ -202,7 +249,7 @@ fn fencing(view: &ClusterView, zone: &TimeZone) -> Vec<String> {
     let managers = &view.managers;
     let mut rows = Vec::new();
     match &managers.fencing {
-        None => rows.push("fenced does not run here".to_owned()),
+        None => rows.push("fenced does not answer here".to_owned()),
         Some(nodes) => {
             let joined = nodes.iter().filter(|node| node.joined).count();
             let bad: Vec<&str> = nodes

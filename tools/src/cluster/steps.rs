@@ -1,87 +1,232 @@
-//! Runs the steps of a command one after the other, and prints each of them first. With `--dry-run`
-//! they are only printed. Every wait has a timeout, and prints what it waits for.
+//! The runner of all commands that change something. With `--dry-run`, it only prints the steps.
+//! Every wait has a timeout, and prints what it waits for.
 //!
-//! A lost `ssh` connection says nothing about its command, which may have ended or still be
-//! running. All steps are idempotent, so the command runs again over a new connection.
+//! Most commands pass a complete [`Plan`]. Those that read the output of their own steps, such as
+//! `cluster upgrade`, call the methods for single steps.
 
 use std::fmt;
-use std::io::{self, Write};
-use std::thread;
+use std::io::Write;
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
+use api::{Code, Facts, Operation, Unknown};
+use serde_json::json;
+use text::printable_lines;
 
-use super::execute::{FailedStep, run_stages, write_command};
+use super::backend::{Backend, Source};
+use super::command::{Detail, Plan, Step};
+use super::condition::{Condition, Unmet};
+use super::edit::Editor;
+use super::execute::{FailedStep, write_command};
+use super::finding::{any_problem, list};
+use super::live::{describe, location};
+use super::modes::ModeChange;
 use super::operation::StepOptions;
+use super::outcome::{Outcome, UNCHANGED};
 use super::plan::{Action, HostTask, Stages, lines};
 use super::remote::{CONNECTION_LOST, Remote, RemoteError, in_parallel};
-use super::{EXIT_PROBLEM, NAME, Session};
+use super::{EXIT_PROBLEM, EXIT_REFUSED, gate, service};
 
 /// Mode of the written files.
 const FILE_MODE: u32 = 0o644;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// With [`Detail::Result`], a wait prints its reason after this time.
+const SILENT_WAIT: Duration = Duration::from_secs(10);
+
+/// Attempts to change a mode while other administrators change the configuration.
+const MAX_ATTEMPTS: u32 = 5;
+
+/// Maximum number of services in the closing line.
+const MAX_SHOWN: usize = 6;
 
 pub(super) type StepResult<T = ()> = Result<T, FailedStep>;
 
 pub(super) struct Steps<'a> {
     pub(super) dry_run: bool,
+    pub(super) cluster: &'a dyn Backend,
+    pub(super) detail: Detail,
     /// Timeout of each step and each wait, seconds.
     seconds: u32,
-    remote: Remote,
-    json: bool,
+    remote: &'a Remote,
+    /// Receives the progress.
     out: &'a mut dyn Write,
-    run: Vec<Value>,
+    outcome: Outcome,
+    /// Whether the last step was refused, and so has changed nothing.
+    was_refused: bool,
 }
 
-impl Steps<'_> {
-    pub(super) const fn remote(&self) -> &Remote {
-        &self.remote
+impl<'a> Steps<'a> {
+    pub(super) fn new(
+        cluster: &'a dyn Backend,
+        remote: &'a Remote,
+        options: StepOptions,
+        out: &'a mut dyn Write,
+    ) -> Self {
+        let StepOptions { dry_run, seconds } = options;
+        let (detail, outcome) = (Detail::default(), Outcome::default());
+        Self { dry_run, cluster, detail, seconds, remote, out, outcome, was_refused: false }
     }
 
-    /// Prints a line, unless the output is JSON.
-    pub(super) fn print(&mut self, line: impl fmt::Display) {
-        if !self.json {
-            // A closed pipe must not stop the command half-way.
-            let _ = writeln!(self.out, "{line}").and_then(|()| self.out.flush());
+    /// Runs a plan, unless it has problems.
+    pub(super) fn carry_out(mut self, plan: Plan) -> Outcome {
+        let Plan { steps, findings, effects, result, shown, way_out, undo, detail } = plan;
+        if any_problem(&findings) {
+            return Outcome::refused(findings);
         }
+        self.detail = self.detail.max(detail);
+        self.outcome.findings = findings;
+        self.outcome.effects = effects.iter().map(ToString::to_string).collect();
+        if self.detail > Detail::Result && !self.dry_run {
+            effects.iter().for_each(|effect| self.print(effect));
+        }
+        let done = self.all(steps);
+        if self.dry_run {
+            effects.iter().for_each(|effect| self.print(effect));
+        }
+        if self.was_refused && !undo.is_empty() && self.all(undo).is_ok() {
+            (self.outcome.changed, self.was_refused) = (false, true);
+        }
+        let done = done.map(|()| self.closing_line(result, &shown));
+        self.finish(done, &way_out)
+    }
+
+    /// Ends the command with its closing line, or with the way out of a failure.
+    pub(super) fn finish(self, done: StepResult<String>, way_out: &str) -> Outcome {
+        let mut outcome = self.outcome;
+        outcome.result = match done {
+            Ok(_) if self.dry_run && outcome.changed => format!("dry run: {UNCHANGED}"),
+            Ok(result) => result,
+            Err(failed) => {
+                outcome.failed.insert(0, failed);
+                let is_refusal = self.was_refused && !outcome.changed;
+                outcome.status = if is_refusal { EXIT_REFUSED } else { EXIT_PROBLEM };
+                if is_refusal || outcome.steps.is_empty() { UNCHANGED } else { way_out }.to_owned()
+            }
+        };
+        outcome
+    }
+
+    fn closing_line(&self, result: String, shown: &[String]) -> String {
+        let facts = (!shown.is_empty()).then(|| self.cluster.facts().ok()).flatten();
+        let mut parts = Vec::from_iter(Some(result).filter(|it| !it.is_empty()));
+        for name in shown.iter().take(MAX_SHOWN) {
+            let clone = name.strip_prefix("service:").map(|it| format!("clone:{it}"));
+            let role =
+                if clone.is_some_and(|it| shown.contains(&it)) { "its primary " } else { "" };
+            let place = facts.as_ref().map(|facts| location(facts, name));
+            let place = place.unwrap_or_else(|| format!("the state of {name} is unknown"));
+            parts.push(format!("{role}{place}"));
+        }
+        let more = shown.len().saturating_sub(MAX_SHOWN);
+        parts.extend((more > 0).then(|| format!("{more} more")));
+        parts.join("; ")
+    }
+
+    pub(super) fn all(&mut self, steps: impl IntoIterator<Item = Step>) -> StepResult {
+        steps.into_iter().try_for_each(|step| self.step(step))
+    }
+
+    pub(super) fn step(&mut self, step: Step) -> StepResult {
+        self.was_refused = false;
+        match step {
+            Step::Tasks(tasks) => self.run_all(&tasks),
+            Step::Reboot(host) => self.reboot(&host),
+            Step::Activate(editor) => self.activate(&editor),
+            Step::Set(change) => self.set(&change),
+            Step::Operate(names, operation) => self.operate(&names, operation, true),
+            Step::Attempt(names, operation) => self.operate(&names, operation, false),
+            Step::Confirm(id, name) => {
+                self.announce(&format!("confirm that {name} is off"), json!({ "confirm": name }));
+                let done =
+                    if self.dry_run { Ok(()) } else { self.cluster.confirm(id, self.seconds) };
+                self.note_reply(done.as_ref().is_err_and(is_refusal));
+                done.map_err(|why| self.failure(format!("fenced {why}")))
+            }
+            Step::Wait(condition) => {
+                let cluster = self.cluster;
+                self.poll(&condition.to_string(), || {
+                    condition.check(&cluster.facts().map_err(|why| Unmet::Pending(why.what))?)
+                })
+            }
+            Step::Note(line) => {
+                if !self.dry_run {
+                    self.print(line);
+                }
+                Ok(())
+            }
+            Step::Later(plan) => {
+                let steps = plan(self.cluster).map_err(|problems| {
+                    self.was_refused = true;
+                    let host = problems.first().and_then(|it| it.nodes.first());
+                    FailedStep::refused(host.map_or("", String::as_str), "continuing", &problems)
+                })?;
+                self.all(steps)
+            }
+        }
+    }
+
+    /// Prints a line of progress.
+    pub(super) fn print(&mut self, line: impl fmt::Display) {
+        let line = line.to_string();
+        // A closed pipe must not stop the command half-way.
+        let _ = writeln!(self.out, "{}", printable_lines(&line)).and_then(|()| self.out.flush());
+    }
+
+    /// Records a step for the JSON output, and prints it if steps are requested.
+    fn announce(&mut self, text: &str, object: serde_json::Value) {
+        self.outcome.steps.push(object);
+        self.show(text);
+    }
+
+    fn show(&mut self, step: &str) {
+        if self.dry_run {
+            self.print(step);
+        } else if self.detail == Detail::Steps {
+            self.print(step.lines().next().unwrap_or_default());
+        }
+    }
+
+    /// Records whether a request was refused. Otherwise it may have changed something.
+    fn note_reply(&mut self, is_refused: bool) {
+        self.was_refused = is_refused;
+        self.outcome.changed |= !is_refused;
+    }
+
+    fn failure(&self, why: String) -> FailedStep {
+        FailedStep { why, ..FailedStep::because(self.remote.own().map_or("", String::as_str), "") }
+    }
+
+    pub(super) fn facts(&self) -> StepResult<Facts> {
+        self.cluster.facts().map_err(|why| self.failure(why.what))
     }
 
     /// Runs a shell command on these hosts in parallel.
     pub(super) fn run(&mut self, hosts: &[String], line: &str) -> StepResult {
-        self.run_all(&hosts.iter().map(|host| HostTask::run(host, line)).collect::<Vec<_>>())
+        self.step(Step::run(hosts, line))
     }
 
-    /// Runs shell commands in parallel. Returns the first failure.
-    pub(super) fn run_all(&mut self, tasks: &[HostTask]) -> StepResult {
-        self.announce(tasks);
-        if self.dry_run {
-            return Ok(());
-        }
-        let (remote, seconds) = (&self.remote, self.seconds);
-        let ended = in_parallel(tasks, |HostTask { host, action }| match action {
-            Action::Run(line) => ask(remote, host, line, seconds).map(drop),
-            Action::Write { .. } | Action::Copy { .. } => Ok(()),
-        });
-        ended.into_iter().collect()
-    }
-
-    /// Runs the stages of a plan. Returns the first failure.
+    /// Runs the stages of a plan.
     pub(super) fn run_plan(&mut self, stages: &Stages) -> StepResult {
-        self.run.extend(stages.iter().flatten().map(|task| json!(task)));
-        if self.dry_run {
-            stages.iter().flat_map(|stage| lines(stage)).for_each(|line| self.print(line));
+        self.all(Step::stages(stages.clone()))
+    }
+
+    /// Runs tasks. Returns the first failure, and records the others.
+    pub(super) fn run_all(&mut self, tasks: &[HostTask]) -> StepResult {
+        lines(tasks).iter().for_each(|line| self.show(line));
+        self.outcome.steps.extend(tasks.iter().map(|task| json!(task)));
+        self.outcome.changed |= tasks.iter().any(|it| !matches!(it.action, Action::Ensure(_)));
+        if self.dry_run || tasks.is_empty() {
             return Ok(());
         }
-        let remote = self.remote.clone();
-        let mut print = |step: &str| self.print(step.lines().next().unwrap_or_default());
-        let failed = run_stages(&remote, stages, &mut print).err();
-        failed.into_iter().flatten().next().map_or(Ok(()), Err)
+        let mut failed = self.cluster.run(tasks, self.seconds).into_iter();
+        let first = failed.next();
+        self.outcome.failed.extend(failed);
+        first.map_or(Ok(()), Err)
     }
 
     /// Runs a shell command on a host, and prints its output.
     pub(super) fn run_and_print(&mut self, host: &str, line: &str) -> StepResult {
-        self.announce(&[HostTask::run(host, line)]);
+        self.announce(&format!("{host}: {line}"), json!(HostTask::run(host, line)));
+        self.note_reply(false);
         if !self.dry_run {
             self.ask(host, line)?.lines().for_each(|line| self.print(format_args!("  {line}")));
         }
@@ -90,119 +235,191 @@ impl Steps<'_> {
 
     /// Runs a shell command that is too long to print, and prints its `purpose` instead.
     pub(super) fn run_as(&mut self, host: &str, purpose: &str, line: &str) -> StepResult {
-        self.print(format_args!("{host}: {purpose}"));
-        self.run.push(json!(HostTask::run(host, line)));
+        self.announce(&format!("{host}: {purpose}"), json!(HostTask::run(host, line)));
+        self.note_reply(false);
         if self.dry_run { Ok(()) } else { self.ask(host, line).map(drop) }
-    }
-
-    /// Prints tasks, and records them for the JSON output.
-    fn announce(&mut self, tasks: &[HostTask]) {
-        lines(tasks).iter().for_each(|line| self.print(line));
-        self.run.extend(tasks.iter().map(|task| json!(task)));
     }
 
     /// Reboots a host. The connection may end before the command returns, so the caller has to
     /// wait until the node has left.
-    pub(super) fn reboot(&mut self, host: &str) -> StepResult {
+    fn reboot(&mut self, host: &str) -> StepResult {
         let line = "systemctl --no-block reboot";
-        self.announce(&[HostTask::run(host, line)]);
+        self.announce(&format!("{host}: {line}"), json!(HostTask::run(host, line)));
+        self.note_reply(false);
         if self.dry_run {
             return Ok(());
         }
         match self.remote.run(host, line, &[], self.seconds) {
             Ok(_) | Err(RemoteError::Failed(CONNECTION_LOST, _)) => Ok(()),
-            Err(why) => Err(failed(host, line, why)),
+            Err(why) => Err(FailedStep::of(host, line, why)),
         }
     }
 
     /// Writes a file on these hosts.
     pub(super) fn write(&mut self, hosts: &[String], path: &str, content: &[u8]) -> StepResult {
         let action = format!("write {path}");
-        self.print(format_args!("{}: {action}", hosts.join(" ")));
-        self.run.push(json!({ "on": hosts, "write": path }));
+        let text = format!("{}: {action}", hosts.join(" "));
+        self.announce(&text, json!({ "on": hosts, "write": path }));
         if self.dry_run {
             return Ok(());
         }
         let line = write_command(path, FILE_MODE, content.len());
+        let (remote, seconds) = (self.remote, self.seconds);
         let ended = in_parallel(hosts, |host| {
-            let written = self.remote.run(host, &line, content, self.seconds);
-            written.map_err(|why| failed(host, &action, why))
+            let written = remote.run(host, &line, content, seconds);
+            written.map_err(|why| FailedStep::of(host, &action, why))
         });
         ended.into_iter().try_for_each(|ended| ended.map(drop))
     }
 
     /// Runs a shell command that changes nothing, even in a dry run. Returns its output.
     pub(super) fn ask(&self, host: &str, line: &str) -> StepResult<String> {
-        ask(&self.remote, host, line, self.seconds)
+        let ran = self.remote.run_idempotent(host, line, self.seconds);
+        ran.map_err(|why| FailedStep::of(host, line, why))
     }
 
-    /// Waits until `missing` returns `None`. Until then it returns what is missing, and each change
-    /// of that is printed.
+    fn activate(&mut self, editor: &Editor) -> StepResult {
+        let version = editor.next_version();
+        self.outcome.steps.push(json!({ "activate": version }));
+        let difference = editor.difference();
+        self.outcome.difference = difference.clone().unwrap_or_default();
+        if self.dry_run {
+            let difference = difference.map_err(|why| self.failure(why))?;
+            self.print(difference.trim_end());
+            service::changes(editor).iter().for_each(|line| self.print(line));
+            self.note_reply(false);
+            return Ok(());
+        }
+        if editor.is_replaced() {
+            self.print(difference.unwrap_or_else(|why| why).trim_end());
+        }
+        let done = self.cluster.activate(editor);
+        self.note_reply(done.is_err());
+        done.map_err(|why| self.failure(why))?;
+        self.print(format_args!("all nodes use version {version} of the configuration"));
+        Ok(())
+    }
+
+    fn set(&mut self, change: &ModeChange) -> StepResult {
+        self.announce(&change.to_string(), json!({ "set": change.to_string() }));
+        if self.dry_run {
+            self.note_reply(false);
+            return Ok(());
+        }
+        self.was_refused = true;
+        let mut refusal: Option<(u64, String)> = None;
+        for _ in 0..MAX_ATTEMPTS {
+            let source = self.cluster.configuration().map_err(|why| self.failure(why.what))?;
+            let Source::File(version, text) = source else { break };
+            if refusal.as_ref().is_some_and(|(tried, _)| *tried == version) {
+                break;
+            }
+            let editor = change.edit(version, &text).map_err(|why| self.failure(why))?;
+            let done = if editor.is_changed() { self.cluster.activate(&editor) } else { Ok(()) };
+            let Err(why) = done else {
+                self.outcome.changed |= editor.is_changed();
+                self.was_refused = false;
+                if editor.is_changed() && self.detail > Detail::Result {
+                    self.print(format_args!("version {} of cluster.conf is active", version + 1));
+                }
+                let is_managed = self.facts()?.services != Err(Unknown::NotRunning);
+                return self.all(is_managed.then_some(Step::Wait(Condition::Applied)));
+            };
+            refusal = Some((version, why));
+        }
+        let why = refusal.map_or_else(|| "the cluster has no cluster.conf".to_owned(), |it| it.1);
+        Err(self.failure(why))
+    }
+
+    /// Sends requests to `rgmanager`. With `is_strict`, each of them has to succeed.
+    fn operate(&mut self, names: &[String], operation: Operation, is_strict: bool) -> StepResult {
+        if names.is_empty() {
+            return Ok(());
+        }
+        let text = format!("{} {}", verb(operation), list(names));
+        self.announce(&text, json!({ "request": verb(operation), "services": names }));
+        if self.dry_run {
+            self.note_reply(false);
+            return Ok(());
+        }
+        let replies = self.cluster.operate(names, operation, self.seconds);
+        let is_refused = |reply: &Result<Code, Unknown>| match reply {
+            Ok(code) => [Code::NoService, Code::Frozen, Code::Permission].contains(code),
+            Err(why) => is_refusal(why),
+        };
+        self.note_reply(replies.iter().all(is_refused));
+        for (name, reply) in names.iter().zip(&replies) {
+            let why = match reply {
+                Ok(Code::Success | Code::Runs) => continue,
+                Ok(_) if !is_strict && !is_refused(reply) => continue,
+                Ok(code) => {
+                    let view = self.cluster.facts().ok().and_then(|facts| facts.services.ok());
+                    let state = view.map(|view| format!(" ({})", describe(&view, name)));
+                    format!("{}{}", gate::explain(*code), state.unwrap_or_default())
+                }
+                Err(why) => format!("rgmanager {why}"),
+            };
+            return Err(self.failure(format!("cannot {} {name}: {why}", verb(operation))));
+        }
+        Ok(())
+    }
+
+    /// Waits until `missing` returns `None`. Until then it returns what is missing.
     pub(super) fn wait(
         &mut self,
         what: &str,
         mut missing: impl FnMut() -> Option<String>,
     ) -> StepResult {
-        let seconds = self.seconds;
-        self.print(format_args!("waiting until {what} (at most {seconds} s)"));
-        self.run.push(json!({ "wait": what }));
-        let end = Instant::now() + Duration::from_secs(seconds.into());
-        let mut last = String::new();
-        while !self.dry_run {
-            let Some(now) = missing() else { break };
-            if Instant::now() >= end {
-                let host = self.remote.own().cloned().unwrap_or_else(|| "here".to_owned());
-                let why = format!("timed out after {seconds} s: {now}");
-                return Err(FailedStep { host, action: format!("waiting until {what}"), why });
-            }
-            if now != last {
-                self.print(format_args!("  {now}"));
-                last = now;
-            }
-            thread::park_timeout(POLL_INTERVAL);
+        self.poll(what, || missing().map_or(Ok(()), |why| Err(Unmet::Pending(why))))
+    }
+
+    /// Waits until `check` succeeds, and prints each new reason why it does not.
+    fn poll(&mut self, what: &str, mut check: impl FnMut() -> Result<(), Unmet>) -> StepResult {
+        let (seconds, is_shown) = (self.seconds, self.detail > Detail::Result);
+        self.outcome.steps.push(json!({ "wait": what }));
+        if is_shown {
+            self.print(format_args!("waiting until {what} (at most {seconds} s)"));
         }
-        Ok(())
+        if self.dry_run {
+            return Ok(());
+        }
+        let (mut waited, mut last) = (Duration::ZERO, String::new());
+        loop {
+            let polled = Instant::now();
+            let why = match check() {
+                Ok(()) => return Ok(()),
+                Err(Unmet::Failed(why)) => return Err(self.failure(why)),
+                Err(Unmet::Pending(why)) => why,
+            };
+            if waited >= Duration::from_secs(seconds.into()) {
+                let failed = self.failure(format!("timed out after {seconds} s: {why}"));
+                return Err(FailedStep { action: format!("waiting until {what}"), ..failed });
+            }
+            if why != last && (is_shown || waited >= SILENT_WAIT) {
+                self.print(format_args!("  {why}"));
+                last = why;
+            }
+            waited += self.cluster.pause(polled);
+        }
     }
 }
 
-fn ask(remote: &Remote, host: &str, line: &str, seconds: u32) -> StepResult<String> {
-    let mut ran = remote.run(host, line, &[], seconds);
-    if matches!(ran, Err(RemoteError::Failed(CONNECTION_LOST, _))) {
-        ran = remote.run(host, line, &[], seconds);
-    }
-    let ran = ran.map(|output| String::from_utf8_lossy(&output).into_owned());
-    ran.map_err(|why| failed(host, line.lines().next().unwrap_or_default(), why))
+/// Whether a request has certainly had no effect.
+const fn is_refusal(why: &Unknown) -> bool {
+    matches!(why, Unknown::NotRunning | Unknown::Refused(_))
 }
 
-fn failed(host: &str, action: &str, why: RemoteError) -> FailedStep {
-    let (RemoteError::Unreachable(why) | RemoteError::Failed(_, why)) = why;
-    FailedStep { host: host.to_owned(), action: action.to_owned(), why }
-}
-
-impl Session<'_, '_, '_> {
-    /// Runs the steps in `work`. After a failure, prints `way_out`: how to continue or to go back.
-    pub(super) fn in_steps<'h>(
-        &mut self,
-        hosts: impl IntoIterator<Item = &'h String>,
-        options: &StepOptions,
-        way_out: &str,
-        work: impl FnOnce(&mut Steps<'_>) -> StepResult,
-    ) -> io::Result<u8> {
-        let (remote, json) = (self.remote(hosts), self.options.json);
-        let StepOptions { dry_run, seconds } = *options;
-        let out = &mut *self.streams.out;
-        let mut steps = Steps { remote, dry_run, seconds, json, out, run: Vec::new() };
-        let failed = work(&mut steps).err();
-        if json {
-            let of = |it: &FailedStep| json!({ "on": it.host, "deed": it.action, "why": it.why });
-            let failed: Vec<Value> = failed.iter().map(of).collect();
-            let object = json!({ "steps": steps.run, "failed": failed });
-            writeln!(steps.out, "{object}")?;
-        }
-        let Some(failed) = failed else { return Ok(0) };
-        let way_out = if steps.run.is_empty() { "nothing was changed" } else { way_out };
-        writeln!(self.streams.err, "{NAME}: {failed}\n{NAME}: {way_out}")?;
-        Ok(EXIT_PROBLEM)
+const fn verb(operation: Operation) -> &'static str {
+    match operation {
+        Operation::Enable { .. } => "start",
+        Operation::Disable | Operation::Stop => "stop",
+        Operation::Restart => "restart",
+        Operation::Relocate { .. } | Operation::Migrate => "move",
+        Operation::Repair => "repair",
+        Operation::Freeze => "freeze",
+        Operation::Thaw => "unfreeze",
+        Operation::Lock => "lock",
+        Operation::Unlock => "unlock",
     }
 }
 

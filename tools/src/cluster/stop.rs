@@ -1,133 +1,189 @@
-//! `cluster stop` and `cluster start`: one node or the whole cluster.
+//! `cluster stop`, `start`, `enable`, `disable` and `destroy`: one node or the whole cluster.
 //!
-//! When all nodes stop, the services are disabled first, so that none moves from node to node. The
-//! nodes then leave in stages: resource managers, lock managers of cluster file systems, fence
-//! daemons, cluster daemons. When the votes become too few, nothing is left that would react to
-//! that. With the last resource manager the state of the services is forgotten: they start again
-//! with the cluster.
+//! When all nodes stop, they are locked and the services are stopped first, so that none moves from
+//! node to node. The nodes then leave in stages: resource managers, lock managers of cluster file
+//! systems, fence daemons, cluster daemons. When the votes become too few, nothing is left that
+//! would react to that. With the last resource manager, locks and stops are forgotten. After an
+//! interruption, `cluster start --all` undoes both; services that were disabled before stay so.
 
-use std::io;
+use api::forecast::{Change, forecast};
+use api::{Facts, Goal, Operation, Phase, ServiceRecord, Unknown};
+use client::NodeState;
+use health::services::split_instance;
+use text::quote;
 
-use super::drain::{has_manager, move_services, objections};
+use super::backend::{Inspect, RealCluster};
+use super::command::{Checked, Detail, Plan, Status, Step};
+use super::condition::Condition;
+use super::drain::{vacate, with_manager};
 use super::engine::uses_directory;
-use super::finding::{Finding, Level, any_problem, list};
+use super::finding::{Finding, Level, list};
 use super::host_report::{Host, ReportRequest};
-use super::live::{LiveCluster, ServiceStatus};
 use super::operation::{AbsenceOptions, Scope, StepOptions};
-use super::plan::{self, HostTask, join, shell_quote};
-use super::service::state;
-use super::steps::{StepResult, Steps};
-use super::{Session, collect, node_names};
+use super::plan::{self, HostTask, join, witness};
+use super::{Session, collect, gate, live, node_names};
 use crate::loader::Environment;
 
 /// Waits until `fenced` and `rgmanager` have started, if they start with the cluster.
 const START_MANAGERS: &str = "systemctl start cman.target && if systemctl -q is-enabled rgmanager; \
                               then systemctl start rgmanager; fi";
 
+/// The units of a node, in the order in which they stop.
+const UNITS: [&str; 4] = ["rgmanager", "dlm", "fenced", "clusterd"];
+
 /// Stops a unit, if it runs.
 fn stop(unit: &str) -> String {
     format!("if systemctl -q is-active {unit}; then systemctl stop {unit}; fi")
 }
 
-impl Session<'_, '_, '_> {
-    pub(super) fn stop(&mut self, scope: &Scope, options: &AbsenceOptions) -> io::Result<u8> {
-        let remedy = "pcs cluster stop; without pcs: systemctl stop pacemaker corosync on the node";
-        let cluster = match LiveCluster::open_with_units(remedy) {
-            Ok(cluster) => cluster,
-            Err(finding) => return self.refuse(&[finding]),
-        };
-        if scope.all {
-            return self.stop_all(&cluster, options);
-        }
-        self.stop_node(cluster, scope, options)
-    }
+pub(super) fn stop_node(
+    cluster: &dyn Inspect,
+    facts: &Facts,
+    name: Option<&str>,
+    force: bool,
+) -> Checked<Plan> {
+    let node = live::node(facts, name)?;
+    let (mut plan, _) = vacate(cluster, facts, node, force)?;
+    let step = if node.state == NodeState::Dead { Step::ensure } else { Step::run };
+    plan.steps.push(step(std::slice::from_ref(&node.name), &stop("clusterd")));
+    let way_out = format!("to bring it back: cluster start {}", quote(&node.name));
+    Ok(Plan { result: format!("{} is stopped", node.name), way_out, ..plan })
+}
 
-    fn stop_node(
-        &mut self,
-        mut cluster: LiveCluster,
-        scope: &Scope,
-        options: &AbsenceOptions,
-    ) -> io::Result<u8> {
-        let name = scope.node.clone().unwrap_or_else(|| cluster.here.clone());
-        let node = match cluster.node(&name) {
-            Ok(node) => node,
-            Err(finding) => return self.refuse(&[finding]),
-        };
-        let problems = objections(&mut cluster, &node, options.force);
-        if any_problem(&problems) {
-            return self.refuse(&problems);
-        }
-        let way_out = format!("to bring it back: cluster start {}", node.name);
-        let hosts = [node.name.clone(), cluster.here.clone()];
-        self.in_steps(&hosts, &options.steps, &way_out, |steps| {
-            move_services(&cluster, &node.name, steps)?;
-            steps.run(&[node.name], &stop("clusterd"))
-        })
-    }
+pub(super) fn stop_all(cluster: &dyn Inspect, facts: &Facts, force: bool) -> Checked<Plan> {
+    let mut plan = stop_services(cluster, facts, force)?;
+    let members = live::members(facts);
+    // A host that cannot be reached is found before anything stops.
+    with_manager(cluster, &members)?;
+    plan.steps.extend(UNITS.map(|unit| Step::run(&members, &stop(unit))));
+    Ok(Plan { result: format!("the cluster is stopped on {}", list(&members)), ..plan })
+}
 
-    fn stop_all(&mut self, cluster: &LiveCluster, options: &AbsenceOptions) -> io::Result<u8> {
-        let status = cluster.services();
-        let problems = if options.force { Vec::new() } else { left_running(&status) };
-        if any_problem(&problems) {
-            return self.refuse(&problems);
-        }
-        let (here, members) = (cluster.here.clone(), cluster.members());
-        let runs = |state: &str| !matches!(state, "disabled" | "failed");
-        let services = status.services().filter(|it| runs(&it.state) && !it.frozen);
-        // Clones stop last, or their primaries would move from one instance to the next.
-        let (instances, services): (Vec<_>, Vec<_>) =
-            services.partition(|it| it.clone_name().is_some());
-        let stages = [services, instances]
-            .map(|stage| stage.iter().map(|it| shell_quote(&it.name)).collect::<Vec<_>>());
-        let again = stages.iter().rev().flatten().map(|it| format!("clusvcadm -e {it}"));
-        let again: Vec<String> = again.collect();
-        let way_out = format!(
-            "to stop the rest, run the command again; to go back: cluster start --all{}{}",
-            if again.is_empty() { "" } else { ", then " },
-            again.join("; ")
-        );
-        self.in_steps(&members, &options.steps, &way_out, |steps| {
-            // A host that cannot be reached is found before anything stops.
-            members.iter().try_for_each(|host| steps.ask(host, ":").map(drop))?;
-            let disable = |it: &String| HostTask::run(&here, format!("clusvcadm -d {it}"));
-            for stage in &stages {
-                steps.run_all(&stage.iter().map(disable).collect::<Vec<_>>())?;
+/// Plans that all services stop, and start on no node.
+fn stop_services(cluster: &dyn Inspect, facts: &Facts, force: bool) -> Checked<Plan> {
+    let way_out = "to stop the rest, run the command again; to go back: cluster start --all";
+    let mut plan = Plan { way_out: way_out.to_owned(), detail: Detail::Waits, ..Plan::default() };
+    let view = match gate::known_services(cluster, facts, None) {
+        Ok(Some(view)) => view,
+        Err(unknown) if !force => return Err(unknown.into()),
+        Ok(None) | Err(_) => return Ok(plan),
+    };
+    let objections = gate::left_behind(view, None);
+    if !objections.is_empty() && !force {
+        return Err(objections);
+    }
+    let services = &view.services;
+    let stops = |(name, it): &(&String, &ServiceRecord)| {
+        it.goal != Goal::Off && it.phase != Phase::Failed && !services.is_held(name)
+    };
+    let names = services.services().iter().filter(stops).map(|(name, _)| name.clone());
+    let names: Vec<String> = names.collect();
+    let changes = names.iter().map(|name| Change::Operate(name.clone(), Operation::Stop));
+    plan.effects = forecast(view, &changes.collect::<Vec<_>>()).effects;
+    let managers: Vec<String> = services.present().map(|id| services.policies().name(id)).collect();
+    // Clones stop last, because other services may need them.
+    let (instances, others) = names.into_iter().partition(|name| split_instance(name).is_some());
+    let request = if force { Step::Attempt } else { Step::Operate };
+    plan.steps.push(Step::run(&managers, "clusvcadm -l"));
+    plan.steps.extend([others, instances].map(|names| request(names, Operation::Stop)));
+    Ok(plan)
+}
+
+/// Starts the daemons of these hosts, and waits until they are members, the cluster is quorate, and
+/// the managers of fencing and services run. With `all`, it also waits for the services.
+pub(super) fn start(hosts: &[Host], all: bool) -> Plan {
+    let names: Vec<String> = hosts.iter().map(|host| host.name.clone()).collect();
+    let mut steps: Vec<Step> = Step::stages(join::start(&Vec::from_iter(hosts))).collect();
+    steps.push(Step::Tasks(plan::wait_for_members(&names[..1], &names, false)));
+    steps.push(start_managers(hosts));
+    steps.extend(all.then(|| start_services(hosts)));
+    let way_out = "cluster check finds the problem".to_owned();
+    let result = format!("the cluster runs on {}", list(&names));
+    Plan { steps, result, way_out, detail: Detail::Waits, ..Plan::default() }
+}
+
+pub(super) fn start_managers(hosts: &[Host]) -> Step {
+    let task = |Host { name, report, .. }: &Host| {
+        let is_stopped = report.rgmanager_installed == Some(true) && !report.rgmanager;
+        let task = if is_stopped { HostTask::run } else { HostTask::ensure };
+        task(name, START_MANAGERS)
+    };
+    Step::Tasks(hosts.iter().filter(|host| host.report.systemd).map(task).collect())
+}
+
+/// Waits for the resource managers of these hosts, and then for the services.
+fn start_services(hosts: &[Host]) -> Step {
+    let units = hosts.iter().filter(|host| host.report.systemd);
+    let units: Vec<String> = units.map(|host| host.name.clone()).collect();
+    Step::later(move |cluster| {
+        // In a dry run, the daemon has not started.
+        let facts = cluster.facts().ok();
+        let Some(facts) = facts.filter(|facts| facts.required.rgmanager) else {
+            return Ok(Vec::new());
+        };
+        let managers = with_manager(cluster, &units)?;
+        let is_local = facts.services != Err(Unknown::NotRunning)
+            || managers.iter().any(|name| name == facts.here());
+        Ok(match managers.first() {
+            _ if is_local => vec![Step::Wait(Condition::Managed(managers)), Step::later(resume)],
+            Some(_) => vec![Step::ensure(&managers[..1], "cluster wait --services -t 600")],
+            None => {
+                let what = "rgmanager runs on no node, so no service does";
+                let remedy = "cluster check finds the problem";
+                return Err(Finding::problem([facts.here()], what, remedy).into());
             }
-            let units = ["rgmanager", "dlm", "fenced", "clusterd"];
-            units.iter().try_for_each(|unit| steps.run(&members, &stop(unit)))
+        })
+    })
+}
+
+/// Undoes the locks and stops of [`stop_services`], and waits until the services run.
+fn resume(cluster: &dyn Inspect) -> Checked<Vec<Step>> {
+    let facts = cluster.facts()?;
+    let Some(view) = facts.services.as_ref().ok() else {
+        return Ok(vec![Step::Wait(Condition::AllRunning)]);
+    };
+    let services = &view.services;
+    let is_locked = |id: &u32| services.nodes().get(id).is_some_and(|node| node.locked);
+    let locked = services.present().filter(is_locked).map(|id| services.policies().name(id));
+    let stopped = services.services().iter().filter(|(_, it)| it.goal == Goal::Rest);
+    let stopped = stopped.map(|(name, _)| name.clone()).filter(|name| !services.is_held(name));
+    Ok(vec![
+        Step::run(&locked.collect::<Vec<_>>(), "clusvcadm -u"),
+        // A request to start a service that is still stopping takes effect afterwards.
+        Step::Attempt(stopped.collect(), Operation::Enable { target: None, only: false }),
+        Step::Wait(Condition::AllRunning),
+    ])
+}
+
+impl Session<'_, '_, '_> {
+    pub(super) fn stop(&mut self, scope: &Scope, options: &AbsenceOptions) -> Status {
+        live::require_own_units(
+            "pcs cluster stop; without pcs: systemctl stop pacemaker corosync on the node",
+        )?;
+        self.command(options.steps, |cluster, facts| match scope.all {
+            true => stop_all(cluster, facts, options.force),
+            false => stop_node(cluster, facts, scope.node.as_deref(), options.force),
         })
     }
 
-    pub(super) fn start(&mut self, scope: &Scope, options: &StepOptions) -> io::Result<u8> {
-        let (here, conf) = match self.local_host(&[]) {
-            Ok(here) => here,
-            Err(finding) => return self.refuse(&[finding]),
-        };
+    pub(super) fn start(&mut self, scope: &Scope, options: StepOptions) -> Status {
+        let (here, conf) = self.local_host(&[])?;
         if conf.tree.original().is_some() {
             let what = "this cluster is configured in corosync.conf, and other units run it";
             let remedy = "pcs cluster start; without pcs: systemctl start corosync pacemaker on \
                           the node";
-            return self.refuse(&[Finding::problem([&here.name], what, remedy)]);
+            return Err(Finding::problem([&here.name], what, remedy).into());
         }
         let all = node_names(&conf);
-        let nodes = match scope.nodes(&here.name, &all) {
-            Ok(nodes) => nodes,
-            Err(finding) => return self.refuse(&[finding]),
-        };
-        let remote = self.remote(&all);
-        let request = ReportRequest::default();
-        let (hosts, unreached) = collect::reports(&remote, &nodes, &request);
+        let (nodes, remote) = (scope.nodes(&here.name, &all)?, self.remote(&all));
+        let (hosts, unreached) = collect::reports(&remote, &nodes, &ReportRequest::default());
         if hosts.is_empty() {
-            return self.refuse(&unreached);
+            return Err(unreached.into());
         }
         // The others can start without a host that is off.
-        let missing = unreached.into_iter().map(|it| Finding { level: Level::Warning, ..it });
-        super::finding::print(&missing.collect::<Vec<_>>(), self.streams.err)?;
-        let way_out = "cluster check finds the problem";
-        self.in_steps(&all, options, way_out, |steps| {
-            start(&hosts, steps)?;
-            if scope.all { await_services(&hosts, steps) } else { Ok(()) }
-        })
+        let findings = unreached.into_iter().map(|it| Finding { level: Level::Warning, ..it });
+        let plan = Plan { findings: findings.collect(), ..start(&hosts, scope.all) };
+        self.carry_out(&RealCluster::new(remote), options, plan)
     }
 
     /// `cluster enable` and `cluster disable`.
@@ -135,27 +191,32 @@ impl Session<'_, '_, '_> {
         &mut self,
         on: bool,
         scope: &Scope,
-        options: &StepOptions,
-    ) -> io::Result<u8> {
-        let found = self.nodes_with_units().and_then(|(here, all)| {
-            let nodes = scope.nodes(&here, &all)?;
-            Ok((nodes, all))
-        });
-        let (nodes, all) = match found {
-            Ok(found) => found,
-            Err(finding) => return self.refuse(&[finding]),
+        options: StepOptions,
+    ) -> Status {
+        let (here, all) = self.nodes_with_units()?;
+        let (nodes, cluster) = (scope.nodes(&here, &all)?, RealCluster::new(self.remote(&all)));
+        let states = live::ask(&cluster, &nodes, "systemctl is-enabled cman.target || :")?;
+        let (verb, starts) = if on { ("enable", "starts") } else { ("disable", "does not start") };
+        let task = |(node, state): (&String, &String)| {
+            let task = if (state == "enabled") == on { HostTask::ensure } else { HostTask::run };
+            task(node, format!("systemctl {verb} cman.target"))
         };
-        let line = format!("systemctl {} cman.target", if on { "enable" } else { "disable" });
-        let way_out = "fix the problem, then run the command again";
-        self.in_steps(&all, options, way_out, |steps| steps.run(&nodes, &line))
+        let plan = Plan {
+            steps: vec![Step::Tasks(nodes.iter().zip(&states).map(task).collect())],
+            result: format!("the cluster {starts} at boot on {}", list(&nodes)),
+            way_out: "fix the problem, then run the command again".to_owned(),
+            ..Plan::default()
+        };
+        self.carry_out(&cluster, options, plan)
     }
 
     /// The names of this node and of all, if `cman.target` starts them.
     fn nodes_with_units(&self) -> Result<(String, Vec<String>), Finding> {
         if uses_directory(&Environment::from_env()) {
             // Without a `cluster.conf`, only the daemon has the names.
-            let LiveCluster { here, nodes, .. } = LiveCluster::open()?;
-            return Ok((here, nodes.into_iter().map(|node| node.name).collect()));
+            let (_, facts) = self.connect()?;
+            let names = facts.picture.nodes.iter().map(|node| node.name.clone()).collect();
+            return Ok((facts.here().to_owned(), names));
         }
         let (here, conf) = self.local_host(&[])?;
         if conf.tree.original().is_none() {
@@ -166,6 +227,53 @@ impl Session<'_, '_, '_> {
                       pacemaker, or disable, on each node";
         Err(Finding::problem([&here.name], what, remedy))
     }
+
+    /// `cluster destroy`: stops all nodes, and deletes their configurations and keys.
+    pub(super) fn destroy(&mut self, name: &str, options: &AbsenceOptions) -> Status {
+        let (here, conf) = self.editable_host(&[])?;
+        if conf.cluster.name != name {
+            let what = format!("it is a node of {}, not of {name}", conf.cluster.name);
+            return Err(
+                Finding::problem([&here.name], what, "name the cluster of this host").into()
+            );
+        }
+        let all = node_names(&conf);
+        let cluster = RealCluster::new(self.remote(&all));
+        let (mut hosts, unreached) =
+            collect::reports(&cluster.remote, &all, &ReportRequest::default());
+        let running = hosts.iter().find(|host| host.report.daemon.is_some());
+        let mut plan = match (cluster.facts(), running) {
+            (Ok(facts), _) => stop_services(&cluster, &facts, options.force)?,
+            (Err(_), Some(other)) if other.report.rgmanager && !options.force => {
+                let remedy = format!("run this on {}, or accept that with --force", other.name);
+                let what = "its daemon does not run, so the state of the services is unknown";
+                return Err(Finding::problem([&here.name], what, remedy).into());
+            }
+            (Err(_), _) => Plan::default(),
+        };
+        let level = if options.force { Level::Warning } else { Level::Problem };
+        plan.findings.extend(unreached.into_iter().map(|it| Finding { level, ..it }));
+        hosts.retain(|host| plan::change::belongs_to(host, name));
+        for unit in UNITS {
+            let units = hosts.iter().filter(|host| host.report.systemd);
+            let tasks = units.map(|host| HostTask::run(&host.name, stop(unit)));
+            plan.steps.push(Step::Tasks(tasks.collect()));
+        }
+        let others = hosts.iter().filter(|it| !it.report.systemd && it.report.daemon.is_some());
+        let leave = others.map(|host| HostTask::run(&host.name, "cman_tool -t 60 -w leave force"));
+        plan.steps.push(Step::Tasks(leave.collect()));
+        if conf.cluster.voting.device_votes.is_some() {
+            plan.steps.push(Step::Tasks(witness::stop(&hosts)));
+        }
+        // This host is the last one, so that the command can be run again after an interruption.
+        let names = hosts.iter().map(|host| host.name.clone());
+        let (own, others): (Vec<String>, Vec<String>) = names.partition(|it| *it == here.name);
+        let delete = plan::change::delete_files(&conf);
+        plan.steps.extend([Step::run(&others, &delete), Step::run(&own, &delete)]);
+        let result = format!("cluster {name} is destroyed on {}", list(&[own, others].concat()));
+        let way_out = "to complete it, run the command again".to_owned();
+        self.carry_out(&cluster, options.steps, Plan { result, way_out, ..plan })
+    }
 }
 
 impl Scope {
@@ -173,62 +281,8 @@ impl Scope {
         match &self.node {
             _ if self.all => Ok(all.to_vec()),
             Some(node) if all.contains(node) => Ok(vec![node.clone()]),
-            Some(node) => {
-                let remedy = format!("the nodes are {}", list(all));
-                Err(Finding::problem([node], "there is no such node in this cluster", remedy))
-            }
+            Some(node) => Err(live::no_such_node(node, all)),
             None => Ok(vec![here.to_owned()]),
         }
     }
-}
-
-/// Starts the daemons of these hosts, and waits until they are members, the cluster is quorate, and
-/// the managers of fencing and services run.
-fn start(hosts: &[Host], steps: &mut Steps<'_>) -> StepResult {
-    let names: Vec<String> = hosts.iter().map(|host| host.name.clone()).collect();
-    let mut stages = join::start(&hosts.iter().collect::<Vec<_>>());
-    stages.push(plan::wait_for_members(&names[..1], &names, false));
-    let units = hosts.iter().filter(|host| host.report.systemd);
-    stages.push(units.map(|host| HostTask::run(&host.name, START_MANAGERS)).collect());
-    stages.iter().filter(|stage| !stage.is_empty()).try_for_each(|stage| steps.run_all(stage))
-}
-
-/// Waits until the resource managers of these hosts have started all services that they can.
-fn await_services(hosts: &[Host], steps: &mut Steps<'_>) -> StepResult {
-    let is_managed = |host: &&Host| {
-        host.report.systemd && (steps.dry_run || has_manager(steps, &host.name).unwrap_or(false))
-    };
-    let managers: Vec<&String> = hosts.iter().filter(is_managed).map(|it| &it.name).collect();
-    let Some(first) = managers.first() else { return Ok(()) };
-    let (remote, mut status) = (steps.remote().clone(), ServiceStatus::default());
-    steps.wait("the services run", || match state::status(&remote, first) {
-        Ok(now) => {
-            status = now;
-            status.starting(&managers)
-        }
-        Err(why) => Some(why),
-    })?;
-    // The cluster has started. These wait for something else, such as a node that is off.
-    status.not_running().iter().for_each(|line| steps.print(line));
-    Ok(())
-}
-
-/// Services that would keep running without the cluster.
-fn left_running(status: &ServiceStatus) -> Vec<Finding> {
-    let frozen = status.services().filter(|it| it.frozen && it.owner.is_some());
-    let frozen = frozen.map(|it| {
-        let what = format!("{} is frozen, and would keep running", it.name);
-        let remedy = format!("clusvcadm -U {}, or accept that with --force", it.name);
-        Finding::problem(&it.owner, what, remedy)
-    });
-    let failed = status.services().filter(|it| it.state == "failed").map(|it| {
-        let what = format!("{} could not be stopped: {}", it.name, it.summary);
-        Finding::problem(&it.owner, what, format!("clustat -l -s {}", it.name))
-    });
-    let maintenance = status.maintenance.then(|| {
-        let what = "the cluster is in maintenance mode, so its services would keep running";
-        let remedy = "cluster maintenance off, or accept that with --force";
-        Finding::problem(["all nodes"], what, remedy)
-    });
-    maintenance.into_iter().chain(frozen).chain(failed).collect()
 }

@@ -4,17 +4,19 @@
 mod packages;
 
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 
+use client::NodeState;
+
 use self::packages::{Manager, QUERY_FORMAT};
-use super::drain::{has_manager, move_services, objections, wait_for_return};
+use super::command::Status;
+use super::drain::{await_return, vacate};
 use super::execute::FailedStep;
-use super::finding::{Finding, any_problem};
-use super::live::LiveCluster;
+use super::finding::{self, Finding, list};
 use super::operation::AbsenceOptions;
+use super::plan::HostTask;
 use super::steps::{StepResult, Steps};
-use super::{NAME, Session};
+use super::{NAME, Session, live};
 
 /// Packages of the cluster. Those that a node does not have are not installed.
 pub(super) const PACKAGES: &str =
@@ -32,34 +34,30 @@ pub(super) const FOLDER: &str = "/var/cache/cluster-upgrade";
 pub(super) const CLEAN: &str = "rm -rf /var/cache/cluster-upgrade";
 
 impl Session<'_, '_, '_> {
-    pub(super) fn upgrade(
-        &mut self,
-        files: &[PathBuf],
-        options: &AbsenceOptions,
-    ) -> io::Result<u8> {
+    pub(super) fn upgrade(&mut self, files: &[PathBuf], options: &AbsenceOptions) -> Status {
         let remedy = "on one node after the other: apt install --only-upgrade clusterd; then, when \
                       services may stop there, systemctl restart corosync";
-        let cluster = match LiveCluster::open_with_units(remedy) {
-            Ok(cluster) => cluster,
-            Err(finding) => return self.refuse(&[finding]),
-        };
-        let packages = match read(files) {
-            Ok(packages) => packages,
-            Err(finding) => return self.refuse(&[finding]),
-        };
-        let mut members = cluster.members();
+        live::require_own_units(remedy)?;
+        let ((cluster, facts), packages) = (self.connect()?, read(files)?);
+        let mut members = live::members(&facts);
         // This host is the last one: by then the others have shown that the upgrade works.
-        members.sort_by_key(|name| *name == cluster.here);
+        members.sort_by_key(|name| name == facts.here());
+        let absent = facts.picture.nodes.iter().filter(|node| node.state != NodeState::Member);
+        let absent: Vec<&String> = absent.map(|node| &node.name).collect();
+        if !absent.is_empty() {
+            let (what, remedy) = ("it is not a member, and is left out", "run this again later");
+            finding::print(&[Finding::warning(&absent, what, remedy)], self.streams.err)?;
+        }
         let way_out = "this node and those after it were not upgraded; fix the problem, then run \
                        the command again, which continues here";
-        let hosts = members.clone();
-        self.in_steps(&hosts, &options.steps, way_out, |steps| {
+        Ok(self.in_steps(&cluster, options.steps, way_out, |steps| {
             for (name, content) in &packages {
                 steps.write(&members, &format!("{FOLDER}/{name}"), content)?;
             }
             let names: Vec<String> = packages.iter().map(|(name, _)| name.clone()).collect();
-            members.iter().try_for_each(|it| one(it, &names, options.force, steps))
-        })
+            members.iter().try_for_each(|it| one(it, &names, options.force, steps))?;
+            Ok(format!("the packages of {} are the newest ones", list(&members)))
+        })?)
     }
 }
 
@@ -85,33 +83,31 @@ fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'_>) -> Step
     let host = [name.to_owned()];
     let manager = Manager::of(&steps.ask(name, QUERY_FORMAT)?);
     if files.is_empty() {
-        steps.run(&host, &manager.refresh())?;
+        steps.run_all(&[HostTask::ensure(name, manager.refresh())])?;
     }
     // In a dry run, the files have not been copied.
     if files.is_empty() || !steps.dry_run {
         let new = steps.ask(name, &manager.pending(files))?;
         if new.trim().is_empty() {
             steps.print(format_args!("{name}: up to date"));
-            return if files.is_empty() { Ok(()) } else { steps.run(&host, CLEAN) };
+            let clean = (!files.is_empty()).then(|| HostTask::ensure(name, CLEAN));
+            return steps.run_all(clean.as_slice());
         }
         new.lines().for_each(|line| steps.print(format_args!("{name}: {line}")));
     }
     let refused = |why: &[Finding]| FailedStep::refused(name, "taking it out of service", why);
-    let found = LiveCluster::open().and_then(|cluster| Ok((cluster.node(name)?, cluster)));
-    let (node, mut cluster) = found.map_err(|why| refused(&[why]))?;
-    let problems = objections(&mut cluster, &node, force);
-    if any_problem(&problems) {
-        return Err(refused(&problems));
-    }
-    let manages = has_manager(steps, name)?;
-    move_services(&cluster, name, steps)?;
+    let facts = steps.facts()?;
+    let node = live::node(&facts, Some(name)).map_err(|why| refused(&[why]))?;
+    let (plan, manages) =
+        vacate(steps.cluster, &facts, node, force).map_err(|why| refused(&why))?;
+    steps.all(plan.steps)?;
     steps.run(&host, &manager.upgrade(files))?;
     if !files.is_empty() {
         steps.run(&host, CLEAN)?;
     }
     let units = if manages { "cman.target rgmanager" } else { "cman.target" };
     steps.run(&host, &format!("systemctl start {units}"))?;
-    wait_for_return(&cluster, name, manages, steps)
+    steps.all(await_return(&facts, name, manages))
 }
 
 #[cfg(test)]

@@ -4,28 +4,68 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use clap::Args;
 use client::{Connection, Error, NodeState};
 
-use super::NAME;
+use super::command::{Plan, Status, Step};
+use super::condition::Condition;
+use super::execute::FailedStep;
 use super::finding::list;
+use super::operation::StepOptions;
+use super::outcome::Outcome;
+use super::{EXIT_PROBLEM, NAME, Session};
+use crate::loader::Environment;
 
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct WaitFor {
-    /// Nodes that must be members; empty means all configured ones.
-    pub(super) nodes: Vec<String>,
-    /// Also wait for the vote of the quorum device.
-    pub(super) witness: bool,
+#[derive(Clone, PartialEq, Eq, Debug, Args)]
+pub(super) struct WaitOptions {
+    /// Names of the nodes; default: all configured ones.
+    #[arg(value_name = "NODE")]
+    nodes: Vec<String>,
+    /// Time out after this many seconds.
+    #[arg(short = 't', long = "timeout", value_name = "SECONDS", default_value_t = 60)]
+    seconds: u32,
+    /// Wait for the vote of the witness too.
+    #[arg(long)]
+    witness: bool,
     /// Wait until the nodes are no longer members.
-    pub(super) gone: bool,
-    pub(super) timeout: Duration,
+    #[arg(long, requires = "nodes", conflicts_with = "witness")]
+    gone: bool,
+    /// Wait for the services instead: until all run, except disabled ones.
+    #[arg(long, conflicts_with_all = ["nodes", "witness", "gone"])]
+    services: bool,
+}
+
+impl Session<'_, '_, '_> {
+    pub(super) fn wait(&mut self, options: &WaitOptions) -> Status {
+        if options.services {
+            return self.command(
+                StepOptions { dry_run: false, seconds: options.seconds },
+                |_, facts| {
+                    let steps =
+                        facts.required.rgmanager.then_some(Step::Wait(Condition::AllRunning));
+                    let (steps, result) =
+                        (Vec::from_iter(steps), "all enabled services run".to_owned());
+                    let way_out = "cluster service show explains the services".to_owned();
+                    Ok(Plan { steps, result, way_out, ..Plan::default() })
+                },
+            );
+        }
+        let Err(why) = wait(&Environment::from_env().socket, options) else { return Ok(0) };
+        if !self.options.json {
+            return Err(std::io::Error::other(why).into());
+        }
+        let (failed, result) = (vec![FailedStep::because("", &why)], "the wait failed".to_owned());
+        let outcome = Outcome { failed, result, status: EXIT_PROBLEM, ..Outcome::default() };
+        Ok(outcome.print(true, self.streams)?)
+    }
 }
 
 /// Waits until the condition holds.
 ///
 /// # Errors
 /// The timeout has expired; the message lists the unmet conditions.
-pub(super) fn wait(socket: &Path, wait_for: &WaitFor) -> Result<(), String> {
-    let end = Instant::now() + wait_for.timeout;
+fn wait(socket: &Path, wait_for: &WaitOptions) -> Result<(), String> {
+    let end = Instant::now() + Duration::from_secs(wait_for.seconds.into());
     let text = |why: Error| why.to_string();
     let mut daemon = Connection::open(socket, NAME).map_err(text)?;
     daemon.watch(true).map_err(text)?;
@@ -35,13 +75,13 @@ pub(super) fn wait(socket: &Path, wait_for: &WaitFor) -> Result<(), String> {
             return Ok(());
         }
         if daemon.change(Some(end)).map_err(text)?.is_none() {
-            let seconds = wait_for.timeout.as_secs();
+            let seconds = wait_for.seconds;
             return Err(format!("timed out after {seconds} s, waiting for {}", missing.join("; ")));
         }
     }
 }
 
-fn missing(daemon: &mut Connection, wait_for: &WaitFor) -> Result<Vec<String>, Error> {
+fn missing(daemon: &mut Connection, wait_for: &WaitOptions) -> Result<Vec<String>, Error> {
     let (status, nodes) = (daemon.status()?, daemon.nodes()?);
     let mut missing = Vec::new();
     let is_member =

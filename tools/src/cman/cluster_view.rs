@@ -7,6 +7,7 @@ use client::corosync::CorosyncState;
 use client::picture::Picture;
 use client::{Connection, Error, HistoryEvent};
 use health::{Facts, Problem, Severity};
+use jiff::Timestamp;
 
 use super::managers::{self, Managers};
 use super::top::Line;
@@ -20,24 +21,39 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
-    /// Queries the daemon at `socket`, and the managers. Their tools are searched in `program_dir`
-    /// first.
+    /// Queries the daemon at `socket`, and the managers. `_program_dir` has no effect.
     ///
     /// # Errors
     /// The daemon does not reply.
     pub fn query(
         daemon: &mut Connection,
         socket: &Path,
-        program_dir: Option<&Path>,
+        _program_dir: Option<&Path>,
     ) -> Result<Self, Error> {
-        let picture = Picture::take(daemon)?;
-        let history = match daemon.history() {
-            Ok(history) => history,
-            Err(why) if why.is_harmless() => Vec::new(),
-            Err(why) => return Err(why),
-        };
-        let managers = managers::query(daemon, socket, program_dir, &picture);
-        Ok(Self { picture, history, managers })
+        Self::with_problems(daemon, socket).map(|(view, _)| view)
+    }
+
+    /// Like [`ClusterView::query`], with all problems. These include managers that do not reply,
+    /// which [`ClusterView::facts`] cannot express.
+    ///
+    /// # Errors
+    /// The daemon does not reply.
+    pub fn with_problems(
+        daemon: &mut Connection,
+        socket: &Path,
+    ) -> Result<(Self, Vec<Problem>), Error> {
+        let facts = api::Facts::collect(daemon, &api::Managers::beside(socket))?;
+        let assessment = facts.assess(Timestamp::now().as_second());
+        let managers = Managers::of(&facts, &assessment, managers::warnings(daemon));
+        Ok((Self { picture: facts.picture, history: facts.history, managers }, assessment.problems))
+    }
+
+    /// Like [`ClusterView::corosync`], with all problems.
+    #[must_use]
+    pub fn corosync_with_problems() -> Option<(Self, Vec<Problem>)> {
+        let view = Self::corosync()?;
+        let problems = health::problems(&view.facts());
+        Some((view, problems))
     }
 
     /// The state of a host that runs Corosync, as far as its tools report it. `None` if it does

@@ -74,7 +74,7 @@ fn link_object(event: &LinkEvent, nodes: &[Node]) -> Value {
 }
 
 /// Nodes that joined and left, or a change of quorum.
-fn describe(event: &HistoryEvent, nodes: &[Node]) -> String {
+pub(crate) fn describe(event: &HistoryEvent, nodes: &[Node]) -> String {
     let was_there = |id: u32| event.left.iter().any(|(gone, _)| *gone == id);
     let came = event.joined.iter().map(|&id| {
         let how = if was_there(id) { "restarted" } else { "joined" };

@@ -1,21 +1,19 @@
 //! State of `fenced` and `rgmanager` on this node, for `cman_tool status`, `services` and `top`.
 //!
 //! Both are optional, unless the configuration has services or fence devices. If one of them does
-//! not run or its tool is not installed, its part is empty.
+//! not reply, its part is `None`.
 
 use std::io::{self, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use api::{Assessment, Facts};
 use client::Connection;
-use client::map::{FENCE_DEVICES, Map, SERVICES, Value};
+use client::map::{Map, Value};
 use client::picture::Picture;
 use confdb::cluster::modes::Modes;
-use health::{FencedNode, ManagerView, MissingProgram, Programs, Service};
+use health::{FencedNode, MissingProgram, Service};
 use jiff::Timestamp;
-use rustix::io::Errno;
-use rustix::net::{AddressFamily, SocketAddrUnix, SocketFlags, SocketType, connect, socket_with};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -24,18 +22,18 @@ use super::{Context, find_program, print_json};
 /// Key under which `fenced` publishes its warnings, one per line.
 const KEY: &str = "fenced.warning";
 
-/// Time for a tool to reply, in seconds. The tools have shorter timeouts themselves.
+/// Time for `fence_tool` to reply, in seconds. It has a shorter timeout itself.
 const TIMEOUT: &str = "15";
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Managers {
     /// Nodes that could not be fenced, or whose fencing would fail.
     pub warnings: Vec<String>,
-    /// Nodes of the fence domain; `None` if `fenced` does not run here, or is older.
+    /// Nodes of the fence domain; `None` if `fenced` does not reply.
     pub fencing: Option<Vec<FencedNode>>,
     /// The last attempt to fence a node.
     pub last_fencing: Option<FenceRecord>,
-    /// Services; `None` if `rgmanager` does not run here.
+    /// Services; `None` if `rgmanager` does not reply.
     pub services: Option<Vec<Service>>,
     /// Members that do not run a required manager, as far as this node knows.
     pub missing: Vec<MissingProgram>,
@@ -43,7 +41,7 @@ pub struct Managers {
     pub modes: Modes,
 }
 
-/// An attempt to fence a node, from `fence_tool ls --json`.
+/// An attempt to fence a node.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FenceRecord {
@@ -58,62 +56,39 @@ pub struct FenceRecord {
     pub at: i64,
 }
 
-/// The part of `clustat --json` that is used here.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct ServiceStatus {
-    members: Vec<Member>,
-    services: Option<Vec<Service>>,
+impl Managers {
+    pub(super) fn of(facts: &Facts, assessment: &Assessment, warnings: Vec<String>) -> Self {
+        let last = facts.fencing.as_ref().ok().and_then(|view| view.domain.history().iter().last());
+        let record = |it: &api::FenceRecord| FenceRecord {
+            name: it.name.clone(),
+            by: it.by,
+            stopped: it.stopped,
+            method: it.method.clone(),
+            at: i64::try_from(it.at).unwrap_or(i64::MAX),
+        };
+        Self {
+            warnings,
+            fencing: assessment.fencing.clone(),
+            last_fencing: last.map(record),
+            services: assessment.services.clone(),
+            missing: assessment.missing.clone(),
+            modes: facts.modes.clone(),
+        }
+    }
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Member {
-    id: u32,
-    rgmanager: bool,
-}
-
-/// Queries the managers that belong to the daemon at `socket`. Their tools are searched in
-/// `program_dir` first.
+/// Queries the managers that belong to the daemon at `socket`. `_program_dir` has no effect.
 #[must_use]
 pub fn query(
     daemon: &mut Connection,
     socket: &Path,
-    program_dir: Option<&Path>,
+    _program_dir: Option<&Path>,
     picture: &Picture,
 ) -> Managers {
-    #[derive(Default, Deserialize)]
-    #[serde(default)]
-    struct Domain {
-        history: Vec<FenceRecord>,
-    }
-    #[derive(Default, Deserialize)]
-    #[serde(default)]
-    struct Fencing {
-        nodes: Option<Vec<FencedNode>>,
-        domain: Domain,
-    }
-    let tools = Tools { socket, program_dir };
-    let fencing: Fencing = tools.json("fenced.sock", "fence_tool", &["ls", "--json"]);
-    let status: ServiceStatus = tools.json("rgmanager.sock", "clustat", &["--json"]);
-    let mut requires = |key| daemon.map_has_any(key).unwrap_or_default();
-    let required = Programs { fenced: requires(FENCE_DEVICES), rgmanager: requires(SERVICES) };
-    let here = Programs {
-        fenced: is_served(&socket.with_file_name("fenced.sock")),
-        rgmanager: is_served(&socket.with_file_name("rgmanager.sock")),
-    };
-    let running = status.members.iter().filter(|it| it.rgmanager).map(|it| it.id);
-    let rgmanagers: Option<Vec<u32>> = status.services.is_some().then(|| running.collect());
-    let (fencing_nodes, rgmanagers) = (fencing.nodes.as_deref(), rgmanagers.as_deref());
-    let view = ManagerView { required, here, fencing: fencing_nodes, rgmanagers };
-    Managers {
-        missing: view.missing(picture, Timestamp::now().as_second()),
-        warnings: warnings(daemon),
-        fencing: fencing.nodes,
-        last_fencing: fencing.domain.history.into_iter().next_back(),
-        services: status.services,
-        modes: modes(daemon),
-    }
+    let facts = Facts::collect(daemon, &api::Managers::beside(socket));
+    let mut facts = facts.unwrap_or_else(|_| Facts::new(picture.clone()));
+    facts.picture.clone_from(picture);
+    Managers::of(&facts, &facts.assess(Timestamp::now().as_second()), warnings(daemon))
 }
 
 /// Standby nodes and the maintenance mode, from the running configuration. Only root may read it.
@@ -138,9 +113,18 @@ pub(super) fn warnings(daemon: &mut Connection) -> Vec<String> {
 
 /// Prints the fence domain with `fence_tool ls`.
 pub(super) fn services(context: &Context, json: bool, out: &mut dyn Write) -> io::Result<()> {
-    let tools =
-        Tools { socket: &context.socket, program_dir: context.environment.program_dir.as_deref() };
-    let output = tools.output("fence_tool", if json { &["ls", "--json"] } else { &["ls"] });
+    let output = Command::new("timeout")
+        .arg(TIMEOUT)
+        .arg(find_program(context.environment.program_dir.as_deref(), "fence_tool"))
+        .arg("ls")
+        .args(json.then_some("--json"))
+        .env("CLUSTER_RUN_DIR", context.socket.parent().unwrap_or(Path::new("/")))
+        .env("CLUSTER_SOCKET", &context.socket)
+        .stdin(Stdio::null())
+        .stderr(Stdio::null())
+        .output();
+    // Fencing is optional, and so is its tool.
+    let output = output.map(|ran| ran.stdout).unwrap_or_default();
     if !json {
         return out.write_all(&output);
     }
@@ -149,54 +133,3 @@ pub(super) fn services(context: &Context, json: bool, out: &mut dyn Write) -> io
         domain.into_iter().map(|it| json!({ "fence": it })).collect();
     print_json(out, &json!({ "services": services }))
 }
-
-/// The output of `clustat --json`; the default if `rgmanager` does not run here.
-pub(crate) fn service_status<T: Default + DeserializeOwned>(socket: &Path) -> T {
-    Tools { socket, program_dir: None }.json("rgmanager.sock", "clustat", &["--json"])
-}
-
-/// Whether a program listens on a socket. The file of the socket remains when the program ends.
-/// Does not wait for a program that hangs.
-pub(crate) fn is_served(socket: &Path) -> bool {
-    let connected = SocketAddrUnix::new(socket).and_then(|address| {
-        let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-        let client = socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None)?;
-        connect(&client, &address)
-    });
-    // The queue of a program that hangs is full.
-    matches!(connected, Ok(()) | Err(Errno::AGAIN))
-}
-
-/// Runs the tools of the managers.
-struct Tools<'a> {
-    /// Path of the daemon's socket. The sockets of the managers are in the same directory.
-    socket: &'a Path,
-    program_dir: Option<&'a Path>,
-}
-
-impl Tools<'_> {
-    /// Stdout of a tool; empty if it cannot be run.
-    fn output(&self, tool: &str, words: &[&str]) -> Vec<u8> {
-        let ran = Command::new("timeout")
-            .arg(TIMEOUT)
-            .arg(find_program(self.program_dir, tool))
-            .args(words)
-            .env("CLUSTER_RUN_DIR", self.socket.parent().unwrap_or(Path::new("/")))
-            .env("CLUSTER_SOCKET", self.socket)
-            .stdin(Stdio::null())
-            .stderr(Stdio::null())
-            .output();
-        ran.map(|ran| ran.stdout).unwrap_or_default()
-    }
-
-    /// The JSON output of a tool, if the manager with this socket runs.
-    fn json<T: Default + DeserializeOwned>(&self, manager: &str, tool: &str, words: &[&str]) -> T {
-        if !is_served(&self.socket.with_file_name(manager)) {
-            return T::default();
-        }
-        serde_json::from_slice(&self.output(tool, words)).unwrap_or_default()
-    }
-}
-
-#[cfg(test)]
-mod tests;

@@ -10,7 +10,7 @@ use std::process::Command;
 
 use client::picture::{Picture, is_there};
 use client::{Node, NodeState};
-use health::{Service, Severity};
+use health::{Problem, Service, Severity};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
@@ -53,15 +53,14 @@ pub(super) fn run(
     if !options.json && !options.once && io::stdout().is_terminal() {
         return Err(exec_cman_top(context));
     }
-    let program_dir = context.environment.program_dir.as_deref();
-    let view = match context.connect() {
-        Ok(mut daemon) => ClusterView::query(&mut daemon, &context.socket, program_dir)?,
-        Err(why) => ClusterView::corosync().ok_or(why)?,
+    let (view, problems) = match context.connect() {
+        Ok(mut daemon) => ClusterView::with_problems(&mut daemon, &context.socket)?,
+        Err(why) => ClusterView::corosync_with_problems().ok_or(why)?,
     };
     if options.json {
-        return Ok(print_json(out, &object(&view))?);
+        return Ok(print_json(out, &object(&view, &problems))?);
     }
-    let shown = lines(&view, &context.zone, Timestamp::now().as_second());
+    let shown = lines_with(&view, &problems, &context.zone, Timestamp::now().as_second());
     Ok(shown.iter().try_for_each(|line| writeln!(out, "{}", line.text))?)
 }
 
@@ -72,7 +71,7 @@ fn exec_cman_top(context: &Context) -> Failure {
     Failure::Message(format!("cannot start {}: {why}; --once does not need it", program.display()))
 }
 
-pub(crate) fn object(view: &ClusterView) -> Value {
+pub(crate) fn object(view: &ClusterView, problems: &[Problem]) -> Value {
     let ClusterView { picture, managers, .. } = view;
     let way = |way: &client::Way| {
         json!({
@@ -90,17 +89,27 @@ pub(crate) fn object(view: &ClusterView) -> Value {
         "services": managers.services.as_deref().unwrap_or_default(),
         "standby": managers.modes.standby,
         "maintenance": managers.modes.maintenance,
-        "problems": health::problems(&view.facts()),
+        "problems": problems,
     })
 }
 
 /// All lines of the screen, with times in this zone. `now` is the Unix time.
 #[must_use]
 pub fn lines(view: &ClusterView, zone: &TimeZone, now: i64) -> Vec<Line> {
+    lines_with(view, &health::problems(&view.facts()), zone, now)
+}
+
+/// Like [`lines`], with the problems from [`ClusterView::with_problems`].
+#[must_use]
+pub fn lines_with(
+    view: &ClusterView,
+    problems: &[Problem],
+    zone: &TimeZone,
+    now: i64,
+) -> Vec<Line> {
     let ClusterView { picture, managers, .. } = view;
     let quorum = &picture.status.quorum;
-    let problems = health::problems(&view.facts());
-    let headline = health::headline(&view.facts(), &problems);
+    let headline = health::headline(&view.facts(), problems);
     let text = format!("{}: {}", picture.status.cluster, headline.text(now));
     let mut shown = vec![Line::new(&text, headline.severity != Severity::Good)];
     shown.extend(problems.iter().flat_map(|problem| problem_lines(problem, now)));

@@ -49,7 +49,7 @@ fn main() -> ExitCode {
         }
     }
     let ended = ratatui::try_init().and_then(|mut terminal| {
-        let ended = show(View::new(Environment::from_env()), &mut terminal);
+        let ended = show(View::new(&Environment::from_env()), &mut terminal);
         ratatui::restore();
         ended
     });

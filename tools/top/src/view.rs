@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use client::Connection;
+use health::Problem;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use ratatui::style::{Color, Modifier, Style};
@@ -22,10 +23,9 @@ const MAX_EVENTS: usize = 100;
 #[derive(Debug)]
 pub(crate) struct View {
     socket: PathBuf,
-    /// First directory to search for the tools of the managers.
-    program_dir: Option<PathBuf>,
     daemon: Option<Connection>,
     cluster: Option<ClusterView>,
+    problems: Vec<Problem>,
     /// Set while the daemon does not reply.
     away: Option<String>,
     /// The newest first.
@@ -35,12 +35,12 @@ pub(crate) struct View {
 }
 
 impl View {
-    pub(crate) fn new(environment: Environment) -> Self {
+    pub(crate) fn new(environment: &Environment) -> Self {
         Self {
             socket: environment.socket(),
-            program_dir: environment.program_dir,
             daemon: None,
             cluster: None,
+            problems: Vec::new(),
             away: None,
             events: VecDeque::new(),
             at: String::new(),
@@ -65,21 +65,21 @@ impl View {
             none => match Connection::open_within(&self.socket, "cman_top", Some(REPLY_TIMEOUT)) {
                 Ok(daemon) => none.insert(daemon),
                 Err(why) => {
-                    let cluster = ClusterView::corosync().ok_or(why)?;
+                    let (cluster, problems) = ClusterView::corosync_with_problems().ok_or(why)?;
                     let before = self.cluster.as_ref();
                     let was_corosync = before.is_some_and(|it| it.picture.status.is_corosync());
-                    self.show(cluster, !was_corosync);
+                    self.show(cluster, problems, !was_corosync);
                     return Ok(());
                 }
             },
         };
-        let cluster = ClusterView::query(daemon, &self.socket, self.program_dir.as_deref())?;
-        self.show(cluster, first);
+        let (cluster, problems) = ClusterView::with_problems(daemon, &self.socket)?;
+        self.show(cluster, problems, first);
         Ok(())
     }
 
     /// Replaces the state. `first` marks the first reply of a daemon.
-    fn show(&mut self, cluster: ClusterView, first: bool) {
+    fn show(&mut self, cluster: ClusterView, problems: Vec<Problem>, first: bool) {
         // A restarted daemon has no history, so a comparison would report all nodes as new.
         if let Some(before) = self.cluster.as_ref().filter(|_| !first) {
             for news in cluster.picture.news(&before.picture) {
@@ -87,7 +87,7 @@ impl View {
             }
             self.events.truncate(MAX_EVENTS);
         }
-        self.cluster = Some(cluster);
+        (self.cluster, self.problems) = (Some(cluster), problems);
     }
 
     /// Local time of the last query.
@@ -104,7 +104,7 @@ impl View {
         }
         if let Some(cluster) = &self.cluster {
             let now = Timestamp::now().as_second();
-            lines.extend(top::lines(cluster, &TimeZone::system(), now));
+            lines.extend(top::lines_with(cluster, &self.problems, &TimeZone::system(), now));
         }
         lines.push(top::Line::new("", false));
         lines.extend(self.events.iter().map(|event| top::Line::new(event, false)));

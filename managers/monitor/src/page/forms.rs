@@ -1,6 +1,8 @@
 //! Pages with a form: the log-in, and the question before each action. They need no script, and do
 //! not refresh themselves while somebody reads them.
 
+use api::Operation;
+use api::forecast::{Change, EffectKind, forecast};
 use maud::{DOCTYPE, Markup, html};
 use services::shell::control::View as ServiceView;
 
@@ -73,19 +75,29 @@ fn facts(state: &ClusterState) -> Vec<health::Service> {
     state.services().map(ServiceView::facts).unwrap_or_default()
 }
 
+/// The effect of a change on each service, as `cluster` predicts it.
+fn effects(state: &ClusterState, change: Option<Change>) -> Markup {
+    let Some((view, change)) = state.services().zip(change) else {
+        return html! { p.refusal { "The effect on the services is unknown." } };
+    };
+    let effects = forecast(view, &[change]).effects;
+    html! {
+        @if effects.is_empty() { p { "No service stops or moves now." } }
+        @for effect in effects {
+            p.refusal[matches!(effect.kind, EffectKind::Stranded(_))] { bdi { (effect) } "." }
+        }
+    }
+}
+
 fn consequences(state: &ClusterState, action: &Action) -> Markup {
     let all = facts(state);
-    let owner = |name: &str| {
-        let service = all.iter().find(|it| it.name == name);
-        service.and_then(|it| it.owner.clone()).unwrap_or_else(|| "its node".to_owned())
-    };
+    let operate = |service: &String, operation| Some(Change::Operate(service.clone(), operation));
     match action {
         Action::Move { service, .. } => html! {
-            p { "It stops on " bdi { (owner(service)) } ", then starts on the other node." }
+            p { "With the best other node:" }
+            (effects(state, operate(service, Operation::Relocate { target: None })))
         },
-        Action::Restart { service } => html! {
-            p { "It stops on " bdi { (owner(service)) } ", then starts there again." }
-        },
+        Action::Restart { service } => effects(state, operate(service, Operation::Restart)),
         Action::Start { service } => html! {
             @for known in all.iter().filter(|it| it.name == *service) {
                 p { "It is " (known.state) ": " (known.reason) }
@@ -93,11 +105,10 @@ fn consequences(state: &ClusterState, action: &Action) -> Markup {
             p { "It starts on the best node of its failover domain." }
         },
         Action::Standby { node } => {
-            let here = all.iter().filter(|it| it.owner.as_ref() == Some(node));
-            let here: Vec<&str> = here.map(|it| it.name.as_str()).collect();
+            let mut nodes = state.picture().into_iter().flat_map(|picture| &picture.nodes);
+            let change = nodes.find(|it| it.name == *node).map(|it| Change::Standby(it.id, true));
             html! {
-                @if here.is_empty() { p { "No service runs there now." } }
-                @else { p { "These services move to other nodes: " bdi { (here.join(", ")) } } }
+                (effects(state, change))
                 p { "None starts there until somebody runs: cluster unstandby " bdi { (node) } }
             }
         }

@@ -74,7 +74,7 @@ fn row(record: &Record, clock: &LocalTime<'_>) -> Markup {
     let Record { at, client, action, result, .. } = record;
     let (severity, state, text) = match result {
         None => (Severity::Note, "running", ""),
-        Some(it) if it.success => (Severity::Good, "done", it.text.as_str()),
+        Some(it) if it.success => (Severity::Good, "done", it.text.lines().last().unwrap_or("")),
         Some(it) => (Severity::Critical, "FAILED", it.text.as_str()),
     };
     html! {

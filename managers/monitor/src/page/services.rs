@@ -69,7 +69,13 @@ fn tile(service: &Service, lasts: &Markup, reason: Option<&str>, actions: &[Acti
                 @else { "on no node" }
                 ", for " (lasts)
             }
-            @if let Some(reason) = reason { p.why { "Why: " (reason) } }
+            @if let Some(reason) = reason {
+                // The reason of a service that works is history, and no alarm.
+                p.why {
+                    @if severity == Severity::Good { "Before its start: " } @else { "Why: " }
+                    (reason)
+                }
+            }
             (operator::buttons(actions))
         }
     }

@@ -214,7 +214,7 @@ fn service_on_a_lost_node_is_shown_as_recovering() {
         let page = shown(&state);
         let [headline, section, _] = parts(&page);
         assert!(headline.contains("iscsi3 is lost; it waits for proof that iscsi3"), "{headline}");
-        assert!(headline.contains("fence_tool confirm iscsi3"), "{acting}: {headline}");
+        assert!(headline.contains("cluster fence confirm iscsi3"), "{acting}: {headline}");
         assert!(section.contains(" recovering<"), "{section}");
         assert!(!section.contains("Why: "), "the headline explains it: {section}");
         assert!(!section.contains(" started<"), "{section}");

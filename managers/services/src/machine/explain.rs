@@ -4,12 +4,16 @@
 //! All user interfaces share this definition: `clustat`, `clusvcadm`, `cman_tool top`, the web page
 //! and the metrics.
 
+use health::Remedy;
 use serde::{Deserialize, Serialize};
 
 use super::{Goal, LocalState, Phase, Service, Services};
 
 /// Recorded reason of a service in backoff after a start has failed on every node.
 pub(super) const NOT_STARTED: &str = "no node could start it";
+
+/// The event that a service waits for, and the command that causes it.
+type Wait = (String, Option<Remedy>);
 
 /// Explanation of the state of a service.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -44,6 +48,12 @@ impl Services {
     /// failed node as running.
     pub fn keep_members(&mut self, members: &[u32]) {
         self.present.retain(|id, _| members.contains(id));
+    }
+
+    /// Applies a view without the manager of this node.
+    pub fn lose(&mut self, node: u32) {
+        let others = self.present.clone().into_iter().filter(|(id, _)| *id != node);
+        self.on_view(others);
     }
 
     /// Returns the state of a service. `members` are the ids of the cluster members, and `acting`
@@ -94,7 +104,14 @@ impl Services {
         let nodes = nodes.collect();
         let free = judged.iter().find(|it| it.1.is_ok()).map(|it| it.0);
         let (waits, next) = self.waits(name, free, members);
-        Explanation { waits, nodes, next }
+        Explanation { waits, nodes, next: next.map(|it| it.for_cman()).unwrap_or_default() }
+    }
+
+    /// The command that an operator should run next for a service, if one is needed.
+    #[must_use]
+    pub fn remedy(&self, name: &str, members: &[u32]) -> Option<Remedy> {
+        let free = self.judge(name).into_iter().find(|it| it.1.is_ok()).map(|it| it.0);
+        self.waits(name, free, members).1
     }
 
     /// The services as [`health`] judges them.
@@ -156,18 +173,21 @@ impl Services {
         service.frozen || lost || service.recovers || service.phase == Phase::Failed
     }
 
-    fn waits(&self, name: &str, free: Option<u32>, members: &[u32]) -> (String, String) {
+    fn waits(&self, name: &str, free: Option<u32>, members: &[u32]) -> Wait {
         let Some(service) = self.services.get(name) else { return Default::default() };
         let owner = service.owner.map(|owner| (owner, self.policies.name(owner)));
-        let plain = |text: &str| (text.to_owned(), String::new());
+        let plain = |text: &str| (text.to_owned(), None);
         if service.frozen {
-            return ("the operator who froze it".to_owned(), format!("clusvcadm -U {name}"));
+            return (
+                "the operator who froze it".to_owned(),
+                Some(Remedy::Unfreeze(name.to_owned())),
+            );
         }
         let is_lost = owner.as_ref().is_some_and(|(id, _)| !self.present.contains_key(id));
         if self.policies.maintenance {
             let waits = is_lost || service.phase != Phase::Started;
             let event = if waits { "the end of the maintenance mode" } else { "" };
-            return (event.to_owned(), "cluster maintenance off".to_owned());
+            return (event.to_owned(), Some(Remedy::EndMaintenance));
         }
         if let Some((id, node)) = &owner
             && !self.present.contains_key(id)
@@ -179,7 +199,7 @@ impl Services {
                 let looking = self.nodes.iter().filter(|(_, node)| node.here);
                 let looking = looking.filter(|(id, _)| !service.looked.contains(id));
                 let names: Vec<String> = looking.map(|(id, _)| self.policies.name(*id)).collect();
-                (format!("{} still look whether it runs there", names.join(", ")), String::new())
+                (format!("{} still look whether it runs there", names.join(", ")), None)
             }
             (Phase::Idle, Goal::Off) => (String::new(), self.enabling(name, members)),
             (Phase::Idle, Goal::Rest) => {
@@ -195,32 +215,32 @@ impl Services {
                 let words = self.nodes.get(&id).map_or("", |node| node.words.as_str());
                 let failed = if words.is_empty() { "" } else { ", which fails: " };
                 let text = format!("{node} to be fenced, since it could not be stopped there");
-                (format!("{text}{failed}{words}"), format!("fence_node {node}"))
+                (format!("{text}{failed}{words}"), Some(Remedy::Fence(node)))
             }
             (Phase::Starting, _) => plain("its agents, which start it"),
             (Phase::Stopping, _) => plain("its agents, which stop it"),
             (Phase::Started, _) if self.forbidden(name).is_some() => {
                 let node = owner.unwrap_or_default().1;
                 let event = "another node that may run it";
-                (format!("{event}, since the configuration forbids {node}"), String::new())
+                (format!("{event}, since the configuration forbids {node}"), None)
             }
             (Phase::Started, _) => plain(""),
             (Phase::Failed, _) => {
                 let node = owner.unwrap_or_default().1;
                 (
                     format!("somebody who makes sure that nothing of it runs on {node}"),
-                    format!("clusvcadm -d {name} && clusvcadm -e {name}"),
+                    Some(Remedy::Recover(name.to_owned())),
                 )
             }
         }
     }
 
-    fn waits_to_start(&self, name: &str, free: Option<u32>, members: &[u32]) -> (String, String) {
+    fn waits_to_start(&self, name: &str, free: Option<u32>, members: &[u32]) -> Wait {
         if let Some(event) = self.absence(name) {
-            return (event, String::new());
+            return (event, None);
         }
         if let Some(instance) = self.awaited_instance(name, &self.judge(name)) {
-            return (format!("{instance}, on the node that it prefers"), String::new());
+            return (format!("{instance}, on the node that it prefers"), None);
         }
         if let Some(needed) = self.lacks(name) {
             let missing = if !self.providers(needed).is_empty() {
@@ -233,7 +253,7 @@ impl Services {
             return (format!("{needed}, which it needs{missing}"), self.enabling(name, members));
         }
         let Some(free) = free else {
-            return ("a node that may run it".to_owned(), String::new());
+            return ("a node that may run it".to_owned(), None);
         };
         let doubts = self.doubts(name, free);
         let lost = doubts.iter().find(|id| !self.present.contains_key(id));
@@ -248,33 +268,33 @@ impl Services {
             )
         };
         let doing = if doubts.iter().any(|id| stuck(&id)) { "stop it" } else { "look" };
-        (format!("{} to {doing}", names.join(", ")), String::new())
+        (format!("{} to {doing}", names.join(", ")), None)
     }
 
     /// Command that enables a service. As long as a service that it needs is not running,
     /// `clusvcadm -e` would be refused, so this is the next command for that one.
-    fn enabling(&self, name: &str, members: &[u32]) -> String {
+    fn enabling(&self, name: &str, members: &[u32]) -> Option<Remedy> {
         let mut needed = name;
         // The dependencies may form a cycle. No command helps then.
         for _ in 0..=self.services.len() {
             match self.lacks(needed) {
                 Some(other) => needed = other,
-                None if needed == name => return format!("clusvcadm -e {name}"),
+                None if needed == name => return Some(Remedy::Enable(name.to_owned())),
                 None if self.instances(needed).any(|(_, it)| it.goal != Goal::Run) => {
-                    return format!("clusvcadm -e {needed}");
+                    return Some(Remedy::Enable(needed.to_owned()));
                 }
-                None => return self.explain(needed, members).next,
+                None => return self.remedy(needed, members),
             }
         }
-        String::new()
+        None
     }
 
     /// Explains a wait for a node where the service may still be running.
-    fn waits_for(&self, id: u32, node: &str, members: &[u32]) -> (String, String) {
+    fn waits_for(&self, id: u32, node: &str, members: &[u32]) -> Wait {
         if members.contains(&id) {
             let text =
                 format!("the resource manager of {node}: what runs there is not looked after");
-            return (text, format!("on {node}: systemctl start rgmanager"));
+            return (text, Some(Remedy::StartManager(node.to_owned())));
         }
         let fenced = self.policies.nodes.get(&id).is_some_and(|node| node.fenced);
         let how = if fenced { "the cluster fences it" } else { "it has no fence method" };
@@ -285,8 +305,8 @@ impl Services {
             ),
             // The fence domain still contains a node that was removed from the configuration.
             match self.policies.nodes.get(&id) {
-                Some(node) => format!("fence_tool confirm {}", node.name),
-                None => format!("fence_tool confirm {id}"),
+                Some(node) => Some(Remedy::Confirm(node.name.clone())),
+                None => Some(Remedy::Confirm(id.to_string())),
             },
         )
     }

@@ -49,33 +49,8 @@ impl Settings {
         let mut warnings = types.learn(&tree, &Folders::default()).await;
         let plan = Plan::read(&tree, &types);
         warnings.extend(plan.warnings.iter().map(|warning| format!("cluster.conf: {warning}")));
-        let fences = FencePlan::read(&tree);
-        let modes = Modes::read(&tree);
-        let node = |(id, name): &(u32, String)| {
-            let fenced = fences.by_name(name).is_some_and(|node| !node.methods.is_empty());
-            let standby = modes.standby.iter().any(|it| it.eq_ignore_ascii_case(name));
-            (*id, NodePolicy { name: name.clone(), fenced, standby })
-        };
-        let id = |name: &str| {
-            let named = text.nodes.iter().find(|(_, it)| it.eq_ignore_ascii_case(name));
-            named.map(|(id, _)| *id)
-        };
-        let domain = |domain: &resources::Domain| {
-            let member = |(name, priority): &(String, u32)| Some((id(name)?, *priority));
-            let members = domain.nodes.iter().filter_map(member).collect();
-            let resources::Domain { ordered, restricted, nofailback, .. } = *domain;
-            (domain.name.to_lowercase(), Domain { ordered, restricted, nofailback, members })
-        };
-        let is_plain = |service: &&Service| !service.is_clone() && service.promotes().is_none();
-        let policies = ClusterPolicy {
-            version: text.version,
-            contest: text.contest,
-            maintenance: modes.maintenance,
-            nodes: text.nodes.iter().map(node).collect(),
-            domains: plan.domains.iter().map(domain).collect(),
-            services: plan.services.iter().filter(is_plain).map(named_policy).collect(),
-            clones: clones(&plan),
-        };
+        let policies = cluster_policy(&tree, &plan, &text.nodes);
+        let policies = ClusterPolicy { version: text.version, contest: text.contest, ..policies };
         let services = definitions(&plan, &policies, text.me);
         Self { text: text.text, policies, services, warnings }
     }
@@ -94,6 +69,38 @@ impl Settings {
                 || self.policies.domains.get(&domain) != policies.domains.get(&domain)
         };
         services.iter().filter(differs).map(|(name, _)| name.clone()).collect()
+    }
+}
+
+/// The policy of a configuration, without its version and the two-node mode. `nodes` are the ids
+/// and names of the cluster nodes.
+#[must_use]
+pub fn cluster_policy(tree: &Tree, plan: &Plan, nodes: &[(u32, String)]) -> ClusterPolicy {
+    let fences = FencePlan::read(tree);
+    let modes = Modes::read(tree);
+    let node = |(id, name): &(u32, String)| {
+        let fenced = fences.by_name(name).is_some_and(|node| !node.methods.is_empty());
+        let standby = modes.standby.iter().any(|it| it.eq_ignore_ascii_case(name));
+        (*id, NodePolicy { name: name.clone(), fenced, standby })
+    };
+    let id = |name: &str| {
+        let named = nodes.iter().find(|(_, it)| it.eq_ignore_ascii_case(name));
+        named.map(|(id, _)| *id)
+    };
+    let domain = |domain: &resources::Domain| {
+        let member = |(name, priority): &(String, u32)| Some((id(name)?, *priority));
+        let members = domain.nodes.iter().filter_map(member).collect();
+        let resources::Domain { ordered, restricted, nofailback, .. } = *domain;
+        (domain.name.to_lowercase(), Domain { ordered, restricted, nofailback, members })
+    };
+    let is_plain = |service: &&Service| !service.is_clone() && service.promotes().is_none();
+    ClusterPolicy {
+        maintenance: modes.maintenance,
+        nodes: nodes.iter().map(node).collect(),
+        domains: plan.domains.iter().map(domain).collect(),
+        services: plan.services.iter().filter(is_plain).map(named_policy).collect(),
+        clones: clones(plan),
+        ..ClusterPolicy::default()
     }
 }
 

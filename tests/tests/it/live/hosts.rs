@@ -4,6 +4,7 @@
 //! The tests log in only to these hosts, with their own names, keys and `ssh` settings.
 
 mod by_command;
+mod description;
 mod invitations;
 mod remedies;
 mod witness;

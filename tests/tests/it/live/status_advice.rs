@@ -19,7 +19,7 @@ fn status_lists_missing_nodes_and_the_reason_for_waiting() {
         assert!(alone.contains(line), "{line}: {alone}");
     }
     let status = lab.run(0, "cluster status").stdout;
-    let begin = "To do: only if no missing node is running: ";
+    let begin = "To do: start the missing nodes; or, only if no missing node is running: ";
     let (_, command) = status.split_once(begin).unwrap_or_else(|| panic!("{status}"));
     let command = command.lines().next().unwrap_or_default();
     let ran = lab.run(0, &format!("{command} && cman_tool wait -q -t 5"));

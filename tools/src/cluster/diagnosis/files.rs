@@ -200,7 +200,7 @@ pub(in crate::cluster) fn keys(hosts: &[Host]) -> Vec<Finding> {
     findings.extend(outdated_daemons(hosts, &path, &findings));
     let open = names_of(hosts, |host| host.report.key.as_ref().is_some_and(|key| key.open));
     if !open.is_empty() {
-        let remedy = format!("chmod 400 {path}");
+        let remedy = format!("chmod 400 {}", text::quote(&path));
         findings.push(Finding::warning(
             &open,
             format!("{path} is readable by other users than root"),
@@ -251,7 +251,7 @@ fn next_key_path(host: &Host) -> Option<String> {
 }
 
 fn new_key_command(path: &str) -> String {
-    format!("run cman_keygen {path} on one node, and copy the file to the others")
+    format!("run cman_keygen {} on one node, and copy the file to the others", text::quote(path))
 }
 
 /// The remedy if no node has the key file any more. A running daemon keeps its key, so that a node
@@ -386,6 +386,6 @@ fn replace_command(holder: &Host, nodes: &[String]) -> String {
 
 /// One command for each node, with the same options.
 fn replace_commands(nodes: &[String], options: &str) -> String {
-    let command = |node: &String| format!("cluster replace {node}{options}");
+    let command = |node: &String| format!("cluster replace {}{options}", text::quote(node));
     nodes.iter().map(command).collect::<Vec<_>>().join("; ")
 }

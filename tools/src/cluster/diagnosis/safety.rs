@@ -101,7 +101,8 @@ fn fencing(cluster: &Cluster, tree: &Tree) -> Vec<Finding> {
              cannot move, or two nodes write to one disk",
             match shared_device(cluster, tree) {
                 Some(device) => {
-                    format!("for each node: cluster fence change {device} --node {first}:PORT")
+                    let [device, node] = [&device, *first].map(|it| text::quote(it));
+                    format!("for each node: cluster fence change {device} --node {node}:PORT")
                 }
                 None => format!("for each node: {}", command_to_add_device(first)),
             },
@@ -219,7 +220,7 @@ pub(in crate::cluster) fn devices(host: &Host, known: &mut KnownFailures) -> Vec
         Finding::problem(
             [&host.name],
             format!("it cannot fence {} with {device}: {why}", short_list(&nodes)),
-            format!("repeat fence_tool check on it until it succeeds; {FENCING_PAGE}"),
+            format!("repeat cluster fence check on it until it succeeds; {FENCING_PAGE}"),
         )
     };
     broken.into_iter().map(finding).collect()

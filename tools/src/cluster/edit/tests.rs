@@ -48,6 +48,13 @@ fn edits_keep_the_rest_of_the_text() {
 }
 
 #[test]
+fn a_value_that_is_set_already_makes_no_version() {
+    let mut editor = editor();
+    editor.set("cluster.fencedevices.fencedevice", "ipaddr", "10.0.0.9").expect("valid");
+    assert!(!editor.is_changed());
+}
+
+#[test]
 fn daemon_gets_the_same_edits() {
     let mut editor = editor();
     let second = "cluster.clusternodes.clusternode[2]";

@@ -1,7 +1,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use super::{FailedStep, run_stages};
+use super::{FailedStep, run_tasks};
 use crate::cluster::plan::{Action, HostTask};
 use crate::cluster::remote::Remote;
 use crate::scratch::Scratch;
@@ -22,11 +22,7 @@ fn written_files_have_their_mode_and_a_backup() {
         HostTask { host: name.clone(), action }
     };
     let copy = HostTask::copy(&name, &name, &path("new/it's"), &path("copy"), 0o640);
-    let mut log = Vec::new();
-    run_stages(&remote, &vec![vec![write("first")], vec![write("second\n"), copy]], &mut |line| {
-        log.push(line.to_owned());
-    })
-    .expect("the directory is ours");
+    assert_eq!(run_tasks(&remote, &[write("first"), write("second\n"), copy], 9), []);
     let read = |file: &str| fs::read_to_string(path(file)).expect("it is written");
     assert_eq!(
         [read("new/it's"), read("new/it's.old"), read("copy")],
@@ -34,18 +30,15 @@ fn written_files_have_their_mode_and_a_backup() {
     );
     let mode = |file: &str| fs::metadata(path(file)).expect("it is there").permissions().mode();
     assert_eq!([mode("new/it's") & 0o777, mode("copy") & 0o777], [0o400, 0o640]);
-    assert_eq!(log.len(), 3, "{log:?}");
 }
 
 #[test]
-fn failed_stage_ends_the_plan() {
+fn a_failed_task_is_the_last_one_of_its_host() {
     let (dir, (name, remote)) = (Scratch::new(), here());
     let mark = dir.path().join("mark");
-    let stages = vec![
-        vec![HostTask::run(&name, "echo no >&2; exit 7")],
-        vec![HostTask::run(&name, format!("touch {}", mark.display()))],
-    ];
-    let failed = run_stages(&remote, &stages, &mut |_| {}).expect_err("it fails");
+    let touch = format!("touch {}", mark.display());
+    let tasks = ["echo no >&2; exit 7", &touch].map(|line| HostTask::run(&name, line));
+    let failed = run_tasks(&remote, &tasks, 9);
     let [FailedStep { why, .. }] = &failed[..] else { panic!("{failed:?}") };
     assert!(why == "no" && !mark.exists(), "{failed:?}");
 }

@@ -4,6 +4,9 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
+use crate::cluster::gate::config::EditOptions;
+use crate::cluster::operation::{AbsenceOptions, StepOptions};
+
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(in crate::cluster) enum FenceCommand {
     /// Add a fence device, and use it for these nodes.
@@ -32,12 +35,29 @@ pub(in crate::cluster) enum FenceCommand {
     Remove {
         /// Name of the device.
         name: String,
-        /// Print the change of cluster.conf without making it.
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        options: EditOptions,
     },
-    /// List all fence devices with their nodes. fence_tool check tests them.
+    /// List all fence devices with their nodes.
     List,
+    /// Test all fence devices, without fencing a node.
+    Check,
+    /// Switch a node off with its fence devices. The word "node" may be omitted.
+    Node {
+        /// Name of the node.
+        node: String,
+        #[command(flatten)]
+        options: AbsenceOptions,
+    },
+    /// Confirm that a lost node is off, after you have made sure. Others then start its services.
+    Confirm {
+        /// Name of the node.
+        node: String,
+        #[command(flatten)]
+        options: StepOptions,
+    },
+    /// Show which nodes were fenced, when and why.
+    History,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Args)]
@@ -52,9 +72,8 @@ pub(in crate::cluster) struct DeviceOptions {
     /// File with the password; - for standard input.
     #[arg(long, value_name = "FILE")]
     pub(super) password_file: Option<PathBuf>,
-    /// Print the change of cluster.conf without making it.
-    #[arg(long)]
-    pub(super) dry_run: bool,
+    #[command(flatten)]
+    pub(super) options: EditOptions,
     /// Arguments of the agent, such as ip=10.0.0.1. Other users of this host can read them while
     /// the command runs, so omit the password, or use --password-file.
     #[arg(value_name = "ARGUMENT=VALUE")]

@@ -164,14 +164,5 @@ pub(super) fn release(
     Ok(())
 }
 
-/// The nodes without any fence device.
-pub(super) fn unfenced(editor: &Editor) -> Vec<String> {
-    let tree = editor.tree();
-    let names = devices(tree).into_iter().map(|it| value(tree, it, "name"));
-    let fenced: Vec<String> =
-        names.flat_map(|name| uses(tree, &name)).map(|(node, _)| node).collect();
-    nodes(editor).into_iter().map(|(name, _)| name).filter(|name| !fenced.contains(name)).collect()
-}
-
 #[cfg(test)]
 mod tests;

@@ -8,7 +8,7 @@ use crate::cluster::Session;
 use crate::cluster::diagnosis;
 use crate::cluster::engine::uses_directory;
 use crate::cluster::finding::{Finding, any_problem};
-use crate::cluster::host_report::{Host, QdeviceState};
+use crate::cluster::host_report::{Host, HostReport, QdeviceState};
 use crate::cluster::plan::{PlanResult, change, witness};
 use crate::loader::Environment;
 
@@ -70,7 +70,8 @@ fn invitation_address(
     findings.retain(|finding| any_problem(std::slice::from_ref(finding)));
     // The votes can be checked without the new host, because its state does not matter.
     let name = node.map_or(NEW_NODE, String::as_str).to_owned();
-    let new = Host { name, ..Host::default() };
+    let report = HostReport { device: QdeviceState::NoCa, ..HostReport::default() };
+    let new = Host { name, report, ..Host::default() };
     findings.extend(change::add(here, &[new], true).err().into_iter().flatten());
     if !findings.is_empty() {
         return Err(findings);
@@ -97,14 +98,11 @@ pub(super) fn stages(
 ) -> PlanResult {
     let stages = change::add(here, hosts, overwrite)?;
     let (Some(witness), Some(new)) = (witness, hosts.first()) else { return Ok(stages) };
-    if new.report.device == QdeviceState::NotInstalled {
-        let what = "corosync-qdevice is not installed, which the witness of this cluster needs";
-        return Err(vec![Finding::problem([&new.name], what, "apt install corosync-qdevice")]);
-    }
     if here.report.device != QdeviceState::Certified && new.report.device != QdeviceState::Certified
     {
         let what = "it has no certificate of the witness that the new node could use";
-        let remedy = format!("invite on another member, or use ssh: cluster add {}", new.name);
+        let remedy =
+            format!("invite on another member, or use ssh: cluster add {}", text::quote(&new.name));
         return Err(vec![Finding::problem([&here.name], what, remedy)]);
     }
     Ok(witness::from_member(stages, witness, &here.name))

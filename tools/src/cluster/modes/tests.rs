@@ -1,39 +1,32 @@
 use super::*;
 
-fn conf(more: &str) -> Configuration {
-    let text = format!(
-        "<cluster name=\"c\" config_version=\"3\"><clusternodes><clusternode name=\"a\" \
-         nodeid=\"1\"/><clusternode name=\"b\" nodeid=\"2\" standby=\"yes\"/></clusternodes>{more}\
-         </cluster>"
-    );
-    configuration("test", text.as_bytes()).expect("the configuration is valid")
+const TEXT: &str = "<cluster name=\"c\" config_version=\"3\"><clusternodes><clusternode name=\"a\" \
+                    nodeid=\"9\"/><clusternode name=\"b\" nodeid=\"2\" standby=\"yes\"/>\
+                    </clusternodes></cluster>";
+
+fn edited(mode: Mode, on: bool) -> Editor {
+    ModeChange { mode, on }.edit(3, TEXT.as_bytes()).expect("the configuration is valid")
 }
 
 #[test]
-fn an_edit_changes_one_attribute() {
-    let conf = conf("<rm maintenance=\"0\"/>");
-    let standby = |name: &str, on| Change { mode: Mode::Standby(name.to_owned()), on };
-    let changes =
-        [standby("a", true), standby("b", false), Change { mode: Mode::Maintenance, on: true }];
-    assert_eq!(
-        changes.map(|change| (command(&change.edit(&conf)), change.is_done(&conf))),
-        [
-            "corosync-objctl -w cluster.clusternodes.clusternode[1].standby=1",
-            "corosync-objctl -d cluster.clusternodes.clusternode[2].standby",
-            "corosync-objctl -w cluster.rm.maintenance=1",
-        ]
-        .map(|line| (line.to_owned(), false))
-    );
-    assert!(standby("b", true).is_done(&conf) && standby("a", false).is_done(&conf));
+fn an_edit_finds_its_node_by_name_and_holds_for_one_version_only() {
+    let standby = |name: &str, on| edited(Mode::Standby(name.to_owned()), on);
+    let next = TEXT.replace("\"3\"", "\"4\"");
+    assert_eq!(standby("a", true).text(), next.replace("\"9\"", "\"9\" standby=\"1\""));
+    assert_eq!(standby("b", false).text(), next.replace(" standby=\"yes\"", ""));
+    assert!(!standby("b", true).is_changed() && !standby("a", false).is_changed());
+    assert!(edited(Mode::Maintenance, true).text().contains("<rm maintenance=\"1\"/>"));
+    let gone = ModeChange { mode: Mode::Standby("c".to_owned()), on: true };
+    assert!(gone.edit(3, TEXT.as_bytes()).is_err());
 }
 
 #[test]
 fn a_directory_has_an_attribute_for_each_mode() {
-    let text = Change { mode: Mode::Standby("a".to_owned()), on: true }.in_directory();
+    let text = ModeChange { mode: Mode::Standby("a".to_owned()), on: true }.in_directory();
     assert!(
         text.contains("set rhcsStandby to 1 in the rhcsClusternode a of the directory"),
         "{text}"
     );
-    let text = Change { mode: Mode::Maintenance, on: false }.in_directory();
+    let text = ModeChange { mode: Mode::Maintenance, on: false }.in_directory();
     assert!(text.contains("set rhcsMaintenance to 0"), "{text}");
 }

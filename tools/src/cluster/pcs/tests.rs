@@ -13,14 +13,15 @@ fn text_of(words: &str) -> (u8, String) {
 #[test]
 fn errors_name_the_replacement() {
     for (words, text) in [
-        ("resource move www", "no command \"resource move\"; use: clusvcadm -r NAME\n"),
+        ("resource move www", "no command \"resource move\"; use: cluster service move NAME\n"),
+        ("history", "no command \"history\"; use: cluster log\n"),
         ("stonith create x y", "no command \"stonith create\"; use: cluster fence add NAME\n"),
         ("--json fence create x", "no command \"fence create\"; use: cluster fence add NAME\n"),
         (
             "constraint colocation add app with db",
             "no command \"constraint colocation\"; use: cluster service change NAME --with OTHER\n",
         ),
-        ("service cleanup", "no command \"service cleanup\"; use: clustat -l\n"),
+        ("service cleanup", "no command \"service cleanup\"; use: cluster service show\n"),
     ] {
         assert_eq!(text_of(words), (2, format!("cluster: there is {text}")), "{words}");
     }

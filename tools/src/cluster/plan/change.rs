@@ -5,13 +5,15 @@
 //! new version of the configuration, which all nodes apply or none.
 
 use confdb::{Configuration, Path};
+use text::quote;
 
 use super::config::TWO_NODE_KEYS;
 use super::join::{self, Admission, key_and_witness};
 use super::{HostTask, PlanResult, Stages, shell_quote, wait_for_members, witness};
+use crate::cluster::edit::value;
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::host_report::Host;
-use crate::cluster::{CONF, key};
+use crate::cluster::{CONF, KEY, key};
 
 const NODE_PATH: &str = "cluster.clusternodes.clusternode";
 
@@ -100,6 +102,8 @@ pub(in crate::cluster) fn remove(here: &Host, node: &str, host: Option<&Host>) -
         } else {
             Vec::new()
         };
+        // The last one first, because a removal changes the positions of the following elements.
+        gone.extend(running.domain_members(node).into_iter().rev());
         gone.push(format!("{NODE_PATH}[{}]", place + 1));
         stages.push(vec![running.change("-d", &gone)]);
         let rules = running.rules_for(nodes.len() - 1, running.total_votes() - its);
@@ -111,6 +115,24 @@ pub(in crate::cluster) fn remove(here: &Host, node: &str, host: Option<&Host>) -
         stages.extend(key::erase(host, &running.conf.cluster));
     }
     Ok(stages)
+}
+
+/// A shell command that deletes the keys and all versions of the configuration, which contain the
+/// passwords of the fence devices.
+pub(in crate::cluster) fn delete_files(conf: &Configuration) -> String {
+    let key = key_and_witness(conf).0.unwrap_or(KEY);
+    let mut keys = vec![key];
+    keys.extend(conf.cluster.ring.next_key.as_deref());
+    // The first key of the cluster remains after a change to another file.
+    keys.extend((key != KEY).then_some(KEY));
+    let keys: String = keys.into_iter().map(|key| format!(" {}", shell_quote(key))).collect();
+    format!("rm -f{keys} {CONF}.[0-9]* {CONF}.old {CONF}")
+}
+
+/// Whether a host has the configuration of the cluster with this name.
+pub(in crate::cluster) fn belongs_to(host: &Host, cluster: &str) -> bool {
+    let text = host.report.conf.as_deref().unwrap_or_default();
+    confdb::load::configuration(CONF, text.as_bytes()).is_ok_and(|it| it.cluster.name == cluster)
 }
 
 /// Replaces a failed node by another machine.
@@ -144,15 +166,18 @@ pub(in crate::cluster) fn replace(
             [node],
             "it is a member: the machine is still running",
             format!(
-                "switch it off first; or make sure that it is off after: cman_tool kill -n {node}"
+                "switch it off first; or make sure that it is off after: cman_tool kill -n {}",
+                quote(node)
             ),
         )]);
     }
     let mut stages = Stages::new();
     let renames = by.name != node;
     if let Some(place) = place.filter(|_| renames) {
-        let line = format!("{NODE_PATH}[{}].name={}", place + 1, by.name);
-        stages.push(vec![running.change("-w", &[line])]);
+        let paths = [format!("{NODE_PATH}[{}]", place + 1)].into_iter();
+        let paths = paths.chain(running.domain_members(node));
+        let lines: Vec<String> = paths.map(|path| format!("{path}.name={}", by.name)).collect();
+        stages.push(vec![running.change("-w", &lines)]);
     }
     let mut all = running.members();
     all.retain(|name| *name != by.name);
@@ -238,6 +263,15 @@ impl<'a> Running<'a> {
         daemon.flat_map(|daemon| &daemon.members).cloned().collect()
     }
 
+    /// Paths of the entries of a node in the failover domains, in the order of the text.
+    fn domain_members(&self, node: &str) -> Vec<String> {
+        let tree = &self.conf.tree;
+        let path = "cluster.rm.failoverdomains.failoverdomain.failoverdomainnode";
+        let all = tree.find(&path.parse().unwrap_or_default()).into_iter();
+        let its = all.filter(|it| value(tree, *it, "name").eq_ignore_ascii_case(node));
+        its.map(|it| tree.path(it).to_string()).collect()
+    }
+
     /// Votes of all configured nodes.
     fn total_votes(&self) -> u32 {
         self.conf.cluster.nodes.iter().map(|node| node.votes).fold(0, u32::saturating_add)
@@ -296,7 +330,11 @@ impl<'a> Running<'a> {
             } else if [missing.as_str(), new].iter().any(|names| names.contains(' ')) {
                 format!("bring {missing} back first, or cluster remove the nodes that are lost")
             } else {
-                format!("bring {missing} back first, or cluster replace {missing} {new}")
+                format!(
+                    "bring {missing} back first, or cluster replace {} {}",
+                    quote(&missing),
+                    quote(new)
+                )
             },
         )])
     }

@@ -18,6 +18,8 @@ pub(in crate::cluster) struct NewCluster {
     pub(in crate::cluster) unicast: bool,
     /// Replace the configuration of another cluster.
     pub(in crate::cluster) overwrite: bool,
+    /// The configuration, if it is not generated.
+    pub(in crate::cluster) text: Option<String>,
 }
 
 /// Attributes that keep two nodes without a witness from forming two clusters.
@@ -29,6 +31,9 @@ pub(in crate::cluster) const TWO_NODE_KEYS: [(&str, &str); 3] =
 /// # Errors
 /// A name has characters that XML does not allow.
 pub(in crate::cluster) fn cluster_conf(new_cluster: &NewCluster) -> Result<String, TreeError> {
+    if let Some(text) = &new_cluster.text {
+        return Ok(text.clone());
+    }
     let mut cman = format!("keyfile=\"{KEY}\"");
     if new_cluster.unicast {
         cman += " transport=\"udpu\"";

@@ -10,6 +10,10 @@ use crate::cluster::CONF;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Daemon, Host, QdeviceState};
 
+/// A start is skipped on hosts that use Corosync. The journal has the reason.
+pub(in crate::cluster) const START_DAEMON: &str =
+    "systemctl start clusterd && systemctl is-active clusterd";
+
 /// The files for joining hosts, and their source.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::cluster) struct Admission<'a> {
@@ -39,6 +43,10 @@ pub(in crate::cluster) fn objections(hosts: &[&Host], admission: &Admission<'_>)
                 format!("it has a {CONF} of another cluster"),
                 "if it is no longer needed, add --overwrite: the file is kept as cluster.conf.old",
             ));
+        }
+        if admission.witness.is_some() && host.report.device == QdeviceState::NotInstalled {
+            let what = "corosync-qdevice is not installed, which the witness of this cluster needs";
+            findings.push(Finding::problem(name, what, "apt install corosync-qdevice"));
         }
         let other = |daemon: &&Daemon| {
             admission.from.report.daemon.as_ref().is_some_and(|own| own.cluster != daemon.cluster)
@@ -159,17 +167,12 @@ fn restart(hosts: &[&Host], member: &Host) -> Vec<HostTask> {
 pub(in crate::cluster) fn start(hosts: &[&Host]) -> Stages {
     let idle = || hosts.iter().filter(|host| host.report.daemon.is_none());
     let line = |host: &&&Host| {
-        let line = if host.report.systemd {
-            // A start is skipped on hosts that use Corosync. The journal has the reason.
-            "systemctl start clusterd && systemctl is-active clusterd"
-        } else {
-            "cman_tool -t 60 -w join"
-        };
+        let line = if host.report.systemd { START_DAEMON } else { "cman_tool -t 60 -w join" };
         HostTask::run(&host.name, line)
     };
     let units = hosts.iter().filter(|host| host.report.systemd);
     let units =
-        units.map(|host| HostTask::run(&host.name, "systemctl start --no-block cman.target"));
+        units.map(|host| HostTask::ensure(&host.name, "systemctl start --no-block cman.target"));
     vec![idle().map(|host| line(&host)).collect(), units.collect()]
 }
 

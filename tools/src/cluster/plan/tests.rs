@@ -192,6 +192,30 @@ fn removing_a_node_keeps_quorum() {
 }
 
 #[test]
+fn a_removed_node_leaves_its_failover_domains_and_keeps_no_password() {
+    let domain = "<failoverdomain name=\"d\"><failoverdomainnode name=\"iscsi1\"/>\
+                  <failoverdomainnode name=\"iscsi3\"/></failoverdomain>";
+    let more = format!(
+        "<fencedevices><fencedevice name=\"f\" agent=\"a\" password=\"hunter2\"/></fencedevices>\
+         <rm><failoverdomains>{domain}</failoverdomains></rm>"
+    );
+    let all = nodes(3, 3, &conf(3).replace("<fencedevices/>", &more));
+    let stages = remove(&all[0], "iscsi3", all.get(2)).expect("two nodes remain");
+    let steps: String = stages.iter().flat_map(|stage| lines(stage)).collect();
+    assert!(steps.contains("failoverdomain.failoverdomainnode[2]' '"), "{steps}");
+    assert!(steps.contains("password=\"(hidden)\"") && !steps.contains("hunter2"), "{steps}");
+}
+
+#[test]
+fn a_host_without_the_client_of_the_witness_is_refused_before_any_change() {
+    let own = NewCluster { witness: Some("witness".to_owned()), ..new_cluster(3) };
+    let members = nodes(3, 3, &cluster_conf(&own).expect("plain names"));
+    let mut new = blank(4);
+    new.report.device = QdeviceState::NotInstalled;
+    assert!(refused(add(&members[0], &[new], false)).contains("corosync-qdevice is not installed"));
+}
+
+#[test]
 fn replace_sets_up_a_new_machine() {
     let all = nodes(3, 2, &conf(3));
     let steps = done(replace(&all[0], "iscsi3", &blank(3), false));

@@ -8,26 +8,27 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 
+use api::Facts;
 use client::NodeState;
+use text::quote;
 
 use super::machine::{self, Machine, Phase};
 use super::packages::Packages;
 use super::{ReplaceOptions, copies, host_keys};
-use crate::cluster::drain::wait_for_return;
+use crate::cluster::backend::RealCluster;
+use crate::cluster::command::{Detail, Step};
+use crate::cluster::condition::Condition;
+use crate::cluster::drain::await_return;
 use crate::cluster::execute::FailedStep;
 use crate::cluster::finding::{Finding, Level};
-use crate::cluster::live::LiveCluster;
-use crate::cluster::modes::{is_standby, set_standby, wait_until_moved};
+use crate::cluster::modes::{Mode, ModeChange};
 use crate::cluster::operation::StepOptions;
 use crate::cluster::options::Options;
-use crate::cluster::plan::{Stages, shell_quote};
+use crate::cluster::plan::Stages;
 use crate::cluster::remote::Remote;
 use crate::cluster::steps::{StepResult, Steps};
-use crate::cluster::{EXIT_PROBLEM, Planned, Session};
+use crate::cluster::{EXIT_PROBLEM, Planned, Session, live};
 use crate::ldif::Streams;
-
-/// States of a service while a node starts or stops it.
-const MOVING: [&str; 3] = ["starting", "stopping", "recovering"];
 
 /// A replacement that can begin or continue.
 struct Adoption<'a> {
@@ -35,7 +36,8 @@ struct Adoption<'a> {
     /// Inspects the hosts, and prints nothing.
     planner: &'a Session<'a, 'a, 'a>,
     remote: Remote,
-    cluster: LiveCluster,
+    /// The state before the first step.
+    facts: Facts,
     machine: Machine,
     packages: Packages,
     is_member: bool,
@@ -49,12 +51,12 @@ impl Session<'_, '_, '_> {
         let global = Options { ssh, ..self.options.clone() };
         let mut silent = Streams { out: &mut io::sink(), err: &mut io::sink() };
         let planner = Session { options: &global, streams: &mut silent, guest: None };
-        let mut adoption = match Adoption::prepare(options, &planner) {
+        let adoption = match Adoption::prepare(options, &planner) {
             Ok(adoption) => adoption,
             Err(findings) => return self.refuse(&findings),
         };
         let node = &options.node;
-        let hosts = [node.clone(), adoption.cluster.here.clone()];
+        let cluster = RealCluster::new(adoption.remote.clone());
         let way_out = format!(
             "{node} gets no services until it is complete: fix the problem, then run the command \
              again, which continues here"
@@ -63,10 +65,11 @@ impl Session<'_, '_, '_> {
         let step_options = StepOptions { dry_run: change_options.dry_run, seconds };
         let mut session = Session { options: &global, streams: self.streams, guest: None };
         let mut all_run = true;
-        let status = session.in_steps(&hosts, &step_options, &way_out, |steps| {
+        let status = session.in_steps(&cluster, step_options, &way_out, |steps| {
+            steps.detail = Detail::Steps;
             adoption.run(steps)?;
-            all_run = steps.dry_run || adoption.print_services(steps);
-            Ok(())
+            all_run = steps.dry_run || adoption.print_services(steps)?;
+            Ok(format!("{node} is replaced"))
         })?;
         self.warn_of_old_host(node, status)?;
         Ok(if all_run { status } else { EXIT_PROBLEM })
@@ -96,23 +99,23 @@ impl<'a> Adoption<'a> {
             let what = "with --adopt the machine gets the name and the files of this node";
             return problem(what, "give it the same name, or leave out --adopt");
         }
-        let mut cluster = LiveCluster::open()?;
-        let found = cluster.node(node)?;
+        let (cluster, facts) = planner.connect()?;
+        let (found, here) = (live::node(&facts, Some(node))?, facts.here());
         if found.name != *node {
             return problem("this is not its full name", &format!("use {}", found.name));
-        } else if *node == cluster.here {
+        } else if node == here {
             return problem("a node cannot replace itself", "run this on another node");
-        } else if !cluster.daemon.status().is_ok_and(|status| status.quorum.quorate) {
+        } else if !facts.picture.status.quorum.quorate {
             let what = "this host is not a member of a quorate cluster";
             let remedy = "run this on a quorate member; cluster check finds the problem";
-            return Err(Finding::problem([&cluster.here], what, remedy));
+            return Err(Finding::problem([here], what, remedy));
         }
-        let is_standby = is_standby(&mut cluster, node)?;
+        let is_standby = standby(node, true).plan(&cluster, here)?.is_none();
         if !copies(node).is_dir() {
             let what = "this host has no copies of its files, which need <host/> in <files>";
             return problem(what, "run this on a node that has them, or leave out --adopt");
         }
-        let remote = planner.remote([node, &cluster.here]);
+        let remote = cluster.remote;
         let machine = Machine::inspect(&remote, node)?;
         let is_member = found.state == NodeState::Member;
         let old_id = fs::read_to_string(copies(node).join("files/etc/machine-id")).ok();
@@ -128,7 +131,7 @@ impl<'a> Adoption<'a> {
         let files: Vec<PathBuf> = files.collect();
         let packages = Packages::select(&inventory.unwrap_or_default(), &machine, &files)?;
         let was_standby = machine.was_standby.unwrap_or(is_standby);
-        Ok(Self { options, planner, remote, cluster, machine, packages, is_member, was_standby })
+        Ok(Self { options, planner, remote, facts, machine, packages, is_member, was_standby })
     }
 
     /// The steps of `cluster replace`, or the problems that prevent them.
@@ -144,7 +147,7 @@ impl<'a> Adoption<'a> {
         }
     }
 
-    fn run(&mut self, steps: &mut Steps<'_>) -> StepResult {
+    fn run(&self, steps: &mut Steps<'_>) -> StepResult {
         let (node, phase) = (&self.options.node, self.machine.phase());
         let host = std::slice::from_ref(node);
         if self.machine.was_standby.is_none() {
@@ -152,7 +155,7 @@ impl<'a> Adoption<'a> {
         }
         if phase == Phase::Blank {
             self.keep_services_away(steps)?;
-            host_keys::trust(&self.remote, &self.cluster.here, node, steps)?;
+            host_keys::trust(&self.remote, self.facts.here(), node, steps)?;
             self.packages.install(node, steps)?;
             self.join(steps)?;
             self.adopt(steps)?;
@@ -163,31 +166,24 @@ impl<'a> Adoption<'a> {
         // The node may have been set not to start the cluster at boot.
         steps.run(host, "systemctl start --no-block cman.target")?;
         let manages = steps.ask(node, "systemctl is-enabled rgmanager || :")?.trim() == "enabled";
-        wait_for_return(&self.cluster, node, manages, steps)?;
+        steps.all(await_return(&self.facts, node, manages))?;
         let here = self.planner.local_host(&[]).ok();
         steps.run_all(here.and_then(|(here, _)| self.planner.lock_out(&here)).as_slice())?;
         if !self.was_standby {
-            set_standby(&mut self.cluster, node, false, steps)?;
+            steps.step(Step::Set(standby(node, false)))?;
         }
-        steps.wait("no service is starting or stopping", || {
-            let status = self.cluster.services();
-            let moving = status.services().filter(|it| it.owner.is_some());
-            let moving = moving.filter(|it| MOVING.contains(&it.state.as_str()));
-            let moving = moving.map(|it| format!("{} is {}", it.name, it.state));
-            let probing = status.is_settling().then(|| "rgmanager probes the services".to_owned());
-            probing.or_else(|| moving.reduce(|all, next| format!("{all}; {next}")))
-        })?;
+        steps.all(
+            self.facts.services.is_ok().then_some(Step::Wait(Condition::Settled(Vec::new()))),
+        )?;
         steps.run(host, &machine::record_end())
     }
 
-    fn keep_services_away(&mut self, steps: &mut Steps<'_>) -> StepResult {
-        let node = &self.options.node;
-        set_standby(&mut self.cluster, node, true, steps)?;
+    fn keep_services_away(&self, steps: &mut Steps<'_>) -> StepResult {
+        let node = self.options.node.clone();
+        steps.step(Step::Set(standby(&node, true)))?;
         // A machine that has joined without `--adopt` may run some already.
-        if self.is_member && self.cluster.services().on(node).next().is_some() {
-            wait_until_moved(&self.cluster, node, &[], steps)?;
-        }
-        Ok(())
+        let moved = Step::Wait(Condition::Moved { node, moving: Vec::new(), leaves: false });
+        steps.all((self.is_member && self.facts.services.is_ok()).then_some(moved))
     }
 
     fn join(&self, steps: &mut Steps<'_>) -> StepResult {
@@ -210,7 +206,7 @@ impl<'a> Adoption<'a> {
             steps.run_and_print(node, &format!("cluster-files adopt --unattended{force}"));
         adopted.map_err(|mut failed| {
             if !self.options.force {
-                let command = format!("cluster replace {} --adopt --force", shell_quote(node));
+                let command = format!("cluster replace {} --adopt --force", quote(node));
                 failed.why =
                     format!("{}\nto continue without missing parts: {command}", failed.why);
             }
@@ -222,7 +218,7 @@ impl<'a> Adoption<'a> {
     /// Reboots the machine. Its boot id proves the reboot, however short the absence is.
     fn reboot(&self, steps: &mut Steps<'_>) -> StepResult {
         let node = &self.options.node;
-        steps.reboot(node)?;
+        steps.step(Step::Reboot(node.clone()))?;
         steps.wait(&format!("{node} has rebooted"), || match Machine::inspect(&self.remote, node) {
             Ok(machine) if machine.phase() == Phase::Rebooted => None,
             Ok(_) => Some(format!("{node} is shutting down")),
@@ -231,23 +227,27 @@ impl<'a> Adoption<'a> {
     }
 
     /// Prints where the services run. Returns `false` if one should run, and does not.
-    fn print_services(&self, steps: &mut Steps<'_>) -> bool {
-        let (node, status) = (&self.options.node, self.cluster.services());
-        steps.print(format_args!("{node} is replaced"));
+    fn print_services(&self, steps: &mut Steps<'_>) -> StepResult<bool> {
+        let (node, facts) = (&self.options.node, steps.facts()?);
         if self.was_standby {
-            let command = format!("cluster unstandby {}", shell_quote(node));
+            let command = format!("cluster unstandby {}", quote(node));
             steps.print(format_args!("{node} is in standby, as before; to end that: {command}"));
         }
-        for service in status.services() {
-            let name = &service.name;
-            match service.owner.as_ref().filter(|_| service.is_running()) {
-                Some(owner) => steps.print(format_args!("{name} runs on {owner}")),
-                None => {
-                    steps.print(format_args!("{name} is {}: {}", service.state, service.summary));
-                }
-            }
+        let Ok(view) = &facts.services else { return Ok(!facts.required.rgmanager) };
+        let mut all_run = true;
+        for (name, record) in view.services.services() {
+            let runs = live::is_running(view, name, record);
+            steps.print(if runs {
+                live::location(&facts, name)
+            } else {
+                live::describe(view, name)
+            });
+            all_run &= runs || !live::is_due(view, name, record);
         }
-        let is_held_back = self.was_standby || status.maintenance;
-        is_held_back || status.services().all(|it| it.is_running() || !it.wanted)
+        Ok(self.was_standby || all_run)
     }
+}
+
+fn standby(node: &str, on: bool) -> ModeChange {
+    ModeChange { mode: Mode::Standby(node.to_owned()), on }
 }

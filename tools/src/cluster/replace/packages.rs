@@ -53,7 +53,7 @@ impl Packages {
         let line = format!("{APT} install --no-install-recommends {}", arguments.join(" "));
         steps.run(host, &line).map_err(|mut failed| {
             if !from_repositories.is_empty() {
-                let command = format!("cluster replace {} --adopt ./*.deb", shell_quote(node));
+                let command = format!("cluster replace {} --adopt ./*.deb", text::quote(node));
                 failed.why = format!("{}\nto install from package files: {command}", failed.why);
             }
             failed

@@ -1,99 +1,190 @@
-//! Checks on the nodes whether a service could start there, before it is added or changed.
+//! Checks on the nodes whether services could start there: before a change of the configuration,
+//! for a joining node, and in `cluster check`.
 //!
 //! `rg_test` finds missing units, programs and devices. Addresses are checked here: the agent would
 //! only fail at the start.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use confdb::{Handle, Tree};
 use health::Program;
 
+use super::plan::{self, Service};
 use super::resource::parse_address;
-use crate::cluster::finding::Finding;
+use crate::cluster::edit::{descendants, value};
+use crate::cluster::finding::{Finding, Level};
+use crate::cluster::host_report::Host;
 use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::{Remote, RemoteError, in_parallel, remedy};
 
-/// Seconds for each check. `rg_test` gives every agent 20 seconds.
-const TIMEOUT: u32 = 60;
+/// Seconds for each call. `rg_test` gives every agent 20 seconds.
+const TIMEOUT: u32 = 120;
 
-/// Exit statuses of the script.
-const CANNOT_START: i32 = 9;
+/// Number of services in one call.
+const BATCH: usize = 50;
+
+/// Exit status of the script.
 const NOT_INSTALLED: i32 = 8;
 
 /// Messages of `rg_test` that are not about the service.
 const NOTES: [&str; 2] = ["Running in test mode", "/dev/stdin"];
 
+/// Begins the output for a service that could not start.
+const SEPARATOR: char = '\x1f';
+
 /// An address that a service gets.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Wanted {
-    pub(super) address: String,
+struct Wanted {
+    address: String,
     /// Whether the interface is configured, so that the subnet does not matter.
-    pub(super) has_interface: bool,
+    has_interface: bool,
 }
 
-/// A new or changed service that the nodes must be able to run.
-pub(super) struct Check<'a> {
-    /// `service` or `vm`.
-    pub(super) kind: &'a str,
-    pub(super) name: &'a str,
-    /// The new configuration.
-    pub(super) text: &'a str,
-    /// The addresses that are new.
-    pub(super) addresses: &'a [Wanted],
+/// The parts of the configuration that decide whether a service can start.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(in crate::cluster) struct Definition {
+    pub(in crate::cluster) service: Service,
+    /// Type and attributes of each resource, including those that are referred to.
+    pub(in crate::cluster) resources: Vec<(String, BTreeMap<String, String>)>,
+    /// The only nodes that may run the service; `None` if all may.
+    only: Option<Vec<String>>,
 }
 
-/// Checks whether the members `nodes` can run the service. `here` is this host.
-pub(super) fn check(
+impl Definition {
+    fn allows(&self, node: &String) -> bool {
+        self.only.as_ref().is_none_or(|only| only.contains(node))
+    }
+
+    fn addresses(&self) -> impl Iterator<Item = Wanted> {
+        self.resources.iter().filter(|(kind, _)| kind == "ip").filter_map(|(_, keys)| {
+            let has_interface = keys.contains_key("prefer_interface");
+            Some(Wanted { address: keys.get("address")?.clone(), has_interface })
+        })
+    }
+}
+
+/// All services of a configuration by their full names, including the primaries of clones.
+pub(in crate::cluster) fn definitions(tree: &Tree) -> BTreeMap<String, Definition> {
+    let shared = tree.find(&"cluster.rm.resources".parse().unwrap_or_default());
+    let shared = shared.into_iter().flat_map(|section| tree.children(section));
+    let id = |it: Handle| (tree.name(it), plan::identity(tree, it));
+    let shared: BTreeMap<_, Handle> = shared.map(|it| (id(*it), *it)).collect();
+    let resource = |it: Handle| {
+        let referred = shared.get(&id(it)).filter(|_| tree.key(it, "ref").is_some());
+        let keys = referred.into_iter().chain([&it]).flat_map(|it| tree.keys(*it));
+        (tree.name(it).to_owned(), keys.map(|it| (it.name.clone(), it.value.to_string())).collect())
+    };
+    let mut all = BTreeMap::new();
+    for element in plan::all(tree) {
+        let id = format!("{}:{}", tree.name(element), value(tree, element, "name"));
+        let service = Service::parse(&id);
+        let own = (service.kind == "vm").then_some(element);
+        let resources = own.into_iter().chain(descendants(tree, element)).map(resource).collect();
+        let (only, primary) = (plan::restricted_to(tree, &service), service.primary(tree));
+        let it = Definition { service, resources, only };
+        all.extend(primary.map(|service| (service.id(), Definition { service, ..it.clone() })));
+        all.insert(id, it);
+    }
+    all
+}
+
+/// Checks whether the `members` can run the services of a new configuration, as far as these differ
+/// from the `old` ones.
+pub(in crate::cluster) fn check(
     remote: &Remote,
-    here: &String,
-    nodes: &[String],
-    check: &Check<'_>,
+    members: &[String],
+    old: &BTreeMap<String, Definition>,
+    text: &str,
 ) -> Vec<Finding> {
-    let mut findings: Vec<Finding> =
-        in_parallel(nodes, |node| check_node(remote, node, check)).into_iter().flatten().collect();
-    if findings.is_empty() {
-        findings.extend(check.addresses.iter().filter_map(|it| answers(remote, here, it)));
+    let new = definitions(&confdb::load::parse("", text.as_bytes()).tree);
+    let bare = |it: &Wanted| it.address.split('/').next().unwrap_or_default().to_owned();
+    let known: Vec<String> =
+        old.values().flat_map(Definition::addresses).map(|it| bare(&it)).collect();
+    let new_addresses = |all: &[&Definition]| {
+        let mut all: Vec<Wanted> = all.iter().flat_map(|it| it.addresses()).collect();
+        all.retain(|it| !known.contains(&bare(it)));
+        all.sort_by_key(bare);
+        all.dedup();
+        all
+    };
+    let found = in_parallel(members, |node| {
+        let is_checked = |(id, it): &(&String, &Definition)| {
+            let is_known = |old: &Definition| old.resources == it.resources && old.allows(node);
+            it.allows(node) && !old.get(*id).is_some_and(is_known)
+        };
+        let services: Vec<&Definition> = new.iter().filter(is_checked).map(|it| it.1).collect();
+        let findings = subnets(remote, node, &new_addresses(&services));
+        if findings.is_empty() { start_obstacles(remote, node, &services, text) } else { findings }
+    });
+    let mut findings = found.concat();
+    if let Some(here) = remote.own().filter(|_| findings.is_empty()) {
+        let addresses = new_addresses(&new.values().collect::<Vec<_>>());
+        findings.extend(addresses.iter().filter_map(|it| answers(remote, here, it)));
     }
     findings
 }
 
-fn check_node(remote: &Remote, node: &String, check: &Check<'_>) -> Vec<Finding> {
-    let interfaces = if check.addresses.is_empty() {
-        Ok(Vec::new())
-    } else {
-        remote.run(node, "ip -o addr show", &[], TIMEOUT)
-    };
-    let mut findings: Vec<Finding> = match interfaces {
-        Ok(shown) => {
-            let shown = String::from_utf8_lossy(&shown).into_owned();
-            check.addresses.iter().filter_map(|it| subnet(node, it, &shown)).collect()
-        }
-        Err(why) => return vec![unchecked(node, why)],
-    };
-    if !findings.is_empty() {
-        return findings;
+/// Warnings about the services of a configuration that these hosts may run, and could not start.
+pub(in crate::cluster) fn unable(
+    remote: &Remote,
+    hosts: &[Host],
+    text: Option<&str>,
+) -> Vec<Finding> {
+    let text = text.unwrap_or_default();
+    let all = definitions(&confdb::load::parse("", text.as_bytes()).tree);
+    let found = in_parallel(hosts, |Host { name, report, .. }| {
+        // A missing package is reported elsewhere.
+        let is_checked =
+            |it: &&Definition| report.rgmanager_installed == Some(true) && it.allows(name);
+        start_obstacles(remote, name, &all.values().filter(is_checked).collect::<Vec<_>>(), text)
+    });
+    found.concat().into_iter().map(|it| Finding { level: Level::Warning, ..it }).collect()
+}
+
+fn subnets(remote: &Remote, node: &String, addresses: &[Wanted]) -> Vec<Finding> {
+    if addresses.is_empty() {
+        return Vec::new();
     }
-    let [kind, name] = [check.kind, check.name].map(shell_quote);
-    let line = format!(
-        "command -v rg_test >/dev/null || exit {NOT_INSTALLED}; \
-         rg_test noop /dev/stdin start {kind} {name} 2>&1 >/dev/null || exit {CANNOT_START}"
-    );
-    match remote.run(node, &line, check.text.as_bytes(), TIMEOUT) {
-        Ok(_) => {}
-        Err(RemoteError::Failed(NOT_INSTALLED, _)) => findings.push(Finding::problem(
-            [node],
-            "rgmanager, which runs the services, is not installed",
-            Program::Rgmanager.installation(),
-        )),
-        Err(RemoteError::Failed(CANNOT_START, output)) => {
+    match remote.run_idempotent(node, "ip -o addr show", TIMEOUT) {
+        Ok(shown) => addresses.iter().filter_map(|it| subnet(node, it, &shown)).collect(),
+        Err(why) => vec![unchecked(node, why)],
+    }
+}
+
+fn start_obstacles(
+    remote: &Remote,
+    node: &String,
+    all: &[&Definition],
+    text: &str,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for batch in all.chunks(BATCH) {
+        let mut script = format!(
+            "command -v rg_test >/dev/null || exit {NOT_INSTALLED}; conf=$(cat); try() {{ \
+             out=$(printf '%s\\n' \"$conf\" | rg_test noop /dev/stdin start \"$1\" \"$2\" 2>&1 \
+             >/dev/null) || printf '\\037%s:%s\\n%s\\n' \"$1\" \"$2\" \"$out\"; }}"
+        );
+        for Definition { service: Service { kind, name }, .. } in batch {
+            script += &format!("; try {kind} {}", shell_quote(name));
+        }
+        let output = match remote.run(node, &script, text.as_bytes(), TIMEOUT) {
+            Ok(output) => String::from_utf8_lossy(&output).into_owned(),
+            Err(RemoteError::Failed(NOT_INSTALLED, _)) => {
+                let what = "rgmanager, which runs the services, is not installed";
+                return vec![Finding::problem([node], what, Program::Rgmanager.installation())];
+            }
+            Err(why) => return [findings, vec![unchecked(node, why)]].concat(),
+        };
+        for (id, output) in output.split(SEPARATOR).filter_map(|part| part.split_once('\n')) {
             let lines = output.lines().filter(|line| !NOTES.iter().any(|it| line.starts_with(it)));
             let lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
             findings.push(Finding::problem(
                 [node],
-                format!("the service could not start: {}", lines.join("; ")),
-                "correct the command, install what is missing, or name other nodes with --only",
+                format!("{id}: the service could not start: {}", lines.join("; ")),
+                "correct the service, install what is missing, or name other nodes with --only",
             ));
         }
-        Err(why) => findings.push(unchecked(node, why)),
     }
     findings
 }

@@ -2,6 +2,9 @@
 
 use clap::{Args, Subcommand};
 
+use crate::cluster::gate::config::EditOptions;
+use crate::cluster::operation::AbsenceOptions;
+
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(in crate::cluster) enum ServiceCommand {
     /// Add a service and start it.
@@ -17,9 +20,8 @@ pub(in crate::cluster) enum ServiceCommand {
         /// only on that node.
         #[arg(long)]
         promotable: bool,
-        /// Print the change of cluster.conf without making it.
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        options: EditOptions,
     },
     /// Change the attributes of a service and of its resources.
     ///
@@ -35,20 +37,49 @@ pub(in crate::cluster) enum ServiceCommand {
         /// Remove this resource, such as ip or ip:192.168.10.100.
         #[arg(long, value_name = "TYPE[:NAME]")]
         without: Vec<String>,
-        /// Print the change of cluster.conf without making it.
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        options: EditOptions,
     },
     /// Stop a service and remove it.
     Remove {
         /// Name of the service.
         name: String,
-        /// Print the change of cluster.conf without making it.
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        options: EditOptions,
     },
-    /// List all services with their resources. clustat shows their state.
+    /// List all services with their resources.
     List,
+    /// Show the state of a service, its reason, and the nodes that may run it.
+    Show {
+        /// Name of the service. Default: all.
+        name: Option<String>,
+    },
+    /// Move a service to another node. Those that run with it follow.
+    Move {
+        #[command(flatten)]
+        target: Target,
+        /// Name of the node. Default: the best other one.
+        node: Option<String>,
+    },
+    /// Start a service, now and after a restart of all nodes.
+    Enable(Target),
+    /// Stop a service until it is enabled, also after a restart of all nodes.
+    Disable(Target),
+    /// Restart a service on its node.
+    Restart(Target),
+    /// Leave a service as it is: it is neither checked nor recovered.
+    Freeze(Target),
+    /// Check and recover a frozen service again.
+    Unfreeze(Target),
+}
+
+/// The service of an operation.
+#[derive(Clone, PartialEq, Eq, Debug, Args)]
+pub(in crate::cluster) struct Target {
+    /// Name of the service or clone.
+    pub(super) name: String,
+    #[command(flatten)]
+    pub(super) options: AbsenceOptions,
 }
 
 impl Parts {
@@ -56,11 +87,6 @@ impl Parts {
     pub(super) fn has_colocation(&self) -> bool {
         let is_set = |name: &&String| !name.is_empty();
         self.with.iter().chain(&self.apart_from).any(|name| is_set(&name))
-    }
-
-    pub(super) fn has_resources(&self) -> bool {
-        let all = [&self.ip, &self.fs, &self.systemd, &self.script, &self.resource];
-        all.into_iter().any(|list| !list.is_empty())
     }
 }
 

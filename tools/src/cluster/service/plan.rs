@@ -6,6 +6,7 @@ use confdb::boolean::parse_bool;
 use confdb::cluster::service_names;
 use confdb::spelling::nearest;
 use confdb::{Handle, Tree};
+use text::quote;
 
 use super::options::Parts;
 use super::resource::{self, Mistake, Resource, assignment};
@@ -18,7 +19,7 @@ const KINDS: [&str; 3] = confdb::resources::TOP_LEVEL;
 
 /// A service in the configuration.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Service {
+pub(in crate::cluster) struct Service {
     /// `service`, `clone`, or `vm` for a virtual machine.
     pub(super) kind: &'static str,
     pub(super) name: String,
@@ -53,7 +54,7 @@ impl Service {
     }
 
     /// The name that `clustat` and `clusvcadm` use.
-    pub(super) fn id(&self) -> String {
+    pub(in crate::cluster) fn id(&self) -> String {
         format!("{}:{}", self.kind, self.name)
     }
 
@@ -126,8 +127,10 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
     // A clone and a service cannot have the same name.
     let named = if service.is_clone() { format!("service:{}", service.name) } else { service.id() };
     if Service::resolve(editor.tree(), &named).find(editor.tree()).is_some() {
-        let remedy =
-            format!("choose another name, or change it: cluster service change {}", service.name);
+        let remedy = format!(
+            "choose another name, or change it: cluster service change {}",
+            quote(&service.name)
+        );
         return Err((format!("there is already a service {}", service.name), remedy));
     }
     attributes.extend(policies(parts)?);
@@ -220,7 +223,7 @@ fn constraint_on(tree: &Tree, service: &Service) -> Option<Mistake> {
     all(tree).into_iter().find_map(|other| {
         let listed = |key| service_names(&value(tree, other, key)).collect::<Vec<String>>();
         let name = value(tree, other, "name");
-        let change = format!("remove that first: cluster service change {name}");
+        let change = format!("remove that first: cluster service change {}", quote(&name));
         if listed("depend").contains(&id) {
             Some((format!("{name} depends on {id}"), format!("{change} depend=")))
         } else if listed("with").contains(&id) {
@@ -229,7 +232,7 @@ fn constraint_on(tree: &Tree, service: &Service) -> Option<Mistake> {
             let mut others = listed("apart_from");
             others.retain(|it| *it != id);
             let others = others.join(",");
-            let others = if others.is_empty() { "\"\"" } else { &others };
+            let others = if others.is_empty() { "\"\"".into() } else { quote(&others) };
             let what = format!("{name} runs apart from {id}");
             Some((what, format!("{change} --apart-from {others}")))
         } else {
@@ -312,12 +315,15 @@ fn domain(
             format!("the nodes are {}", list(&known)),
         ));
     }
+    let restricted = if parts.only.is_empty() { "0" } else { "1" };
+    if old.is_some_and(|old| is_domain_of(editor.tree(), old, restricted, nodes)) {
+        return Ok(Some(service.name.clone()));
+    }
     old.map_or(Ok(()), |old| editor.delete(old)).map_err(invalid)?;
     let mut name = service.name.clone();
     while domains(editor.tree()).into_iter().any(|it| value(editor.tree(), it, "name") == name) {
         name.push_str("-nodes");
     }
-    let restricted = if parts.only.is_empty() { "0" } else { "1" };
     let attributes = [
         ("name", name.as_str()),
         ("ordered", "1"),
@@ -334,16 +340,18 @@ fn domain(
     Ok(Some(name))
 }
 
+/// Whether a failover domain is the one that [`domain`] writes for these nodes.
+fn is_domain_of(tree: &Tree, domain: Handle, restricted: &str, nodes: &[String]) -> bool {
+    let flags = ["ordered", "restricted", "nofailback"].map(|key| value(tree, domain, key));
+    let entry = |it: &Handle| ["name", "priority"].map(|key| value(tree, *it, key));
+    let wanted = nodes.iter().zip(1..).map(|(node, at)| [node.clone(), i32::to_string(&at)]);
+    flags == ["1", restricted, "1"] && tree.children(domain).iter().map(entry).eq(wanted)
+}
+
 fn domains(tree: &Tree) -> Vec<Handle> {
     let path: confdb::Path = DOMAINS.parse().unwrap_or_default();
     let sections = tree.find(&path).into_iter();
     sections.flat_map(|it| tree.children_named(it, "failoverdomain")).collect()
-}
-
-/// Whether the service starts without an operator.
-pub(super) fn starts_alone(tree: &Tree, service: &Service) -> bool {
-    let object = service.find(tree);
-    object.is_none_or(|it| parse_bool(&value(tree, it, "autostart")) != Some(false))
 }
 
 /// The only nodes that may run the service; `None` if all nodes may.
@@ -406,7 +414,8 @@ fn unique(tree: &Tree, resource: &Resource, own: Option<Handle>) -> Result<(), M
             let parent = tree.parent(other).unwrap_or(other);
             let (what, remedy) = if tree.name(parent) == "resources" {
                 let name = identity(tree, other);
-                let remedy = format!("refer to it: --resource {}:ref={name}", resource.kind);
+                let reference = format!("{}:ref={name}", resource.kind);
+                let remedy = format!("refer to it: --resource {}", quote(&reference));
                 ("is already defined in <resources>".to_owned(), remedy)
             } else {
                 let owner = format!("{}:{}", tree.name(parent), identity(tree, parent));
@@ -470,7 +479,7 @@ fn named(tree: &Tree, service: Handle, text: &str) -> Result<Handle, Mistake> {
     };
     if let Some(inner) = tree.children(one).iter().find(|it| tree.name(**it) != "action") {
         let inner = format!("{}:{}", tree.name(*inner), identity(tree, *inner));
-        let remedy = format!("remove that first: --without {inner}");
+        let remedy = format!("remove that first: --without {}", quote(&inner));
         return Err((format!("{text} contains {inner}"), remedy));
     }
     Ok(one)

@@ -49,7 +49,7 @@ fn service(name: &str, state: &str, next: &str) -> Service {
 }
 
 fn shown(view: &ClusterView) -> String {
-    text(Some(view), &health::problems(&view.facts()), &TimeZone::UTC, NOW)
+    text(Some(view), &health::problems(&view.facts()), false, &TimeZone::UTC, NOW)
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn the_most_serious_problem_and_its_remedy_come_first() {
     let mut view = cluster(3, true);
     let www = Service {
         waits_for: format!("proof that iscsi3 has stopped; {}", health::fencing::MADE_SURE),
-        ..service("www", "recovering", "fence_tool confirm iscsi3")
+        ..service("www", "recovering", "cluster fence confirm iscsi3")
     };
     view.managers.services = Some(vec![service("db", "started", ""), www]);
     view.managers.fencing = Some(vec![FencedNode {
@@ -94,10 +94,10 @@ fn the_most_serious_problem_and_its_remedy_come_first() {
     let begin = "\
 PROBLEM service:www is not running, for 12 min
         iscsi3 is lost; it waits for proof that iscsi3 has stopped
-        To do: once you have made sure that it is off: fence_tool confirm iscsi3
+        To do: once you have made sure that it is off: cluster fence confirm iscsi3
 PROBLEM iscsi3 could not be fenced, for 12 min
         it fell silent and may still run; fencing is tried again: the device is broken
-        All remedies: cman_tool top --once
+        All remedies: cluster status --full
 
 Cluster   iscsicluster, as iscsi1 sees it
 Services  service:www  recovering  (iscsi3)  12 min
@@ -107,6 +107,17 @@ Nodes     iscsi3  missing: never seen  12 min
     assert!(text.starts_with(begin), "{text}");
     let end = "problems: iscsi3\n          last: 2026-11-20 10:28:20 iscsi3 was NOT stopped\n";
     assert!(text.ends_with(end), "{text}");
+}
+
+#[test]
+fn a_clone_has_one_line() {
+    let mut view = cluster(3, false);
+    let instance =
+        |node| Service { name: format!("clone:cache@iscsi{node}"), ..service("", "started", "") };
+    view.managers.services =
+        Some((1..=5).map(instance).chain([service("www", "started", "")]).collect());
+    let rows = "Services  clone:cache  started  5 of 5 run  3 days\n          service:www  started";
+    assert!(shown(&view).contains(rows), "{}", shown(&view));
 }
 
 #[test]
@@ -123,7 +134,7 @@ fn links_of_a_new_member_are_not_down() {
 
 /// 80 columns and 24 lines, with a line for the prompt.
 #[test]
-fn a_large_cluster_with_many_problems_fits_on_one_screen() {
+fn a_large_cluster_shows_all_services_and_the_rest_on_one_screen() {
     let mut view = cluster(64, true);
     let services = (0..100).map(|n| {
         let state = if n % 3 == 0 { "recovering" } else { "started" };
@@ -133,16 +144,18 @@ fn a_large_cluster_with_many_problems_fits_on_one_screen() {
     });
     view.managers.services = Some(services.collect());
     let text = shown(&view);
-    let rows: usize = text.lines().map(|line| line.chars().count().max(1).div_ceil(80)).sum();
+    assert_eq!(text.matches("service:a-long-name-").count(), 104, "{text}");
+    let others = text.lines().filter(|line| !line.starts_with("          service:"));
+    let rows: usize = others.map(|line| line.chars().count().max(1).div_ceil(80)).sum();
     assert!(rows <= 23, "{rows} rows:\n{text}");
-    assert!(text.contains("and 96 more\n") && text.contains("and 60 more, all fine\n"), "{text}");
+    assert!(text.contains("and 60 more, all fine\n"), "{text}");
     assert!(text.contains("31 more. All remedies: "), "{text}");
 }
 
 #[test]
 fn without_a_daemon_the_problem_is_shown() {
     let problems = health::problems(&Facts { away: Some(("gone", None)), ..Facts::default() });
-    let text = text(None, &problems, &TimeZone::UTC, NOW);
+    let text = text(None, &problems, false, &TimeZone::UTC, NOW);
     let expected = "PROBLEM the cluster daemon of this node does not answer\n        gone\n        \
                     To do: cluster start, or find the cause with: cluster check --here\n";
     assert_eq!(text, expected);

@@ -2,6 +2,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use super::*;
+use crate::cluster::backend::RealCluster;
 use crate::scratch::Scratch;
 
 /// Steps that use a script in place of `ssh`.
@@ -11,9 +12,9 @@ fn with_ssh<T>(script: &str, work: impl FnOnce(&mut Steps<'_>) -> T) -> T {
     let script = format!("#!/bin/sh\nlog={}/log\n{script}\n", scratch.path().display());
     fs::write(&ssh, script).expect("the directory is ours");
     fs::set_permissions(&ssh, fs::Permissions::from_mode(0o755)).expect("it is ours");
-    let (remote, mut out) = (Remote::new(&ssh.display().to_string(), false, []), Vec::new());
-    let (out, run) = (&mut out, Vec::new());
-    work(&mut Steps { dry_run: false, seconds: 9, remote, json: false, out, run })
+    let cluster = RealCluster::new(Remote::new(&ssh.display().to_string(), false, []));
+    let options = StepOptions { dry_run: false, seconds: 9 };
+    work(&mut Steps::new(&cluster, &cluster.remote, options, &mut Vec::new()))
 }
 
 /// `sshd` may end before `systemctl` has returned.
@@ -38,14 +39,10 @@ fn a_step_runs_again_if_its_connection_is_lost() {
 #[test]
 fn a_wait_prints_what_is_missing_and_ends() {
     let mut out = Vec::new();
-    let mut steps = Steps {
-        dry_run: false,
-        seconds: 0,
-        remote: Remote::new("false", false, []),
-        json: false,
-        out: &mut out,
-        run: Vec::new(),
-    };
+    let cluster = RealCluster::new(Remote::new("false", false, []));
+    let options = StepOptions { dry_run: false, seconds: 0 };
+    let mut steps = Steps::new(&cluster, &cluster.remote, options, &mut out);
+    steps.detail = Detail::Waits;
     let failed = steps.wait("it rains", || Some("the sun shines".to_owned())).unwrap_err();
     assert_eq!(failed.why, "timed out after 0 s: the sun shines");
     steps.seconds = 600;
@@ -59,9 +56,9 @@ fn a_wait_prints_what_is_missing_and_ends() {
 #[test]
 fn a_dry_run_changes_nothing() {
     let mut out = Vec::new();
-    let remote = Remote::new("false", false, []);
-    let mut steps =
-        Steps { dry_run: true, seconds: 0, remote, json: false, out: &mut out, run: Vec::new() };
+    let cluster = RealCluster::new(Remote::new("false", false, []));
+    let options = StepOptions { dry_run: true, seconds: 0 };
+    let mut steps = Steps::new(&cluster, &cluster.remote, options, &mut out);
     let hosts = ["other".to_owned()];
     assert_eq!(steps.run(&hosts, "false"), Ok(()));
     assert_eq!(steps.write(&hosts, "/nowhere", b""), Ok(()));

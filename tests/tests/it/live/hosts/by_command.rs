@@ -245,6 +245,7 @@ fn services(hosts: &Hosts) {
     let output = hosts.fine(0, &www);
     assert!(output.ends_with("service:www runs on node2\n"), "{output}");
     assert_eq!(hosts.at("192.168.10.100"), 1);
+    verbs(hosts);
     let output = hosts.fine(0, "cluster service change www --only node1");
     assert!(output.ends_with("service:www runs on node1\n"), "{output}");
     assert_eq!(hosts.at("192.168.10.100"), 0);
@@ -262,6 +263,14 @@ fn services(hosts: &Hosts) {
         let _ = hosts.fine(host, "! test -e /run/web && ! ip -o addr | grep 192.168.10.101/");
     }
     let _ = hosts.fine(0, &www);
+}
+
+/// Plays the daily operation, from the script with its expected results.
+fn verbs(hosts: &Hosts) {
+    let (functions, parts) = include_str!("verbs.sh").split_once("\n\n").expect("it has parts");
+    for part in parts.split("\n\n") {
+        let _ = hosts.fine(0, &format!("{functions}\n{part}"));
+    }
 }
 
 /// The address of a promotable clone moves with its primary. `live::services::clones` tests all

@@ -146,7 +146,7 @@ fn service_with_a_clone(site: &Site) {
     // The recommended command starts a service whose clone is disabled.
     site.ok("clusvcadm -d web");
     let todo = "cluster status | grep -A2 'service:app is not running' | sed -n 's/.*To do: //p'";
-    site.hosts.until(0, &format!("{todo} | grep -x 'clusvcadm -e clone:web'"));
+    site.hosts.until(0, &format!("{todo} | grep -x 'cluster service enable clone:web'"));
     site.ok(site.ok(todo).trim());
     site.until_started("service:app", 1);
     site.prints(&format!("{only} ''"), "clone:web runs on iscsi1, iscsi2 and iscsi3");

@@ -85,9 +85,10 @@ fn all_tools_show_the_same_state_of_a_service_on_a_lost_node() {
     assert!(lab.run(0, "clustat -x").stdout.contains(group));
     assert_eq!(lab.run(0, "clustat -s www").code, Some(118));
     let top = lab.run(0, "cman_tool top --once").stdout;
-    assert!(top.lines().any(|it| it.starts_with("service:www") && it.ends_with(LOST)), "{top}");
+    let lost = LOST.replace("fence_tool", "cluster fence");
+    assert!(top.lines().any(|it| it.starts_with("service:www") && it.ends_with(&lost)), "{top}");
     let why =
-        "iscsi2 is lost; it waits for proof that iscsi2 has stopped.*fence_tool confirm iscsi2";
+        "iscsi2 is lost; it waits for proof that iscsi2 has stopped.*cluster fence confirm iscsi2";
     let row = format!("{why}.*<bdi>www</bdi>.* recovering<");
     until(&lab, &format!("curl -s -m 5 http://127.0.0.1:9664/ | grep -q \"{row}\""));
     let metrics = lab.run(0, "curl -s -m 5 http://127.0.0.1:9664/metrics").stdout;
@@ -102,7 +103,7 @@ fn all_tools_show_the_same_state_of_a_service_on_a_lost_node() {
     // The advice of all tools, as `cluster status` prints it.
     let (_, remedy) = status.stdout.split_once("To do: ").expect("it has a remedy");
     let (_, command) = remedy.lines().next().and_then(|it| it.split_once(": ")).expect("a command");
-    assert_eq!(command, "fence_tool confirm iscsi2");
+    assert_eq!(command, "cluster fence confirm iscsi2");
     // A new fence daemon has not seen the node alive.
     let dir_of_host = lab.home(0).dir();
     let joined = dir_of_host.join("joined");

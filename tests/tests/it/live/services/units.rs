@@ -100,7 +100,7 @@ fn a_systemd_unit_survives_manager_crashes_and_fails_over() {
     assert!(!journal.contains("Got notification message"), "only the manager notifies: {journal}");
     // The recommended command starts it when the cause has been removed.
     let todo = "cluster status | grep -A2 'service:www is not running' | sed -n 's/.*To do: //p'";
-    hosts.until(owner, &format!("{todo} | grep clusvcadm"));
+    hosts.until(owner, &format!("{todo} | grep 'cluster service enable'"));
     let command = hosts.run_ok(owner, todo);
     let repair = "rm /etc/systemd/system/page.service.d/broken.conf && systemctl daemon-reload";
     (0..2).for_each(|host| drop(hosts.run_ok(host, repair)));

@@ -19,10 +19,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     (
         "every_recommended_command_resolves_its_problem",
         &[
-            ("diagnosis/files.rs", "chmod 400 {path}"),
+            ("diagnosis/files.rs", "chmod 400 {}"),
             ("diagnosis/files.rs", "correct the file, and check it with ccs_config_validate"),
             ("diagnosis/files.rs", "run cman_tool version -r there"),
-            ("diagnosis/files.rs", "cluster replace {node}{options}"),
+            ("diagnosis/files.rs", "cluster replace {}{options}"),
             ("diagnosis/files.rs", "; then run cman_tool leave on all nodes"),
             ("diagnosis/files.rs", "cman_tool -w leave; cman_tool join"),
             ("diagnosis.rs", "free some space; df -h {first}"),
@@ -38,14 +38,16 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     (
         "recommended_commands_of_the_managers_work",
         &[
-            ("fencing.rs", "on {name}: systemctl restart fenced"),
-            ("fencing.rs", "then test it with: fence_tool check"),
-            ("diagnosis/safety.rs", "repeat fence_tool check on it"),
+            ("fencing.rs", ": systemctl restart fenced"),
+            ("health/src/remedy.rs", "cluster maintenance off"),
+            ("health/src/remedy.rs", "systemctl start rgmanager"),
+            ("fencing.rs", "then test it with: cluster fence check"),
+            ("diagnosis/safety.rs", "repeat cluster fence check on it"),
             ("diagnosis/safety.rs", "systemctl start {name}"),
             ("managers/health/src/lib.rs", "cluster start, or find the cause"),
             ("nodes.rs", "to bring it back: cluster start {}"),
             ("managers/health/src/modes.rs", "cluster maintenance off"),
-            ("managers/health/src/modes.rs", "cluster unstandby {node}"),
+            ("managers/health/src/modes.rs", "cluster unstandby {}"),
             ("diagnosis.rs", "restart it: systemctl restart clusterd"),
             ("diagnosis.rs", "timedatectl set-ntp true"),
             ("diagnosis/files.rs", "create one: cluster key rotate"),
@@ -54,10 +56,11 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "all_tools_show_the_same_state_of_a_service_on_a_lost_node",
-        &[
-            ("fencing.rs", "fence_tool confirm"),
-            ("managers/health/src/services.rs", "fence_tool confirm "),
-        ],
+        &[("fencing.rs", "fence_tool confirm"), ("health/src/remedy.rs", "confirm {}")],
+    ),
+    (
+        "a_file_system_in_use_fails_its_service_if_self_fence_is_off",
+        &[("health/src/remedy.rs", "cluster service disable")],
     ),
     (
         "the_cluster_command_sets_up_extends_repairs_and_checks_a_cluster",
@@ -68,6 +71,8 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[
             ("fencing.rs", "cluster fence add NAME"),
             ("service/plan.rs", "remove that first: cluster service change"),
+            ("cluster/config.rs", "correct it, then: cluster config restore"),
+            ("health/src/remedy.rs", "clusvcadm -"),
         ],
     ),
     (
@@ -146,7 +151,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("adopt.rs", "finish it: cluster adopt"), ("users.rs", "systemctl enable sbd")],
     ),
     ("a_blank_host_selects_clusterd_and_pcs_kills_it", &[("users.rs", "systemctl disable sbd")]),
-    ("one_command_sends_the_events_of_all_nodes", &[("alert.rs", "scp -p {path}")]),
+    ("one_command_sends_the_events_of_all_nodes", &[("alert.rs", "scp -p {0}")]),
     (
         "an_invited_host_joins_a_cluster_with_a_witness",
         &[
@@ -205,6 +210,14 @@ pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
         "Corosync uses any edited file, so the differential histories do not reach these states",
         &[("shell/corosync.rs", "repeat the edit"), ("shell/corosync.rs", "correct it, and run")],
     ),
+    (
+        "live tests run these commands in other states",
+        &[
+            ("health/src/remedy.rs", "cluster fence node"),
+            ("cluster/apply.rs", "cluster witness add"),
+            ("cluster/apply.rs", "cluster remove {}"),
+        ],
+    ),
 ];
 
 pub(super) const NO_REMEDIES: &[Row] = &[
@@ -224,10 +237,8 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("drain.rs", "systemctl is-active"),
     ("engine/host.rs", "systemctl stop {}"),
     ("engine/host.rs", "corosync-quorumtool -s ||"),
-    ("execute.rs", "systemctl start"),
     ("execute.rs", "journalctl -q"),
     ("execute.rs", "umask 077"),
-    ("cluster/modes.rs", "corosync-objctl -"),
     ("plan/change.rs", "cman_tool -t 60"),
     ("plan/change.rs", "corosync-objctl"),
     ("plan/join.rs", "cman_tool -t 60"),
@@ -236,10 +247,10 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("plan/setup.rs", "cman_keygen"),
     ("plan/witness.rs", "systemctl"),
     ("replace/adoption.rs", "systemctl "),
-    ("service/state.rs", "clustat --json"),
-    ("service/state.rs", "clusvcadm -"),
     ("steps.rs", "--no-block reboot"),
     ("stop.rs", "if systemctl -q"),
-    ("stop.rs", "clusvcadm -d"),
+    ("stop.rs", "clusvcadm -"),
+    ("stop.rs", "cman_tool -t 60"),
+    ("stop.rs", "cman.target"),
     ("upgrade.rs", "systemctl start {units}"),
 ];

@@ -1,0 +1,24 @@
+//! The control plane of a cluster, for the command line, the web page and the metrics.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`managers`] | requests to `fenced` and `rgmanager` of this node |
+//! | [`facts`] | the state of the daemon and the managers, and its problems |
+//! | [`forecast`] | the effects of a change on each service, before it is made |
+//!
+//! A manager that does not reply yields [`Unknown`], never an empty state. Its reply is a copy of
+//! its replicated state machine, so that callers apply the same rules as the manager itself.
+
+pub mod facts;
+pub mod forecast;
+pub mod managers;
+
+pub use fence::domain::{Proof, Record as FenceRecord};
+pub use fence::shell::control::{Answer as FenceReply, Ask as FenceRequest, View as FenceView};
+pub use services::machine::{Code, Goal, Phase, Service as ServiceRecord, Wish as Operation};
+pub use services::shell::control::{
+    Answer as ServiceReply, Ask as ServiceRequest, View as ServiceView,
+};
+
+pub use self::facts::{Assessment, Facts, Sources};
+pub use self::managers::{Managers, Unknown};

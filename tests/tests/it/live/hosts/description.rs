@@ -1,0 +1,16 @@
+//! `cluster apply` and its Ansible role create and extend a cluster, and `cluster destroy` ends it.
+
+use super::Hosts;
+
+const ROLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/ansible/roles");
+
+#[test]
+fn ansible_creates_a_cluster_and_its_second_run_changes_nothing() {
+    let _alone = lab::alone();
+    let Some(hosts) = Hosts::new() else { return };
+    let script = include_str!("description.sh");
+    let (functions, parts) = script.split_once("\n\n").expect("it has parts");
+    for part in parts.split("\n\n") {
+        let _ = hosts.fine(0, &format!("ROLES='{ROLES}'\n{functions}\n{part}"));
+    }
+}

@@ -1,0 +1,48 @@
+# shellcheck shell=sh
+# On node1 of three blank hosts: a cluster from a description, by Ansible. ROLES is the directory
+# with the role.
+set -eu
+mkdir -p /run/play && cd /run/play
+cat >cluster.xml.j2 <<'END'
+<cluster name="san">
+  <clusternodes>
+{% for id in range(1, count + 1) %}
+    <clusternode name="node{{ id }}" nodeid="{{ id }}"/>
+{% endfor %}
+  </clusternodes>
+  <fencedevices>
+    <fencedevice name="strip" agent="fence_dummy" password_file="strip.pw"/>
+  </fencedevices>
+</cluster>
+END
+cat >play.yml <<'END'
+- hosts: all
+  gather_facts: false
+  roles: [clusterd]
+  vars: {count: 2, clusterd_passwords: {strip.pw: hunter2}, clusterd_directory: /run/description}
+END
+play() {
+    HOME=/run/play ANSIBLE_REMOTE_TMP=/run/play/tmp ANSIBLE_ROLES_PATH=$ROLES LC_ALL=C.UTF-8 \
+        ansible-playbook -i node1, -c local -e ansible_python_interpreter=/usr/bin/python3 \
+        play.yml </dev/null >output 2>&1 || { cat output; exit 1; }
+    grep -q "changed=$1 " output || { cat output; exit 1; }
+}
+
+play 4
+cluster status | grep '^OK      quorate, all 2 nodes'
+grep -q 'password="hunter2"' /etc/cluster/cluster.conf
+
+play 0
+
+sed -i 's,</clusternodes>,<clusternode name="node3" nodeid="3"/>&,' /run/description/cluster.xml
+cluster apply /run/description/cluster.xml
+cluster status | grep '^OK      quorate, all 3 nodes'
+cluster apply /run/description/cluster.xml --json | grep '"changed":false'
+
+status=0
+cluster destroy other || status=$?
+test $status = 3
+cluster destroy san | tail -n 1 | grep 'cluster san is destroyed on node1, node2 and node3'
+for node in node1 node2 node3; do
+    $CLUSTER_SSH $node '! cman_tool status && ! ls /etc/cluster/* | grep -v lock' 2>/dev/null
+done

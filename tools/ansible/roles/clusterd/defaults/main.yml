@@ -1,0 +1,7 @@
+---
+# Template of the description, a cluster.conf without a version.
+clusterd_description: cluster.xml.j2
+# Passwords by file name. The description refers to them with password_file="NAME".
+clusterd_passwords: {}
+# Directory for both on the nodes.
+clusterd_directory: /etc/cluster/description

@@ -1,0 +1,309 @@
+//! `cluster apply FILE`: creates the cluster of this host, or changes it to match a description.
+//!
+//! The description is a `cluster.conf`. Its version is ignored. The state that operators set with
+//! other commands is taken from the running cluster: standby, maintenance, the key files, and
+//! disabled services without an `autostart` in the description. `password_file` stands for a
+//! `password` that is read from that file.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use confdb::cluster::modes::{MAINTENANCE, STANDBY};
+use confdb::diff::between;
+use confdb::edit::{Document, EditError, Element};
+use confdb::load::{Configuration, configuration};
+use confdb::{Handle, Problem, Tree};
+use text::quote;
+
+use super::backend::{RealCluster, hostname};
+use super::command::{Checked, Detail, Plan, Status, Step};
+use super::condition::Condition;
+use super::edit::{Draft, Editor, descendants, finding_of, value};
+use super::finding::{Finding, Level, any_problem};
+use super::gate::{self, config::EditOptions, config::Rules};
+use super::host_report::{Host, ReportRequest};
+use super::modes::AUTOSTART;
+use super::plan::config::NewCluster;
+use super::plan::join::key_and_witness;
+use super::service::hosts::{self, definitions};
+use super::{AGAIN, CONF, KEY, PlannedChange, Session, collect, node_names, plan, stop};
+use crate::loader::{Environment, read_file};
+
+const PASSWORD_FILE: &str = "password_file";
+
+/// Attributes that are state: the path of their elements, and their name.
+const STATE: [(&str, &str); 4] = [
+    ("cluster.clusternodes.clusternode", STANDBY),
+    ("cluster.rm", MAINTENANCE),
+    ("cluster.cman", "keyfile"),
+    ("cluster.cman", "next_keyfile"),
+];
+
+#[derive(Clone, PartialEq, Eq, Debug, Args)]
+pub(super) struct ApplyOptions {
+    /// A cluster.conf. Its version, standby, maintenance and key files are ignored.
+    file: PathBuf,
+    #[command(flatten)]
+    options: EditOptions,
+}
+
+impl Session<'_, '_, '_> {
+    pub(super) fn apply_description(&mut self, options: &ApplyOptions) -> Status {
+        let ApplyOptions { file, options } = options;
+        let description = read(file)?;
+        // An interrupted creation has left the first version, and perhaps no daemon.
+        let is_new = !Environment::from_env().file().exists()
+            || self.local_host(&[]).is_ok_and(|(here, conf)| {
+                let has_quorum = here.report.daemon.is_some_and(|daemon| daemon.quorate);
+                let first = first_version(description.clone()).ok();
+                conf.cluster.config_version == 1 && !has_quorum && here.report.conf == first
+            });
+        let (cluster, mut plan) = if is_new {
+            self.plan_creation(description, options.force)?
+        } else {
+            let mut draft = self.draft()?;
+            let plan = self.plan_update(&mut draft, description, options.force)?;
+            (draft.cluster, plan)
+        };
+        plan.result = format!("the cluster matches {}", file.display());
+        plan.way_out = AGAIN.to_owned();
+        self.carry_out(&cluster, options.steps(), plan)
+    }
+
+    fn plan_creation(&self, description: Document, force: bool) -> Checked<(RealCluster, Plan)> {
+        let text = first_version(description).map_err(|why| invalid(&why))?;
+        let conf = parse(&text)?;
+        let new_cluster = NewCluster {
+            name: conf.cluster.name.clone(),
+            nodes: node_names(&conf),
+            witness: key_and_witness(&conf).1,
+            text: Some(text.clone()),
+            ..NewCluster::default()
+        };
+        if self.remote(&new_cluster.nodes).own().is_none() {
+            let (what, remedy) = ("it is no node of the description", "run this on one of them");
+            return Err(Finding::problem([hostname()], what, remedy).into());
+        }
+        let PlannedChange { planned, remote, hosts, .. } = self.plan_setup(&new_cluster)?;
+        let mut plan = Plan { detail: Detail::Waits, ..planned.into_plan() };
+        if !any_problem(&plan.findings) && !force {
+            let idle = hosts.iter().all(|host| host.report.daemon.is_none());
+            let nodes = if idle { &new_cluster.nodes[..] } else { &[] };
+            let known = if idle { Default::default() } else { definitions(&conf.tree) };
+            plan.findings.extend(hosts::check(&remote, nodes, &known, &text));
+        }
+        plan.steps.push(stop::start_managers(&hosts));
+        plan.steps.extend(await_services(&conf));
+        Ok((RealCluster::new(remote), plan))
+    }
+
+    fn plan_update(&self, draft: &mut Draft, description: Document, force: bool) -> Checked<Plan> {
+        let old = configuration(CONF, draft.editor.original()).map_err(refusals)?;
+        let text = with_state(description, &old).map_err(|why| invalid(&why))?;
+        let new = parse(&text)?;
+        if key_and_witness(&new).1 != key_and_witness(&old).1 {
+            let what = "the description has another witness than the cluster";
+            let remedy = "change it first: cluster witness add, or remove";
+            return Err(Finding::problem([&draft.here.name], what, remedy).into());
+        }
+        if let Some(node) = draft.here.members().iter().find(|it| new.cluster.node(it).is_none()) {
+            let remedy = format!("remove it first: cluster remove {}", quote(node));
+            let what = "it is a member, and not in the description";
+            return Err(Finding::problem([node], what, remedy).into());
+        }
+        // Layout and comments make no new version.
+        if !between(&old, &new).is_empty() {
+            let replaced = draft.editor.replace(CONF, text.as_bytes());
+            replaced.map_err(|why| draft.mistake((why, "correct the description".to_owned())))?;
+        }
+        let mut plan = gate::config::check(draft, &Rules { force, refuses: &|it| it.misspelled })?;
+        self.plan_joins(draft, &old, &new, &mut plan)?;
+        plan.steps.extend(await_services(&new));
+        Ok(plan)
+    }
+
+    /// Lets the nodes join that are new, or have no configuration. Stopped nodes stay so.
+    fn plan_joins(
+        &self,
+        draft: &Draft,
+        old: &Configuration,
+        new: &Configuration,
+        plan: &mut Plan,
+    ) -> Checked<()> {
+        let mut absent = node_names(new);
+        absent.retain(|name| !draft.here.members().contains(name));
+        let request = ReportRequest::default();
+        let (reached, _) = collect::reports(&draft.cluster.remote, &absent, &request);
+        let is_blank =
+            |name: &String| reached.iter().any(|it| it.name == *name && it.report.conf.is_none());
+        let (joining, stopped): (Vec<String>, Vec<String>) =
+            absent.into_iter().partition(|it| old.cluster.node(it).is_none() || is_blank(it));
+        if !stopped.is_empty() {
+            let remedy = "cluster check finds the problem";
+            plan.findings.push(Finding::warning(&stopped, "it is not a member", remedy));
+        }
+        if joining.is_empty() {
+            return Ok(());
+        }
+        // The steps copy the new version, in which the nodes are configured.
+        let text = Editor::text(&draft.editor);
+        let PlannedChange { planned, hosts, .. } = self.plan_change(&joining, |here, hosts| {
+            let mut here: Host = here.clone();
+            if draft.editor.is_changed() {
+                here.report.conf = Some(text.clone());
+            }
+            plan::change::add(&here, hosts, false)
+        })?;
+        let Plan { steps, findings, .. } = planned.into_plan();
+        plan.findings.extend(findings);
+        // The nodes join before the wait for services, which may need them.
+        let place = plan.steps.len().min(1);
+        plan.steps.splice(place..place, steps.into_iter().chain([stop::start_managers(&hosts)]));
+        Ok(())
+    }
+}
+
+fn await_services(conf: &Configuration) -> Option<Step> {
+    (!definitions(&conf.tree).is_empty()).then_some(Step::Wait(Condition::AllRunning))
+}
+
+fn refusals(problems: Vec<Problem>) -> Vec<Finding> {
+    problems.into_iter().map(|it| finding_of(it, &hostname(), true)).collect()
+}
+
+fn invalid(why: &dyn std::fmt::Display) -> Finding {
+    Finding::problem([hostname()], why.to_string(), "correct the description")
+}
+
+/// Validates a text. Misspelled attributes are errors, because they would have no effect.
+fn parse(text: &str) -> Checked<Configuration> {
+    let conf = configuration(CONF, text.as_bytes()).map_err(refusals)?;
+    let typos = refusals(conf.warnings.iter().filter(|it| it.misspelled).cloned().collect());
+    if typos.iter().any(|it| it.level == Level::Problem) { Err(typos) } else { Ok(conf) }
+}
+
+/// Reads a description, and inserts the passwords. Their paths are relative to its directory.
+fn read(file: &Path) -> Checked<Document> {
+    let load = |path: &Path| {
+        read_file(path).map_err(|why| invalid(&format!("cannot read {}: {why}", path.display())))
+    };
+    let mut document =
+        Document::parse(&file.display().to_string(), &load(file)?).map_err(refusals)?;
+    for object in descendants(document.tree(), Handle::ROOT) {
+        let name = value(document.tree(), object, PASSWORD_FILE);
+        if !name.is_empty() {
+            let text = load(&file.with_file_name("").join(&name))?;
+            let text =
+                String::from_utf8(text).map_err(|_| invalid(&format!("{name} is not UTF-8")))?;
+            let password = text.trim_start_matches('\u{feff}').lines().next().unwrap_or_default();
+            if password.is_empty() {
+                return Err(invalid(&format!("{name} contains no password")).into());
+            }
+            let set = document.set(object, "password", password);
+            set.and_then(|()| document.unset(object, PASSWORD_FILE))
+                .map_err(|why| invalid(&why))?;
+        }
+    }
+    Ok(document)
+}
+
+fn find(tree: &Tree, path: &str) -> Vec<Handle> {
+    tree.find(&path.parse().unwrap_or_default())
+}
+
+/// Sets an attribute of all elements with this path and name. An empty value removes it. A missing
+/// child of `<cluster>` is created.
+fn put(
+    document: &mut Document,
+    path: &str,
+    name: &str,
+    key: &str,
+    new: &str,
+) -> Result<(), EditError> {
+    let mut found = find(document.tree(), path);
+    found.retain(|it| path == "cluster" || value(document.tree(), *it, "name") == name);
+    let root = find(document.tree(), "cluster").first().copied();
+    let child = path.strip_prefix("cluster.").filter(|it| !it.contains('.') && !new.is_empty());
+    if let (None, Some(root), Some(child)) = (found.first(), root, child) {
+        return document.append(root, &Element::new(child).key(key, new));
+    }
+    found.into_iter().try_for_each(|it| match new {
+        "" if document.tree().key(it, key).is_none() => Ok(()),
+        "" => document.unset(it, key),
+        new => document.set(it, key, new),
+    })
+}
+
+fn first_version(mut description: Document) -> Result<String, EditError> {
+    put(&mut description, "cluster", "", "config_version", "1")?;
+    put(&mut description, "cluster.cman", "", "keyfile", KEY)?;
+    Ok(description.text())
+}
+
+/// The description with the version and the state of the running cluster.
+fn with_state(mut description: Document, running: &Configuration) -> Result<String, EditError> {
+    let (old, version) = (&running.tree, running.cluster.config_version.to_string());
+    put(&mut description, "cluster", "", "config_version", &version)?;
+    for (path, key) in STATE {
+        for it in find(description.tree(), path) {
+            let name = value(description.tree(), it, "name");
+            if !find(old, path).into_iter().any(|it| value(old, it, "name") == name) {
+                put(&mut description, path, &name, key, "")?;
+            }
+        }
+        for it in find(old, path) {
+            put(&mut description, path, &value(old, it, "name"), key, &value(old, it, key))?;
+        }
+    }
+    for path in confdb::resources::TOP_LEVEL.map(|kind| format!("cluster.rm.{kind}")) {
+        for it in find(old, &path).into_iter().filter(|it| value(old, *it, AUTOSTART) == "0") {
+            let (new, name) = (description.tree(), value(old, it, "name"));
+            let is_silent =
+                |it: Handle| value(new, it, "name") == name && new.key(it, AUTOSTART).is_none();
+            if find(new, &path).into_iter().any(is_silent) {
+                put(&mut description, &path, &name, AUTOSTART, "0")?;
+            }
+        }
+    }
+    Ok(description.text())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DESCRIPTION: &str = r#"<cluster name="c"><clusternodes><clusternode name="a" nodeid="1"/>
+        <clusternode name="b" nodeid="2" standby="1"/></clusternodes><fencedevices>
+        <fencedevice name="f" agent="fence_apc" password_file="secret"/></fencedevices>
+        <rm><service name="x"/><service name="y" autostart="1"/></rm></cluster>"#;
+
+    #[test]
+    fn the_state_comes_from_the_cluster_and_the_password_from_its_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("cluster.xml");
+        std::fs::write(&file, DESCRIPTION).unwrap();
+        assert!(read(&file).unwrap_err()[0].what.starts_with("cannot read "));
+        std::fs::write(dir.path().join("secret"), "a<b\r\n").unwrap();
+        let description = read(&file).unwrap();
+        let first = first_version(description.clone()).unwrap();
+        assert!(first.contains("password=\"a&lt;b\"") && !first.contains(PASSWORD_FILE), "{first}");
+
+        let running = first
+            .replace(" standby=\"1\"", "")
+            .replace("nodeid=\"1\"", "standby=\"1\" nodeid=\"1\"")
+            .replace(
+                "<rm><service name=\"x\"",
+                "<rm maintenance=\"1\"><service name=\"x\" autostart=\"0\"",
+            )
+            .replace(KEY, "/etc/cluster/key2")
+            .replace("config_version=\"1\"", "config_version=\"9\"");
+        let changes = |running: &str| {
+            let old = parse(running).unwrap();
+            let new = parse(&with_state(description.clone(), &old).unwrap()).unwrap();
+            between(&old, &new).changes.into_iter().map(|it| it.path).collect::<Vec<_>>()
+        };
+        assert_eq!(changes(&running), [""; 0]);
+        let others = running.replace("autostart=\"1\"", "autostart=\"0\"").replace("a&lt;b", "old");
+        assert_eq!(changes(&others).len(), 2, "{:?}", changes(&others));
+    }
+}

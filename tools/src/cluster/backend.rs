@@ -1,0 +1,186 @@
+//! All access of plans to the cluster. [`RealCluster`] uses sockets and `ssh`; the model test has
+//! another implementation.
+
+use std::time::{Duration, Instant};
+
+use api::{Code, Facts, Managers, Operation, Unknown};
+use client::{Connection, Error, Step};
+use confdb::load::configuration;
+
+use super::edit::Editor;
+use super::engine::{connects_hosts, uses_directory};
+use super::execute::{FailedStep, run_tasks};
+use super::finding::Finding;
+use super::plan::HostTask;
+use super::remote::{Remote, RemoteError, in_parallel};
+use super::{CONF, NAME};
+use crate::loader::{Environment, read_file};
+
+/// Process group of the resource managers.
+const GROUP: &[u8] = b"rgmanager\0";
+
+/// Managers join the group with a process id that also contains, above these bits, the newest rules
+/// that they support. Releases up to 0.2 announce none.
+const PID_BITS: u32 = 24;
+
+/// Seconds.
+const QUESTION_TIMEOUT: u32 = 60;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The source of the running configuration.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Source {
+    /// A `cluster.conf`, with its version and text.
+    File(u64, Vec<u8>),
+    Directory,
+    Corosync,
+}
+
+/// Questions that change nothing.
+pub(super) trait Inspect {
+    fn facts(&self) -> Result<Facts, Finding>;
+
+    /// Fails if a change of the configuration would replace edits that are not active yet.
+    fn configuration(&self) -> Result<Source, Finding>;
+
+    /// The present and the needed votes without a member, if the others would lose quorum.
+    fn lacking_votes(&self, node: u32) -> Result<Option<(u32, u32)>, Finding>;
+
+    /// Names of the nodes that run `rgmanager`, each with the newest rules that it supports.
+    fn managers(&self) -> Result<Vec<(String, u32)>, Finding>;
+
+    /// The output of a shell command on each of these hosts.
+    fn ask(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>>;
+}
+
+/// Changes, and the clock. Timeouts are in seconds.
+pub(super) trait Backend: Inspect {
+    /// Returns the first failure of each host.
+    fn run(&self, tasks: &[HostTask], seconds: u32) -> Vec<FailedStep>;
+
+    /// Nothing is changed if this fails.
+    fn activate(&self, editor: &Editor) -> Result<(), String>;
+
+    fn operate(&self, names: &[String], it: Operation, seconds: u32) -> Vec<Result<Code, Unknown>>;
+
+    fn confirm(&self, node: u32, seconds: u32) -> Result<(), Unknown>;
+
+    /// Sleeps until the next poll, and returns the time that has passed since the last one.
+    fn pause(&self, last_poll: Instant) -> Duration;
+}
+
+/// The cluster of this host. Each query has a new connection, because the daemon may restart.
+pub(super) struct RealCluster {
+    pub(super) remote: Remote,
+    environment: Environment,
+}
+
+impl RealCluster {
+    pub(super) fn new(remote: Remote) -> Self {
+        Self { remote, environment: Environment::from_env() }
+    }
+
+    fn sockets(&self) -> Managers {
+        Managers::beside(&self.environment.socket)
+    }
+
+    fn daemon<T>(
+        &self,
+        query: impl FnOnce(&mut Connection) -> Result<T, Error>,
+    ) -> Result<T, Finding> {
+        let mut daemon = Connection::open(&self.environment.socket, NAME).map_err(|why| {
+            let remedy = if uses_corosync_conf(&self.environment) {
+                "its cluster is configured in corosync.conf: use pcs, crm or ha-manager"
+            } else {
+                "run this on a member of the cluster; to start this one: cluster start"
+            };
+            Finding::problem([self.here()], why.to_string(), remedy)
+        })?;
+        query(&mut daemon)
+            .map_err(|why| Finding::problem([self.here()], why.to_string(), "run this as root"))
+    }
+
+    fn here(&self) -> String {
+        self.remote.own().cloned().unwrap_or_else(hostname)
+    }
+}
+
+pub(super) fn hostname() -> String {
+    nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+pub(super) fn uses_corosync_conf(environment: &Environment) -> bool {
+    let text = read_file(environment.file_in_use()).unwrap_or_default();
+    connects_hosts(&String::from_utf8_lossy(&text))
+}
+
+impl Inspect for RealCluster {
+    fn facts(&self) -> Result<Facts, Finding> {
+        self.daemon(|daemon| Facts::collect(daemon, &self.sockets()))
+    }
+
+    fn configuration(&self) -> Result<Source, Finding> {
+        if uses_directory(&self.environment) {
+            return Ok(Source::Directory);
+        }
+        let problem = |what: &str, remedy| Finding::problem([self.here()], what, remedy);
+        // The daemon writes the file after it has activated a version, so the file is read first.
+        let file = read_file(self.environment.file()).unwrap_or_default();
+        let running = self.daemon(Connection::running)?;
+        let conf = configuration(CONF, &running.text).map_err(|_| {
+            let remedy = "run cman_tool leave on all nodes; cluster setup then writes one";
+            problem("the cluster has no configuration", remedy)
+        })?;
+        if conf.tree.original().is_some() {
+            return Ok(Source::Corosync);
+        }
+        let file = configuration(CONF, &file).map_or(0, |conf| conf.cluster.config_version);
+        if u64::from(file) > running.version {
+            let what = format!("version {file} of {CONF} is not active yet, and would be replaced");
+            return Err(problem(&what, "activate it first: cman_tool version -r"));
+        }
+        Ok(Source::File(running.version, running.text.to_vec()))
+    }
+
+    fn lacking_votes(&self, node: u32) -> Result<Option<(u32, u32)>, Finding> {
+        let trial = self.daemon(|daemon| daemon.what_if(&[Step::Leave(vec![node])]))?;
+        let lost = trial.steps.first().filter(|verdict| !verdict.quorate);
+        Ok(lost.map(|verdict| (verdict.present, verdict.needed)))
+    }
+
+    fn managers(&self) -> Result<Vec<(String, u32)>, Finding> {
+        let (group, nodes) = self.daemon(|it| Ok((it.group_members(GROUP)?, it.nodes()?)))?;
+        let name = |id: u32| nodes.iter().find(|node| node.id == id).map(|node| node.name.clone());
+        Ok(group.into_iter().filter_map(|it| Some((name(it.node)?, it.pid >> PID_BITS))).collect())
+    }
+
+    fn ask(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>> {
+        in_parallel(hosts, |host| self.remote.run_idempotent(host, line, QUESTION_TIMEOUT))
+    }
+}
+
+impl Backend for RealCluster {
+    fn run(&self, tasks: &[HostTask], seconds: u32) -> Vec<FailedStep> {
+        run_tasks(&self.remote, tasks, seconds)
+    }
+
+    fn activate(&self, editor: &Editor) -> Result<(), String> {
+        let daemon = Connection::open(&self.environment.socket, NAME);
+        editor.activate(&mut daemon.map_err(|why| why.to_string())?)
+    }
+
+    fn operate(&self, names: &[String], it: Operation, seconds: u32) -> Vec<Result<Code, Unknown>> {
+        let (sockets, timeout) = (self.sockets(), Duration::from_secs(seconds.into()));
+        in_parallel(names, |name| sockets.operate(name, it, timeout))
+    }
+
+    fn confirm(&self, node: u32, seconds: u32) -> Result<(), Unknown> {
+        self.sockets().confirm(node, Duration::from_secs(seconds.into()))
+    }
+
+    fn pause(&self, last_poll: Instant) -> Duration {
+        std::thread::park_timeout(POLL_INTERVAL);
+        last_poll.elapsed()
+    }
+}

@@ -1,0 +1,133 @@
+//! The plan of a command: its steps as data, and the texts around them.
+//!
+//! A command is a function from the facts to a [`Plan`], or to the problems that prevent one. It
+//! gets read access only. [`Steps`](super::steps::Steps) runs all plans.
+
+use std::io;
+
+use api::Operation;
+use api::forecast::Effect;
+
+use super::backend::Inspect;
+use super::condition::Condition;
+use super::edit::Editor;
+use super::finding::Finding;
+use super::modes::ModeChange;
+use super::plan::{HostTask, Stages};
+
+/// A result, or the problems that refuse the command.
+pub(super) type Checked<T> = Result<T, Vec<Finding>>;
+
+/// The exit status of a command, or why it has ended early.
+pub(super) type Status = Result<u8, Abort>;
+
+pub(super) enum Abort {
+    /// Nothing was changed, because of these problems.
+    Refused(Vec<Finding>),
+    Io(io::Error),
+}
+
+impl From<Vec<Finding>> for Abort {
+    fn from(problems: Vec<Finding>) -> Self {
+        Self::Refused(problems)
+    }
+}
+
+impl From<Finding> for Abort {
+    fn from(problem: Finding) -> Self {
+        Self::Refused(vec![problem])
+    }
+}
+
+impl From<io::Error> for Abort {
+    fn from(why: io::Error) -> Self {
+        Self::Io(why)
+    }
+}
+
+impl From<Finding> for Vec<Finding> {
+    fn from(problem: Finding) -> Self {
+        vec![problem]
+    }
+}
+
+/// Plans further steps from the state that the earlier ones have reached.
+type Planner = Box<dyn FnOnce(&dyn Inspect) -> Checked<Vec<Step>>>;
+
+/// One step. All are idempotent, so that running an interrupted command again completes it.
+pub(super) enum Step {
+    /// Runs tasks: in parallel on different hosts, and in their order on each.
+    Tasks(Vec<HostTask>),
+    Reboot(String),
+    /// Activates a new version of the configuration.
+    Activate(Box<Editor>),
+    /// Turns a mode on or off in the configuration, and waits until `rgmanager` applies that.
+    Set(ModeChange),
+    /// Sends a request for each of these services, in parallel.
+    Operate(Vec<String>, Operation),
+    /// Like `Operate`, if a later wait judges the result.
+    Attempt(Vec<String>, Operation),
+    /// Confirms that the node with this id and name is off.
+    Confirm(u32, String),
+    Wait(Condition),
+    /// Prints a line.
+    Note(String),
+    Later(Planner),
+}
+
+impl Step {
+    /// Runs the same shell command on these hosts.
+    pub(super) fn run(hosts: &[String], line: &str) -> Self {
+        Self::Tasks(hosts.iter().map(|host| HostTask::run(host, line)).collect())
+    }
+
+    /// Like [`Step::run`], for a command that is not expected to change anything.
+    pub(super) fn ensure(hosts: &[String], line: &str) -> Self {
+        Self::Tasks(hosts.iter().map(|host| HostTask::ensure(host, line)).collect())
+    }
+
+    pub(super) fn stages(stages: Stages) -> impl Iterator<Item = Self> {
+        stages.into_iter().map(Self::Tasks)
+    }
+
+    pub(super) fn later(plan: impl FnOnce(&dyn Inspect) -> Checked<Vec<Self>> + 'static) -> Self {
+        Self::Later(Box::new(plan))
+    }
+}
+
+/// The progress that a command prints without `--verbose`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub(super) enum Detail {
+    /// The result, and the reason of a wait that takes long.
+    #[default]
+    Result,
+    /// Also the effects on services, and all waits.
+    Waits,
+    /// Also each step.
+    Steps,
+}
+
+#[derive(Default)]
+pub(super) struct Plan {
+    pub(super) steps: Vec<Step>,
+    /// Warnings. A problem among them refuses the plan.
+    pub(super) findings: Vec<Finding>,
+    /// The predicted effect on each service.
+    pub(super) effects: Vec<Effect>,
+    /// The closing line.
+    pub(super) result: String,
+    /// Services whose final state is added to the closing line.
+    pub(super) shown: Vec<String>,
+    /// How to continue or to go back, after a failure or an interrupt.
+    pub(super) way_out: String,
+    /// Steps that run if the cluster refuses a new configuration.
+    pub(super) undo: Vec<Step>,
+    pub(super) detail: Detail,
+}
+
+impl Plan {
+    /// Sets the closing line, unless there is nothing to do.
+    pub(super) fn with_result(self, result: String) -> Self {
+        if self.steps.is_empty() { self } else { Self { result, ..self } }
+    }
+}

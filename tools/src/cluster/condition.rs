@@ -1,0 +1,189 @@
+//! The states that plans wait for. An unknown state never satisfies one.
+//!
+//! A wait for services fails as soon as `rgmanager` has no job left that could start them.
+
+use std::fmt;
+
+use api::{Facts, Goal, Phase, ServiceRecord, ServiceView, Unknown};
+use client::NodeState;
+
+use super::finding::list;
+use super::live::{describe, is_due, is_running, parts, reason};
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Condition {
+    /// `rgmanager` uses the active version of the configuration.
+    Applied,
+    /// None of these services is probed, started or stopped. Without names, this applies to all.
+    Settled(Vec<String>),
+    /// No service is left on a node, and the `moving` ones run again.
+    Moved {
+        node: String,
+        moving: Vec<String>,
+        /// Whether its resource manager has to end, too.
+        leaves: bool,
+    },
+    /// These services and clones run, unless they are disabled.
+    Running(Vec<String>),
+    /// A service runs on a node.
+    RunsOn(String, String),
+    /// All services run that should.
+    AllRunning,
+    /// `rgmanager` runs on these nodes.
+    Managed(Vec<String>),
+    /// A node is a member of the quorate cluster.
+    Member(String),
+    Gone(String),
+}
+
+/// Why a condition does not hold.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Unmet {
+    Pending(String),
+    /// Waiting would not help.
+    Failed(String),
+}
+
+impl fmt::Display for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Applied => f.write_str("rgmanager applies it"),
+            Self::Settled(_) => f.write_str("no service is starting or stopping"),
+            Self::Moved { node, .. } => write!(f, "the services of {node} have moved"),
+            Self::Running(_) | Self::AllRunning => f.write_str("the services run"),
+            Self::RunsOn(service, node) => write!(f, "{service} runs on {node}"),
+            Self::Managed(nodes) => write!(f, "rgmanager runs on {}", list(nodes)),
+            Self::Member(node) => write!(f, "{node} is a member"),
+            Self::Gone(node) => write!(f, "{node} has left"),
+        }
+    }
+}
+
+fn pending_if(is_pending: bool, why: impl Into<String>) -> Result<(), Unmet> {
+    if is_pending { Err(Unmet::Pending(why.into())) } else { Ok(()) }
+}
+
+impl Condition {
+    pub(super) fn check(&self, facts: &Facts) -> Result<(), Unmet> {
+        let is_member = |name: &String| {
+            let mut nodes = facts.picture.nodes.iter();
+            nodes.any(|node| node.name == *name && node.state == NodeState::Member)
+        };
+        let quorum = &facts.picture.status.quorum;
+        let view =
+            || facts.services.as_ref().map_err(|why| Unmet::Pending(format!("rgmanager {why}")));
+        match self {
+            Self::Member(node) => {
+                pending_if(!is_member(node), format!("{node} to become a member"))?;
+                pending_if(!quorum.quorate, format!("quorum ({})", quorum.why))
+            }
+            Self::Gone(node) => pending_if(is_member(node), format!("{node} to leave")),
+            // The next step waits for the unit of the node.
+            Self::Moved { leaves: true, .. } if facts.services == Err(Unknown::NotRunning) => {
+                Ok(())
+            }
+            Self::Moved { node, moving, leaves } => {
+                moved(view()?, node, *leaves)?;
+                running(facts, view()?, moving)
+            }
+            Self::Applied => applied(facts, view()?),
+            Self::Settled(names) => settled(view()?, names),
+            Self::Running(names) => running(facts, view()?, names),
+            Self::RunsOn(service, node) => runs_on(facts, view()?, service, node),
+            Self::AllRunning => {
+                let view = view()?;
+                applied(facts, view)?;
+                let all = view.services.services().keys().cloned();
+                running(facts, view, &all.collect::<Vec<_>>())
+            }
+            Self::Managed(nodes) => {
+                let view = view()?;
+                let late = nodes.iter().find(|node| !is_managed(view, node));
+                let hint = |it| format!("on {}: systemctl status rgmanager", text::quote(it));
+                late.map_or(Ok(()), |node| Err(Unmet::Pending(hint(node))))
+            }
+        }
+    }
+}
+
+fn applied(facts: &Facts, view: &ServiceView) -> Result<(), Unmet> {
+    let is_old = view.services.policies().version < facts.picture.status.config_version;
+    pending_if(is_old, "rgmanager reads the new configuration")
+}
+
+fn is_managed(view: &ServiceView, node: &str) -> bool {
+    let has_arrived = |id: &u32| view.services.nodes().get(id).is_some_and(|it| it.here);
+    view.services.present().filter(has_arrived).any(|id| view.services.policies().name(id) == node)
+}
+
+fn settled(view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
+    let jobs = api::forecast::jobs(&view.services).into_iter().map(|(_, name, ..)| name);
+    let mut busy: Vec<String> = jobs.filter(|it| names.is_empty() || names.contains(it)).collect();
+    busy.sort();
+    busy.dedup();
+    pending_if(view.acting && !busy.is_empty(), list(&busy))
+}
+
+fn moved(view: &ServiceView, node: &str, leaves: bool) -> Result<(), Unmet> {
+    let policies = view.services.policies();
+    let is_left = |(name, record): &(&String, &ServiceRecord)| {
+        let is_there = |id: u32| policies.name(id) == node;
+        record.owner.is_some_and(is_there)
+            && view.condition(name).owner.is_some()
+            && !view.services.is_held(name)
+            && record.phase != Phase::Failed
+    };
+    let left = view.services.services().iter().filter(is_left);
+    let left: Vec<String> = left.map(|(name, _)| describe(view, name)).collect();
+    // A resource manager that ends gives up services that it cannot stop.
+    pending_if(!left.is_empty() && (!leaves || is_managed(view, node)), left.join("; "))?;
+    pending_if(leaves && is_managed(view, node), "rgmanager stops")
+}
+
+fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
+    let all = names.iter().flat_map(|name| parts(view, name));
+    let down = all.filter(|(name, it)| is_due(view, name, it) && !is_running(view, name, it));
+    let down: Vec<(&String, &ServiceRecord)> = down.collect();
+    if down.is_empty() {
+        return Ok(());
+    }
+    let is_busy = is_busy(facts, view);
+    let may_start = |(_, it): &(&String, &ServiceRecord)| match it.phase {
+        Phase::New | Phase::Starting | Phase::Stopping => true,
+        Phase::Idle | Phase::Started => it.goal == Goal::Run && is_busy,
+        Phase::Failed => false,
+    };
+    if down.iter().any(may_start) {
+        let lines: Vec<String> = down.iter().map(|(name, _)| describe(view, name)).collect();
+        return Err(Unmet::Pending(lines.join("; ")));
+    }
+    let lines = down.iter().map(|(name, _)| format!("{name} does not run: {}", reason(view, name)));
+    Err(Unmet::Failed(lines.collect::<Vec<_>>().join("; ")))
+}
+
+/// Whether the managers work on something that services may wait for.
+fn is_busy(facts: &Facts, view: &ServiceView) -> bool {
+    let services = &view.services;
+    let is_arriving = |id: u32| !services.nodes().get(&id).is_some_and(|node| node.here);
+    // The resource managers learn of a proof a moment after the fence domain.
+    let is_being_fenced =
+        facts.fencing.iter().flat_map(|it| it.domain.nodes()).any(|(id, node)| {
+            let is_due = node.victim.as_ref().map_or(node.is_safe(), |victim| victim.attempt == 0);
+            is_due && services.awaits(*id)
+        });
+    !view.acting && facts.picture.status.quorum.quorate
+        || is_being_fenced
+        || services.present().any(is_arriving)
+        || view.acting && !api::forecast::jobs(services).is_empty()
+}
+
+fn runs_on(facts: &Facts, view: &ServiceView, service: &str, node: &str) -> Result<(), Unmet> {
+    running(facts, view, &[service.to_owned()])?;
+    match view.condition(service).owner.map(|id| view.services.policies().name(id)) {
+        Some(owner) if owner == node => Ok(()),
+        Some(owner) => {
+            Err(Unmet::Failed(format!("{service} did not start on {node}, and runs on {owner}")))
+        }
+        None => Err(Unmet::Failed(describe(view, service))),
+    }
+}

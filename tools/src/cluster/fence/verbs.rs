@@ -1,0 +1,99 @@
+//! `cluster fence node`, `confirm`, `check` and `history`.
+
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use api::forecast::Change;
+use api::{Facts, FenceView};
+use client::picture::is_there;
+use health::Remedy;
+use serde_json::json;
+
+use crate::cluster::backend::Inspect;
+use crate::cluster::command::{Checked, Plan, Status, Step};
+use crate::cluster::condition::Condition;
+use crate::cluster::finding::Finding;
+use crate::cluster::plan::shell_quote;
+use crate::cluster::{Session, gate, live, log};
+use crate::cman::{Environment, find_program};
+
+/// Switches a node off with its fence devices, and waits until its services run elsewhere.
+pub(in crate::cluster) fn fence(
+    cluster: &dyn Inspect,
+    facts: &Facts,
+    name: &str,
+    force: bool,
+) -> Checked<Plan> {
+    let node = live::node(facts, Some(name))?;
+    let name = &node.name;
+    if name == facts.here() {
+        let remedy = "run this on another node";
+        return Err(Finding::problem([name], "a node cannot fence itself", remedy).into());
+    }
+    // Fencing a lost node can only help.
+    let effects = gate::check(cluster, facts, &[Change::Fence(node.id)], force || !is_there(node))?;
+    let line = format!("fence_node -v -- {}", shell_quote(name));
+    let mut steps = vec![Step::run(&[facts.here().to_owned()], &line)];
+    let moving = gate::expected(&effects);
+    let shown = moving.clone();
+    if !moving.is_empty() && !force {
+        steps.push(Step::Wait(Condition::Moved { node: name.clone(), moving, leaves: false }));
+    }
+    let way_out = "repair the device, then run the command again".to_owned();
+    Ok(Plan {
+        steps,
+        effects,
+        result: format!("{name} was fenced"),
+        shown,
+        way_out,
+        ..Plan::default()
+    })
+}
+
+fn domain(facts: &Facts) -> Result<&FenceView, Finding> {
+    facts.fencing.as_ref().map_err(|why| {
+        let remedy = "run this on a node where it works";
+        Finding::problem([facts.here()], format!("fenced {why}"), remedy)
+    })
+}
+
+/// Confirms that a lost node is off. A node that is no longer configured is given by its id.
+pub(super) fn confirm(cluster: &dyn Inspect, facts: &Facts, name: &str) -> Checked<Plan> {
+    let view = domain(facts)?;
+    let removed = name.parse().ok().filter(|id| view.domain.nodes().contains_key(id));
+    let id = live::node(facts, Some(name)).map(|it| it.id).or_else(|why| removed.ok_or(why))?;
+    let Some(node) = view.domain.nodes().get(&id) else {
+        let what = "the fence domain has no record of it, because this node has not joined yet";
+        return Err(Finding::problem([name], what, "cluster status shows what is missing").into());
+    };
+    if node.member {
+        let remedy = format!("to stop it: {}", Remedy::Fence(name.to_owned()));
+        return Err(Finding::problem([name], "it is a member, and runs", remedy).into());
+    }
+    let effects = gate::check(cluster, facts, &[Change::Fence(id)], true)?;
+    let when = if view.acting { "" } else { " as soon as the cluster has quorum" };
+    let result = format!("{name} counts as off{when}: others take over what it ran");
+    Ok(Plan { steps: vec![Step::Confirm(id, name.to_owned())], effects, result, ..Plan::default() })
+}
+
+impl Session<'_, '_, '_> {
+    pub(super) fn fence_history(&mut self) -> Status {
+        let (_, facts) = self.connect()?;
+        let view = domain(&facts)?;
+        if self.options.json {
+            let records = view.domain.history().iter().map(api::FenceRecord::with_reason);
+            writeln!(self.streams.out, "{}", json!({ "history": records.collect::<Vec<_>>() }))?;
+        } else {
+            log::print(&log::fencings(view), "no node was fenced", self.streams.out)?;
+        }
+        Ok(0)
+    }
+
+    /// Replaces this process with the program that calls the fence agents.
+    pub(super) fn check_devices(&self) -> Status {
+        let program = find_program(Environment::from_env().program_dir.as_deref(), "fence_tool");
+        let why =
+            Command::new(program).arg("check").args(self.options.json.then_some("--json")).exec();
+        Err(std::io::Error::other(format!("cannot start the tool of fenced: {why}")).into())
+    }
+}

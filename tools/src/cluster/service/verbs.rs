@@ -1,0 +1,202 @@
+//! `cluster service move`, `enable`, `disable`, `restart`, `freeze`, `unfreeze` and `show`.
+//!
+//! A request that `rgmanager` would refuse is refused before any change. The closing line shows the
+//! service, and all others that the request has affected.
+
+use std::io::{self, Write};
+
+use api::forecast::Change;
+use api::{Facts, Goal, Operation, Phase, ServiceRecord};
+use health::duration;
+use jiff::Timestamp;
+use serde_json::json;
+use text::printable;
+
+use crate::cluster::backend::{Inspect, Source};
+use crate::cluster::command::{Checked, Plan, Status, Step};
+use crate::cluster::condition::Condition;
+use crate::cluster::finding::Finding;
+use crate::cluster::live::{self, parts, whole};
+use crate::cluster::modes::{Mode, ModeChange};
+use crate::cluster::{Session, gate};
+
+/// An operation on a running cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::cluster) enum Verb<'a> {
+    /// To this node, or to the best other one.
+    Move(Option<&'a str>),
+    Enable,
+    Disable,
+    Restart,
+    Freeze,
+    Unfreeze,
+}
+
+pub(in crate::cluster) fn plan(
+    cluster: &dyn Inspect,
+    facts: &Facts,
+    name: &str,
+    verb: Verb<'_>,
+    force: bool,
+) -> Checked<Plan> {
+    let (name, view) = (live::service_name(facts, name)?, live::services(facts)?);
+    let problem = |what: &str, remedy: String| Finding::problem([facts.here()], what, remedy);
+    if !view.acting {
+        let remedy = "cluster status shows what is missing".to_owned();
+        return Err(problem("the cluster has no quorum here", remedy).into());
+    }
+    let target = if let Verb::Move(node) = verb { node } else { None };
+    let target = target.map(|node| live::node(facts, Some(node))).transpose()?;
+    let operation = match verb {
+        Verb::Move(_) if name.starts_with("clone:") => {
+            let what = "a clone has one instance for each node, and none of them moves";
+            return Err(problem(what, gate::show_command(&name)).into());
+        }
+        Verb::Move(_) => Operation::Relocate { target: target.map(|node| node.id) },
+        Verb::Enable => Operation::Enable { target: None, only: false },
+        Verb::Disable => Operation::Disable,
+        Verb::Restart => Operation::Restart,
+        Verb::Freeze => Operation::Freeze,
+        Verb::Unfreeze => Operation::Thaw,
+    };
+    let is_clone = !view.services.services().contains_key(&name);
+    let is_needed = |(part, it): &(&String, &ServiceRecord)| match verb {
+        Verb::Move(_) => it.phase != Phase::Started || it.owner != target.map(|node| node.id),
+        Verb::Enable => it.phase != Phase::Started && !view.services.is_due_later(part),
+        Verb::Disable => (it.phase, it.goal) != (Phase::Idle, Goal::Off),
+        Verb::Restart => !is_clone || it.phase == Phase::Started,
+        Verb::Freeze => !it.frozen,
+        Verb::Unfreeze => it.frozen,
+    };
+    let names: Vec<String> = parts(view, &name).filter(is_needed).map(|it| it.0.clone()).collect();
+    let changes = names.iter().map(|name| Change::Operate(name.clone(), operation));
+    let effects = gate::check(cluster, facts, &changes.collect::<Vec<_>>(), force)?;
+    let mut plan = Plan { effects, ..Plan::default() };
+    if matches!(verb, Verb::Enable | Verb::Disable) {
+        make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan)?;
+    }
+    plan.steps.extend(requests(&names, operation, is_clone));
+    plan.steps
+        .extend(target.map(|it| Step::Wait(Condition::RunsOn(name.clone(), it.name.clone()))));
+    let mut expected = gate::expected(&plan.effects);
+    expected.extend((verb == Verb::Enable).then(|| name.clone()));
+    plan.steps.extend((!expected.is_empty()).then_some(Step::Wait(Condition::Running(expected))));
+    let way_out = format!("{} explains its state", gate::show_command(&name));
+    Ok(Plan { way_out, ..with_closing(plan, name, verb) })
+}
+
+fn requests(names: &[String], operation: Operation, is_clone: bool) -> Vec<Step> {
+    let settled = || Step::Wait(Condition::Settled(names.to_vec()));
+    let one_by_one = || names.iter().map(|name| Step::Operate(vec![name.clone()], operation));
+    if names.is_empty() {
+        Vec::new()
+    } else if operation == Operation::Disable {
+        vec![Step::Operate(names.to_vec(), operation)]
+    } else if matches!(operation, Operation::Enable { .. }) {
+        // The instance of an absent node is enabled now, and starts when the node returns.
+        let step = if is_clone { Step::Attempt } else { Step::Operate };
+        vec![step(names.to_vec(), operation)]
+    } else {
+        // A failed restart ends the command, so that the other instances keep running.
+        std::iter::once(settled()).chain(one_by_one()).collect()
+    }
+}
+
+fn with_closing(mut plan: Plan, name: String, verb: Verb<'_>) -> Plan {
+    let others = plan.effects.iter().map(|it| whole(&it.service).to_owned());
+    plan.shown = others.filter(|it| it != whole(&name)).collect();
+    plan.shown.dedup();
+    match verb {
+        Verb::Disable => plan.result = format!("{name} is disabled"),
+        Verb::Freeze => plan.result = format!("{name} is frozen"),
+        Verb::Move(_) | Verb::Enable | Verb::Restart | Verb::Unfreeze => plan.shown.insert(0, name),
+    }
+    plan
+}
+
+/// Stores in `cluster.conf` whether a service is disabled, so that this survives a restart of all
+/// nodes. Instances and primaries of clones have no element for that.
+fn make_lasting(
+    cluster: &dyn Inspect,
+    facts: &Facts,
+    name: &str,
+    on: bool,
+    plan: &mut Plan,
+) -> Result<(), Finding> {
+    let change = ModeChange { mode: Mode::Disabled(name.to_owned()), on };
+    let has_element = match cluster.configuration()? {
+        Source::File(_, text) => {
+            change.mode.element(&confdb::load::parse("", &text).tree).is_some()
+        }
+        Source::Directory | Source::Corosync => false,
+    };
+    if has_element {
+        plan.steps.extend(change.plan(cluster, facts.here())?);
+    } else if on {
+        let what = format!("{name} starts again after a restart of all nodes");
+        let remedy = "to prevent that, disable its whole clone, or set autostart to 0";
+        plan.findings.push(Finding::warning([facts.here()], what, remedy));
+    }
+    Ok(())
+}
+
+impl Session<'_, '_, '_> {
+    /// Explains one service or clone, or all.
+    pub(super) fn show_services(&mut self, name: Option<&str>) -> Status {
+        let (_, facts) = self.connect()?;
+        let view = live::services(&facts)?;
+        let name = name.map(|name| live::service_name(&facts, name)).transpose()?;
+        let now = Timestamp::now().as_second();
+        let assessment = facts.assess(now);
+        let mut services = assessment.services.unwrap_or_default();
+        services.retain(|it| {
+            name.as_ref().is_none_or(|name| [&it.name, whole(&it.name)].contains(&&**name))
+        });
+        let (out, mut objects) = (&mut *self.streams.out, Vec::new());
+        for service in &services {
+            let nodes = view.explain(&service.name).nodes;
+            if self.options.json {
+                let nodes = nodes.iter().map(|(node, why)| json!({ "name": node, "refuses": why }));
+                let mut object = json!(service);
+                object["nodes"] = nodes.collect();
+                objects.push(object);
+            } else {
+                let lasts = duration(now - service.since(&assessment.times));
+                print(service, &lasts, &nodes, out)?;
+            }
+        }
+        if self.options.json {
+            writeln!(out, "{}", json!({ "services": objects }))?;
+        } else if services.is_empty() {
+            writeln!(out, "no service is configured")?;
+        }
+        Ok(0)
+    }
+}
+
+fn print(
+    service: &health::Service,
+    lasts: &str,
+    nodes: &[(String, String)],
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    let place = service.owner.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+    let frozen = if service.frozen { ", frozen" } else { "" };
+    let head = format!("{}: {}{place}{frozen}, for {lasts}", service.name, service.state);
+    writeln!(out, "{}", printable(&head))?;
+    let able = nodes.iter().filter(|(_, why)| why.is_empty()).map(|(node, _)| node.as_str());
+    let reason = if service.is_running() { String::new() } else { service.reason.clone() };
+    let mut rows = vec![
+        ("reason", reason),
+        ("last check", service.unanswered.clone()),
+        ("waits for", service.waits_for.clone()),
+        ("may run on", able.collect::<Vec<_>>().join(", ")),
+    ];
+    let unable = nodes.iter().filter(|(_, why)| !why.is_empty());
+    rows.extend(unable.map(|(node, why)| ("not on", format!("{node}: {why}"))));
+    rows.push(("to do", service.next.clone()));
+    rows.retain(|(_, text)| !text.is_empty());
+    rows.iter().try_for_each(|(title, text)| {
+        writeln!(out, "  {title:<11} {}", printable(&text.replace('\n', "; ")))
+    })
+}

@@ -1,0 +1,254 @@
+//! Random commands, while a manager hangs, nodes crash, starts fail and commands are interrupted.
+//! `MODEL_SEEDS` sets the number of runs.
+
+use clap::Parser;
+use health::Severity;
+
+use super::*;
+use crate::cluster::command::{Checked, Plan};
+use crate::cluster::host_report::{Daemon, Host, HostReport};
+use crate::cluster::operation::StepOptions;
+use crate::cluster::options::Options;
+use crate::cluster::outcome::Outcome;
+use crate::cluster::remote::Remote;
+use crate::cluster::service::verbs::{self, Verb};
+use crate::cluster::steps::Steps;
+use crate::cluster::{EXIT_REFUSED, check, gate, modes, stop};
+use crate::cman::tests::fake::{FakeCluster, FakeDaemon, node};
+
+const HOSTILE: &str = "service:it's $(false); `id` *";
+const SERVICES: [&str; 4] = ["service:db", "service:app", "service:only3", HOSTILE];
+const NODES: [&str; 3] = ["n1", "n2", "n3"];
+
+const CONF: &str = r#"<cluster name="c" config_version="1"><clusternodes>
+<clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/>
+<clusternode name="n3" nodeid="3"/></clusternodes><rm><failoverdomains>
+<failoverdomain name="d" restricted="1"><failoverdomainnode name="n3"/></failoverdomain>
+</failoverdomains><service name="db"><script name="a" file="/a"/></service>
+<service name="app" with="service:db"><script name="b" file="/b"/></service>
+<service name="only3" domain="d"><script name="c" file="/c"/></service>
+<service name="it's $(false); `id` *"><script name="d" file="/d"/></service>
+<clone name="cache"><script name="e" file="/e"/></clone></rm></cluster>"#;
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Typed {
+    Standby(&'static str, bool),
+    Maintenance(bool),
+    Service(&'static str, Verb<'static>),
+    Stop(&'static str),
+    StopAll,
+    StartAll,
+}
+
+fn cluster() -> Model {
+    let mut fake = FakeCluster::new("n1");
+    fake.nodes.extend([2, 3].map(|id| node(id, &name(id), Some((8, 0)))));
+    let daemon = FakeDaemon::start(fake);
+    let picture = Picture::take(&mut client::Connection::open(daemon.socket(), "x").unwrap());
+    let mut world = World {
+        picture: picture.unwrap(),
+        conf: CONF.to_owned(),
+        state: Services::default(),
+        daemons: BTreeSet::from([1, 2, 3]),
+        managers: BTreeSet::new(),
+        running: BTreeMap::new(),
+        stopped: BTreeSet::new(),
+        broken: None,
+        hangs: false,
+        budget: u32::MAX,
+        counter: 0,
+    };
+    (1..=3).for_each(|node| world.start_manager(node));
+    world.settle();
+    Model(RefCell::new(world))
+}
+
+impl Model {
+    fn plan(&self, typed: Typed) -> Checked<Plan> {
+        let host = |name: &str| {
+            let daemon = self.0.borrow().daemons.contains(&id(name)).then(Daemon::default);
+            let report = HostReport { systemd: true, daemon, ..HostReport::default() };
+            Host { name: name.to_owned(), clock_offset: 0, report }
+        };
+        match typed {
+            Typed::Standby(node, on) => modes::standby(self, &self.facts()?, Some(node), on, false),
+            Typed::Maintenance(on) => modes::maintenance(self, &self.facts()?, on),
+            Typed::Service(name, verb) => verbs::plan(self, &self.facts()?, name, verb, false),
+            Typed::Stop(node) => stop::stop_node(self, &self.facts()?, Some(node), false),
+            Typed::StopAll => stop::stop_all(self, &self.facts()?, false),
+            Typed::StartAll => Ok(stop::start(&NODES.map(host), true)),
+        }
+    }
+
+    /// Runs a command until it has made `budget` changes. Also returns the services in its plan.
+    fn command(&self, typed: Typed, budget: u32) -> (Outcome, Vec<String>) {
+        self.0.borrow_mut().budget = budget;
+        let plan = match self.plan(typed) {
+            Ok(plan) => plan,
+            Err(problems) => return (Outcome::refused(problems), Vec::new()),
+        };
+        let named = plan.effects.iter().map(|it| it.service.clone()).collect();
+        let (remote, mut out) = (Remote::new("false", false, []), Vec::new());
+        let options = StepOptions { dry_run: false, seconds: 15 };
+        (Steps::new(self, &remote, options, &mut out).carry_out(plan), named)
+    }
+
+    fn is_ok(&self) -> bool {
+        self.facts().is_ok_and(|facts| facts.assess(0).headline.severity == Severity::Good)
+    }
+
+    fn world(&self) -> World {
+        self.0.borrow().clone()
+    }
+}
+
+/// Whether the world is in the state that a command requests.
+fn is_reached(typed: Typed, world: &World, disabled: &BTreeSet<&str>) -> bool {
+    let policy = policy(&world.parsed());
+    let is_empty = |node: &str| world.running.values().all(|it| *it != id(node));
+    let is_frozen = |name: &str| world.state.services()[name].frozen;
+    match typed {
+        Typed::Standby(node, on) => {
+            policy.is_standby(id(node)) == on && (!on || policy.maintenance || is_empty(node))
+        }
+        Typed::Maintenance(on) => policy.maintenance == on,
+        Typed::Service(name, Verb::Move(Some(node))) => world.running.get(name) == Some(&id(node)),
+        Typed::Service(name, Verb::Disable) => {
+            !world.running.contains_key(name) && !policy.services[name].autostart
+        }
+        Typed::Service(name, Verb::Freeze) => is_frozen(name),
+        Typed::Service(name, Verb::Unfreeze) => !is_frozen(name),
+        Typed::Service(name, Verb::Move(None) | Verb::Enable | Verb::Restart) => {
+            world.running.contains_key(name)
+        }
+        Typed::Stop(node) => is_empty(node) && !world.daemons.contains(&id(node)),
+        Typed::StopAll => world.running.is_empty() && world.daemons.is_empty(),
+        Typed::StartAll => SERVICES.iter().all(|it| {
+            world.running.contains_key(*it) || disabled.contains(it) || world.state.is_held(it)
+        }),
+    }
+}
+
+fn random_command(random: &mut fastrand::Rng) -> Typed {
+    let (node, service) = (NODES[random.usize(..3)], SERVICES[random.usize(..4)]);
+    match random.u8(..20) {
+        0..4 => Typed::Standby(node, random.u8(..3) == 0),
+        4..6 => Typed::Maintenance(random.u8(..4) == 0),
+        6..8 => Typed::Service(service, Verb::Move(Some(node))),
+        8..11 => Typed::Service(service, Verb::Enable),
+        11 => Typed::Service(service, Verb::Disable),
+        12 => Typed::Service(service, Verb::Restart),
+        13 => Typed::Service(service, if random.bool() { Verb::Freeze } else { Verb::Unfreeze }),
+        14..16 => Typed::Stop(NODES[random.usize(1..3)]),
+        16 => Typed::StopAll,
+        _ => Typed::StartAll,
+    }
+}
+
+fn random_fault(world: &mut World, random: &mut fastrand::Rng) {
+    world.hangs = random.u8(..8) == 0;
+    let broken = (SERVICES[random.usize(..4)].to_owned(), random.u32(1..=3));
+    world.broken = (random.u8(..5) == 0).then_some(broken);
+    if world.managers.len() == 3 && random.u8(..12) == 0 {
+        world.crash(random.u32(2..=3));
+    }
+    world.settle();
+    world.stopped.clear();
+}
+
+/// Runs random commands, and counts their exit statuses.
+fn run(seed: u64, statuses: &mut BTreeMap<u8, u32>) {
+    let (model, mut random) = (cluster(), fastrand::Rng::with_seed(seed));
+    let (mut disabled, mut history) = (BTreeSet::new(), Vec::new());
+    for _ in 0..20 {
+        random_fault(&mut model.0.borrow_mut(), &mut random);
+        let (before, mut typed) = (model.world(), random_command(&mut random));
+        if !before.daemons.contains(&HERE) {
+            typed = Typed::StartAll;
+        }
+        let (outcome, named) = model.command(typed, u32::MAX);
+        history.push((typed, outcome.status));
+        let context = format!("seed {seed}: {history:?}\n{outcome:?}");
+        *statuses.entry(outcome.status).or_default() += 1;
+        if let (Typed::Service(name, Verb::Disable), true) = (typed, outcome.changed) {
+            disabled.insert(name);
+        }
+        assert!(outcome.status != 0 || is_reached(typed, &model.world(), &disabled), "{context}");
+        if let (Typed::Service(name, Verb::Enable), 0) = (typed, outcome.status) {
+            disabled.remove(name);
+        }
+        model.0.borrow_mut().settle();
+        let after = model.world();
+        let is_same = (&before.conf, &before.running) == (&after.conf, &after.running);
+        assert!(is_same || outcome.status != EXIT_REFUSED, "a refusal changes nothing: {context}");
+        assert!(is_same || outcome.changed, "a change is reported: {context}");
+        let is_predictable = before.broken.is_none() && !before.hangs;
+        let surprise = after.stopped.iter().find(|it| !named.contains(it));
+        assert!(surprise.is_none() || !is_predictable, "{surprise:?} has stopped: {context}");
+        if outcome.status == 0 && is_predictable {
+            let again = Model(RefCell::new(before));
+            again.command(typed, random.u32(..5));
+            if again.facts().is_ok() || typed == Typed::StartAll {
+                let (second, _) = again.command(typed, u32::MAX);
+                assert_eq!(second.status, 0, "after an interrupt: {second:?}\n{context}");
+            }
+            assert!(is_reached(typed, &again.world(), &disabled), "after an interrupt: {context}");
+        }
+        let is_up = |it: &&str| after.running.contains_key(*it) || disabled.contains(it);
+        assert!(!model.is_ok() || SERVICES.iter().all(is_up) && !after.hangs, "OK: {context}");
+    }
+}
+
+#[test]
+fn commands_tell_the_truth_whatever_happens() {
+    let seeds = std::env::var("MODEL_SEEDS").map_or(12, |it| it.parse().unwrap());
+    let mut statuses = BTreeMap::new();
+    (0..seeds).for_each(|seed| run(seed, &mut statuses));
+    assert_eq!(statuses.keys().collect::<Vec<_>>(), [&0, &1, &3], "{statuses:?}");
+}
+
+#[test]
+fn a_start_undoes_an_interrupted_stop_of_all_nodes() {
+    for budget in 1..7 {
+        let model = cluster();
+        assert_eq!(model.command(Typed::Service(HOSTILE, Verb::Disable), 9).0.status, 0);
+        let before = model.world().running;
+        assert_eq!(model.command(Typed::StopAll, budget).0.status, 1);
+        assert!(!model.is_ok(), "after {budget} steps");
+        let (outcome, _) = model.command(Typed::StartAll, u32::MAX);
+        assert!(outcome.status == 0 && model.is_ok(), "after {budget} steps: {outcome:?}");
+        assert!(model.world().running.keys().eq(before.keys()), "after {budget} steps");
+    }
+}
+
+#[test]
+fn nothing_stops_while_the_state_of_the_services_is_unknown() {
+    let model = cluster();
+    let (refused, _) = model.command(Typed::Stop("n3"), 9);
+    assert!(refused.findings[0].what.starts_with("service:only3 would stop, because no other"));
+    model.0.borrow_mut().hangs = true;
+    for typed in [Typed::Stop("n3"), Typed::Standby("n3", true), Typed::StopAll] {
+        let (outcome, _) = model.command(typed, 9);
+        assert!(outcome.status == 3 && outcome.findings[0].what.contains("unknown"), "{outcome:?}");
+    }
+    assert!(!model.is_ok() && check::stopped_services(&model)[0].what.contains("unknown"));
+}
+
+#[test]
+fn remedies_can_be_pasted_into_a_shell() {
+    let model = cluster();
+    model.command(Typed::Service(HOSTILE, Verb::Freeze), 9);
+    let mut remedies = vec![gate::show_command(HOSTILE)];
+    remedies.extend(model.facts().unwrap().assess(0).problems.into_iter().map(|it| it.remedy));
+    let refusal = model.command(Typed::Service(HOSTILE, Verb::Restart), 9).0;
+    remedies.extend(refusal.findings.into_iter().map(|it| it.remedy));
+    remedies.retain(|remedy| remedy.contains("false"));
+    assert_eq!(remedies.len(), 3, "{remedies:?}");
+    for remedy in remedies {
+        let script = format!("cluster() {{ printf '%s\\n' cluster \"$@\"; }}; {remedy}");
+        let output = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
+        let words = String::from_utf8(output.stdout).unwrap();
+        assert_eq!(words.lines().last(), Some(HOSTILE), "{remedy}");
+        assert!(Options::try_parse_from(words.lines()).is_ok(), "{remedy}");
+    }
+}
