@@ -28,6 +28,8 @@ pub struct Facts {
     pub modes: Modes,
     pub fencing: Result<FenceView, Unknown>,
     pub services: Result<ServiceView, Unknown>,
+    /// Problems of `cluster-files`.
+    pub files: Vec<Problem>,
 }
 
 impl Facts {
@@ -41,6 +43,7 @@ impl Facts {
             modes: Modes::default(),
             fencing: Err(Unknown::NotRunning),
             services: Err(Unknown::NotRunning),
+            files: Vec::new(),
         }
     }
 
@@ -51,6 +54,7 @@ impl Facts {
     pub fn collect(daemon: &mut Connection, managers: &Managers) -> Result<Self, Error> {
         // The managers may take long, and the members should be the more recent information.
         let (fencing, mut services) = (managers.fencing(), managers.services());
+        let files = managers.files();
         let picture = Picture::take(daemon)?;
         if let Ok(view) = &mut services {
             view.see(&picture.nodes);
@@ -67,7 +71,7 @@ impl Facts {
             (Err(_), Ok(view)) => modes(view),
             (Err(_), Err(_)) => Modes::default(),
         };
-        Ok(Self { picture, history, required: required(daemon)?, modes, fencing, services })
+        Ok(Self { picture, history, required: required(daemon)?, modes, fencing, services, files })
     }
 
     /// Name of the node that has replied.
@@ -88,7 +92,7 @@ impl Facts {
             fencing: self.fencing.as_ref(),
             services: self.services.as_ref(),
         };
-        Assessment::of(&sources, now)
+        Assessment::with(&sources, &self.files, now)
     }
 }
 
@@ -142,6 +146,10 @@ impl Assessment {
     /// Judges replies at the Unix time `now`.
     #[must_use]
     pub fn of(sources: &Sources<'_>, now: i64) -> Self {
+        Self::with(sources, &[], now)
+    }
+
+    fn with(sources: &Sources<'_>, further: &[Problem], now: i64) -> Self {
         let fencing = sources.fencing.ok().map(|view| view.domain.facts());
         let services = sources.services.ok().map(services_of);
         let rgmanagers: Option<Vec<u32>> =
@@ -172,6 +180,7 @@ impl Assessment {
         if let Some(picture) = sources.picture.filter(|_| sources.away.is_none()) {
             problems.extend(unknowns(sources, &picture.status.me, &missing));
             problems.extend(sources.services.ok().and_then(|view| locks(view, picture)));
+            problems.extend_from_slice(further);
             problems.sort_by_key(|problem| (problem.severity, problem.kind));
         }
         let (headline, times) = (health::headline(&facts, &problems), Times::of(&facts));

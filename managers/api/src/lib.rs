@@ -10,6 +10,7 @@
 //! its replicated state machine, so that callers apply the same rules as the manager itself.
 
 pub mod facts;
+mod files;
 pub mod forecast;
 pub mod managers;
 

@@ -90,6 +90,12 @@ impl Managers {
         }
     }
 
+    /// The problems that `cluster-files` reports for all nodes. None if it does not run here.
+    #[must_use]
+    pub fn files(&self) -> Vec<health::Problem> {
+        crate::files::problems(self.send(&crate::files::Request::Follow, self.query_timeout))
+    }
+
     /// The state of the fence domain.
     ///
     /// # Errors
