@@ -152,6 +152,7 @@ fn failures_of_a_node_of_an_action_and_of_a_second_group_are_reported() {
     hosts.write(0, "fail", "1\n");
     hosts.expect(0, "cluster-files push", 1, "iscsi2 failed to run command 2 of the group (false)");
     assert!(!hosts.logs().contains("secret"));
+    hosts.expect(0, "cluster status --full", 1, "iscsi2 failed to run command 2");
     hosts.write(0, "a", "1\n");
     (0..2).for_each(|host| hosts.write(host, "../second", &host.to_string()));
     let ran = hosts.expect(0, "cluster-files push", 1, "The group second and later ones were not");
