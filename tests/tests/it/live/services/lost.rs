@@ -61,8 +61,7 @@ fn all_tools_show_the_same_state_of_a_service_on_a_lost_node() {
     fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).expect("the file is writable");
     let rack = Rack::new(&lab);
     for host in 0..2 {
-        let also = lab.home(host).dir().join("also");
-        fs::write(also, ALSO).expect("the directory is writable");
+        fs::write(lab.home(host).dir().join("also"), ALSO).expect("the directory is writable");
     }
     rack.on(&[0, 1]);
     let programs = programs().expect("live tests are enabled");
