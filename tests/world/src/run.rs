@@ -78,12 +78,13 @@ fn simulated_worlds_violate_no_property() {
 /// simulation that has detected it. The search begins with that seed.
 ///
 /// Too rare for these worlds are `AdoptionForgotten`, `AnyBootOfWatchdog`, `ContestIgnored`,
-/// `NoPredecessor`, `ProofNeverExpires` and `SameBootProves`, which unit tests cover.
-const BUGS: [(&str, u64); 51] = [
+/// `NoPredecessor`, `PauseForEver`, `ProofNeverExpires` and `SameBootProves`, which unit tests
+/// cover.
+const BUGS: [(&str, u64); 50] = [
     ("AbortForgotten", 1031),
     ("AbortProves", 29),
     ("AbsentForgotten", 2945),
-    ("AbsentIsIdle", 34),
+    ("AbsentIsIdle", 220),
     ("ActWithoutQuorum", 3),
     ("AnyIncarnation", 123),
     ("ApartIgnored", 85),
@@ -111,7 +112,6 @@ const BUGS: [(&str, u64); 51] = [
     ("OneRestartMore", 21),
     ("OneSupplyIsEnough", 227),
     ("OutsideIgnored", 163),
-    ("PauseForEver", 473),
     ("RelocatesInPlace", 1),
     ("RemovedStays", 24),
     ("RestartForEver", 71),
@@ -120,7 +120,7 @@ const BUGS: [(&str, u64); 51] = [
     ("ReturnedIsNotSpared", 4),
     ("ReturnedIsShot", 0),
     ("SafeOnFailure", 4),
-    ("SaidOnce", 24),
+    ("SaidOnce", 399),
     ("StaleReport", 773),
     ("StaleWeight", 1786),
     ("StartUnproven", 16),

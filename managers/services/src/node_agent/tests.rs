@@ -2,8 +2,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use common::now::Now;
+use common::planted::plant;
 
-use super::{Action, Input, NodeAgent, Standing};
+use super::{Action, Input, NodeAgent, START_BACKOFF, Standing};
 use crate::machine::{CheckReport, Job, Outcome, Services};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy, Recovery};
 
@@ -129,4 +130,23 @@ fn a_service_in_backoff_is_tried_at_once_when_its_definition_changes() {
     node.node_agent.set_redefined([WWW.to_owned()]);
     assert_eq!(node.step(Standing::Acting, Input::Nothing), [Job::Start]);
     assert!(!node.services.summary(WWW, &[1], true).contains("ngnix"));
+}
+
+#[test]
+fn a_service_that_no_node_could_start_is_tried_again_after_the_backoff() {
+    let jobs_after = |wait| {
+        let mut node = running(Recovery::Restart);
+        let broken = Outcome::Broken("it has stopped".to_owned());
+        for outcome in [broken, Outcome::NotStarted("it exits".to_owned())] {
+            assert_eq!(node.ended(Standing::Acting, outcome), [Job::Stop]);
+            node.ended(Standing::Acting, Outcome::Stopped);
+        }
+        node.now += wait;
+        node.step(Standing::Acting, Input::Nothing)
+    };
+    assert_eq!(jobs_after(START_BACKOFF / 2), []);
+    assert_eq!(jobs_after(START_BACKOFF), [Job::Start]);
+    plant(Some("PauseForEver"));
+    assert_eq!(jobs_after(START_BACKOFF), []);
+    plant(None);
 }
