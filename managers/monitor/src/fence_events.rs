@@ -31,7 +31,8 @@ pub fn news(at: i64, before: &View, now: &View) -> Vec<Event> {
                 node.victim.as_ref().map_or_else(String::new, |victim| in_line(&victim.words));
             let text = format!(
                 "fencing {name} failed, and it may still be running ({words}); retrying. If it is \
-                 certainly off: fence_tool confirm {name}"
+                 certainly off: fence_tool confirm {}",
+                text::quote(name)
             );
             news.push(event("fence_failed", true, name, text));
         }
