@@ -95,6 +95,8 @@ fn adding_a_node_that_would_cost_quorum_needs_force() {
 /// the survivor of two nodes stays quorate.
 #[test]
 fn a_waiting_node_joins_with_a_new_version_without_a_loss_of_quorum() {
+    // Without a key, the members would ignore a host that their configuration does not list.
+    let text = |version, nodes| text(version, nodes).replace("<totem ", "<totem key=\"secret\" ");
     let Some(mut lab) = Lab::new(&Setup::new(&text(1, 2), 5)) else { return };
     lab.start(0, &[]);
     lab.start(1, &[]);

@@ -35,7 +35,7 @@ fn a_line_is_written_when_the_call_returns() {
 
 #[test]
 fn lines_in_bulk_wait_only_for_the_last_one() {
-    let (release, blocked) = std::sync::mpsc::channel::<()>();
+    let (release, blocked) = channel::<()>();
     let outlet = Outlet::new(move |_| while blocked.recv().is_ok() {}).unwrap();
     in_bulk(&[false, false, true], |is_last| {
         outlet.clone().write_all(b"line").unwrap();
