@@ -127,7 +127,7 @@ fn with_reboot(hosts: &mut Machines, line: &str) -> String {
 fn failed_attempts(hosts: &Machines) -> String {
     let command = advice(&failure(hosts, "cluster replace iscsi3", 3), "files of iscsi3: ");
     let planned = hosts.run_ok(0, &format!("{command} --dry-run /root/1/*.deb"));
-    let steps = ["standby=1", "apt-get", "join", "cluster-files adopt", "reboot", "objctl -d"];
+    let steps = ["standby=1", "apt-get", "join", "cluster-files adopt", "reboot", "standby=0"];
     assert!(steps.iter().all(|step| planned.contains(step)), "{planned}");
     let _ = hosts.run_ok(0, &format!("! {STANDBY} && ssh iscsi3 test ! -e /var/lib/cluster"));
 
