@@ -170,6 +170,13 @@ pub fn jobs(services: &Services) -> Vec<(u32, String, Job, u64)> {
     services.present().flat_map(of_node).collect()
 }
 
+/// Whether the manager of a node still probes services. Until then, it cannot start them.
+#[must_use]
+pub fn is_probing(services: &Services, node: &str) -> bool {
+    let is_there = |id: u32| services.policies().name(id) == node;
+    jobs(services).iter().any(|(id, _, job, _)| *job == Job::Look && is_there(*id))
+}
+
 /// Lets all jobs succeed, except the `hanging` probes.
 fn complete_jobs(services: &mut Services, hanging: &BTreeSet<(u32, String)>) {
     for _ in 0..=MAX_ROUNDS * services.services().len() {

@@ -29,7 +29,7 @@ pub(super) enum Condition {
     RunsOn(String, String),
     /// All services run that should.
     AllRunning,
-    /// `rgmanager` runs on these nodes.
+    /// `rgmanager` runs on these nodes, and has probed their services.
     Managed(Vec<String>),
     /// A node is a member of the quorate cluster.
     Member(String),
@@ -100,7 +100,10 @@ impl Condition {
                 let view = view()?;
                 let late = nodes.iter().find(|node| !is_managed(view, node));
                 let hint = |it| format!("on {}: systemctl status rgmanager", text::quote(it));
-                late.map_or(Ok(()), |node| Err(Unmet::Pending(hint(node))))
+                late.map_or(Ok(()), |node| Err(Unmet::Pending(hint(node))))?;
+                let is_probing = |node: &&String| api::forecast::is_probing(&view.services, node);
+                let probing: Vec<String> = nodes.iter().filter(is_probing).cloned().collect();
+                pending_if(!probing.is_empty(), format!("the probes on {}", list(&probing)))
             }
         }
     }
