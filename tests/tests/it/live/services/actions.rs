@@ -81,7 +81,7 @@ fn an_operator_runs_all_actions_in_the_browser() {
     hosts.until(0, "systemctl is-active page");
 
     let log = hosts.run_ok(0, "journalctl -u cluster-actions -o cat");
-    for line in ["127.0.0.1: logged in", "127.0.0.1: put iscsi1 in standby: done: "] {
+    for line in ["127.0.0.1 via user 0: logged in", "127.0.0.1: put iscsi1 in standby: done: "] {
         assert!(log.contains(line), "{line}: {log}");
     }
 }
