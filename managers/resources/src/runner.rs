@@ -13,6 +13,7 @@ mod mount_users;
 mod outcome;
 mod preview;
 mod promotion;
+mod reload;
 mod repair;
 mod scope;
 mod script;

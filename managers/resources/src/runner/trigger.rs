@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use agents::Ended;
 
 use super::Host;
+use super::reload::reload;
 use super::unit::{DROP_IN, QUERY_TIMEOUT, systemctl};
 
 /// Setting with the path of the marker file.
@@ -77,7 +78,7 @@ async fn guard_all(host: &Host, unit: &str) -> Result<BTreeSet<String>, String> 
         changed = true;
     }
     if changed {
-        systemctl(host, &["daemon-reload"], QUERY_TIMEOUT).await;
+        reload(host).await;
     }
     Ok(triggers)
 }
@@ -122,7 +123,7 @@ pub(super) async fn restore(host: &Host, units: &BTreeSet<String>) -> Vec<String
         }
     }
     if changed {
-        systemctl(host, &["daemon-reload"], QUERY_TIMEOUT).await;
+        reload(host).await;
     }
     if !restored.is_empty() {
         systemctl(host, &command("start", &restored), QUERY_TIMEOUT).await;
@@ -182,24 +183,23 @@ fn guard(host: &Host, file: &Path, unit: &str) -> Result<(), String> {
 /// Triggers that are disabled because of a unit.
 fn held(host: &Host, unit: &str) -> BTreeSet<String> {
     let mark = mark(host, unit);
-    let is_trigger =
-        |file: &Path| !file.ends_with(OWN_DROP_IN) && condition(file).as_ref() == Some(&mark);
-    let held = guards(host).into_iter().filter(|(_, file)| is_trigger(file));
-    held.map(|(trigger, _)| trigger).collect()
+    // Most directories belong to services, and a service is no trigger.
+    let triggers = with_drop_ins(host).filter(|name| !name.ends_with(".service"));
+    triggers.filter(|name| condition(&drop_in(host, name)).as_ref() == Some(&mark)).collect()
 }
 
 /// All units with a condition of this module, and the drop-in that contains it.
 fn guards(host: &Host) -> Vec<(String, PathBuf)> {
-    let entries = fs::read_dir(&host.units).into_iter().flatten().flatten();
-    let guards = |entry: fs::DirEntry| {
-        let name = entry.file_name().to_string_lossy().strip_suffix(".d").map(str::to_owned);
-        let file = |name: String| {
-            let files = [DROP_IN, OWN_DROP_IN].map(|file| entry.path().join(file));
-            files.map(|file| (name.clone(), file))
-        };
-        name.map(file).into_iter().flatten().filter(|(_, file)| file.is_file()).collect::<Vec<_>>()
+    let files = |name: String| {
+        [(name.clone(), drop_in(host, &name)), (name.clone(), own_drop_in(host, &name))]
     };
-    entries.flat_map(guards).collect()
+    with_drop_ins(host).flat_map(files).filter(|(_, file)| file.is_file()).collect()
+}
+
+/// Names of the units that have a directory for drop-ins.
+fn with_drop_ins(host: &Host) -> impl Iterator<Item = String> {
+    let entries = fs::read_dir(&host.units).into_iter().flatten().flatten();
+    entries.filter_map(|entry| Some(entry.file_name().to_str()?.strip_suffix(".d")?.to_owned()))
 }
 
 fn condition(file: &Path) -> Option<PathBuf> {

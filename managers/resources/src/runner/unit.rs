@@ -11,6 +11,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use agents::{Call, Outcome, reason, run};
 
 use super::job::{Answer, JobAction};
+use super::reload::reload;
 use super::{Host, trigger};
 
 /// Timeout for queries to systemd.
@@ -67,6 +68,10 @@ async fn start(host: &Host, name: &str, limit: Duration) -> Answer {
     let started = SystemTime::now();
     let outcome = systemctl(host, &["start", "--", name], limit).await;
     if !outcome.is_success() {
+        // Nothing was started, so the stop that follows needs no proof.
+        if let Answer::Absent(_) = loads(host, name).await {
+            return Answer::Absent(outcome.reason());
+        }
         let cause = logged_cause(host, name, started).await;
         return Answer::Failed(cause.unwrap_or_else(|| outcome.reason()));
     }
@@ -114,7 +119,7 @@ async fn stop(host: &Host, name: &str, limit: Duration) -> Answer {
     if drop_in(host, name).is_file() && claim(host, name, false).await.is_err() {
         // Removing the file removes the dependency too.
         let _ = fs::remove_file(drop_in(host, name));
-        systemctl(host, &["daemon-reload"], QUERY_TIMEOUT).await;
+        reload(host).await;
     }
     // The triggers stop first. Otherwise a client that connects would start the unit again.
     if let Err(why) = trigger::hold(host, name).await {
@@ -130,7 +135,7 @@ async fn stop(host: &Host, name: &str, limit: Duration) -> Answer {
         return Answer::Failed(outcome.reason());
     }
     if fs::remove_file(drop_in(host, name)).is_ok() {
-        systemctl(host, &["daemon-reload"], QUERY_TIMEOUT).await;
+        reload(host).await;
     }
     Answer::Done
 }
@@ -214,6 +219,6 @@ async fn claim(host: &Host, name: &str, ordered: bool) -> io::Result<()> {
         fs::create_dir_all(folder)?;
     }
     fs::write(file, text)?;
-    systemctl(host, &["daemon-reload"], QUERY_TIMEOUT).await;
+    reload(host).await;
     Ok(())
 }

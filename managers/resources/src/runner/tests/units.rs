@@ -181,3 +181,16 @@ async fn a_trigger_has_stopped_when_its_unit_has_stopped() {
     assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
     assert!(!work.exists() && lab.runner.probe(&service).await.is_stopped());
 }
+
+#[tokio::test]
+async fn units_that_start_together_share_reloads() {
+    let lab = lab("reloads");
+    let mut reloads = tokio::task::JoinSet::new();
+    for _ in 0..20 {
+        let host = lab.host.clone();
+        reloads.spawn(async move { crate::runner::reload::reload(&host).await });
+    }
+    reloads.join_all().await;
+    // The first reload began before the other requests.
+    assert_eq!(lab.log(), ["daemon-reload"; 2]);
+}
