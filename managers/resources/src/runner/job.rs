@@ -118,11 +118,7 @@ impl Job {
             ResourceBackend::Missing(why) => Answer::Absent(why.clone()),
             ResourceBackend::Ocf { agent, parameters } => self.agent(agent, parameters).await,
             ResourceBackend::Own(program) => self.own(program).await,
-            ResourceBackend::Unit(name) => match script::behind(name, &self.host) {
-                // For a generated unit, systemd only sees the exit of the init script.
-                Some(file) => self.script(file).await,
-                None => self.unit(name).await,
-            },
+            ResourceBackend::Unit(name) => self.unit_or_its_script(name).await,
             ResourceBackend::Script(file) => match script::find(file, &self.host) {
                 Ok(script::Found::Unit(name)) => self.unit(&name).await,
                 Ok(script::Found::File(found)) => {
@@ -160,6 +156,19 @@ impl Job {
     /// Result if the agent is not installed. This does not prove that a running service has failed.
     fn absent(&self, why: String) -> Answer {
         if self.watches() { Answer::Unknown(why) } else { Answer::Absent(why) }
+    }
+
+    /// For a generated unit, systemd only sees the exit of the init script, so that runs directly.
+    async fn unit_or_its_script(&self, name: &str) -> Answer {
+        if let Some(file) = script::behind(name, &self.host) {
+            return self.script(file).await;
+        }
+        let answer = self.unit(name).await;
+        // The script may also have arrived in the meantime, with the files of the cluster.
+        match script::behind(name, &self.host) {
+            Some(file) => self.script(file).await,
+            None => answer,
+        }
     }
 
     async fn unit(&self, name: &str) -> Answer {
@@ -279,13 +288,22 @@ impl Job {
         if matches!(self.does, JobAction::Validate { .. }) {
             return runs(&file);
         }
-        let file = script::path(file, &self.host);
-        let found = ocf::environment(&file, &self.host.folders.ocf);
-        let mut call = self.call(found, self.does.word());
-        call.variables.retain(|(name, _)| !name.starts_with("OCF_"));
-        let skips = script::DIRECT.iter().map(|(name, value)| ((*name).into(), (*value).into()));
-        call.variables.extend(skips);
-        let outcome = self.execute(call).await;
+        let path = script::path(file.clone(), &self.host);
+        let call = |action| {
+            let mut call = self.call(ocf::environment(&path, &self.host.folders.ocf), action);
+            call.variables.retain(|(name, _)| !name.starts_with("OCF_"));
+            call.variables.extend(script::DIRECT.map(|(name, value)| (name.into(), value.into())));
+            call
+        };
+        let outcome = self.execute(call(self.does.word())).await;
+        let is_silent = |it: &Outcome| it.is_success() && it.full_output().trim().is_empty();
+        if is_silent(&outcome) && script::may_be_orphan(&file) {
+            // A script that does its work answers an unknown action with its usage.
+            if is_silent(&run(&call("usage")).await) {
+                let file = file.display();
+                return self.absent(format!("{file} does nothing: its package is not installed"));
+            }
+        }
         match (&outcome.ended, self.does) {
             (Ended::Exited(0), _) => Answer::Done,
             // The exit status of a script without a status action is meaningless.

@@ -82,6 +82,14 @@ fn outlives_its_program(unit: &Path) -> bool {
     })
 }
 
+/// Whether a script may exit with 0 before it looks at its action. Debian keeps the init script of
+/// a removed package, which then reports success for `start`, and for `status`.
+pub(super) fn may_be_orphan(file: &Path) -> bool {
+    let text = String::from_utf8_lossy(&fs::read(file).unwrap_or_default()).to_ascii_lowercase();
+    text.contains("/lib/init/init-d-script")
+        || text.contains("usage:") && text.lines().any(|line| line.trim().ends_with("|| exit 0"))
+}
+
 /// Whether a script printed its usage, because it does not support the action.
 pub(super) fn knows_no_status(outcome: &Outcome) -> bool {
     let text = outcome.full_output().to_ascii_lowercase();

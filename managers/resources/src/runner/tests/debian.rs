@@ -85,3 +85,37 @@ async fn users_of_a_busy_mount_are_reported() {
     user.kill().and_then(|()| user.wait()).expect("it can be killed");
     assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
 }
+
+/// The script stays when the package is removed, or arrives with the files of another node.
+#[tokio::test]
+async fn the_init_script_of_a_missing_package_is_no_running_service() {
+    for name in ["nginx", "ssh", "slapd"] {
+        let Ok(script) = fs::read_to_string(format!("/etc/init.d/{name}")) else {
+            let _ = writeln!(std::io::stderr(), "SKIPPED the init script of {name}: not installed");
+            continue;
+        };
+        let lab = Lab::new(&format!("orphan-{name}"));
+        lab.program(name, &script.replace("/usr/sbin/", "/nonexistent/"));
+        let file = lab.dir.join(name);
+        let service =
+            lab.service(&format!("<script name=\"s\" file=\"{}\"/>", file.display())).await;
+        assert!(lab.runner.probe(&service).await.is_stopped(), "{name}");
+        let outcome = lab.runner.start(&service).await;
+        assert!(super::failed(&outcome).1.ends_with("its package is not installed"), "{outcome:?}");
+        assert_eq!(lab.runner.stop(&service).await, Outcome::Done, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_silent_init_script_with_its_program_runs() {
+    let lab = Lab::new("silent");
+    let script = "#!/bin/sh\ntest -x /bin/sh || exit 0\ncase $1 in start) : >$0.on;;\n\
+                  stop) rm -f $0.on;; status) test -e $0.on || exit 3;;\n\
+                  *) echo Usage: $0 start; exit 2;; esac\n";
+    lab.program("silent", script);
+    let file = lab.dir.join("silent");
+    let service = lab.service(&format!("<script name=\"s\" file=\"{}\"/>", file.display())).await;
+    assert_eq!(lab.runner.start(&service).await, Outcome::Done);
+    assert!(lab.runner.probe(&service).await.is_up);
+    assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
+}

@@ -48,6 +48,7 @@ fn image(scratch: &Path) -> Option<Image> {
     let dist = Path::new(SOURCE).join("managers/files/dist");
     let mut image = with_managers(node(Some(&THREE.replace("<rm/>", SERVICE)))?)?
         .copy(&programs.join("cman_keygen"), "/usr/sbin/cman_keygen")
+        .copy(&programs.join("rg_test"), "/usr/sbin/rg_test")
         .copy(&programs.join("cluster-files"), "/usr/sbin/cluster-files")
         .copy(&dist.join("cluster-files.service"), "/etc/systemd/system/cluster-files.service")
         .copy(&dist.join("files.conf"), "/etc/cluster/files.conf")
@@ -99,9 +100,14 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
         "useradd --system --uid 701 worker && install -d -o worker /var/lib/work && \
          systemctl start ssh",
     );
-    let replaced = run(&hosts, 0, "cluster replace iscsi3");
-    assert!(replaced.contains(" 0 problems"), "{replaced}");
+    // The service cannot run yet, which the check at the end reports once its start has failed.
+    let replaced = hosts.run_within(0, "cluster replace iscsi3", Duration::from_secs(180));
+    let mut problems = replaced.stdout.lines().filter(|line| line.starts_with("PROBLEM"));
+    let is_checked = replaced.stdout.contains("3 nodes checked");
+    assert!(is_checked && problems.all(|line| line.contains("service:site")), "{replaced:?}");
     hosts.until(2, "cluster-files status | grep '^etc: version 1'");
+    // The init script of nginx has arrived, and reports success for every action.
+    hosts.until(2, "test -x /etc/init.d/nginx && clustat | grep 'service:site .* stopped'");
     let planned = hosts.run_ok(2, "cluster-files adopt --dry-run");
     let both = planned.contains("Packages: memcached nginx\n");
     assert!(both && planned.contains("memcached.service"), "{planned}");
