@@ -193,11 +193,13 @@ impl NodeAgent {
         let done = |name: &String| match services.services().get(name) {
             _ if services.is_held(name) => true,
             Some(service) => {
-                // An operator has disabled the service although it failed to stop here.
-                let failed_non_critical = service.local_states.get(&self.me)
-                    == Some(&LocalState::Clean)
-                    && !self.jobs.contains_key(name);
-                service.phase == Phase::Failed || failed_non_critical
+                let was_tried = match service.local_states.get(&self.me) {
+                    // An operator has disabled the service although it failed to stop here.
+                    Some(LocalState::Clean) => true,
+                    Some(LocalState::Stuck(_)) => service.owner != Some(self.me),
+                    Some(LocalState::Runs | LocalState::Remains) | None => false,
+                };
+                service.phase == Phase::Failed || was_tried && !self.jobs.contains_key(name)
             }
             // The service is no longer configured, and a stop was attempted.
             None => self.stop_at.is_some(),

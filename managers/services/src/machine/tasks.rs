@@ -73,7 +73,9 @@ impl Services {
                     Some(LocalState::Runs | LocalState::Remains)
                 );
                 let gone = !self.policies.services.contains_key(name);
-                let wanted = (service.goal == Goal::Run || gone) && !planted!(StrayStays);
+                // A disabled service is left alone, but must not outlive the manager of its node.
+                let leaves = self.nodes.get(&me).is_some_and(|node| node.leaving);
+                let wanted = (service.goal == Goal::Run || gone || leaves) && !planted!(StrayStays);
                 (strays && wanted).then_some(Job::Stop)
             }
             Phase::New | Phase::Idle | Phase::Starting | Phase::Started => None,

@@ -48,10 +48,9 @@ impl Node {
     }
 }
 
-/// A node that runs the service.
-fn running(recovery: Recovery) -> Node {
+/// A node that probes the service.
+fn probing(policy: Policy) -> Node {
     let node = NodePolicy { name: "iscsi1".to_owned(), fenced: true, standby: false };
-    let policy = Policy { recovery, ..Policy::default() };
     let policies = ClusterPolicy {
         version: 1,
         nodes: BTreeMap::from([(1, node)]),
@@ -63,9 +62,29 @@ fn running(recovery: Recovery) -> Node {
     node.services.on_view([(1, 10)]);
     let configured = Input::Configured(Box::new(policies));
     assert_eq!(node.step(Standing::Acting, configured), [Job::Look]);
+    node
+}
+
+/// A node that runs the service.
+fn running(recovery: Recovery) -> Node {
+    let mut node = probing(Policy { recovery, ..Policy::default() });
     assert_eq!(node.ended(Standing::Acting, Outcome::Absent), [Job::Start]);
     assert_eq!(node.ended(Standing::Acting, Outcome::Started), [Job::Watch]);
     node
+}
+
+/// Otherwise the shutdown of the host would wait forever.
+#[test]
+fn a_manager_that_ends_stops_the_remains_of_a_disabled_service() {
+    for stop in [Outcome::Stopped, Outcome::NotStopped("the disk is busy".to_owned())] {
+        let mut node = probing(Policy { autostart: false, ..Policy::default() });
+        assert_eq!(node.ended(Standing::Acting, Outcome::Partly("it failed".to_owned())), []);
+        node.node_agent.leave();
+        assert_eq!(node.step(Standing::Acting, Input::Nothing), [Job::Stop]);
+        assert!(!node.node_agent.is_done(&node.services, Standing::Acting));
+        assert_eq!(node.ended(Standing::Acting, stop), []);
+        assert!(node.node_agent.is_done(&node.services, Standing::Acting));
+    }
 }
 
 #[test]

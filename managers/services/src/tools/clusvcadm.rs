@@ -382,6 +382,9 @@ fn explain(view: &View, name: &str, code: Code, err: &mut dyn Write) -> io::Resu
     let services = &view.services;
     if !services.services().contains_key(name) {
         let all: Vec<&str> = services.services().keys().map(String::as_str).collect();
+        if all.is_empty() {
+            return writeln!(err, "clusvcadm: no service is configured, or rgmanager is starting");
+        }
         return writeln!(err, "clusvcadm: services are: {}", all.join(", "));
     }
     if code == Code::Permission {

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::{Command, Done, Job, Outcome, Request, Services, Ticket, Wish};
+use super::super::{Command, Done, Goal, Job, Outcome, Request, Services, Ticket, Wish};
 use crate::clones::ClonePolicy;
 use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy, Recovery};
 
@@ -149,6 +149,13 @@ impl History {
         let (id, fails, words) = (self.node(), self.one_in(9), format!("error {}", self.clock));
         let duty = self.services.duty(id).into_iter();
         let duty = duty.filter(|(_, task)| fails || task.job != Job::Watch);
+        // A node of that release does not stop a disabled service when it leaves.
+        let duty = duty.filter(|(name, task)| {
+            let service = &self.services.services()[*name];
+            let is_wanted =
+                service.goal == Goal::Run || !self.services.policies().services.contains_key(*name);
+            task.job != Job::Stop || service.owner == Some(id) || is_wanted
+        });
         let duty: Vec<_> = duty.map(|(name, task)| (name.to_owned(), task)).collect();
         let Some((service, task)) = self.pick(&duty) else { return };
         let owns = self.services.services()[&service].owner == Some(id);
