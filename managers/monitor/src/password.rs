@@ -70,7 +70,8 @@ impl HashedPassword {
         let shown = file.display();
         let failed = |why: io::Error| format!("{shown}: {why}; set one: cluster-monitor password");
         if fs::metadata(file).map_err(failed)?.mode() & 0o077 != 0 {
-            return Err(format!("{shown}: other users may read it; run: chmod 600 {shown}"));
+            let word = text::quote(&file.to_string_lossy()).into_owned();
+            return Err(format!("{shown}: other users may read it; run: chmod 600 {word}"));
         }
         let text = fs::read_to_string(file).map_err(failed)?;
         Self::parse(&text)

@@ -269,6 +269,7 @@ fn new_key(hosts: &[Host], path: &str) -> String {
         Some(_) => "; then run cman_tool leave on all nodes, and cman_tool join on all nodes",
     };
     if is_corosync {
+        let path = text::quote(path);
         return format!(
             "run corosync-keygen -k {path} on one node, and copy the file to the others{restart}"
         );
