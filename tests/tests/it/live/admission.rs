@@ -4,7 +4,7 @@ use std::fs;
 
 use lab::{Lab, Setup};
 
-use super::cman::output;
+use super::cman::{output, succeed};
 
 const DANGER: &str = "any host on the network can become root";
 
@@ -26,7 +26,7 @@ fn write(lab: &Lab, host: usize, text: &str) {
 
 /// Waits until the status of a node has this text. No event reports a new condition.
 pub(super) fn waits_for(lab: &Lab, host: usize, text: &str) {
-    output(lab, host, &format!("until cman_tool status | grep -q '{text}'; do sleep 0.2; done"));
+    succeed(lab, host, &format!("until cman_tool status | grep -q '{text}'; do sleep 0.2; done"));
 }
 
 const THREE: [(u32, u32); 3] = [(1, 1), (2, 2), (3, 3)];
@@ -73,7 +73,7 @@ fn new_nodes_are_admitted_before_the_change_and_by_a_node_that_missed_it() {
     assert!(refused.stderr.contains("without quorum"), "{refused:?}");
     lab.start(3, &[]);
     lab.shows(&[0, 1], "the new node in the ring", |status| status.ring_members == [1, 2, 4]);
-    output(&lab, 0, "until cman_tool version -r 2>/dev/null; do :; done");
+    succeed(&lab, 0, "until cman_tool version -r 2>/dev/null; do :; done");
     lab.agree(&[0, 1, 3]);
     // The third node has only the old version.
     lab.start(2, &[]);

@@ -105,6 +105,13 @@ pub(super) fn compiled_with(programs: &Path, capi: &Path, lab: &Lab, name: &str)
     format!("LD_LIBRARY_PATH={place} {place}/{name}")
 }
 
+/// Runs a shell command on a host that must succeed in time.
+#[track_caller]
+pub(super) fn succeed(lab: &Lab, host: usize, line: &str) {
+    let ran = lab.run(host, line);
+    assert_eq!(ran.code, Some(0), "{line}: {ran:?}");
+}
+
 /// Output of a shell command on a host. Standard error must be empty.
 pub(super) fn output(lab: &Lab, host: usize, line: &str) -> String {
     let ran = lab.run(host, line);
@@ -151,7 +158,7 @@ fn data_is_delivered_to_bound_ports_without_reading_ahead() {
     until(&lab, &file, "opened 2");
     // The first node learns of the listener with a delay.
     let asks = format!("{manager} listening 2 177");
-    output(&lab, 0, &format!("until {asks} | grep -q ': 1'; do read x < /dev/null; done"));
+    succeed(&lab, 0, &format!("until {asks} | grep -q ': 1'; do read x < /dev/null; done"));
     assert_eq!(output(&lab, 0, &asks), "listening: 1\n");
     assert_eq!(output(&lab, 0, &format!("{manager} listening 1 177")), "listening: 0\n");
     let taken = output(&lab, 1, &format!("{manager} listen 177"));

@@ -4,7 +4,7 @@
 
 use lab::{Lab, Setup};
 
-use super::cman::{begin, compiled, output, until};
+use super::cman::{begin, compiled, output, succeed, until};
 use super::{LISTING1, THREE};
 
 /// Expected output of the programs that end by themselves.
@@ -81,16 +81,16 @@ fn a_missed_failure_is_still_reported_after_the_node_rejoins() {
     begin(&lab, 0, &keeps, &file);
     until(&lab, &file, "^start");
     // The stopped program receives no notice before everything is over.
-    output(&lab, 0, &format!("kill -STOP $(cat {})", pid.display()));
+    succeed(&lab, 0, &format!("kill -STOP $(cat {})", pid.display()));
     lab.kill(2);
     lab.start(2, &[]);
     lab.agree(&[0, 1, 2]);
-    output(&lab, 0, &format!("kill -CONT $(cat {})", pid.display()));
+    succeed(&lab, 0, &format!("kill -CONT $(cat {})", pid.display()));
     let printed = until(&lab, &file, "gone");
     assert!(printed.contains("event quorate 1: iscsi1 iscsi2 iscsi3(gone)\n"), "{printed}");
     // Afterwards it is notified that the node is back.
     let last = format!("tail -n 1 {} | grep -q 'iscsi3$'", file.display());
-    output(&lab, 0, &format!("until {last}; do read x < /dev/null; done"));
+    succeed(&lab, 0, &format!("until {last}; do read x < /dev/null; done"));
 }
 
 /// Cancelling a thread unwinds its stack. This needs a library built with `panic = "unwind"`, as in

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 use client::{Change, Connection};
 use lab::{Lab, Setup};
 
-use super::cman::output;
+use super::cman::succeed;
 use super::{THREE, figure};
 
 /// Another cluster with the same name, also without a key.
@@ -105,7 +105,7 @@ fn foreign_packets_are_logged_once_and_counted() {
     ];
     lines.iter().for_each(|line| lab.logged(0, line));
     let many = "cman_tool status | grep -qE '^Foreign packets: [0-9]{2,} ignored'";
-    output(&lab, 0, &format!("until {many}; do read x < /dev/null; done"));
+    succeed(&lab, 0, &format!("until {many}; do read x < /dev/null; done"));
     let log = lab.whole_log(0);
     for line in lines {
         assert_eq!(log.matches(line).count(), 1, "{log}");

@@ -7,7 +7,7 @@ use std::os::unix::net::UnixStream;
 
 use lab::{Lab, Setup};
 
-use super::cman::output;
+use super::cman::{output, succeed};
 use super::{LISTING1, THREE};
 
 #[test]
@@ -68,7 +68,7 @@ fn validation_warns_of_readable_passwords_and_of_a_missing_key() {
     let ran = validate();
     assert!(ran.code == Some(0) && ran.stderr.contains("can become root"), "{ran:?}");
     let (_, remedy) = ran.stderr.split_once("earlier versions: ").expect("a warning");
-    output(&lab, 0, remedy);
+    succeed(&lab, 0, remedy);
     assert!(!validate().stderr.contains("passwords"));
 }
 
@@ -95,13 +95,13 @@ fn damaged_files_get_a_remedy_that_works() {
     lab.start(2, &[]);
     lab.agree(&[0, 1, 2]);
 
-    output(&lab, 0, "corosync-objctl -w cluster.cman.shutdown_timeout=4000");
+    succeed(&lab, 0, "corosync-objctl -w cluster.cman.shutdown_timeout=4000");
     lab.written(2, &lab.home(2).dir().join("cluster.conf"), |text| text.contains("4000"));
     lab.kill(2);
     fs::write(lab.home(2).config(), "").expect("the test owns it");
     assert!(lab.run(2, "ccs_config_validate").stderr.contains("cluster.conf.5"));
     let failed = lab.run(2, "clusterd").stderr;
-    output(&lab, 2, failed.split_once("from the members: ").expect("a remedy").1);
+    succeed(&lab, 2, failed.split_once("from the members: ").expect("a remedy").1);
     lab.start(2, &[]);
     lab.agree(&[0, 1, 2]);
 }

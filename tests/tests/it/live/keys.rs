@@ -23,7 +23,7 @@ shift 2
 test ! -e "$home/down" || { echo "No route to host" >&2; exit 255; }
 echo >>"$SHARED/../calls"
 if [ "$(wc -l <"$SHARED/../calls")" -ge "${INTERRUPT:-9999}" ]; then kill -9 "$CALLER"; exit 255; fi
-export CLUSTER_RUN_DIR="$home" CLUSTER_LIB_DIR="$home/lib"
+export CLUSTER_RUN_DIR="$home" CLUSTER_LIB_DIR="$home/lib" PATH="$home/bin:$PATH"
 export CLUSTER_LOG_DIR="$home/log" CMAN_NODENAME="${home##*/}"
 exec nsenter --net="$(cat "$home/net")" "$SHARED/../enter" sh -c "$*"
 "#;
@@ -40,22 +40,32 @@ fn etc(lab: &Lab, host: usize) -> PathBuf {
     lab.home(host).dir().join("etc")
 }
 
+/// Gives a host the programs of a release.
+fn install(lab: &mut Lab, host: usize, programs: &Path) {
+    let wrappers = lab.home(host).dir().join("bin");
+    // A host has none at first.
+    let _ = fs::remove_dir_all(&wrappers);
+    fs::create_dir(&wrappers).expect("the test owns it");
+    let scratch = lab.scratch();
+    let daemon = format!("#!/bin/sh\nexec {scratch:?}/enter {programs:?}/clusterd \"$@\"\n");
+    script(&wrappers.join("clusterd"), &daemon);
+    for tool in ["cluster", "cman_tool", "cman_keygen", "ccs_config_dump", "corosync-objctl"] {
+        symlink(programs.join(tool), wrappers.join(tool)).expect("the test owns it");
+    }
+    lab.install(host, &wrappers);
+}
+
 /// Starts a cluster without a key.
 fn start(hosts: u32) -> Option<Lab> {
     let nodes: Vec<(u32, u32)> = (1..=hosts).map(|id| (id, id)).collect();
     let text = conf(1, "", &nodes).replace("</cluster>", &format!("{DEVICES}</cluster>"));
     let mut lab = Lab::new(&Setup::new("", nodes.len()))?;
     let (scratch, programs) = (lab.scratch().to_owned(), lab::programs()?);
-    let [shared, wrappers] = ["shared", "bin"].map(|name| scratch.join(name));
+    let shared = scratch.join("shared");
     let with_shared = |text: &str| text.replacen('\n', &format!("\nexport SHARED={shared:?}\n"), 1);
-    [&shared, &wrappers].into_iter().for_each(|dir| fs::create_dir(dir).expect("the test owns it"));
+    fs::create_dir(&shared).expect("the test owns it");
     script(&scratch.join("enter"), &with_shared(ENTER));
     script(&scratch.join("ssh"), &with_shared(SSH));
-    let daemon = format!("#!/bin/sh\nexec {scratch:?}/enter {programs:?}/clusterd \"$@\"\n");
-    script(&wrappers.join("clusterd"), &daemon);
-    for tool in ["cluster", "cman_tool", "cman_keygen", "ccs_config_dump", "corosync-objctl"] {
-        symlink(programs.join(tool), wrappers.join(tool)).expect("the test owns it");
-    }
     for host in 0..lab.len() {
         fs::create_dir(etc(&lab, host)).expect("the test owns it");
         fs::write(etc(&lab, host).join("cluster.conf"), &text).expect("the test owns it");
@@ -64,7 +74,7 @@ fn start(hosts: u32) -> Option<Lab> {
             lab.network(host).as_os_str().as_encoded_bytes(),
         )
         .expect("the test owns it");
-        lab.install(host, &wrappers);
+        install(&mut lab, host, &programs);
     }
     lab.start_all();
     Some(lab)
@@ -170,4 +180,22 @@ fn a_removed_node_is_erased_or_locked_out() {
     let left: Vec<_> = fs::read_dir(etc(&lab, 2)).unwrap().map(|it| it.unwrap().path()).collect();
     assert_eq!(left, [etc(&lab, 2).join("cluster.conf.removed")], "{output}");
     assert!(!fs::read_to_string(&left[0]).unwrap().contains("S3cret"));
+}
+
+#[test]
+fn the_key_changes_with_a_member_of_the_last_release() {
+    let Some(mut lab) = start(2) else { return };
+    let Some(former) = lab::old_release::former() else { return };
+    lab.kill(1);
+    install(&mut lab, 1, &former.programs);
+    lab.start(1, &[]);
+    lab.agree(&[0, 1]);
+    let before = ring(&lab);
+    succeed(&lab, "key rotate");
+    let first = common_key(&lab, &[0, 1]);
+    succeed(&lab, "key rotate");
+    assert_ne!(common_key(&lab, &[0, 1]), first);
+    assert_eq!(ring(&lab), before, "the membership has changed");
+    restart(&mut lab, 1);
+    lab.agree(&[0, 1]);
 }

@@ -12,6 +12,8 @@ mod clones;
 mod forbidden;
 mod gaps;
 mod lost;
+mod many;
+mod names;
 mod no_fencing;
 mod outage;
 mod programs;
