@@ -40,9 +40,24 @@ impl Database {
         let path = dir.join(FILE);
         let open = || -> Result<_, Failure> {
             std::fs::create_dir_all(dir)?;
-            let file = redb::Database::builder().set_cache_size(CACHE).create(&path)?;
+            // redb never opens a file whose creation was interrupted, so the file gets its name
+            // afterwards. The lock keeps a second process from replacing it.
+            let directory = std::fs::File::open(dir)?;
+            directory.try_lock()?;
+            let mut builder = redb::Database::builder();
+            builder.set_cache_size(CACHE);
+            let file = if path.try_exists()? {
+                builder.create(&path)?
+            } else {
+                let new = path.with_extension("new");
+                std::fs::File::create(&new)?;
+                let file = builder.create(&new)?;
+                std::fs::rename(&new, &path)?;
+                file
+            };
             // The new names must survive a power failure, too. A parent may be unreadable.
-            std::fs::File::open(dir)?.sync_all()?;
+            directory.sync_all()?;
+            directory.unlock()?;
             for parent in dir.canonicalize()?.ancestors().skip(1) {
                 let _ = std::fs::File::open(parent).and_then(|parent| parent.sync_all());
             }

@@ -38,3 +38,18 @@ fn a_damaged_file_is_an_error_and_stays() {
     assert!(matches!(Database::open(dir.path()), Err(Error::Io(why)) if why.contains(FILE)));
     assert_eq!(std::fs::read(dir.path().join(FILE)).unwrap(), b"not a database");
 }
+
+#[test]
+fn the_first_start_can_be_killed_at_any_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join(FILE);
+    std::fs::write(path.with_extension("new"), "the rest of an earlier attempt").unwrap();
+    std::thread::scope(|scope| {
+        let start = scope.spawn(|| Database::open(dir.path()).unwrap());
+        while !start.is_finished() && !path.metadata().is_ok_and(|file| file.len() > 0) {
+            std::thread::yield_now();
+        }
+        // A kill at this moment leaves these bytes.
+        assert!(std::fs::read(&path).unwrap().starts_with(b"redb"));
+    });
+}
