@@ -5,26 +5,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::settings::KeySource;
-use daemon::shell::start::embedded::Setup;
 
 use crate::configuration::Configuration;
-use crate::host::system::System;
+use crate::host::system::{Local, System};
 use crate::{Error, Node};
 
 /// Limits for the length of a key, bytes. A daemon uses 128 bytes of its key file.
 const MIN_KEY: usize = 16;
 const MAX_KEY: usize = 128;
 
-/// Settings of an embedded node, from [`Node::builder`]. All except the directories must be the
-/// same on all nodes.
+/// Settings of an embedded node, from [`Node::builder`]. All except the directories and the
+/// transfer port must be the same on all nodes.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Builder {
     configuration: Configuration,
     key: KeySource,
     duplicate: Option<u32>,
-    state_dir: Option<PathBuf>,
-    run_dir: Option<PathBuf>,
+    local: Local,
 }
 
 impl Builder {
@@ -33,13 +31,15 @@ impl Builder {
             configuration: Configuration::new(cluster),
             key: KeySource::Configured(key.to_vec()),
             duplicate: None,
-            state_dir: None,
-            run_dir: None,
+            local: Local::default(),
         }
     }
 
     /// Adds nodes, including this one: an id from 1, and a host name or an IP address. Each node
     /// needs an address of its own. Names may resolve late, and their addresses may change.
+    ///
+    /// After [`Node::add_voter`] or [`Node::remove_voter`], the list in the state directory is used
+    /// instead.
     pub fn voters<H: Into<String>>(mut self, voters: impl IntoIterator<Item = (u32, H)>) -> Self {
         for (id, host) in voters {
             if self.configuration.voters.insert(id, host.into()).is_some() {
@@ -67,14 +67,21 @@ impl Builder {
     /// all nodes. Without it they are kept in memory. The directory may be deleted while the node
     /// is stopped, but never copied to another node or reset to an earlier state.
     pub fn state_dir(mut self, dir: impl Into<PathBuf>) -> Self {
-        self.state_dir = Some(dir.into());
+        self.local.state_dir = Some(dir.into());
         self
     }
 
     /// Opens the socket `clusterd.sock` in this directory. Tools such as `cman_tool` use it if
     /// `CLUSTER_RUN_DIR` names the directory.
     pub fn run_dir(mut self, dir: impl Into<PathBuf>) -> Self {
-        self.run_dir = Some(dir.into());
+        self.local.run_dir = Some(dir.into());
+        self
+    }
+
+    /// Sets the TCP port on which other nodes fetch the state from this one, for a firewall. The
+    /// default is any free port. If they cannot connect, the state travels on the ring.
+    pub const fn transfer_port(mut self, port: u16) -> Self {
+        self.local.transfer_port = port;
         self
     }
 
@@ -84,7 +91,7 @@ impl Builder {
     /// # Errors
     /// [`Error::Invalid`] for a setting, and [`Error::Io`] if a port or directory cannot be used.
     pub async fn start(self, id: u32) -> Result<Node, Error> {
-        let Self { configuration, key, duplicate, state_dir, run_dir } = self;
+        let Self { configuration, key, duplicate, local } = self;
         if let KeySource::Configured(key) = &key
             && !(MIN_KEY..=MAX_KEY).contains(&key.len())
         {
@@ -94,12 +101,9 @@ impl Builder {
         if let Some(id) = duplicate {
             return Err(Error::Invalid(format!("two voters have the id {id}")));
         }
-        let Some(name) = configuration.voters.get(&id).cloned() else {
-            return Err(Error::Invalid(format!("no voter has the id {id}")));
-        };
-        let text = configuration.text()?.into_bytes().into();
-        let system = System::embed(Setup { text, name, key, state_dir, run_dir }).await?;
-        Node::new(Arc::new(system), id, &configuration.cluster, None).await
+        let application = configuration.cluster.clone();
+        let system = System::embed(id, configuration, key, local).await?;
+        Node::new(Arc::new(system), id, &application, None).await
     }
 }
 
@@ -108,25 +112,30 @@ impl Builder {
 #[must_use]
 pub struct Connector {
     application: String,
-    run_dir: Option<PathBuf>,
-    state_dir: Option<PathBuf>,
+    local: Local,
 }
 
 impl Connector {
     pub(crate) fn new(application: &str) -> Self {
-        Self { application: application.to_owned(), run_dir: None, state_dir: None }
+        Self { application: application.to_owned(), local: Local::default() }
     }
 
     /// Sets the directory with the sockets of `clusterd` and `fenced`. By default, the variables
     /// `CLUSTER_SOCKET` and `CLUSTER_RUN_DIR` apply, and then `/run/cluster`.
     pub fn run_dir(mut self, dir: impl Into<PathBuf>) -> Self {
-        self.run_dir = Some(dir.into());
+        self.local.run_dir = Some(dir.into());
         self
     }
 
     /// Like [`Builder::state_dir`].
     pub fn state_dir(mut self, dir: impl Into<PathBuf>) -> Self {
-        self.state_dir = Some(dir.into());
+        self.local.state_dir = Some(dir.into());
+        self
+    }
+
+    /// Like [`Builder::transfer_port`]. Each application on a host needs another port.
+    pub const fn transfer_port(mut self, port: u16) -> Self {
+        self.local.transfer_port = port;
         self
     }
 
@@ -136,11 +145,11 @@ impl Connector {
     /// [`Error::Io`] if the daemon is not running or the directory cannot be used.
     pub async fn start(self) -> Result<Node, Error> {
         let variable = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
-        let socket = variable("CLUSTER_SOCKET").filter(|_| self.run_dir.is_none());
-        let run_dir = self.run_dir.or_else(|| variable("CLUSTER_RUN_DIR"));
+        let socket = variable("CLUSTER_SOCKET").filter(|_| self.local.run_dir.is_none());
+        let run_dir = self.local.run_dir.clone().or_else(|| variable("CLUSTER_RUN_DIR"));
         let run_dir = run_dir.unwrap_or_else(|| "/run/cluster".into());
         let socket = socket.unwrap_or_else(|| run_dir.join("clusterd.sock"));
-        let (system, id) = System::connect(socket, self.state_dir).await?;
+        let (system, id) = System::connect(socket, self.local).await?;
         Node::new(Arc::new(system), id, &self.application, Some(run_dir)).await
     }
 }

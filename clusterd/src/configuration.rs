@@ -3,9 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use confdb::edit::{Document, Element};
-use confdb::tree::Handle;
-
 use crate::Error;
 
 pub(crate) const DEFAULT_PORT: u16 = 5405;
@@ -14,10 +11,16 @@ pub(crate) const DEFAULT_FAILURE_TIMEOUT: Duration = Duration::from_millis(300);
 /// Name of the text in messages.
 pub(crate) const SOURCE: &str = "the settings of the program";
 
+/// Why a program cannot change the voters.
+pub(crate) const NOT_EMBEDDED: &str =
+    "the voters of a daemon are the nodes in its configuration file";
+
 /// Settings that must be the same on all nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct Configuration {
     pub(crate) cluster: String,
+    /// 1 for the voters of the program. Each change at run time adds 1.
+    pub(crate) version: u32,
     pub(crate) voters: BTreeMap<u32, String>,
     pub(crate) port: u16,
     pub(crate) failure_timeout: Duration,
@@ -27,20 +30,34 @@ impl Configuration {
     pub(crate) fn new(cluster: &str) -> Self {
         Self {
             cluster: cluster.to_owned(),
+            version: 1,
             voters: BTreeMap::new(),
             port: DEFAULT_PORT,
             failure_timeout: DEFAULT_FAILURE_TIMEOUT,
         }
     }
 
-    /// Returns version 1 of the text. A node takes over any later version from the cluster.
+    /// Reads a result of [`Configuration::text`]. Returns `None` for the file of a daemon.
+    pub(crate) fn parse(text: &[u8]) -> Option<Self> {
+        let cluster = confdb::load::configuration(SOURCE, text).ok()?.cluster;
+        let configuration = Self {
+            cluster: cluster.name,
+            version: cluster.config_version,
+            voters: cluster.nodes.into_iter().map(|node| (node.id.get(), node.name)).collect(),
+            port: cluster.ring.port,
+            failure_timeout: cluster.ring.timers.token,
+        };
+        configuration.text().is_ok_and(|own| own.as_bytes() == text).then_some(configuration)
+    }
+
+    /// A node takes over any later version of the text from the cluster.
     pub(crate) fn text(&self) -> Result<String, Error> {
         let escaped = |value: &str| confdb::edit::escaped(value).map_err(invalid);
-        let (name, port) = (escaped(&self.cluster)?, self.port);
+        let (name, version, port) = (escaped(&self.cluster)?, self.version, self.port);
         let token = self.failure_timeout.as_millis();
         let (join, consensus) = ((token / 10).clamp(1, 60), token / 2);
         let mut text = format!(
-            "<cluster name=\"{name}\" config_version=\"1\">\n  \
+            "<cluster name=\"{name}\" config_version=\"{version}\">\n  \
              <cman transport=\"udpu\" port=\"{port}\"/>\n  \
              <totem token=\"{token}\" join=\"{join}\" consensus=\"{consensus}\"/>\n  \
              <clusternodes>\n"
@@ -67,32 +84,20 @@ pub(crate) fn with_voter(
     id: u32,
     host: Option<&str>,
 ) -> Result<Option<Proposal>, Error> {
-    let unreadable = || invalid("the configuration in use is not a cluster.conf");
-    let cluster = confdb::load::configuration(SOURCE, text).map_err(|_| unreadable())?.cluster;
-    let index = cluster.nodes.iter().position(|node| node.id.get() == id);
-    let mut document = Document::parse(SOURCE, text).map_err(|_| unreadable())?;
-    let child = |document: &Document, parent, name, index| {
-        document.tree().children_named(parent, name).nth(index).ok_or_else(unreadable)
+    let mut configuration = Configuration::parse(text).ok_or_else(|| invalid(NOT_EMBEDDED))?;
+    let force = configuration.voters.len() == 1;
+    let previous = match host {
+        Some(host) => configuration.voters.insert(id, host.to_owned()),
+        None => configuration.voters.remove(&id),
     };
-    let root = child(&document, Handle::ROOT, "cluster", 0)?;
-    let list = child(&document, root, "clusternodes", 0)?;
-    match (index, host) {
-        (None, None) => return Ok(None),
-        (Some(index), Some(host)) if cluster.nodes[index].name == host => return Ok(None),
-        (Some(index), Some(_)) => {
-            return Err(invalid(format!("node {id} is {} already", cluster.nodes[index].name)));
+    match (previous.as_deref(), host) {
+        (previous, host) if previous == host => return Ok(None),
+        (Some(previous), Some(_)) => {
+            return Err(invalid(format!("node {id} is {previous} already")));
         }
-        (Some(index), None) => document.remove(child(&document, list, "clusternode", index)?),
-        (None, Some(host)) => {
-            let node = Element::new("clusternode").key("name", host).key("nodeid", &id.to_string());
-            document.append(list, &node)
-        }
+        (_, _) => configuration.version += 1,
     }
-    .map_err(invalid)?;
-    let root = child(&document, Handle::ROOT, "cluster", 0)?;
-    let version = u64::from(cluster.config_version) + 1;
-    document.set(root, "config_version", &version.to_string()).map_err(invalid)?;
-    Ok(Some(Proposal { text: document.text(), force: cluster.nodes.len() == 1 }))
+    Ok(Some(Proposal { text: configuration.text()?, force }))
 }
 
 fn invalid(why: impl std::fmt::Display) -> Error {

@@ -3,10 +3,13 @@
 //! [`system`] implements it with the operating system, and the test kit with a simulation. All code
 //! above this interface is the same in both.
 
+mod courier;
 mod database;
 mod socket;
 pub(crate) mod system;
+mod voters;
 
+use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +18,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use crate::configuration::Proposal;
+use crate::replication::wire::Ticket;
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
 use crate::{Error, Wait};
@@ -39,6 +43,10 @@ pub(crate) trait Host: Send + Sync {
     fn views(&self) -> &Publisher;
     /// Joins a process group. A node has at most one member in each.
     fn join(&self, group: &str) -> Link;
+    /// Keeps a part of a state transfer until node `to` collects it outside of the ring.
+    fn deposit(&self, group: &str, to: u32, part: &Bytes) -> io::Result<Ticket>;
+    /// Fetches a part from another node. Fails after a few seconds without progress.
+    fn collect(&self, ticket: Ticket) -> Task<'static, io::Result<Bytes>>;
     /// Stable storage for a replica; `None` if the node keeps its state in memory.
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>>;
     /// The text of the configuration in use.

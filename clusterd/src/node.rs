@@ -157,12 +157,13 @@ impl Node {
     }
 
     /// Adds a voter to the running cluster. Start the new node afterwards, and wait until its
-    /// replicas are ready before the next change. The list is not stored: add the voter to the
-    /// settings for later starts, too.
+    /// replicas are ready before the next change. Nodes with a state directory store the new list.
+    /// Without one, add the voter to the settings for later starts, too.
     ///
     /// # Errors
-    /// [`Error::Invalid`] if the cluster refuses the change, or this node is not embedded.
-    /// [`Error::OutcomeUnknown`] without a reply. The call can be repeated.
+    /// [`Error::Invalid`] if the cluster refuses the change, or has daemons as members.
+    /// [`Error::OutcomeUnknown`] without a reply; the call can be repeated. [`Error::Io`] if the
+    /// change is in force, and this node cannot store it.
     pub async fn add_voter(&self, id: u32, host: &str) -> Result<(), Error> {
         self.set_voter(id, Some(host)).await
     }

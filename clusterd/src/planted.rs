@@ -11,6 +11,7 @@ pub(crate) enum Bug {
     ReadsLocally,
     StartsWithoutConsent,
     TimeoutMeansRefused,
+    TransferOnRing,
     TransferRestarts,
     LeaseIgnoresRenewal,
     LeaseStartsAtReply,

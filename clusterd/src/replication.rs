@@ -61,7 +61,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 
-use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer};
+use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part};
 use self::durability::{Compaction, KEEP_LOG, Receipt};
 pub(crate) use self::durability::{Stored, Write};
 use self::election::Election;
@@ -69,7 +69,9 @@ use self::epoch::Epoch;
 use self::log::Log;
 use self::requests::Queue;
 use self::watchdog::Watchdog;
-use self::wire::{Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Seat, Snapshot};
+use self::wire::{
+    Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Seat, Snapshot, Ticket,
+};
 use crate::planted::{Bug, planted};
 use crate::{Error, Wait};
 
@@ -108,6 +110,10 @@ impl Default for Limits {
 pub(crate) enum Output<R> {
     /// Multicast this message to the group, with agreed delivery.
     Send(Bytes),
+    /// Deposit this part and multicast its announcement, or else multicast its content.
+    Deposit(Part),
+    /// Fetch a part from this node in place of any earlier one, and call [`Core::on_collected`].
+    Collect(u32, Ticket),
     /// The request with this id has ended.
     Done(u64, Outcome<R>),
 }
@@ -278,7 +284,8 @@ impl<S: State> Core<S> {
             }
             Body::Entries(entries) if entries.to == self.node => self.on_entries(entries)?,
             Body::Chunk(chunk) if chunk.to == self.node => self.on_chunk(&chunk)?,
-            Body::Entries(_) | Body::Chunk(_) => {}
+            Body::Parcel(parcel) if parcel.to == self.node => self.on_parcel(from, parcel.ticket),
+            Body::Entries(_) | Body::Chunk(_) | Body::Parcel(_) => {}
         }
         self.apply(self.followed().map_or(0, |epoch| epoch.commit))
     }
@@ -418,7 +425,10 @@ impl<S: State> Core<S> {
     }
 
     fn send_in(&mut self, epoch: Ballot, body: Body) {
-        let message = Envelope { epoch, body: Some(body) }.encode_to_vec();
-        self.outputs.push_back(Output::Send(message.into()));
+        self.outputs.push_back(Output::Send(encode(epoch, body)));
     }
+}
+
+fn encode(epoch: Ballot, body: Body) -> Bytes {
+    Envelope { epoch, body: Some(body) }.encode_to_vec().into()
 }

@@ -130,6 +130,17 @@ impl Cluster {
         self.shared.world().byte_time = Duration::from_secs(8) / bits_per_second.max(1);
     }
 
+    /// Closes or opens the TCP ports for state transfers. They are open at first.
+    pub fn set_firewall(&self, is_closed: bool) {
+        self.shared.world().has_firewall = is_closed;
+    }
+
+    /// Bytes of all packets of the ring that have arrived at a node.
+    #[cfg(test)]
+    pub(crate) fn received(&self, id: u32) -> usize {
+        self.shared.peek().received(id)
+    }
+
     /// Adds this time to each write of a node to its disk.
     pub fn set_disk_delay(&self, id: u32, delay: Duration) {
         self.shared.world().disk_delays.insert(id, delay);

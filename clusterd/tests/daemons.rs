@@ -123,3 +123,38 @@ async fn embedded_nodes_wait_for_a_name_that_appears_late() {
     let line = tokio::task::spawn_blocking(|| BufReader::new(output).lines().next());
     assert!(timeout(TIMEOUT, line).await.unwrap().unwrap().unwrap().unwrap().contains("leads"));
 }
+
+#[tokio::test]
+async fn an_embedded_node_returns_with_another_address_behind_its_name() {
+    let hosts = ["iscsi1", "moving"];
+    let Some(lab) = Lab::new(&Setup::new(&configuration(&hosts), 3)) else { return };
+    let example = std::env::current_exe().unwrap().with_file_name("../examples/leader");
+    let (output, input) = std::io::pipe().unwrap();
+    let start = |host, id: &str| {
+        let mut command = Command::new(&example);
+        lab.spawn(
+            host,
+            command.arg(id).args(hosts).env("KEY", KEY).stdout(input.try_clone().unwrap()),
+        )
+    };
+    let (sender, mut tokens) = tokio::sync::mpsc::unbounded_channel();
+    std::thread::spawn(move || {
+        let token = |line: String| line.rsplit(' ').next().unwrap().parse::<u128>().unwrap();
+        BufReader::new(output).lines().try_for_each(|line| sender.send(token(line.unwrap())))
+    });
+    let file = lab.scratch().join("hosts");
+    let names = std::fs::read_to_string(&file).unwrap();
+    let mut first = None;
+    for (host, name) in [(1, "iscsi2"), (2, "iscsi3")] {
+        std::fs::write(&file, names.replace(name, &format!("{name} moving"))).unwrap();
+        let since = std::time::UNIX_EPOCH.elapsed().unwrap().as_micros();
+        first.get_or_insert_with(|| start(0, "1"));
+        let second = start(host, "2");
+        // A lease needs both nodes. After the loss of one state, tokens begin at the current time.
+        let is_led = async { while tokens.recv().await.unwrap() < since {} };
+        timeout(TIMEOUT, is_led).await.expect(name);
+        drop(second);
+        // The lease expires, so that the next one is a new line.
+        tokio::time::sleep(Duration::from_secs(2)).await;
+    }
+}

@@ -97,6 +97,71 @@ async fn a_voter_is_added_and_removed_at_run_time() {
 }
 
 #[tokio::test]
+async fn all_nodes_store_a_change_of_the_voters() {
+    let dir = tempfile::tempdir().unwrap();
+    let state = |id: u32| dir.path().join(id.to_string());
+    let start = async |id| builder(6, 2).state_dir(state(id)).start(id).await;
+    let voters = async |node: &Node| {
+        let mut views = node.views();
+        until_members(&mut views, 2).await;
+        node.views().next().await.unwrap().voters.len()
+    };
+    for is_restart in [false, true] {
+        let (first, second) = (start(1).await.unwrap(), start(2).await.unwrap());
+        let expected = if is_restart { 3 } else { 2 };
+        assert_eq!((voters(&first).await, voters(&second).await), (expected, expected));
+        limited(async { while first.add_voter(3, &host(6, 3)).await.is_err() {} }).await;
+        assert!(state(1).join("voters.json").exists());
+        limited(async {
+            while !state(2).join("voters.json").exists() {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        })
+        .await;
+        limited(first.leave()).await;
+        limited(second.leave()).await;
+    }
+    std::fs::write(state(1).join("voters.json"), "{").unwrap();
+    assert!(matches!(start(1).await, Err(Error::Io(why)) if why.contains("voters.json")));
+}
+
+/// Bytes of all messages that the ring has delivered to the node with this run directory.
+async fn delivered(run_dir: &Path) -> u64 {
+    let socket = run_dir.join("clusterd.sock");
+    let value = tokio::task::spawn_blocking(move || {
+        let mut node = client::Connection::open(&socket, "test")?;
+        node.map_get(client::map::Map::Statistics, "stats.clusterd.bytes_delivered")
+    });
+    let Ok(Ok(client::map::Value::U64(bytes))) = value.await else { panic!("no counter") };
+    bytes
+}
+
+#[tokio::test]
+async fn the_state_bypasses_the_ring_unless_the_transfer_port_is_taken() {
+    const SIZE: usize = 400_000;
+    let dir = tempfile::tempdir().unwrap();
+    let port = std::net::TcpListener::bind((host(7, 1), 0)).unwrap();
+    let first = builder(7, 1).transfer_port(port.local_addr().unwrap().port());
+    let first = first.run_dir(dir.path()).start(1).await.unwrap();
+    let (value, mut views) = ("x".repeat(SIZE), first.views());
+    let maps = [first.map("a").await.unwrap(), first.map("b").await.unwrap()];
+    for map in &maps {
+        put(map, 1, &value).await;
+    }
+    limited(async { while !views.next().await.unwrap().quorate {} }).await;
+    first.add_voter(2, &host(7, 2)).await.unwrap();
+    let second = builder(7, 2).start(2).await.unwrap();
+    let (mut port, mut copies) = (Some(port), Vec::new());
+    for name in ["a", "b"] {
+        let before = delivered(dir.path()).await;
+        copies.push(second.map(name).await.unwrap());
+        assert!(get(copies.last().unwrap(), 1).await.as_ref() == Some(&value));
+        let bytes = usize::try_from(delivered(dir.path()).await - before).unwrap();
+        assert_eq!(bytes >= SIZE, port.take().is_some(), "{bytes} bytes");
+    }
+}
+
+#[tokio::test]
 async fn a_program_connects_again_after_a_restart_of_the_daemon() {
     let dir = tempfile::tempdir().unwrap();
     let connect = || Node::connect("shop").run_dir(dir.path()).start();

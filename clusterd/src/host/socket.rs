@@ -15,7 +15,6 @@ use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::mpsc;
 
 use super::{Event, WHOLE};
-use crate::view::Publisher;
 use crate::{Member, View, Wait};
 
 /// Size of a read, and the size at which a write takes no further message, bytes.
@@ -101,8 +100,11 @@ impl Connection {
         }
     }
 
-    /// Publishes the views of the node until the connection ends.
-    pub(super) async fn follow_views(mut self, views: &Publisher) -> Result<Infallible, Failure> {
+    /// Reports each view with the table of nodes, until the connection ends.
+    pub(super) async fn follow_views(
+        mut self,
+        mut on_view: impl FnMut(View, &[proto::Node]),
+    ) -> Result<Infallible, Failure> {
         let watch = proto::Watch { on: true, may_object: false };
         self.request(request::What::Watch(watch)).await?;
         let track = proto::Track { on: true, current: true, parts: proto::ViewParts::One.into() };
@@ -117,9 +119,10 @@ impl Connection {
             }
             let nodes = self.request(request::What::Nodes(proto::GetNodes {})).await?;
             let reply::What::Nodes(nodes) = nodes else { return Err(Failure::Unexpected) };
-            let row = |it: proto::Node| (Member { id: it.id, name: it.name }, it.votes > 0);
-            let table: Vec<_> = nodes.nodes.into_iter().map(row).collect();
-            views.publish(View::new(&table, &view.members, view.quorate));
+            let row =
+                |it: &proto::Node| (Member { id: it.id, name: it.name.clone() }, it.votes > 0);
+            let table: Vec<_> = nodes.nodes.iter().map(row).collect();
+            on_view(View::new(&table, &view.members, view.quorate), &nodes.nodes);
         }
     }
 

@@ -1,11 +1,14 @@
 //! The host of a real node: the clocks of the kernel, the runtime of the program, a database file,
 //! and connections to the embedded shell or to the daemon.
 
+use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
+use bytes::Bytes;
 use client::proto::{self, reply, request};
+use daemon::settings::KeySource;
 use daemon::shell::clock::{self, Clock};
 use daemon::shell::start::{StartError, embedded};
 use rustix::rand::{GetRandomFlags, getrandom};
@@ -14,21 +17,33 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
-use tracing::warn;
+use tracing::{info, warn};
 
+use super::courier::Courier;
 use super::database::Database;
 use super::socket::{Connection, Failure};
+use super::voters::VotersFile;
 use super::{Event, Host, LINK_QUEUE, Link, Storage, Task};
-use crate::configuration::Proposal;
+use crate::configuration::{Configuration, NOT_EMBEDDED, Proposal};
+use crate::replication::wire::Ticket;
 use crate::replication::{Stored, Write};
 use crate::view::Publisher;
-use crate::{Error, lock};
+use crate::{Error, Views, lock};
 
 /// Delay before the next attempt to connect to the daemon.
 const RECONNECT_DELAY: Duration = Duration::from_millis(200);
 
 /// Timeout for a request to the daemon, including a change of the configuration on all nodes.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Settings that may differ between the nodes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Local {
+    pub(crate) state_dir: Option<PathBuf>,
+    pub(crate) run_dir: Option<PathBuf>,
+    /// TCP port for state transfers; 0 for any free one.
+    pub(crate) transfer_port: u16,
+}
 
 /// Where connections lead.
 #[derive(Debug)]
@@ -48,7 +63,16 @@ impl Endpoint {
 
     async fn request(&self, what: request::What) -> Result<reply::What, Failure> {
         let reply = timeout(REPLY_TIMEOUT, async { self.connect().await?.request(what).await });
-        reply.await.map_err(std::io::Error::from)?
+        reply.await.map_err(io::Error::from)?
+    }
+
+    async fn configuration(&self) -> Result<Vec<u8>, Error> {
+        let reply = self.request(request::What::Configuration(proto::GetConfiguration {})).await;
+        let failed = |why: Failure| Error::Io(format!("cannot read the configuration: {why}"));
+        let reply::What::Running(running) = reply.map_err(failed)? else {
+            return Err(failed(Failure::Unexpected));
+        };
+        Ok(running.text.to_vec())
     }
 }
 
@@ -57,6 +81,8 @@ pub(crate) struct System {
     endpoint: Arc<Endpoint>,
     views: Arc<Publisher>,
     follower: JoinHandle<()>,
+    courier: Arc<Courier>,
+    voters: Option<Arc<VotersFile>>,
     /// The file is closed when the node stops, also if handles of the node remain.
     database: Mutex<Option<Arc<Database>>>,
     weak_database: Option<Weak<Database>>,
@@ -65,9 +91,29 @@ pub(crate) struct System {
 }
 
 impl System {
-    /// Starts an embedded node.
-    pub(crate) async fn embed(setup: embedded::Setup) -> Result<Self, Error> {
-        let database = open(setup.state_dir.clone()).await?;
+    /// Starts the embedded node `id`.
+    pub(crate) async fn embed(
+        id: u32,
+        mut configuration: Configuration,
+        key: KeySource,
+        local: Local,
+    ) -> Result<Self, Error> {
+        let Local { state_dir, run_dir, transfer_port } = local;
+        let database = open(state_dir.clone()).await?;
+        let (dir, own) = (state_dir.clone(), configuration.voters.clone());
+        let (voters, configuration) = blocking(move || {
+            let file = dir.map(|dir| VotersFile::load(&dir, &mut configuration)).transpose()?;
+            Ok((file.map(Arc::new), configuration))
+        })
+        .await?;
+        if configuration.voters != own {
+            info!("using the voters in the state directory: {:?}", configuration.voters);
+        }
+        let Some(name) = configuration.voters.get(&id).cloned() else {
+            return Err(Error::Invalid(format!("no voter has the id {id}")));
+        };
+        let text = configuration.text()?.into_bytes().into();
+        let setup = embedded::Setup { text, name, key, state_dir, run_dir };
         let (stop, stopped) = oneshot::channel();
         let (shell, handle) = embedded::start(setup, stopped).await.map_err(|why| {
             let is_invalid = matches!(
@@ -76,10 +122,16 @@ impl System {
             );
             if is_invalid { Error::Invalid(why.to_string()) } else { Error::Io(why.to_string()) }
         })?;
-        let system = Self::new(Endpoint::Embedded(handle), database);
-        let views = Arc::clone(&system.views);
+        let mut system = Self::new(Endpoint::Embedded(handle), id, database, transfer_port);
+        system.voters.clone_from(&voters);
+        let (views, endpoint) = (Arc::clone(&system.views), Arc::clone(&system.endpoint));
         let shell = tokio::spawn(async move {
-            let (end, _) = shell.run().await;
+            let mut run = std::pin::pin!(shell.run());
+            let (end, _) = tokio::select! {
+                biased;
+                result = &mut run => result,
+                () = follow_voters(&endpoint, views.subscribe(), voters) => run.await,
+            };
             if end != daemon::shell::End::Left {
                 warn!("the node has ended: {end:?}");
             }
@@ -90,10 +142,7 @@ impl System {
     }
 
     /// Connects to the daemon, and returns the id of its node, too.
-    pub(crate) async fn connect(
-        socket: PathBuf,
-        state_dir: Option<PathBuf>,
-    ) -> Result<(Self, u32), Error> {
+    pub(crate) async fn connect(socket: PathBuf, local: Local) -> Result<(Self, u32), Error> {
         let failed = |why| Error::Io(format!("cannot connect to {}: {why}", socket.display()));
         let endpoint = Endpoint::Daemon(socket.clone());
         let status = endpoint.request(request::What::Status(proto::GetStatus {})).await;
@@ -101,14 +150,18 @@ impl System {
             return Err(failed(Failure::Unexpected));
         };
         let me = status.me.ok_or_else(|| failed(Failure::Unexpected))?;
-        Ok((Self::new(endpoint, open(state_dir).await?), me.id))
+        let database = open(local.state_dir).await?;
+        Ok((Self::new(endpoint, me.id, database, local.transfer_port), me.id))
     }
 
-    fn new(endpoint: Endpoint, database: Option<Arc<Database>>) -> Self {
+    fn new(endpoint: Endpoint, id: u32, database: Option<Arc<Database>>, port: u16) -> Self {
+        let courier = Arc::new(Courier::new(port));
         let (endpoint, views) = (Arc::new(endpoint), Arc::new(Publisher::new()));
         Self {
             runtime: Handle::current(),
-            follower: tokio::spawn(follow(Arc::clone(&endpoint), Arc::clone(&views))),
+            follower: tokio::spawn(follow(id, endpoint.clone(), views.clone(), courier.clone())),
+            courier,
+            voters: None,
             endpoint,
             views,
             weak_database: database.as_ref().map(Arc::downgrade),
@@ -126,15 +179,42 @@ impl Drop for System {
 }
 
 /// Publishes the views, and connects again when the daemon restarts.
-async fn follow(endpoint: Arc<Endpoint>, views: Arc<Publisher>) {
+async fn follow(id: u32, endpoint: Arc<Endpoint>, views: Arc<Publisher>, courier: Arc<Courier>) {
+    let on_view = |view, nodes: &[proto::Node]| {
+        let me = nodes.iter().find(|node| node.id == id);
+        courier.set_address(me.and_then(|me| me.addresses.first()?.parse().ok()));
+        views.publish(view);
+    };
     loop {
         if let Ok(connection) = endpoint.connect().await {
             // The replicas log the loss of the connection.
-            let _ = connection.follow_views(&views).await;
+            let _ = connection.follow_views(on_view).await;
             views.disconnect();
         }
         sleep(RECONNECT_DELAY).await;
     }
+}
+
+/// Stores the voters after each change, until the node leaves. A failure is repeated with the next
+/// view.
+async fn follow_voters(endpoint: &Endpoint, mut views: Views, file: Option<Arc<VotersFile>>) {
+    let (Some(file), mut stored) = (file, Vec::new()) else { return };
+    while let Some(view) = views.next().await {
+        if view.voters != stored {
+            match store_voters(endpoint, Arc::clone(&file)).await {
+                Ok(()) => stored = view.voters,
+                Err(why) => warn!("the voters are not stored: {why}"),
+            }
+        }
+    }
+}
+
+async fn store_voters(endpoint: &Endpoint, file: Arc<VotersFile>) -> Result<(), Error> {
+    // In a mixed cluster, the daemons store the configuration.
+    let Some(running) = Configuration::parse(&endpoint.configuration().await?) else {
+        return Ok(());
+    };
+    blocking(move || file.store(running)).await
 }
 
 async fn open(dir: Option<PathBuf>) -> Result<Option<Arc<Database>>, Error> {
@@ -194,32 +274,38 @@ impl Host for System {
         Link { messages, events }
     }
 
+    fn deposit(&self, group: &str, to: u32, part: &Bytes) -> io::Result<Ticket> {
+        self.courier.deposit(group, to, part)
+    }
+
+    fn collect(&self, ticket: Ticket) -> Task<'static, io::Result<Bytes>> {
+        let courier = Arc::clone(&self.courier);
+        Box::pin(async move {
+            let failed = |why| io::Error::other(format!("TCP {}: {why}", ticket.address));
+            courier.collect(&ticket).await.map_err(failed)
+        })
+    }
+
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {
         Some(Arc::new(Tables { database: self.weak_database.clone()?, group: group.into() }))
     }
 
     fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>> {
-        Box::pin(async {
-            let request = request::What::Configuration(proto::GetConfiguration {});
-            let reply = self.endpoint.request(request).await;
-            let failed = |why: Failure| Error::Io(format!("cannot read the configuration: {why}"));
-            let reply::What::Running(running) = reply.map_err(failed)? else {
-                return Err(failed(Failure::Unexpected));
-            };
-            Ok(running.text.to_vec())
-        })
+        Box::pin(self.endpoint.configuration())
     }
 
     fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>> {
         Box::pin(async move {
             let Endpoint::Embedded(node) = &*self.endpoint else {
-                let text = "the voters of a daemon are the nodes in its configuration file";
-                return Err(Error::Invalid(text.to_owned()));
+                return Err(Error::Invalid(NOT_EMBEDDED.to_owned()));
             };
             node.set_candidate(proposal.text.into_bytes().into());
             let reload = proto::Reload { force: proposal.force, ..proto::Reload::default() };
             match self.endpoint.request(request::What::Reload(reload)).await {
-                Ok(_) => Ok(()),
+                Ok(_) => match self.voters.clone() {
+                    Some(file) => store_voters(&self.endpoint, file).await,
+                    None => Ok(()),
+                },
                 Err(Failure::Refused(why)) => Err(Error::Invalid(why.text)),
                 Err(_) => Err(Error::OutcomeUnknown),
             }
@@ -228,6 +314,7 @@ impl Host for System {
 
     fn stop(&self) -> Task<'_, ()> {
         self.follower.abort();
+        self.courier.close();
         let (database, shell) = (lock(&self.database).take(), lock(&self.shell).take());
         Box::pin(async {
             if let Some((stop, shell)) = shell {

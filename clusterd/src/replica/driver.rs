@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::future::pending;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,6 +51,10 @@ pub(super) struct Driver<M: Machine> {
     outside: Option<(Wait, String)>,
     storage: Option<Arc<dyn Storage>>,
     write: Option<Task<'static, Result<(), Error>>>,
+    /// The part of a state transfer that is on its way, and its donor.
+    collection: Option<Task<'static, (u32, io::Result<Bytes>)>>,
+    /// Whether the last part could not be deposited.
+    cannot_deposit: bool,
     published: Position,
     waiting_since: Duration,
     logged: Option<Wait>,
@@ -78,6 +83,8 @@ impl<M: Machine> Driver<M> {
             outside: None,
             storage,
             write: None,
+            collection: None,
+            cannot_deposit: false,
             published: Position::default(),
             waiting_since: host.now(),
             logged: None,
@@ -102,15 +109,14 @@ impl<M: Machine> Driver<M> {
         let host = Arc::clone(&self.place.host);
         let mut tick = std::pin::pin!(sleep_until(host.instant(host.now() + TICK)));
         loop {
-            let (mut event, mut request) = (None, None);
+            let (mut event, mut request, mut part) = (None, None, None);
             tokio::select! {
                 biased;
                 view = self.views.next() => {
                     let voters = view.ok_or(Error::Stopped)?.voters;
                     self.core.set_nodes(voters.iter().map(|voter| voter.id).collect());
                 }
-                result = written(&mut self.write) => {
-                    self.write = None;
+                result = finished(&mut self.write) => {
                     result?;
                     self.core.on_written();
                 }
@@ -118,12 +124,16 @@ impl<M: Machine> Driver<M> {
                     tick.as_mut().reset(host.instant(host.now() + TICK));
                     self.link.get_or_insert_with(|| host.join(&self.place.group));
                 }
+                result = finished(&mut self.collection) => part = Some(result),
                 next = next_event(&mut self.link) => event = Some(next),
                 next = self.requests.recv(), if self.callers.len() < MAX_PENDING => {
                     request = Some(next.ok_or(Error::Stopped)?);
                 }
             }
             self.core.set_time(host.now(), host.wall());
+            if let Some((donor, part)) = part {
+                self.on_collected(donor, part)?;
+            }
             for _ in 0..BATCH {
                 let ready = || self.link.as_mut()?.events.try_recv().ok();
                 let Some(event) = event.take().or_else(ready) else { break };
@@ -151,6 +161,14 @@ impl<M: Machine> Driver<M> {
         Ok(())
     }
 
+    fn on_collected(&mut self, donor: u32, part: io::Result<Bytes>) -> Result<(), Error> {
+        if let Err(why) = &part {
+            let group = &self.place.group;
+            warn!(group, "cannot fetch the state from node {donor}, using the ring: {why}");
+        }
+        self.core.on_collected(part.ok())
+    }
+
     fn on_request(&mut self, request: Request<M::Reply>) {
         match request {
             Request::Submit(command, caller) => {
@@ -174,18 +192,34 @@ impl<M: Machine> Driver<M> {
         }
         while let Some(output) = self.core.next_output() {
             match output {
-                Output::Send(message) => {
-                    let sent = self.link.as_ref().map(|link| link.messages.try_send(message));
-                    // A link that has ended reports the reason with its last event.
-                    if matches!(sent, Some(Err(mpsc::error::TrySendError::Full(_)))) {
-                        self.close_link(Wait::Connection, "it does not read".to_owned());
+                Output::Send(message) => self.send(message),
+                Output::Deposit(part) => {
+                    let Place { host, group, .. } = &self.place;
+                    let ticket = host.deposit(group, part.to, &part.content);
+                    if !std::mem::replace(&mut self.cannot_deposit, ticket.is_err())
+                        && let Err(why) = &ticket
+                    {
+                        warn!(group, "cannot open the transfer port, using the ring: {why}");
                     }
+                    self.send(ticket.map(|it| part.announcement(it)).unwrap_or(part.content));
+                }
+                Output::Collect(donor, ticket) => {
+                    let part = self.place.host.collect(ticket);
+                    self.collection = Some(Box::pin(async move { (donor, part.await) }));
                 }
                 Output::Done(id, outcome) => self.reply(id, outcome),
             }
         }
         self.publish();
         Ok(())
+    }
+
+    fn send(&mut self, message: Bytes) {
+        let sent = self.link.as_ref().map(|link| link.messages.try_send(message));
+        // A link that has ended reports the reason with its last event.
+        if matches!(sent, Some(Err(mpsc::error::TrySendError::Full(_)))) {
+            self.close_link(Wait::Connection, "it does not read".to_owned());
+        }
     }
 
     fn reply(&mut self, id: u64, outcome: Outcome<M::Reply>) {
@@ -251,11 +285,12 @@ impl<M: Machine> Drop for Driver<M> {
     }
 }
 
-async fn written(write: &mut Option<Task<'static, Result<(), Error>>>) -> Result<(), Error> {
-    match write {
-        Some(write) => write.await,
-        None => pending().await,
-    }
+/// Waits for the task, if there is one, and removes it. Cancel safe.
+async fn finished<T>(slot: &mut Option<Task<'static, T>>) -> T {
+    let Some(task) = slot else { return pending().await };
+    let result = task.await;
+    *slot = None;
+    result
 }
 
 async fn next_event(link: &mut Option<Link>) -> Event {

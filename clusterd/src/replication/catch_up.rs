@@ -5,6 +5,11 @@
 //! leaves room for other messages. The other replicas continue. The receiver keeps the latest of
 //! their entries, and follows the epoch as soon as the fetched part reaches them.
 //!
+//! Requests travel on the ring. The reply on the ring is only a ticket, with which the receiver
+//! fetches the part directly from the donor, so no other node receives it. The receiver has then
+//! delivered every message that the donor had when it made the part. If it cannot reach the donor,
+//! it requests the parts on the ring. The last few entries always travel there.
+//!
 //! On a slow link, a part can delay the token until the ring changes. So a transfer continues in
 //! the next epoch, and with smaller parts.
 
@@ -15,8 +20,10 @@ use bytes::{Bytes, BytesMut};
 use prost::Message;
 
 use super::log::Log;
-use super::wire::{Body, Chunk, Entries, Entry, Fetch, Position, Snapshot};
-use super::{Core, Limits, Outcome, Output, Role, State};
+use super::wire::{
+    Ballot, Body, Chunk, Entries, Entry, Envelope, Fetch, Parcel, Position, Snapshot, Ticket,
+};
+use super::{Core, Limits, Outcome, Output, Role, State, encode};
 use crate::Error;
 use crate::planted::{Bug, planted};
 
@@ -49,6 +56,10 @@ pub(super) struct Download {
     /// Size of the next part, bytes.
     size: usize,
     pub(super) timeout: Duration,
+    /// The donor from which a part is on its way.
+    collecting: Option<u32>,
+    /// The donor to which a direct connection has failed.
+    unreachable: Option<u32>,
 }
 
 impl Download {
@@ -58,6 +69,8 @@ impl Download {
             chunks: BytesMut::new(),
             size: limits.chunk,
             timeout: MIN_FETCH_TIMEOUT,
+            collecting: None,
+            unreachable: None,
         }
     }
 
@@ -82,6 +95,21 @@ impl CatchUp {
     }
 }
 
+/// A reply of the donor that only one node needs.
+#[derive(Debug)]
+pub(crate) struct Part {
+    pub(crate) to: u32,
+    pub(crate) content: Bytes,
+    epoch: Ballot,
+}
+
+impl Part {
+    /// The message that takes the place of the content on the ring.
+    pub(crate) fn announcement(&self, ticket: Ticket) -> Bytes {
+        encode(self.epoch, Body::Parcel(Parcel { to: self.to, ticket }))
+    }
+}
+
 /// A snapshot that other replicas are fetching.
 #[derive(Debug)]
 pub(super) struct Offer {
@@ -93,13 +121,53 @@ pub(super) struct Offer {
 impl<S: State> Core<S> {
     /// Requests the next part from the donor.
     pub(super) fn fetch(&mut self) {
-        let Role::Behind(progress) = &mut self.role else { return };
-        let Download { transfer, chunks, size, timeout } = &mut self.download;
+        let (Role::Behind(progress), Some(epoch)) = (&mut self.role, &self.epoch) else { return };
+        let Download { transfer, chunks, size, timeout, collecting, unreachable } =
+            &mut self.download;
+        // A part of the last epoch still occupies the link, or is about to fail.
+        collecting.take_if(|donor| *donor != epoch.donor);
+        if collecting.is_some() {
+            progress.deadline = Duration::MAX;
+            return;
+        }
+        let direct = *unreachable != Some(epoch.donor);
         progress.deadline = self.now + *timeout;
         *size = self.limits.chunk.min(*size + *size / 64);
         let [offset, size] = [chunks.len(), *size].map(|it| u64::try_from(it).unwrap_or(u64::MAX));
-        let fetch = Fetch { after: progress.cursor, transfer: *transfer, offset, size };
+        let fetch = Fetch { after: progress.cursor, transfer: *transfer, offset, size, direct };
         self.send(Body::Fetch(fetch));
+    }
+
+    pub(super) fn on_parcel(&mut self, donor: u32, ticket: Ticket) {
+        let Role::Behind(progress) = &mut self.role else { return };
+        // The host has its own timeout, which knows whether bytes arrive.
+        (progress.deadline, self.download.collecting) = (Duration::MAX, Some(donor));
+        self.outputs.push_back(Output::Collect(donor, ticket));
+    }
+
+    /// Handles the result of an [`Output::Collect`]; `None` if it has failed.
+    pub(crate) fn on_collected(&mut self, part: Option<Bytes>) -> Result<(), Error> {
+        let Some(donor) = self.download.collecting.take() else { return Ok(()) };
+        match part.and_then(|part| Envelope::decode(part).ok()) {
+            Some(Envelope { epoch, .. }) if epoch != self.meta.promised => self.fetch(),
+            Some(Envelope { body: Some(Body::Entries(reply)), .. }) => self.on_entries(reply)?,
+            Some(Envelope { body: Some(Body::Chunk(chunk)), .. }) => self.on_chunk(&chunk)?,
+            Some(_) | None => {
+                self.download.unreachable = Some(donor);
+                self.fetch();
+            }
+        }
+        self.apply(self.followed().map_or(0, |epoch| epoch.commit))
+    }
+
+    fn send_part(&mut self, to: u32, body: Body, is_direct: bool) {
+        let epoch = self.meta.promised;
+        let content = encode(epoch, body);
+        self.outputs.push_back(if is_direct && !planted(Bug::TransferOnRing) {
+            Output::Deposit(Part { to, content, epoch })
+        } else {
+            Output::Send(content)
+        });
     }
 
     /// Replies to a request, as the donor.
@@ -114,7 +182,8 @@ impl<S: State> Core<S> {
                 has_room
             });
             let entries = entries.cloned().collect();
-            self.send(Body::Entries(Entries { to, entries, committed: self.applied.index }));
+            let body = Body::Entries(Entries { to, entries, committed: self.applied.index });
+            self.send_part(to, body, fetch.direct && size >= part);
             return Ok(());
         }
         let offer = match self.offer.take().filter(|offer| self.log.contains(offer.position)) {
@@ -130,7 +199,7 @@ impl<S: State> Core<S> {
         let start = usize::try_from(offset).unwrap_or(usize::MAX).min(encoded.len());
         let end = encoded.len().min(start + part);
         let (data, is_last) = (encoded.slice(start..end), end == encoded.len());
-        self.send(Body::Chunk(Chunk { to, transfer, data, is_last }));
+        self.send_part(to, Body::Chunk(Chunk { to, transfer, data, is_last }), fetch.direct);
         self.offer = Some(offer);
         Ok(())
     }

@@ -106,7 +106,7 @@ pub(crate) struct Meta {
 pub(super) struct Envelope {
     #[prost(message, required, tag = "1")]
     pub(super) epoch: Ballot,
-    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub(super) body: Option<Body>,
 }
 
@@ -130,6 +130,8 @@ pub(super) enum Body {
     Entries(Entries),
     #[prost(message, tag = "10")]
     Chunk(Chunk),
+    #[prost(message, tag = "11")]
+    Parcel(Parcel),
 }
 
 /// The sender will not acknowledge entries of earlier epochs.
@@ -193,6 +195,33 @@ pub(super) struct Fetch {
     /// Size of the reply in bytes. A single larger entry is still sent.
     #[prost(uint64, tag = "4")]
     pub(super) size: u64,
+    /// Whether the reply may be a [`Parcel`].
+    #[prost(bool, tag = "5")]
+    pub(super) direct: bool,
+}
+
+/// Stands for an [`Envelope`] with [`Entries`] or a [`Chunk`], which node `to` fetches directly.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Parcel {
+    #[prost(uint32, tag = "1")]
+    pub(super) to: u32,
+    #[prost(message, required, tag = "2")]
+    pub(super) ticket: Ticket,
+}
+
+/// Everything that a host needs to fetch one part from another host.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Ticket {
+    /// IP address and TCP port.
+    #[prost(string, tag = "1")]
+    pub(crate) address: String,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(crate) id: Vec<u8>,
+    #[prost(bytes = "vec", tag = "3")]
+    pub(crate) key: Vec<u8>,
+    /// Size of the encrypted part, bytes.
+    #[prost(uint32, tag = "4")]
+    pub(crate) size: u32,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -1,21 +1,27 @@
 //! The host of a simulated node: its view of the world from one start to the next crash.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::process::Process;
 use super::world::Shared;
 use crate::Error;
 use crate::configuration::Proposal;
 use crate::host::{Host, LINK_QUEUE, Link, Storage, Task};
+use crate::replication::wire::Ticket;
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
 
 /// Unix time at the start of a simulation.
 const START: Duration = Duration::from_secs(1_800_000_000);
+
+/// Time until a direct connection to an unreachable node fails.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub(super) struct SimulatedHost {
@@ -64,7 +70,7 @@ impl Host for SimulatedHost {
     }
 
     fn join(&self, group: &str) -> Link {
-        let (messages, mut outgoing) = mpsc::channel::<bytes::Bytes>(LINK_QUEUE);
+        let (messages, mut outgoing) = mpsc::channel::<Bytes>(LINK_QUEUE);
         let (incoming, events) = mpsc::channel(LINK_QUEUE);
         if self.check().is_ok() {
             let session = self.shared.world().on_node(self.id, |node| node.join(group, incoming));
@@ -77,6 +83,26 @@ impl Host for SimulatedHost {
             }));
         }
         Link { messages, events }
+    }
+
+    fn deposit(&self, group: &str, to: u32, part: &Bytes) -> io::Result<Ticket> {
+        let mut world = self.shared.peek();
+        let id = world.random.u64(..).to_be_bytes().to_vec();
+        world.parts.insert((self.id, group.to_owned(), to), (id.clone(), part.clone()));
+        Ok(Ticket { id, ..Ticket::default() })
+    }
+
+    fn collect(&self, ticket: Ticket) -> Task<'static, io::Result<Bytes>> {
+        let Self { shared, id, .. } = self.clone();
+        Box::pin(async move {
+            let transfer = shared.peek().transfer(&ticket.id, id);
+            let Some((arrival, part)) = transfer else {
+                sleep(CONNECT_TIMEOUT).await;
+                return Err(io::ErrorKind::TimedOut.into());
+            };
+            sleep_until(arrival).await;
+            Ok(part)
+        })
     }
 
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {

@@ -66,9 +66,13 @@ struct Machine {
     clock: (Duration, Duration, f64),
     /// End of the transmission of the last packet, as elapsed time.
     sending_until: Duration,
+    /// Bytes of all packets for this host.
+    received: usize,
     boots: u64,
     ring: RingSeq,
     disk: BTreeMap<String, Stored>,
+    /// The configuration at the last crash, if the host has a disk.
+    stored_text: Option<Vec<u8>>,
 }
 
 pub(super) struct World {
@@ -78,6 +82,10 @@ pub(super) struct World {
     /// Time that a node needs to send one byte.
     pub(super) byte_time: Duration,
     pub(super) disk_delays: BTreeMap<u32, Duration>,
+    /// The last part of a state transfer with its id, by donor, group and receiver.
+    pub(super) parts: BTreeMap<(u32, String, u32), (Vec<u8>, Bytes)>,
+    /// Whether a firewall drops the direct connections for these parts.
+    pub(super) has_firewall: bool,
     start: Instant,
     machines: BTreeMap<u32, Machine>,
     /// Packets by their time of arrival and a sequence number, with sender and receiver.
@@ -94,6 +102,8 @@ impl World {
             packet_loss: 0.0,
             byte_time: Duration::ZERO,
             disk_delays: BTreeMap::new(),
+            parts: BTreeMap::new(),
+            has_firewall: false,
             start: Instant::now(),
             machines: BTreeMap::new(),
             packets: BTreeMap::new(),
@@ -114,9 +124,11 @@ impl World {
             partition: 0,
             clock: (Duration::ZERO, Duration::from_secs(1), 1.0),
             sending_until: Duration::ZERO,
+            received: 0,
             boots: 0,
             ring: RingSeq::default(),
             disk: BTreeMap::new(),
+            stored_text: None,
         })
     }
 
@@ -180,11 +192,34 @@ impl World {
         if let Some(running) = self.machine(id).running.take() {
             running.process.kill();
             running.views.close();
+            self.machine(id).stored_text = self.settings.is_durable.then(|| running.text());
+            self.parts.retain(|(donor, ..), _| *donor != id);
         }
     }
 
     pub(super) fn wipe(&mut self, id: u32) {
         self.machine(id).disk.clear();
+        self.machine(id).stored_text = None;
+    }
+
+    /// Sends the part with this id to node `to`, and returns its time of arrival. Returns `None` if
+    /// the donor cannot be reached.
+    pub(super) fn transfer(&mut self, id: &[u8], to: u32) -> Option<(Instant, Bytes)> {
+        let (&(donor, ..), (_, part)) = self.parts.iter().find(|(_, (it, _))| it == id)?;
+        let (part, partition) = (part.clone(), self.machine(to).partition);
+        let time = self.byte_time * u32::try_from(part.len()).ok()?;
+        let (start, elapsed, is_blocked) = (self.start, self.elapsed(), self.has_firewall);
+        let machine = self.machine(donor);
+        if is_blocked || machine.partition != partition || machine.paused.is_some() {
+            return None;
+        }
+        machine.sending_until = machine.sending_until.max(elapsed) + time;
+        Some((start + machine.sending_until + Duration::from_millis(2), part))
+    }
+
+    #[cfg(test)]
+    pub(super) fn received(&mut self, id: u32) -> usize {
+        self.machine(id).received
     }
 
     pub(super) fn boot(&mut self, id: u32, process: Arc<Process>, views: Arc<Publisher>) {
@@ -192,7 +227,8 @@ impl World {
         let voters = (1..=self.settings.voters).chain([id]);
         let machine = self.machine(id);
         machine.boots += 1;
-        let (me, config) = member::config(id, voters, machine.boots, seed, machine.ring);
+        let text = machine.stored_text.clone().unwrap_or_else(|| member::first_text(voters));
+        let (me, config) = member::config(id, text, machine.boots, seed, machine.ring);
         machine.running = Some(Running::new(me, config, now, process, views));
         self.on_node(id, |_| ());
     }
@@ -230,7 +266,9 @@ impl World {
         while let Some(next) = self.packets.first_entry().filter(|next| next.key().0 <= now) {
             let (from, to, bytes) = next.remove();
             let partition = self.machine(from.get()).partition;
-            let (receiver, input) = (self.machine(to), Input::Packet { from, bytes });
+            let receiver = self.machine(to);
+            receiver.received += bytes.len();
+            let input = Input::Packet { from, bytes };
             match &mut receiver.paused {
                 _ if receiver.partition != partition || receiver.running.is_none() => {}
                 Some(waiting) if waiting.len() < SOCKET_BUFFER => waiting.push(input),

@@ -257,6 +257,7 @@ impl Run<'_> {
     }
 
     async fn run(&mut self) -> Result<(), String> {
+        self.cluster.set_firewall(self.random.u8(..8) == 0);
         for id in 1..=self.voters {
             self.launch(id).await;
         }

@@ -150,6 +150,52 @@ fn a_large_state_reaches_an_empty_replica_during_writes() {
     });
 }
 
+/// Restarts node 3 without its state of 1 MB. Returns the bytes that nodes 1 and 2 have received
+/// from the ring until it is ready.
+fn ring_traffic_of_a_transfer(log_limit: usize, has_firewall: bool) -> usize {
+    let mut simulation = Simulation::new(3);
+    simulation.limits.log = log_limit;
+    simulation.run(async |cluster| {
+        let open = async |id| -> Map<u32, String> { cluster.node(id).map("large").await.unwrap() };
+        let [a, _b, _c] = [open(1).await, open(2).await, open(3).await];
+        for key in 0..10 {
+            a.put(key, "x".repeat(100_000)).await.unwrap();
+        }
+        cluster.set_firewall(has_firewall);
+        let before = cluster.received(1) + cluster.received(2);
+        cluster.start(3).await;
+        assert!(open(3).await.entries().await.unwrap() == a.entries().await.unwrap());
+        cluster.received(1) + cluster.received(2) - before
+    })
+}
+
+#[test]
+pub(super) fn only_the_joining_node_receives_the_state() {
+    // The donor sends a snapshot, or its whole log.
+    for log_limit in [1000, usize::MAX] {
+        let bytes = ring_traffic_of_a_transfer(log_limit, false);
+        assert!(bytes < 100_000, "{bytes} bytes");
+    }
+}
+
+#[test]
+fn the_state_travels_on_the_ring_if_a_firewall_closes_the_port() {
+    assert!(ring_traffic_of_a_transfer(1000, true) > 1_000_000);
+}
+
+#[test]
+fn nodes_with_disks_restart_with_the_voters_that_were_added() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        cluster.node(1).add_voter(4, "node4").await.unwrap();
+        a.put(1, 10).await.unwrap();
+        (1..=3).for_each(|id| cluster.crash(id));
+        let node = cluster.start(2).await;
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(node.views().next().await.unwrap().voters.len(), 4);
+    });
+}
+
 #[test]
 fn voters_are_replaced_one_by_one() {
     Simulation::new(3).run(async |cluster| {

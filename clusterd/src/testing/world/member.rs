@@ -42,16 +42,19 @@ fn evaluate(id: u32, text: &[u8]) -> Result<Settings, String> {
 }
 
 /// The default settings of an embedded node.
+pub(super) fn first_text(voters: impl Iterator<Item = u32>) -> Vec<u8> {
+    let voters = voters.map(|id| (id, format!("node{id}"))).collect();
+    let text = Configuration { voters, ..Configuration::new(CLUSTER) }.text();
+    text.expect("the names are plain").into_bytes()
+}
+
 pub(super) fn config(
     id: u32,
-    voters: impl Iterator<Item = u32>,
+    text: Vec<u8>,
     boot: u64,
     seed: u64,
     last: RingSeq,
 ) -> (NodeId, stack::Config) {
-    let voters = voters.map(|id| (id, format!("node{id}"))).collect();
-    let text = Configuration { voters, ..Configuration::new(CLUSTER) }.text();
-    let text = text.expect("the names are plain").into_bytes();
     let settings = evaluate(id, &text).unwrap_or_else(|why| panic!("node {id}: {why}"));
     let held = StoredConfiguration { text: text.into(), ..StoredConfiguration::default() };
     (settings.me, settings.stack(boot, seed, last, held).expect("the settings are checked"))

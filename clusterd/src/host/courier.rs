@@ -1,0 +1,191 @@
+//! Carries the parts of a state transfer over TCP, from the donor to the one node that needs them.
+//!
+//! The donor encrypts a part with a random key (AES-256-GCM), and keeps it under a random id. Both
+//! travel on the ring in a [`Ticket`], so the connection needs no secret of its own. The receiver
+//! sends the id, and the donor replies with the part. The next part uses the same connection.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use aes_gcm::aead::Aead;
+use aes_gcm::{Aes256Gcm, KeyInit, Nonce};
+use bytes::Bytes;
+use rustix::rand::{GetRandomFlags, getrandom};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{sleep, timeout};
+
+use crate::lock;
+use crate::replication::wire::Ticket;
+
+const ID_SIZE: usize = 16;
+const KEY_SIZE: usize = 32;
+
+/// A part is at most 64 KiB and one command of 512 KiB.
+const MAX_PART: usize = 1 << 20;
+
+/// Leaves time for one retransmission of the SYN.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The receiver gives up if no byte arrives for this time.
+const STALL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The donor closes a connection that takes longer for one part.
+const PART_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Maximum number of connections to a donor. A further one ends the oldest.
+const MAX_CONNECTIONS: usize = 64;
+
+/// Delay after a failed `accept`, for example without a free descriptor.
+const ACCEPT_DELAY: Duration = Duration::from_millis(100);
+
+/// The id and the content of the last part for each group and receiver.
+type Parts = Mutex<BTreeMap<(String, u32), ([u8; ID_SIZE], Bytes)>>;
+
+#[derive(Debug, Default)]
+pub(super) struct Courier {
+    /// The TCP port; 0 for any free one.
+    port: u16,
+    /// The address of this node on the ring.
+    address: Mutex<Option<IpAddr>>,
+    /// Opened for the first part, and again after a change of the address.
+    listener: Mutex<Option<(SocketAddr, AbortHandle)>>,
+    parts: Arc<Parts>,
+    /// The idle connection to each donor.
+    connections: Mutex<BTreeMap<SocketAddr, TcpStream>>,
+}
+
+impl Courier {
+    pub(super) fn new(port: u16) -> Self {
+        let mut courier = Self::default();
+        courier.port = port;
+        courier
+    }
+
+    pub(super) fn set_address(&self, address: Option<IpAddr>) {
+        *lock(&self.address) = address;
+    }
+
+    /// Keeps a part for node `to`, in place of the previous one.
+    pub(super) fn deposit(&self, group: &str, to: u32, part: &[u8]) -> io::Result<Ticket> {
+        let address = self.listen()?.to_string();
+        let (mut id, mut key) = ([0; ID_SIZE], [0; KEY_SIZE]);
+        getrandom(&mut id, GetRandomFlags::empty())?;
+        getrandom(&mut key, GetRandomFlags::empty())?;
+        // A key encrypts one message, so the nonce can be constant.
+        let sealed = Aes256Gcm::new((&key).into()).encrypt(&Nonce::default(), part);
+        let sealed = sealed.map_err(|_| io::Error::other("the part is too large"))?;
+        let size = u32::try_from(sealed.len()).map_err(io::Error::other)?;
+        lock(&self.parts).insert((group.to_owned(), to), (id, sealed.into()));
+        Ok(Ticket { address, id: id.to_vec(), key: key.to_vec(), size })
+    }
+
+    /// Fetches the part that a ticket names.
+    pub(super) async fn collect(&self, ticket: &Ticket) -> io::Result<Bytes> {
+        let invalid = |what| io::Error::new(io::ErrorKind::InvalidData, what);
+        let address = ticket.address.parse().map_err(|_| invalid("the address is invalid"))?;
+        let cipher = Aes256Gcm::new_from_slice(&ticket.key).map_err(|_| invalid("no key"))?;
+        let size = usize::try_from(ticket.size).ok().filter(|size| *size <= MAX_PART);
+        let mut sealed = vec![0; size.ok_or_else(|| invalid("the part is too large"))?];
+        let mut idle = lock(&self.connections).remove(&address);
+        if let Some(stream) = &mut idle {
+            match request(stream, &ticket.id, &mut sealed).await {
+                Ok(()) => {}
+                Err(why) if why.kind() == io::ErrorKind::TimedOut => return Err(why),
+                // The donor has closed it since the last transfer.
+                Err(_) => idle = None,
+            }
+        }
+        let stream = match idle {
+            Some(stream) => stream,
+            None => {
+                let mut stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??;
+                request(&mut stream, &ticket.id, &mut sealed).await?;
+                stream
+            }
+        };
+        let part = cipher.decrypt(&Nonce::default(), sealed.as_slice());
+        let part = part.map_err(|_| invalid("the part is damaged or forged"))?;
+        let mut connections = lock(&self.connections);
+        // A donor that has restarted has another port.
+        connections.retain(|_, stream| is_open(stream));
+        connections.insert(address, stream);
+        Ok(part.into())
+    }
+
+    /// Closes the port and all connections.
+    pub(super) fn close(&self) {
+        lock(&self.listener).take().inspect(|(_, task)| task.abort());
+        lock(&self.connections).clear();
+    }
+
+    fn listen(&self) -> io::Result<SocketAddr> {
+        let ip = lock(&self.address).ok_or_else(|| io::Error::other("this node has no address"))?;
+        let mut listener = lock(&self.listener);
+        if let Some((address, _)) = listener.as_ref().filter(|(address, _)| address.ip() == ip) {
+            return Ok(*address);
+        }
+        let socket = std::net::TcpListener::bind((ip, self.port))?;
+        socket.set_nonblocking(true)?;
+        let address = socket.local_addr()?;
+        let task = tokio::spawn(accept(TcpListener::from_std(socket)?, Arc::clone(&self.parts)));
+        listener.replace((address, task.abort_handle())).inspect(|(_, old)| old.abort());
+        Ok(address)
+    }
+}
+
+impl Drop for Courier {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+fn is_open(stream: &TcpStream) -> bool {
+    stream.try_read(&mut [0]).is_err_and(|why| why.kind() == io::ErrorKind::WouldBlock)
+}
+
+async fn request(stream: &mut TcpStream, id: &[u8], mut rest: &mut [u8]) -> io::Result<()> {
+    timeout(STALL_TIMEOUT, stream.write_all(id)).await??;
+    while !rest.is_empty() {
+        match timeout(STALL_TIMEOUT, stream.read(rest)).await?? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            size => rest = &mut rest[size..],
+        }
+    }
+    Ok(())
+}
+
+async fn accept(listener: TcpListener, parts: Arc<Parts>) {
+    let (mut tasks, mut open) = (JoinSet::new(), Vec::<AbortHandle>::new());
+    loop {
+        let Ok((mut stream, _)) = listener.accept().await else {
+            sleep(ACCEPT_DELAY).await;
+            continue;
+        };
+        while tasks.try_join_next().is_some() {}
+        open.retain(|task| !task.is_finished());
+        if open.len() == MAX_CONNECTIONS {
+            open.remove(0).abort();
+        }
+        let parts = Arc::clone(&parts);
+        open.push(tasks.spawn(async move {
+            while let Ok(Ok(())) = timeout(PART_TIMEOUT, reply(&mut stream, &parts)).await {}
+        }));
+    }
+}
+
+async fn reply(stream: &mut TcpStream, parts: &Parts) -> io::Result<()> {
+    let mut wanted = [0; ID_SIZE];
+    stream.read_exact(&mut wanted).await?;
+    let found = lock(parts).values().find(|(id, _)| *id == wanted).map(|(_, part)| part.clone());
+    let part = found.ok_or(io::ErrorKind::NotFound)?;
+    stream.set_nodelay(true)?;
+    stream.write_all(&part).await
+}
+
+#[cfg(test)]
+mod tests;
