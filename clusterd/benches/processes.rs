@@ -3,6 +3,7 @@
 //!
 //! - `etcd [SECONDS]` measures durable writes and their pause after a failure, beside etcd.
 //! - `faults [SECONDS]` kills and stops processes, and checks the history for linearizability.
+//! - `steady [SECONDS]` checks that the leader stays on a loaded machine.
 
 #[path = "processes/etcd.rs"]
 mod etcd;
@@ -10,9 +11,14 @@ mod etcd;
 mod faults;
 #[path = "../src/tests/history.rs"]
 mod history;
+#[path = "processes/load.rs"]
+mod load;
 #[path = "processes/speed.rs"]
 mod speed;
+#[path = "processes/steady.rs"]
+mod steady;
 
+use std::fs::File;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -32,14 +38,23 @@ async fn main() {
         ["etcd", time] => speed::compare(seconds(time)).await,
         ["faults"] => faults::run(Duration::from_secs(600)).await,
         ["faults", time] => faults::run(seconds(time)).await,
+        ["steady"] => steady::run(Duration::from_secs(3600)).await,
+        ["steady", time] => steady::run(seconds(time)).await,
         ["node", role, id, parent, dir] => {
+            tracing_subscriber::fmt().with_writer(std::io::stderr).init();
             let (id, parent) = (id.parse().expect("an id"), parent.parse().expect("a process id"));
-            let builder = Node::builder("bench", "the key of the benchmark").state_dir(dir);
+            let builder = Node::builder("bench", "the key of the benchmark");
+            let builder =
+                if role == "memory" { builder.port(5415) } else { builder.state_dir(dir) };
             let node = builder.voters(IDS.map(|id| (id, host(parent, id)))).start(id).await;
             let node = node.expect("the node starts");
-            if role == "speed" { speed::serve(node).await } else { faults::serve(node).await }
+            match role {
+                "speed" => speed::serve(node).await,
+                "faults" => faults::serve(node).await,
+                _ => steady::serve(node).await,
+            }
         }
-        _ => panic!("usage: processes etcd|faults [SECONDS]"),
+        _ => panic!("usage: processes etcd|faults|steady [SECONDS]"),
     }
 }
 
@@ -57,6 +72,8 @@ fn start_node(role: &str, id: u32, dir: &Path) -> Child {
     let mut command = Command::new(std::env::current_exe().expect("this program has a file"));
     command.args(["node", role, &id.to_string(), &std::process::id().to_string()]);
     command.arg(dir.join(id.to_string())).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let log = File::options().append(true).create(true).open(dir.join(format!("{role}{id}.log")));
+    command.stderr(log.expect("the directory is writable"));
     command.kill_on_drop(true).spawn().expect("this program starts")
 }
 

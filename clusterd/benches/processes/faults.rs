@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::history::{self, LOCK, Operation, Record};
+use crate::load::Probe;
 use crate::{IDS, scratch, signal, start_node};
 
 const LEASE: Duration = Duration::from_secs(1);
@@ -100,9 +101,11 @@ fn start(id: u32, dir: &Path, readers: &mut JoinSet<Vec<Record>>) -> Child {
 }
 
 pub(crate) async fn run(time: Duration) {
-    let (dir, mut readers, end) = (scratch(), JoinSet::new(), Instant::now() + time);
+    let (mut dir, mut readers, end) = (scratch(), JoinSet::new(), Instant::now() + time);
+    println!("after a failure, the logs are in {}", dir.path().display());
+    dir.disable_cleanup(true);
     let mut nodes = IDS.map(|id| start(id, dir.path(), &mut readers));
-    let mut faults = 0;
+    let (probe, mut faults) = (Probe::start(dir.path()), 0);
     while Instant::now() < end {
         pause(4000).await;
         let (index, kind) = (fastrand::usize(..3), fastrand::u8(..6));
@@ -125,17 +128,20 @@ pub(crate) async fn run(time: Duration) {
         pause(1000).await;
         victims.for_each(|index| nodes[index] = start(IDS[index], dir.path(), &mut readers));
     }
+    println!("during the faults: {}", probe.report());
     let working_since = now();
     sleep(Duration::from_secs(10)).await;
+    println!("afterwards: {}", probe.report());
     drop(nodes);
     let records = readers.join_all().await.concat();
-    history::check(&records).unwrap_or_else(|why| panic!("{why}"));
     let count = |is: fn(&Record) -> bool| records.iter().filter(|record| is(record)).count();
     let terms = count(|record| matches!(record.operation, Operation::Acquire(_)));
     let unknown = count(|record| record.reply.is_none());
     println!("{faults} faults, {} operations, {unknown} unknown, {terms} terms", records.len());
+    history::check(&records).unwrap_or_else(|why| panic!("{why}"));
     for is_lock in [false, true] {
         let is_late = |it: &Record| (it.key == LOCK) == is_lock && it.reply > Some(working_since);
         assert!(records.iter().any(is_late), "nothing has succeeded after the last fault");
     }
+    dir.disable_cleanup(false);
 }

@@ -10,6 +10,7 @@ use tokio::process::Child;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use crate::load::Probe;
 use crate::{IDS, etcd, scratch, signal, start_node};
 
 /// After a failure, a write to etcd is repeated after this time, because a lost one would wait 7 s.
@@ -17,6 +18,9 @@ const ETCD_RETRY: Duration = Duration::from_millis(100);
 
 /// Time for a stopped process to return to its cluster.
 const RECOVERY: Duration = Duration::from_secs(4);
+
+/// Number of times that each process is stopped.
+const STOPS: usize = 3;
 
 enum Writer {
     Library(Map<String, String>),
@@ -113,17 +117,22 @@ pub(crate) async fn compare(time: Duration) {
         let first = timeout(Duration::from_secs(60), system.measure(0, 1, Duration::from_secs(1)));
         first.await.expect("the cluster forms");
     }
-    println!("| system | node | writes/s, 64 writers | latency, 1 writer | pause when it stops |");
+    let probe = Probe::start(dir.path());
+    println!("| system | node | writes/s, 64 writers | latency, 1 writer | pauses when it stops |");
     for (index, id) in IDS.into_iter().enumerate() {
         for system in &mut systems {
             let [rate, _] = system.measure(index, 64, time).await;
             let [_, latency] = system.measure(index, 1, time).await;
-            // A stopped process is silent, like a host without power.
-            signal(&system.processes[index], Signal::STOP);
-            let [_, pause] = system.measure((index + 1) % 3, 1, Duration::ZERO).await;
-            signal(&system.processes[index], Signal::CONT);
-            sleep(RECOVERY).await;
-            println!("| {} | {id} | {rate:.0} | {latency:.2} ms | {pause:.0} ms |", system.name);
+            let mut pauses = Vec::new();
+            for _ in 0..STOPS {
+                // A stopped process is silent, like a host without power.
+                signal(&system.processes[index], Signal::STOP);
+                pauses.push(system.measure((index + 1) % 3, 1, Duration::ZERO).await[1]);
+                signal(&system.processes[index], Signal::CONT);
+                sleep(RECOVERY).await;
+            }
+            println!("| {} | {id} | {rate:.0} | {latency:.2} ms | {pauses:.0?} ms |", system.name);
         }
     }
+    println!("{}", probe.report());
 }
