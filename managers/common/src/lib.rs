@@ -1,10 +1,10 @@
-//! Infrastructure of the cluster managers `fenced` and `rgmanager`: a replicated state machine
-//! ([`replica`]), commands that are sent again until the state reflects them ([`outbox`]), the
-//! control socket for their tools ([`control`]), log files ([`log`]), the current time ([`now`]),
-//! the marker of services that may still be running after a crash ([`service_marker`]), crashes of
-//! the cluster daemon ([`outage`]), paths of this host ([`host_paths`]), the limit of open files
-//! ([`descriptors`]), output of tools ([`terminal`]), and fault injection for the simulators
-//! ([`mod@planted`]).
+//! Infrastructure of the cluster managers: their event loop ([`runtime`]), a replicated state
+//! machine ([`replica`]), commands that are sent again until the state reflects them ([`outbox`]),
+//! the control socket for their tools ([`control`]), log files ([`log`]), the current time
+//! ([`now`]), the marker of services that may still be running after a crash ([`service_marker`]),
+//! crashes of the cluster daemon ([`outage`]), paths of this host ([`host_paths`]), the limit of
+//! open files ([`descriptors`]), output of tools ([`terminal`]), and fault injection for the
+//! simulators ([`mod@planted`]).
 //!
 //! The crate contains no fencing or failover policy.
 
@@ -17,5 +17,6 @@ pub mod outage;
 pub mod outbox;
 pub mod planted;
 pub mod replica;
+pub mod runtime;
 pub mod service_marker;
 pub mod terminal;

@@ -6,6 +6,11 @@
 //! at most once: a command that finds no view or a full queue is dropped, and the sender must
 //! repeat it.
 //!
+//! # Managers that hang
+//!
+//! A new view needs an answer from the replica thread of every member. If a whole process is
+//! stopped, the others log its node, and wait for [`Shared::FLUSH_TIMEOUT`].
+//!
 //! # Rolling upgrades
 //!
 //! A replica may apply a new rule only while every replica applies it, or the states diverge. Each
@@ -28,6 +33,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
+use tracing::warn;
 
 /// Capacity of the command queue to the thread.
 const COMMAND_QUEUE: usize = 1024;
@@ -39,6 +45,9 @@ const SEND_BATCH: usize = 32;
 /// Maximum number of events that are applied before the main loop can get a snapshot.
 const EVENT_BATCH: usize = 1024;
 
+/// A member that delays a view is logged after this time.
+const LOG_DELAY: Duration = Duration::from_secs(3);
+
 /// Replicated state. Only views and commands may change it, and deterministically.
 pub trait Shared: Clone + Default + Serialize + DeserializeOwned + Send + Sync + 'static {
     type Command: Serialize + DeserializeOwned + Send + 'static;
@@ -46,6 +55,10 @@ pub trait Shared: Clone + Default + Serialize + DeserializeOwned + Send + Sync +
     /// Newest version of the rules that this release supports, 1 to 255. Releases without versions
     /// count as 0.
     const RULES: u32;
+
+    /// Time after which a view is installed without a manager that hangs. With `None` it stays a
+    /// member, which a state needs if it grants services or locks: they are still in use there.
+    const FLUSH_TIMEOUT: Option<Duration> = None;
 
     /// Sets the version of the rules that all members of the next view support. Also called after a
     /// state transfer, because an old manager drops fields that it does not support.
@@ -115,9 +128,8 @@ impl<S: Shared> ReplicaHandle<S> {
     /// The daemon is not running, or refuses the request.
     pub fn join(socket: &Path, group: &[u8], name: &str) -> Result<Self, Error> {
         let connection = Connection::open(socket, name)?;
-        // Managers rebuild their state from the hosts, so the quorate partition always wins. A
-        // manager that hangs stays a member, because its services and locks are still in use.
-        let options = Options::default().accept_new_histories().flush_timeout(None);
+        // Managers rebuild their state from the hosts, so the quorate partition always wins.
+        let options = Options::default().accept_new_histories().flush_timeout(S::FLUSH_TIMEOUT);
         let pid = announce(std::process::id(), S::RULES);
         let strict = Strict::join_with(connection, group, pid, options)?;
         let replica = Replica { strict, machine: JsonMachine(S::default()) };
@@ -126,9 +138,12 @@ impl<S: Shared> ReplicaHandle<S> {
         wake.set_nonblocking(true)?;
         let (commands, queue) = mpsc::sync_channel(COMMAND_QUEUE);
         let (publisher, states) = watch::channel(State::default());
+        let name = name.to_owned();
         let keep = move || {
             // After an error the channel closes, and the main loop notices that.
             let _ = ReplicaThread {
+                name,
+                delay: None,
                 replica,
                 queue,
                 wakes,
@@ -189,6 +204,10 @@ enum Queue {
 }
 
 struct ReplicaThread<S: Shared> {
+    /// Name of the manager, for the log.
+    name: String,
+    /// Set while a view waits for members: the time to log them, until that has happened.
+    delay: Option<Option<Instant>>,
     replica: Replica<JsonMachine<S>>,
     queue: mpsc::Receiver<S::Command>,
     wakes: UnixStream,
@@ -237,12 +256,29 @@ impl<S: Shared> ReplicaThread<S> {
                     return Ok(());
                 }
             }
+            self.log_delay();
             match self.send_queued()? {
                 Queue::Closed => return Ok(()),
                 // Events that arrived before the reply do not make the descriptor readable.
                 Queue::Sent => {}
                 Queue::Empty if events == EVENT_BATCH => {}
                 Queue::Empty => self.wait()?,
+            }
+        }
+    }
+
+    fn log_delay(&mut self) {
+        let (members, now) = (self.replica.strict.waiting_for(), Instant::now());
+        if members.is_empty() {
+            self.delay = None;
+        } else if self.delay.get_or_insert(Some(now + LOG_DELAY)).take_if(|at| *at <= now).is_some()
+        {
+            for Member { node, pid } in members {
+                let (name, pid) = (&self.name, announce(pid, 0));
+                warn!(
+                    node,
+                    "{name} waits for process {pid} on node {node}, which does not respond"
+                );
             }
         }
     }
@@ -273,7 +309,8 @@ impl<S: Shared> ReplicaThread<S> {
         let mut fds = [PollFd::new(&group, PollFlags::IN), PollFd::new(&self.wakes, PollFlags::IN)];
         let snapshot = self.next_snapshot.saturating_duration_since(Instant::now());
         let interval = self.replica.strict.retry_interval().into_iter();
-        let interval = interval.chain(self.is_changed.then_some(snapshot)).min();
+        let log = self.delay.flatten().map(|at| at.saturating_duration_since(Instant::now()));
+        let interval = interval.chain(self.is_changed.then_some(snapshot)).chain(log).min();
         let interval = interval.map(|it| Timespec::try_from(it).expect("milliseconds"));
         match poll(&mut fds, interval.as_ref()) {
             Ok(_) | Err(rustix::io::Errno::INTR) => {}

@@ -27,6 +27,7 @@ use client::tasks::Daemon;
 use client::{Change, Error};
 use common::now::Now;
 use common::replica::{Shared, Standing};
+use common::runtime::{Event, Sources};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
 
@@ -157,16 +158,12 @@ pub enum End {
     },
 }
 
-enum Event {
-    Changed(Result<Change, Error>),
-    State(Option<State>),
+/// Events of `fenced` itself.
+enum Own {
     Finished(Finished),
-    Request(control::PendingRequest),
     Overridden(String),
     /// No command with a cluster-wide lock runs here any more.
     LocksEnded,
-    Time,
-    Stop,
 }
 
 impl Fenced {
@@ -225,21 +222,18 @@ impl Fenced {
         self.query_agents();
         loop {
             match self.next(requests, stop).await {
-                Event::Changed(Err(why)) => return self.disconnected(why.to_string()),
-                Event::Changed(Ok(change)) => {
+                Event::Disconnected(why) => return self.disconnected(why),
+                Event::Change(change) => {
                     if let Err(why) = self.changed(change).await {
                         return self.disconnected(why.to_string());
                     }
                 }
-                Event::State(None) => {
-                    return self.disconnected("the group of fence daemons is gone".to_owned());
-                }
-                Event::State(Some(state)) => {
+                Event::State(state) => {
                     if let Err(why) = self.installed(state).await {
                         return self.disconnected(why.to_string());
                     }
                 }
-                Event::Finished(finished) => self.finished(finished).await,
+                Event::Own(Own::Finished(finished)) => self.finished(finished).await,
                 Event::Request(request) => {
                     self.handle(request).await;
                     // A stream of requests keeps the timer from expiring.
@@ -247,10 +241,10 @@ impl Fenced {
                         self.step(Input::Nothing);
                     }
                 }
-                Event::Overridden(name) => self.overridden(&name),
-                Event::LocksEnded => self.leave(),
-                Event::Time => self.step(Input::Nothing),
-                Event::Stop => {
+                Event::Own(Own::Overridden(name)) => self.overridden(&name),
+                Event::Own(Own::LocksEnded) => self.leave(),
+                Event::Timeout => self.step(Input::Nothing),
+                Event::Signal(()) => {
                     self.restarts.store(self.is_restarting(), Ordering::Relaxed);
                     self.part = None;
                     self.show().await;
@@ -275,26 +269,19 @@ impl Fenced {
         &mut self,
         requests: &mut mpsc::Receiver<control::PendingRequest>,
         stop: &mut mpsc::Receiver<()>,
-    ) -> Event {
+    ) -> Event<Domain, control::Ask, (), Own> {
         let until = self.deadline().unwrap_or(Duration::MAX).min(self.check_at);
-        let until = until.saturating_sub(self.began.elapsed()).min(Duration::from_secs(3600));
-        let state = async {
-            match &mut self.part {
-                Some(part) => part.replica.next().await,
-                None => std::future::pending().await,
+        let own = async {
+            tokio::select! {
+                biased;
+                Some(finished) = self.finished.1.recv() => Own::Finished(finished),
+                name = self.overrides.next() => Own::Overridden(name),
+                () = self.locks.ended() => Own::LocksEnded,
             }
         };
-        tokio::select! {
-            biased;
-            Some(()) = stop.recv() => Event::Stop,
-            state = state => Event::State(state),
-            change = self.daemon.change() => Event::Changed(change),
-            Some(finished) = self.finished.1.recv() => Event::Finished(finished),
-            Some(request) = requests.recv() => Event::Request(request),
-            name = self.overrides.next() => Event::Overridden(name),
-            () = self.locks.ended() => Event::LocksEnded,
-            () = tokio::time::sleep(until) => Event::Time,
-        }
+        let (replica, daemon) = (self.part.as_mut().map(|it| &mut it.replica), Some(&self.daemon));
+        let timeout = until.saturating_sub(self.began.elapsed());
+        Sources { signals: Some(stop), replica, daemon, requests, timeout }.next(own).await
     }
 
     async fn changed(&mut self, change: Change) -> Result<(), Error> {

@@ -5,6 +5,7 @@
 //! change clears them, and all nodes send theirs again.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use common::planted;
 use common::replica::Shared;
@@ -99,6 +100,8 @@ pub(crate) enum Message {
 impl Shared for Replicated {
     type Command = Message;
     const RULES: u32 = 2;
+    /// A node that is left out catches up, as after a partition.
+    const FLUSH_TIMEOUT: Option<Duration> = Some(Duration::from_secs(10));
 
     fn on_rules(&mut self, rules: u32) {
         self.0.is_mixed = rules < Self::RULES;

@@ -25,8 +25,8 @@ use common::host_paths::HostPaths;
 use common::log::{self, LogFile};
 use common::outbox::Outbox;
 use common::replica::{ReplicaHandle, Standing, State};
+use common::runtime::{self, Sources};
 use confdb::cluster::files::{Files, Policies};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Mutex, mpsc, watch as channel};
 use tracing::{info, warn};
 
@@ -122,8 +122,6 @@ struct Group {
 }
 
 enum Event {
-    Changed(Result<Change, Error>),
-    State(Option<State<Replicated>>),
     Done(Done),
     Proposal(ProposalUpdate),
     Saved(Result<(), String>),
@@ -131,9 +129,8 @@ enum Event {
     Pushed(String, Result<usize, String>),
     /// The files of a group have to be scanned.
     Scan(String),
-    Request(PendingRequest<Request>),
-    Time,
-    Stop,
+    /// A file has changed.
+    Watch,
 }
 
 /// Runs the daemon until SIGTERM or SIGINT.
@@ -146,45 +143,48 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
     log::start("files", Some(LogFile { path, daemon: "cluster-files" }))?;
     let mut requests = listen(paths.run_dir.join(Request::SOCKET)).await?;
     let mut manager = Manager::start(paths).await?;
-    // Fails without a service manager, which is harmless.
-    let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
-    let mut signals = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut stop = runtime::signals(&runtime::STOP)?;
+    runtime::notify_ready();
     loop {
-        let wait = manager.deadline().saturating_sub(manager.began.elapsed());
-        let event = tokio::select! {
-            change = manager.daemon.change() => Event::Changed(change),
-            state = manager.replica.next() => Event::State(state),
-            Some(done) = manager.done.recv() => Event::Done(done),
-            Some(proposal) = manager.proposals.1.recv() => Event::Proposal(proposal),
-            Some(event) = manager.events.1.recv() => event,
-            Some(request) = requests.recv() => Event::Request(request),
-            () = manager.watch.changed() => Event::Time,
-            () = tokio::time::sleep(wait) => Event::Time,
-            _ = signals.0.recv() => Event::Stop,
-            _ = signals.1.recv() => Event::Stop,
-        };
-        match event {
-            Event::Changed(Ok(Change::ConfigUpdate(_))) => manager.configure().await?,
-            Event::Changed(change) => drop(change.map(|_| ())?),
-            Event::State(Some(state)) => manager.on_state(state).await?,
-            Event::State(None) => return Err("the cluster daemon has ended".into()),
-            Event::Done(done) => manager.on_done(done),
-            Event::Pushed(group, result) => manager.on_pushed(&group, result),
-            Event::Scan(group) => manager.watch.request(&group),
-            Event::Proposal((group, command)) => {
-                manager.proposed.remove(&group);
-                manager.proposed.extend(command.map(|command| (group, command)));
+        let timeout = manager.deadline().saturating_sub(manager.began.elapsed());
+        let own = async {
+            tokio::select! {
+                Some(done) = manager.done.recv() => Event::Done(done),
+                Some(proposal) = manager.proposals.1.recv() => Event::Proposal(proposal),
+                Some(event) = manager.events.1.recv() => event,
+                () = manager.watch.changed() => Event::Watch,
             }
-            Event::Saved(result) => manager.on_saved(result),
-            Event::Request(request) => manager.on_request(request),
-            Event::Time => {}
-            Event::Stop => return Ok(()),
+        };
+        let (replica, daemon) = (Some(&mut manager.replica), Some(&manager.daemon));
+        let (signals, requests) = (Some(&mut stop), &mut requests);
+        match (Sources { signals, replica, daemon, requests, timeout }).next(own).await {
+            runtime::Event::Signal(()) => return Ok(()),
+            runtime::Event::Disconnected(why) => return Err(why.into()),
+            runtime::Event::State(state) => manager.on_state(state).await?,
+            runtime::Event::Change(Change::ConfigUpdate(_)) => manager.configure().await?,
+            runtime::Event::Own(event) => manager.on_event(event),
+            runtime::Event::Request(request) => manager.on_request(request),
+            runtime::Event::Change(_) | runtime::Event::Timeout => {}
         }
         manager.step();
     }
 }
 
 impl Manager {
+    fn on_event(&mut self, event: Event) {
+        match event {
+            Event::Done(done) => self.on_done(done),
+            Event::Pushed(group, result) => self.on_pushed(&group, result),
+            Event::Scan(group) => self.watch.request(&group),
+            Event::Proposal((group, command)) => {
+                self.proposed.remove(&group);
+                self.proposed.extend(command.map(|command| (group, command)));
+            }
+            Event::Saved(result) => self.on_saved(result),
+            Event::Watch => {}
+        }
+    }
+
     async fn on_state(&mut self, state: State<Replicated>) -> Result<(), Error> {
         let has_changed = self.outbox.on_view(state.shared.0.present());
         self.states.send_replace(state);

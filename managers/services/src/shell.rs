@@ -23,6 +23,7 @@ use client::tasks::Daemon;
 use client::{Change, Error};
 use common::now::Now;
 use common::replica::Shared;
+use common::runtime::{Event, Sources, boot_id};
 use common::service_marker;
 use fence::tools::HostPaths;
 use resources::Runner;
@@ -159,15 +160,11 @@ enum Chore {
     Returned(bool),
 }
 
-enum Event {
-    Changed(Result<Change, Error>),
-    State(Option<State>),
+/// Events of `rgmanager` itself.
+enum Own {
     Job(News),
     Chore(Chore),
     Fences,
-    Request(control::PendingRequest),
-    Signal(Signal),
-    Time,
 }
 
 impl Manager {
@@ -189,7 +186,7 @@ impl Manager {
         // Leftover agents of an earlier manager must not finish after this manager has probed the
         // services.
         runner.end_leftovers().await;
-        let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id")?.trim().to_owned();
+        let boot = boot_id()?;
         let first = service_marker::begin(&paths.run_dir, &boot)?;
         // Announce this before any service can start: if both daemons are killed at once, the fence
         // domain must have recorded that services may be running here.
@@ -250,23 +247,22 @@ impl Manager {
         loop {
             let deadline = self.deadline();
             match self.next(deadline, requests, signals).await {
-                Event::Changed(Err(why)) => self.lost(&why.to_string()),
-                Event::Changed(Ok(change)) => self.on_change(&change),
-                Event::State(None) => self.lost("the group of resource managers is gone"),
-                Event::State(Some(state)) => self.on_state(state),
-                Event::Job(News::Ended(service, outcome)) => {
+                Event::Disconnected(why) => self.lost(&why),
+                Event::Change(change) => self.on_change(&change),
+                Event::State(state) => self.on_state(state),
+                Event::Own(Own::Job(News::Ended(service, outcome))) => {
                     self.defer(Input::Ended { service, outcome });
                 }
-                Event::Job(News::Unanswered(service, report)) => {
+                Event::Own(Own::Job(News::Unanswered(service, report))) => {
                     self.defer(Input::Unanswered { service, report });
                 }
-                Event::Chore(Chore::Returned(true)) if self.awaits_restart => {
+                Event::Own(Own::Chore(Chore::Returned(true))) if self.awaits_restart => {
                     self.journal.log("the cluster daemon has returned, services keep running");
                     return End::DaemonRestarted;
                 }
-                Event::Chore(chore) => self.on_chore(chore),
-                Event::Fences => self.defer(Input::Nothing),
-                Event::Time => {}
+                Event::Own(Own::Chore(chore)) => self.on_chore(chore),
+                Event::Own(Own::Fences) => self.defer(Input::Nothing),
+                Event::Timeout => {}
                 Event::Request(request) => self.handle(request),
                 Event::Signal(Signal::HandOver) => {
                     self.journal.log("exiting, services keep running");
@@ -323,19 +319,19 @@ impl Manager {
         deadline: Instant,
         requests: &mut mpsc::Receiver<control::PendingRequest>,
         signals: &mut mpsc::Receiver<Signal>,
-    ) -> Event {
-        let up = self.down.is_none();
-        tokio::select! {
-            biased;
-            Some(signal) = signals.recv() => Event::Signal(signal),
-            state = self.replica.next(), if up => Event::State(state),
-            change = self.daemon.change(), if up => Event::Changed(change),
-            news = self.jobs.next() => Event::Job(news),
-            Some(Ok(chore)) = self.chores.join_next() => Event::Chore(chore),
-            Ok(()) = self.fences.changed() => Event::Fences,
-            Some(request) = requests.recv() => Event::Request(request),
-            () = tokio::time::sleep_until(deadline.into()) => Event::Time,
-        }
+    ) -> Event<Services, Ask, Signal, Own> {
+        let own = async {
+            tokio::select! {
+                biased;
+                news = self.jobs.next() => Own::Job(news),
+                Some(Ok(chore)) = self.chores.join_next() => Own::Chore(chore),
+                Ok(()) = self.fences.changed() => Own::Fences,
+            }
+        };
+        let (replica, daemon) =
+            self.down.is_none().then_some((&mut self.replica, &self.daemon)).unzip();
+        let timeout = deadline.saturating_duration_since(Instant::now());
+        Sources { signals: Some(signals), replica, daemon, requests, timeout }.next(own).await
     }
 
     fn standing(&self) -> Standing {

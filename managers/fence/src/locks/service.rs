@@ -10,12 +10,12 @@ mod disk;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
-use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::Error;
 use common::control::listen_with_reserve;
 use common::replica::{ReplicaHandle, Shared, Standing, State as Replicated};
+use common::runtime::{Event, Sources, boot_id};
 use rustix::process::Signal;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -65,11 +65,11 @@ impl Locks {
         me: u32,
         domain: watch::Receiver<View>,
     ) -> Result<Self, Error> {
-        let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id")?.trim().to_owned();
+        let boot = boot_id()?;
         let requests = listen_with_reserve(paths.run_dir.join(SOCKET), RESERVE).await?;
-        let (disk, written) = Disk::start(paths.run_dir.clone(), state_dir())?;
+        let (disk, written) = Disk::start(paths.run_dir.clone(), paths.lib_dir.clone())?;
         let instance = u64::try_from(unix_time().as_nanos()).unwrap_or_default();
-        let mut agent = Agent::new(me, boot, instance, record::stored_number(&state_dir()));
+        let mut agent = Agent::new(me, boot, instance, record::stored_number(&paths.lib_dir));
         let mut service = Service::new(paths.clone(), me, disk);
         for (request, number) in record::running(&paths.run_dir) {
             service.recorded.insert(request.id.clone());
@@ -107,12 +107,6 @@ impl Locks {
     }
 }
 
-/// Directory for state that survives a reboot.
-fn state_dir() -> PathBuf {
-    let set = std::env::var_os("CLUSTER_LIB_DIR").filter(|dir| !dir.is_empty());
-    set.map_or_else(|| PathBuf::from("/var/lib/cluster"), PathBuf::from)
-}
-
 fn unix_time() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
@@ -124,6 +118,17 @@ struct Inputs {
     names: watch::Receiver<BTreeMap<u32, String>>,
     leaves: mpsc::Receiver<()>,
     written: mpsc::UnboundedReceiver<Written>,
+}
+
+/// Events of the lock service itself.
+enum Own {
+    /// The domain or the names have changed.
+    Changed,
+    Leave,
+    Closed(String),
+    Written(Written),
+    /// The main loop of `fenced` has ended.
+    End,
 }
 
 struct Service {
@@ -188,27 +193,31 @@ impl Service {
         let (mut step_at, mut earliest) = (Duration::ZERO, Duration::ZERO);
         loop {
             let wait = step_at.saturating_sub(self.began.elapsed());
-            let state = async {
-                match &mut self.replica {
-                    Some(replica) => replica.next().await,
-                    None => std::future::pending().await,
+            let own = async {
+                tokio::select! {
+                    open = inputs.domain.changed() => open.map_or(Own::End, |()| Own::Changed),
+                    Ok(()) = inputs.names.changed() => Own::Changed,
+                    Some(()) = inputs.leaves.recv() => Own::Leave,
+                    Some(id) = self.closed.1.recv() => Own::Closed(id),
+                    Some(written) = inputs.written.recv() => Own::Written(written),
                 }
             };
-            tokio::select! {
-                state = state => match state {
-                    Some(state) => (self.state, earliest) = (state, Duration::ZERO),
-                    // The cluster daemon has ended, and `fenced` is about to end.
-                    None => self.stop(),
-                },
-                changed = inputs.domain.changed() => if changed.is_err() { return },
-                Ok(()) = inputs.names.changed() => {}
-                Some(request) = inputs.requests.recv() => {
+            let sources = Sources::of_task(self.replica.as_mut(), &mut inputs.requests, wait);
+            match sources.next(own).await {
+                Event::State(state) => (self.state, earliest) = (state, Duration::ZERO),
+                // `fenced` is about to end.
+                Event::Disconnected(_) => self.stop(),
+                Event::Request(request) => {
                     self.handle(&mut agent, &inputs.domain.borrow(), request);
                 }
-                Some(()) = inputs.leaves.recv() => self.leaving = Some(self.began.elapsed()),
-                Some(id) = self.closed.1.recv() => self.disconnected(&id),
-                Some(written) = inputs.written.recv() => self.written(&mut agent, written),
-                () = tokio::time::sleep(wait) => {}
+                Event::Own(Own::Leave) => self.leaving = Some(self.began.elapsed()),
+                Event::Own(Own::Closed(id)) => self.disconnected(&id),
+                Event::Own(Own::Written(written)) => self.written(&mut agent, written),
+                Event::Own(Own::End) => return,
+                Event::Own(Own::Changed)
+                | Event::Timeout
+                | Event::Signal(())
+                | Event::Change(_) => {}
             }
             if self.began.elapsed() < earliest {
                 step_at = earliest;

@@ -164,12 +164,12 @@ impl Fenced {
     }
 
     pub(super) async fn join(&mut self) -> Result<(), Error> {
-        let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id")?;
-        let host = Host { name: self.name.clone(), boot: boot.trim().to_owned(), at: unix_time() };
+        let boot = common::runtime::boot_id()?;
+        let host = Host { name: self.name.clone(), boot: boot.clone(), at: unix_time() };
         let Settings { delays, plan, .. } = &self.settings;
         let mut node_agent = NodeAgent::new(self.me, host, *delays, plan.clone());
         node_agent.set_agents(self.known.clone());
-        if !service_marker::may_have_left_services(&self.paths.run_dir, boot.trim()) {
+        if !service_marker::may_have_left_services(&self.paths.run_dir, &boot) {
             node_agent.set_weight(0);
         }
         let replica = Replica::join(&self.paths.socket, GROUP, "fenced")?;

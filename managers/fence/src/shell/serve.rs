@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use common::control::{RESERVED_DESCRIPTORS, listen_with_reserve};
-use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::mpsc;
+use common::runtime;
 
 use super::outage::resume;
 use super::{End, Fenced, Options, Setup, control};
@@ -27,17 +26,8 @@ pub async fn serve(options: Options) -> Result<(), Box<dyn std::error::Error>> {
     let watchdog = Arc::new(Watchdog::new(paths.clone()));
     let setup = Setup { paths, options, watchdog, restarts: Arc::default() };
     let mut fenced = Fenced::start(&setup).await?;
-    // Fails without a service manager, which is harmless.
-    let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
-    let (to, mut stop) = mpsc::channel(1);
-    for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
-        let (mut signals, to) = (signal(kind)?, to.clone());
-        tokio::spawn(async move {
-            signals.recv().await;
-            // A second signal has no further effect.
-            let _ = to.try_send(());
-        });
-    }
+    let mut stop = runtime::signals(&runtime::STOP)?;
+    runtime::notify_ready();
     let ended = loop {
         match fenced.run(&mut requests, &mut stop).await {
             End::Stopped => break Ok(()),

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use common::control::listen;
 use common::replica::{ReplicaHandle, Standing, State};
+use common::runtime::{Event, Sources, boot_id};
 use common::{outage, service_marker};
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::warn;
@@ -89,7 +90,7 @@ impl Watchdog {
     }
 
     fn start(&self, settings: Option<Settings>, me: u32) -> io::Result<Running> {
-        let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id")?.trim().to_owned();
+        let boot = boot_id()?;
         let paths = self.paths.clone();
         let (settings, configured) = watch::channel(settings);
         let (stops, stopped) = mpsc::channel(1);
@@ -115,6 +116,14 @@ struct Inputs {
     configured: watch::Receiver<Option<Settings>>,
     stopped: mpsc::Receiver<oneshot::Sender<()>>,
     requests: mpsc::Receiver<PendingRequest>,
+}
+
+/// Orders of the main loop of `fenced`.
+enum Order {
+    Configure,
+    Stop(oneshot::Sender<()>),
+    /// The main loop has ended.
+    End,
 }
 
 /// A client that asks whether a node has a running watchdog.
@@ -172,39 +181,38 @@ impl Service {
         inputs.configured.mark_changed();
         loop {
             let wait = self.deadline().saturating_sub(self.began.elapsed());
-            let state = async {
-                match &mut self.replica {
-                    Some(replica) => replica.next().await,
-                    None => std::future::pending().await,
+            let order = async {
+                tokio::select! {
+                    biased;
+                    changed = inputs.configured.changed() => {
+                        changed.map_or(Order::End, |()| Order::Configure)
+                    }
+                    Some(done) = inputs.stopped.recv() => Order::Stop(done),
                 }
             };
-            tokio::select! {
-                biased;
-                state = state => match state {
-                    Some(state) => {
-                        self.state = state;
-                        self.has_crashed &= !self.acts();
-                    }
-                    // The cluster daemon has ended. After a crash it returns.
-                    None => {
-                        (self.replica, self.state) = (None, State::default());
-                        self.has_crashed |= outage::is_crash(&self.paths.socket);
-                        self.retry_at = self.began.elapsed() + RECONNECT_INTERVAL;
-                    }
-                },
-                changed = inputs.configured.changed() => {
-                    if changed.is_err() {
-                        return;
-                    }
+            let sources = Sources::of_task(self.replica.as_mut(), &mut inputs.requests, wait);
+            match sources.next(order).await {
+                Event::State(state) => {
+                    self.state = state;
+                    self.has_crashed &= !self.acts();
+                }
+                // After a crash, the cluster daemon returns.
+                Event::Disconnected(_) => {
+                    (self.replica, self.state) = (None, State::default());
+                    self.has_crashed |= outage::is_crash(&self.paths.socket);
+                    self.retry_at = self.began.elapsed() + RECONNECT_INTERVAL;
+                }
+                Event::Own(Order::Configure) => {
                     let settings = inputs.configured.borrow_and_update().clone();
                     self.configure(settings.as_ref());
                 }
-                Some(done) = inputs.stopped.recv() => {
+                Event::Own(Order::Stop(done)) => {
                     self.stopping = Some((done, self.began.elapsed() + RELEASE_TIMEOUT));
                     self.local.configure(None);
                 }
-                Some(request) = inputs.requests.recv() => self.handle(request),
-                () = tokio::time::sleep(wait) => {}
+                Event::Own(Order::End) => return,
+                Event::Request(request) => self.handle(request),
+                Event::Timeout | Event::Signal(()) | Event::Change(_) => {}
             }
             self.step().await;
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Parser;
+use common::runtime;
 use fence::tools::HostPaths;
 use monitor::action_service::{ActionService, ActionSocket};
 use monitor::hooks::Hooks;
@@ -15,7 +16,6 @@ use monitor::password;
 use monitor::watcher::{self, Watcher};
 use monitor::{alerts, clusters};
 use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
 use tracing::info;
 
 #[tokio::main(flavor = "current_thread")]
@@ -85,13 +85,10 @@ async fn run_alerts(hook_limit: Duration) -> Result<(), String> {
 
 /// Reports to systemd that the program is ready, and runs it until a signal ends it.
 async fn until_signal(work: impl Future<Output = ()>) -> Result<(), String> {
-    let ending = signal(SignalKind::terminate()).map_err(|why| format!("signals: {why}"));
-    let mut ending = ending?;
-    // Without systemd, there is nothing to notify.
-    let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
+    let mut stop = runtime::signals(&runtime::STOP).map_err(|why| format!("signals: {why}"))?;
+    runtime::notify_ready();
     tokio::select! {
         () = work => Err("stopped unexpectedly".to_owned()),
-        _ = ending.recv() => Ok(()),
-        _ = tokio::signal::ctrl_c() => Ok(()),
+        _ = stop.recv() => Ok(()),
     }
 }

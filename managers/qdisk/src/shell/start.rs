@@ -12,12 +12,11 @@ use client::proto::Reason;
 use client::tasks::Daemon;
 use client::{Connection, Error};
 use common::log::{self, LogFile};
+use common::runtime;
 use confdb::cluster::Cluster;
 use confdb::cluster::quorum_disk::{MAX_NODE_ID, QuorumDisk};
 use confdb::tree::{Handle, Tree};
 use rustix::fs::{FlockOperation, flock};
-use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::mpsc::{Receiver, channel};
 use tracing::{info, warn};
 
 use super::handover::Handover;
@@ -47,8 +46,7 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
     let running = daemon.ask(Connection::running).await?;
     let tree = confdb::load::parse("cluster.conf", &running.text).tree;
     log::start("qdisk", Some(LogFile { path: log_file(&tree, &paths), daemon: "qdiskd" }))?;
-    // Fails without a service manager, which is harmless.
-    let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
+    runtime::notify_ready();
     let cluster = config(&daemon).await?;
     let Some(config) = cluster.quorum_disk.clone() else {
         info!("cluster.conf has no quorumd, exiting");
@@ -63,7 +61,7 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
     if is_older(&release) {
         return Err(format!("restart clusterd first, which is still release {release}").into());
     }
-    let mut stop = signals()?;
+    let mut stop = runtime::signals(&runtime::STOP)?;
     let handover = Handover::new(&paths.run_dir, &config.name, me);
     let inherited = handover.take(clock::now());
     tokio::select! {
@@ -169,19 +167,6 @@ async fn register(daemon: &Daemon, config: &QuorumDisk, inherits: bool) -> Resul
             other => return other,
         }
     }
-}
-
-fn signals() -> std::io::Result<Receiver<()>> {
-    let (to, stop) = channel(1);
-    for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
-        let (mut signals, to) = (signal(kind)?, to.clone());
-        tokio::spawn(async move {
-            signals.recv().await;
-            // A second signal has no further effect.
-            let _ = to.try_send(());
-        });
-    }
-    Ok(stop)
 }
 
 /// Whether a release such as `clusterd 0.2.0` is older than [`OLDEST_DAEMON`].

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use common::runtime;
 use fence::tools::HostPaths;
-use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::mpsc;
+use tokio::signal::unix::SignalKind;
 
 use super::{End, Manager, Signal, control};
 
@@ -31,24 +31,13 @@ pub async fn serve() -> Result<(), Box<dyn std::error::Error>> {
     common::descriptors::raise_limit();
     let paths = HostPaths::of_process();
     let mut requests = common::control::listen(paths.run_dir.join(control::SOCKET)).await?;
-    let (to, mut signals) = mpsc::channel(4);
-    let kinds = [
+    let mut signals = runtime::signals(&[
         (SignalKind::terminate(), Signal::Stop),
         (SignalKind::interrupt(), Signal::Stop),
         (SignalKind::hangup(), Signal::HandOver),
-    ];
-    for (kind, meaning) in kinds {
-        let (mut signals, to) = (signal(kind)?, to.clone());
-        tokio::spawn(async move {
-            while signals.recv().await.is_some() {
-                // A second signal has no further effect.
-                let _ = to.try_send(meaning);
-            }
-        });
-    }
+    ])?;
     let mut manager = Manager::start(paths.clone()).await?;
-    // Fails if systemd has not started this process, which is harmless.
-    let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
+    runtime::notify_ready();
     loop {
         match manager.run(&mut requests, &mut signals).await {
             End::Stopped => return Ok(()),
