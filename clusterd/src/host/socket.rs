@@ -175,7 +175,8 @@ fn event(notice: notice::What) -> Option<Event> {
         return Some(if transitional {
             Event::Interrupted
         } else {
-            Event::Message { from, payload }
+            // The log keeps the payload. As a slice, it would keep the whole read buffer.
+            Event::Message { from, payload: Bytes::copy_from_slice(&payload) }
         });
     }
     if let notice::What::GroupView(view) = notice {
@@ -204,4 +205,18 @@ async fn send(
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_does_not_keep_the_read_buffer() {
+        let buffer = Bytes::from(vec![0; BATCH]);
+        let message = proto::GroupMessage { payload: buffer.slice(..10), ..Default::default() };
+        let event = event(notice::What::GroupMessage(message));
+        assert!(matches!(&event, Some(Event::Message { payload, .. }) if payload.len() == 10));
+        assert!(buffer.is_unique());
+    }
 }
