@@ -8,16 +8,13 @@ use std::time::{Duration, Instant};
 
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// Two threads: one sleeps, and one writes a block and calls `fsync`. They end with the process.
+/// Two tasks that wait for a timer like a node. The second then writes a block and calls `fsync`.
 pub(crate) struct Probe([Arc<Mutex<Vec<Duration>>>; 2]);
 
 impl Probe {
     pub(crate) fn start(dir: &Path) -> Self {
         let file = File::create(dir.join("probe")).expect("the directory is writable");
-        let write = move || {
-            file.write_all_at(&[1; 4096], 0).and_then(|()| file.sync_data()).expect("a disk");
-        };
-        Self([sample(|| ()), sample(write)])
+        Self([sample(None), sample(Some(Arc::new(file)))])
     }
 
     /// Describes the time since the last call.
@@ -35,15 +32,20 @@ impl Probe {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "it measures the delay of a sleep")]
-fn sample(work: impl Fn() + Send + 'static) -> Arc<Mutex<Vec<Duration>>> {
+fn sample(file: Option<Arc<File>>) -> Arc<Mutex<Vec<Duration>>> {
     let samples = Arc::<Mutex<Vec<Duration>>>::default();
     let shared = Arc::clone(&samples);
-    std::thread::spawn(move || {
+    tokio::spawn(async move {
         loop {
             let start = Instant::now();
-            std::thread::sleep(INTERVAL);
-            work();
+            tokio::time::sleep(INTERVAL).await;
+            if let Some(file) = file.clone() {
+                let write =
+                    move || file.write_all_at(&[1; 4096], 0).and_then(|()| file.sync_data());
+                // The runtime cancels the write when it ends.
+                let Ok(result) = tokio::task::spawn_blocking(write).await else { return };
+                result.expect("the directory is writable");
+            }
             shared.lock().expect("no panic").push(start.elapsed() - INTERVAL);
         }
     });
