@@ -149,7 +149,9 @@ impl Assessment {
         Self::with(sources, &[], now)
     }
 
-    fn with(sources: &Sources<'_>, further: &[Problem], now: i64) -> Self {
+    /// Like [`Assessment::of`], with `further` problems, such as those of [`crate::files`].
+    #[must_use]
+    pub fn with(sources: &Sources<'_>, further: &[Problem], now: i64) -> Self {
         let fencing = sources.fencing.ok().map(|view| view.domain.facts());
         let services = sources.services.ok().map(services_of);
         let rgmanagers: Option<Vec<u32>> =

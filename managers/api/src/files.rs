@@ -1,5 +1,5 @@
-//! Problems of `cluster-files`. Its crate depends on the tools, so this module reads only the
-//! fields of its summary that it needs.
+//! The state of `cluster-files`, which every user can read, and its problems. The daemon serves
+//! these types.
 
 use std::collections::BTreeMap;
 
@@ -8,27 +8,38 @@ use health::{Kind, Problem, Severity};
 use serde::{Deserialize, Serialize};
 use text::printable;
 
-#[derive(Debug, Serialize, Deserialize)]
+/// The only request that needs no privileges.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Request {
+pub enum Request {
+    /// Return the summary now and after every change.
     Follow,
 }
 
+/// A reply to [`Request`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Reply {
-    /// By the name of the group.
-    Summary(BTreeMap<String, Group>),
+pub enum Reply {
+    Summary(Summary),
     Refused(String),
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+/// The groups of a node by name.
+pub type Summary = BTreeMap<String, GroupSummary>;
+
+/// State of a group of files. Release 0.3 sends only the first two fields.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Group {
-    /// Names of nodes, each with a text that follows the name.
-    problems: Vec<(String, String)>,
+#[non_exhaustive]
+pub struct GroupSummary {
+    /// Number of files that were edited on this node since the last version.
+    pub edited: usize,
+    /// This node has installed the agreed version.
+    pub is_current: bool,
+    /// Names of nodes, each with a problem as a text that follows the name.
+    pub problems: Vec<(String, String)>,
     /// Number of edited files by the name of the node.
-    edits: BTreeMap<String, usize>,
+    pub edits: BTreeMap<String, usize>,
 }
 
 impl Question for Request {
@@ -59,24 +70,29 @@ fn problem(severity: Severity, node: &str, what: &str, why: &str) -> Problem {
     Problem { kind: Kind::Waiting, severity, names, what, why, remedy, since: None }
 }
 
-/// A warning for each failure of a node, and a note for each node with edits.
-pub(crate) fn problems(reply: Result<Reply, crate::Unknown>) -> Vec<Problem> {
-    let groups = match reply {
-        Ok(Reply::Summary(groups)) => groups,
+/// The problems in the result of a query.
+pub(crate) fn judge(reply: Result<Reply, crate::Unknown>) -> Vec<Problem> {
+    match reply {
+        Ok(Reply::Summary(groups)) => problems(&groups),
         // The package is optional.
-        Err(crate::Unknown::NotRunning) => return Vec::new(),
-        Ok(Reply::Refused(why)) => return unknown(&why),
-        Err(why) => return unknown(&why.to_string()),
-    };
+        Err(crate::Unknown::NotRunning) => Vec::new(),
+        Ok(Reply::Refused(why)) => unknown(&why),
+        Err(why) => unknown(&why.to_string()),
+    }
+}
+
+/// A warning for each failure of a node, and a note for each node with edits.
+#[must_use]
+pub fn problems(groups: &Summary) -> Vec<Problem> {
     let mut found = Vec::new();
-    for (name, Group { problems, edits }) in groups {
+    for (name, GroupSummary { problems, edits, .. }) in groups {
         for (node, why) in problems {
             let what = format!("the files of the group {name} need attention on {node}");
-            found.push(problem(Severity::Warning, &node, &what, &format!("{node} {why}")));
+            found.push(problem(Severity::Warning, node, &what, &format!("{node} {why}")));
         }
         for (node, count) in edits {
             let what = format!("{node} has {count} undistributed changes in the group {name}");
-            found.push(problem(Severity::Note, &node, &what, ""));
+            found.push(problem(Severity::Note, node, &what, ""));
         }
     }
     found
@@ -95,9 +111,9 @@ mod tests {
     fn a_failure_of_a_node_is_a_warning_and_an_edit_is_a_note() {
         let line = r#"{"summary":{"web":{"edited":0,"is_current":true,
             "problems":[["two","failed to run x"]],"edits":{"one":2}}}}"#;
-        let found = problems(Ok(serde_json::from_str(line).unwrap()));
+        let found = judge(Ok(serde_json::from_str(line).unwrap()));
         let found: Vec<_> = found.iter().map(|it| (it.severity, &it.why[..])).collect();
         assert_eq!(found, [(Severity::Warning, "two failed to run x"), (Severity::Note, "")]);
-        assert!(problems(Err(crate::Unknown::NotRunning)).is_empty());
+        assert!(judge(Err(crate::Unknown::NotRunning)).is_empty());
     }
 }

@@ -4,13 +4,14 @@
 //! |---|---|
 //! | [`managers`] | requests to `fenced` and `rgmanager` of this node |
 //! | [`facts`] | the state of the daemon and the managers, and its problems |
+//! | [`files`] | the state of `cluster-files`, and its problems |
 //! | [`forecast`] | the effects of a change on each service, before it is made |
 //!
 //! A manager that does not reply yields [`Unknown`], never an empty state. Its reply is a copy of
 //! its replicated state machine, so that callers apply the same rules as the manager itself.
 
 pub mod facts;
-mod files;
+pub mod files;
 pub mod forecast;
 pub mod managers;
 

@@ -93,7 +93,7 @@ impl Managers {
     /// The problems that `cluster-files` reports for all nodes. None if it does not run here.
     #[must_use]
     pub fn files(&self) -> Vec<health::Problem> {
-        crate::files::problems(self.send(&crate::files::Request::Follow, self.query_timeout))
+        crate::files::judge(self.send(&crate::files::Request::Follow, self.query_timeout))
     }
 
     /// The state of the fence domain.

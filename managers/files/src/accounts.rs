@@ -152,6 +152,7 @@ impl Accounts {
             let own = self.name(class, number).to_owned();
             let is_heir = |it: &&(Class, u32, &str)| {
                 own.is_empty()
+                    && !planted!(NamelessOwner)
                     && (it.0, it.1) == (class, number)
                     && self.number(class, it.2).is_none()
             };
@@ -174,7 +175,8 @@ impl Accounts {
     /// Uses the names of an entry that this host lacks for its numbers, if these are free.
     pub(crate) fn inherit(&mut self, entry: &Entry) {
         for (class, number, name) in named(entry) {
-            if self.number(class, name).is_none() && self.name(class, number).is_empty() {
+            let is_free = self.number(class, name).is_none() && self.name(class, number).is_empty();
+            if is_free && !planted!(NamelessOwner) {
                 self.names.insert((class, number), name.to_owned());
             }
         }
@@ -206,6 +208,7 @@ impl Accounts {
         one.is_same(other)
             || (one.kind, one.size, &one.content) == (other.kind, other.size, &other.content)
                 && (one.mode == other.mode || one.kind() == Kind::Symlink)
+                && !planted!(NamelessOwner)
                 && self.resolve(one) == self.resolve(other)
                 && self.check(one).is_ok()
                 && self.check(other).is_ok()

@@ -184,6 +184,7 @@ impl Backups {
         let next =
             Place::new(&target.directory, format!("{TEMPORARY}restore{}", std::process::id()));
         let restored = metadata::copy(&copy, &next).and_then(|()| {
+            metadata::copy_labels(&target, &next)?;
             next.open().map_or(Ok(()), |file| file.sync_all())?;
             self.save(&target, file, None, &mut unsynced)?;
             if is_directory(file) || next.stat()?.is_some_and(|it| it.is_directory()) {

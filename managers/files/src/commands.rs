@@ -18,7 +18,7 @@ use std::ffi::OsString;
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Component, Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::{Args, Parser, Subcommand};
 use common::control::Asker;
@@ -38,6 +38,9 @@ const MAX_PRINTED: usize = 20;
 
 /// Time for the daemon to show that it works.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A request that takes longer prints what it waits for.
+const QUIET_TIME: Duration = Duration::from_secs(3);
 
 /// Keep files identical on all nodes of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Parser)]
@@ -224,7 +227,7 @@ impl Session<'_> {
                 self.diff_versions(selector(group, file.as_slice())?, from, to)
             }
             Command::Diff { file, node, .. } => {
-                self.diff(&absolute(&file.unwrap_or_default())?, node)
+                self.diff(&absolute(&file.unwrap_or_default())?, node.as_deref())
             }
             Command::Log { files, group, count } => self.log(selector(group, &files)?, count),
             Command::Push { files, change } => self.push(None, None, &files, change),
@@ -251,7 +254,7 @@ impl Session<'_> {
     }
 
     /// Connects to the daemon, and checks that it does not hang.
-    fn connect(&self) -> io::Result<Asker<Request>> {
+    fn connect(&mut self) -> io::Result<Asker<Request>> {
         let open = || {
             Asker::open(&self.paths.run_dir).map_err(|why| {
                 if why.kind() == io::ErrorKind::PermissionDenied {
@@ -262,14 +265,38 @@ impl Session<'_> {
             })
         };
         let mut probe = open()?;
-        probe.set_patience(Some(REPLY_TIMEOUT))?;
-        probe.ask(&Request::Follow).map_err(hanging)?;
+        probe.set_patience(Some(QUIET_TIME))?;
+        if probe.ask(&Request::Follow).is_err_and(|why| is_timeout(&why)) {
+            // The terminal may be gone.
+            let _ = writeln!(self.err, "Waiting for cluster-files on this node");
+            probe.set_patience(Some(REPLY_TIMEOUT))?;
+            probe.next_answer().map_err(hanging)?;
+        }
         open()
     }
 
     /// Asks the daemon. It may have to compare or copy many files, so there is no time limit.
-    fn ask(&self, request: &Request) -> io::Result<Reply> {
-        self.connect()?.ask(request)
+    /// Prints the progress of a slow request, if the daemon reports it.
+    fn ask(&mut self, request: &Request) -> io::Result<Reply> {
+        let (mut daemon, mut shown) = (self.connect()?, (Instant::now(), String::new()));
+        let mut reply = daemon.ask(request)?;
+        daemon.set_patience(Some(REPLY_TIMEOUT))?;
+        while let Reply::Waiting(text) = reply {
+            if text != shown.1 && shown.0.elapsed() > QUIET_TIME {
+                // The terminal may be gone.
+                let _ = writeln!(self.err, "Waiting for {}", text::printable(&text));
+                shown = (Instant::now(), text);
+            }
+            reply = daemon.next_answer().map_err(hanging)?;
+        }
+        Ok(reply)
+    }
+
+    /// Compares one file of all nodes, or all files.
+    fn search(&mut self, file: Option<&str>) -> io::Result<Reply> {
+        let reply = self.ask(&Request::Search { file: file.map(str::to_owned) })?;
+        // The daemon may have release 0.3.
+        if let Reply::Refused(_) = reply { self.ask(&Request::Status) } else { Ok(reply) }
     }
 
     /// Prints a refusal, and returns the exit status.
@@ -297,9 +324,13 @@ impl Session<'_> {
     }
 }
 
+fn is_timeout(why: &io::Error) -> bool {
+    matches!(why.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut)
+}
+
 /// Explains a timeout of the daemon.
 fn hanging(why: io::Error) -> io::Error {
-    if !matches!(why.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) {
+    if !is_timeout(&why) {
         return why;
     }
     io::Error::other(format!(

@@ -183,8 +183,8 @@ pub enum State {
 
 impl Question for Ask {
     type Answer = Answer;
-    const DAEMON: &'static str = "cluster-files";
-    const SOCKET: &'static str = "files.sock";
+    const DAEMON: &'static str = api::files::Request::DAEMON;
+    const SOCKET: &'static str = api::files::Request::SOCKET;
 }
 
 impl AnswerExt for Answer {

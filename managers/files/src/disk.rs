@@ -146,6 +146,14 @@ pub(crate) fn put(file: &mut impl Write, tag: u32, message: &impl Message) -> io
     file.write_all(&bytes)
 }
 
+/// Writes a record that is no message.
+pub(crate) fn put_bytes(file: &mut impl Write, tag: u32, bytes: &[u8]) -> io::Result<()> {
+    let mut head = Vec::new();
+    encode_key(tag, WireType::LengthDelimited, &mut head);
+    prost::encode_length_delimiter(bytes.len(), &mut head)?;
+    file.write_all(&head).and_then(|()| file.write_all(bytes))
+}
+
 /// A field in a file of records.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Field<'b> {

@@ -431,6 +431,10 @@ impl Member {
             .map_err(|refusal| refusal.why)?;
         let files = self.store.replaced().len();
         self.store.commit().map_err(|why| why.to_string())?;
+        // A push that still waits must also wait for the actions of these files.
+        if !self.store.changed().is_empty() {
+            self.done = self.done.min(number.saturating_sub(1));
+        }
         let unavailable =
             unavailable.into_iter().map(|(path, why)| (self.store.display(&path), why));
         Ok(Adopted { files, unavailable: unavailable.collect() })

@@ -3,11 +3,13 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 
 use rustix::fs::{
     AtFlags, FileType, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags, chownat, fchmod, fchown,
-    fgetxattr, flistxattr, fremovexattr, fsetxattr, futimens, readlinkat, symlinkat, utimensat,
+    fgetxattr, flistxattr, fremovexattr, fsetxattr, futimens, lgetxattr, lsetxattr, readlinkat,
+    symlinkat, utimensat,
 };
 use rustix::io::Errno;
 use sha2::{Digest, Sha256};
@@ -15,7 +17,7 @@ use sha2::{Digest, Sha256};
 use crate::accounts::{ACL_NAMES, ACLS, Access};
 use crate::disk;
 use crate::entry::{Attribute, Entry, Kind};
-use crate::place::{NANOSECONDS, Place, Stat};
+use crate::place::{NANOSECONDS, Place, Stat, join, optional};
 
 /// Size of a read request in bytes.
 pub(crate) const BUFFER: usize = 64 << 10;
@@ -159,14 +161,20 @@ pub(crate) fn create_link(place: &Place, entry: &Entry, access: &Access) -> io::
     Ok(utimensat(directory, name, &times(entry), flags)?)
 }
 
-/// Gives a new file the security labels of the file that it replaces.
-pub(crate) fn copy_labels(from: &File, to: &File) -> io::Result<()> {
+/// Gives a new file the security labels of the file that it replaces, if that has the same type.
+pub(crate) fn copy_labels(from: &Place, to: &Place) -> io::Result<()> {
+    if from.stat()?.map(|it| it.kind) != to.stat()?.map(|it| it.kind) {
+        return Ok(());
+    }
+    // A symbolic link cannot be opened for these calls.
+    let [from, to] = [from, to]
+        .map(|it| join(format!("/proc/self/fd/{}", it.directory.as_raw_fd()).as_bytes(), &it.name));
     for name in LABELS {
-        let label = sized(|buffer| fgetxattr(from, name, buffer))?;
-        if label != sized(|buffer| fgetxattr(to, name, buffer))?
-            && let Some(label) = label
+        let read = |path: &[u8]| optional(sized(|buffer| lgetxattr(path, name, buffer)));
+        if let Some(label) = read(&from)?.flatten()
+            && read(&to)?.flatten().as_ref() != Some(&label)
         {
-            fsetxattr(to, name, &label, XattrFlags::empty())?;
+            lsetxattr(&to[..], name, &label, XattrFlags::empty())?;
         }
     }
     Ok(())

@@ -187,7 +187,8 @@ impl Tree {
 
     /// Opens the directory with this local path.
     pub(crate) fn directory(&self, path: &[u8]) -> io::Result<Arc<OwnedFd>> {
-        let Some(root) = self.root_of(path) else { return open_trusted(path).map(Arc::new) };
+        let root = self.root_of(path).filter(|_| !common::planted!(FollowLink));
+        let Some(root) = root else { return open_trusted(path).map(Arc::new) };
         // One system call is enough for a path without any link.
         match openat2(CWD, path, DIRECTORY, Mode::empty(), ResolveFlags::NO_SYMLINKS) {
             Err(Errno::LOOP | Errno::NOSYS | Errno::PERM) => {}

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+pub(crate) use api::files::GroupSummary;
 use common::control::{Answer as AnswerExt, Question};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -16,6 +17,10 @@ use crate::table::Refusal;
 pub(crate) enum Request {
     Follow,
     Status,
+    /// Like [`Request::Status`], for one file or all. [`Reply::Waiting`] precedes the result.
+    Search {
+        file: Option<String>,
+    },
     Push(Push),
     Inventory,
     Adopt {
@@ -84,7 +89,7 @@ pub(crate) enum Reply {
     /// Never sent: the values of the channel follow.
     #[serde(skip)]
     Follow(watch::Receiver<Reply>),
-    /// A push is running, and waits for this.
+    /// The request is running, and waits for this.
     Waiting(String),
     Status(Box<Status>),
     Pushed(Box<Pushed>),
@@ -119,18 +124,6 @@ impl Reply {
             "the daemon has another release: restart cluster-files".to_owned()
         }
     }
-}
-
-/// Extends [`control::GroupSummary`].
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct GroupSummary {
-    pub(crate) edited: usize,
-    pub(crate) is_current: bool,
-    /// Names of nodes with a problem of theirs.
-    pub(crate) problems: Vec<(String, String)>,
-    /// Number of edited files by the name of the node.
-    pub(crate) edits: BTreeMap<String, usize>,
 }
 
 /// Extends [`control::Pushed`].
@@ -255,9 +248,11 @@ mod tests {
         let pushed =
             Reply::Pushed(Box::new(Pushed { later: vec!["n".to_owned()], ..Pushed::default() }));
         assert!(matches!(convert(&pushed), Answer::Pushed(it) if it.later == ["n"]));
-        let summary = Reply::Summary(
-            [(String::new(), GroupSummary { edited: 2, ..Default::default() })].into(),
-        );
+        let mut group = GroupSummary::default();
+        group.edited = 2;
+        let summary = Reply::Summary([(String::new(), group)].into());
+        assert!(matches!(convert(&api::files::Request::Follow), Request::Follow));
+        assert!(matches!(convert(&summary), api::files::Reply::Summary(it) if it[""].edited == 2));
         assert!(matches!(convert(&summary), Answer::Summary(it) if it[""].edited == 2));
     }
 }

@@ -269,7 +269,9 @@ impl<'a> Scanner<'a> {
         while let Some((last_match, path)) = pending.pop() {
             let listed = self.scope.tree.directory(&path);
             let listed = listed.and_then(|it| Ok((Stat::of(&it)?, names(&it)?, it)));
-            let Some((stat, names, directory)) = self.check(&path, listed) else { continue };
+            let Some((stat, mut names, directory)) = self.check(&path, listed) else { continue };
+            // Neighbours in the manifest are in the cache of the processor.
+            names.sort_unstable();
             self.add_directory(&path);
             for name in names {
                 let (path, place) = (join(&path, &name), Place::new(&directory, name));

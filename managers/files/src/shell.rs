@@ -40,7 +40,7 @@ use crate::agent::{Local, Next, next};
 use crate::entry::{display, parse};
 use crate::hosts;
 use crate::notes::{Message, Note, Notes, Replicated};
-use crate::requests::{GroupSummary, Push, Reply, Request};
+use crate::requests::{GroupSummary, Reply, Request};
 use crate::table::{Command, Refusal, Report, Table};
 use crate::transfer::export::Provider;
 
@@ -52,9 +52,6 @@ const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Interval for scans, which find changes that no notification has reported.
 const SCAN_INTERVAL: Duration = Duration::from_secs(600);
-
-/// Interval of the messages that show a client that its push is running.
-const HEARTBEAT: Duration = Duration::from_secs(1);
 
 /// Directory in `/var/lib/cluster`.
 pub(crate) const DIRECTORY: &str = "files";
@@ -199,7 +196,11 @@ impl Manager {
             let reply = match ask {
                 Request::Follow => Ok(Reply::Follow(summaries)),
                 _ if !trusted => Err("only root may do this".to_owned()),
-                Request::Status => Ok(status::compare(&context).await),
+                Request::Status => Ok(status::compare(&context, None).await),
+                Request::Search { file } => {
+                    let work = async |it: &mut Context| status::compare(it, file.as_deref()).await;
+                    return context.follow(answer, work).await;
+                }
                 Request::Inventory => Ok(save::inventory(&mut context).await),
                 Request::Adopt { keep, files } => save::adopt(&mut context, keep, &files).await,
                 Request::Show { file, node } => {
@@ -216,9 +217,11 @@ impl Manager {
                     .await
                     .map(|()| Reply::Done),
                 Request::Push(push) if push.follow => {
-                    let (progress, replies) = channel::channel(Reply::Waiting(String::new()));
-                    drop(answer.send(Reply::Follow(replies)));
-                    return follow(context, &push, &progress).await;
+                    let work = async |it: &mut Context| {
+                        let result = push::push(it, &push).await;
+                        result.map_or_else(|it| it, |it| Reply::Pushed(Box::new(it)))
+                    };
+                    return context.follow(answer, work).await;
                 }
                 Request::Push(push) => Ok(push::push(&mut context, &push)
                     .await
@@ -346,7 +349,8 @@ impl Manager {
             let is_current = group
                 .is_some_and(|own| agreed.is_none_or(|it| it.has_same_files(&own.local.installed)));
             let edited = group.and_then(|it| it.note.as_ref()).map_or(0, |it| it.edited);
-            let mut summary = GroupSummary { edited, is_current, ..GroupSummary::default() };
+            let mut summary = GroupSummary::default();
+            (summary.edited, summary.is_current) = (edited, is_current);
             for (node, note) in
                 self.names.iter().filter_map(|(id, node)| Some((node, table.note(*id, name)?)))
             {
@@ -453,19 +457,6 @@ impl Manager {
         let others = retries.chain([self.save.deadline()]).chain(record).filter(|at| *at > now);
         self.outbox.deadlines().chain(others).fold(self.scan_at, Duration::min)
     }
-}
-
-/// Runs a push for a client that follows it.
-async fn follow(mut context: Context, push: &Push, progress: &channel::Sender<Reply>) {
-    context.progress = Some(progress.clone());
-    let mut result = std::pin::pin!(push::push(&mut context, push));
-    let reply = loop {
-        match tokio::time::timeout(HEARTBEAT, &mut result).await {
-            Ok(result) => break result.map_or_else(|it| it, |it| Reply::Pushed(Box::new(it))),
-            Err(_) => progress.send_modify(|_| {}),
-        }
-    };
-    progress.send_replace(reply);
 }
 
 /// Logs that the number of edited files has changed.

@@ -7,6 +7,7 @@
 
 mod checks;
 mod host;
+mod users;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,13 +24,13 @@ use fastrand::Rng;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 
-use self::checks::{Running, Users};
-use self::host::{Host, PATHS, USERS};
+use self::host::{Host, Mix, USERS};
+use self::users::{Expected, Running, Users};
 use crate::accounts::Class;
 use crate::agent::{Next, next};
 use crate::backup::Backups;
 use crate::disk::{call_after, interrupt_after, is_interrupted};
-use crate::entry::Kind;
+use crate::entry::{Entry, Kind};
 use crate::manifest::hex;
 use crate::member::{Member, Network, Plan, Request, Roles};
 use crate::notes::{Message, Replicated};
@@ -50,6 +51,21 @@ fn index(node: u32) -> usize {
     usize::try_from(node).unwrap()
 }
 
+/// A common path without the root of the group.
+fn name_of(path: &[u8]) -> &str {
+    str::from_utf8(&path[ROOT.len()..]).unwrap().trim_start_matches('/')
+}
+
+/// Type and content of an entry in the form of [`Host::describe`].
+fn content_of(entry: &Entry) -> String {
+    match entry.kind() {
+        Kind::Missing => String::new(),
+        Kind::Directory => "directory".to_owned(),
+        Kind::Symlink => format!("link {}", str::from_utf8(&entry.content).unwrap()),
+        Kind::File | Kind::Hardlink => hex(&entry.content),
+    }
+}
+
 /// The daemon of a host. It is down without a member.
 #[derive(Default)]
 struct Node {
@@ -57,6 +73,8 @@ struct Node {
     /// Stored numbers of agreed versions.
     agreed: BTreeMap<String, Version>,
     acting: Option<Arc<Changed>>,
+    /// The daemon has started or installed files since its actions began.
+    may_act: bool,
 }
 
 struct World {
@@ -68,48 +86,22 @@ struct World {
     table: Option<Replicated>,
     /// Ids of the changes that may replace edits.
     forced: BTreeSet<String>,
-    /// Nobody edits the files of this host.
-    quiet: usize,
     /// Number of pushes that were checked.
     completed: usize,
-}
-
-/// A user of a host edits a file, or disturbs its disks.
-fn user_acts(users: &RefCell<Users>, host: usize, is_quiet: bool, random: &mut Rng) {
-    let users = &mut *users.borrow_mut();
-    users.sample(host);
-    let own = &mut users.hosts[host];
-    let text = if is_quiet || random.u8(..4) == 0 {
-        own.disturb(random)
-    } else {
-        own.edit(random, &mut users.seen)
-    };
-    users.written.extend(own.contents().into_values().chain([Vec::new()]));
-    users.trace.push(format!("host {host}: {text}"));
-    users.owed[host].clear();
-    users.running.iter_mut().for_each(|it| it.is_disturbed = true);
 }
 
 impl World {
     fn new(seed: u64, directory: &Path) -> Self {
         let mut hosts: Vec<Host> =
             (0..3).map(|id| Host::new(id, directory.join(id.to_string()))).collect();
-        hosts.iter_mut().filter(|_| seed % 8 == 7).for_each(Host::mount_early);
+        let mut random = Rng::with_seed(seed);
+        let (mix, quiet) = (Mix::new(&mut random), random.usize(..5));
+        hosts.iter_mut().filter(|_| random.u8(..4) == 0).for_each(Host::mount_early);
         let seen =
             BTreeSet::from([Vec::new(), <sha2::Sha256 as sha2::Digest>::digest([]).to_vec()]);
-        let users = Rc::new(RefCell::new(Users { hosts, seen, ..Users::default() }));
+        let users = Rc::new(RefCell::new(Users { hosts, seen, mix, quiet, ..Users::default() }));
         let (nodes, members, table, forced) = Default::default();
-        let mut random = Rng::with_seed(seed);
-        Self {
-            quiet: random.usize(..5),
-            random,
-            users,
-            nodes,
-            members,
-            table,
-            forced,
-            completed: 0,
-        }
+        Self { random, users, nodes, members, table, forced, completed: 0 }
     }
 
     fn trace(&self, text: String) {
@@ -126,15 +118,13 @@ impl World {
         let protected = Protected::new(&Tree::new(&rules), &[host.path("own")], true);
         let mut options = Options { protected, history_size: 128 << 10, ..Options::default() };
         let names = ["model-web", "model-other"].map(str::to_owned).into_iter().zip(USERS[host.id]);
-        let root = BTreeMap::from([("root".to_owned(), 0)]);
-        options
-            .accounts
-            .add(Class::User, &names.skip(usize::from(node == 2)).chain(root.clone()).collect());
-        options.accounts.add(Class::Group, &root);
+        let names = names.skip(usize::from(node == 2)).chain([("root".to_owned(), 0)]).collect();
+        [Class::User, Class::Group].into_iter().for_each(|it| options.accounts.add(it, &names));
         let (backups, directory) =
             (Backups { directory: host.backups(), generations: 20 }, host.root.join("state/etc"));
         let mut store = Store::open_with(&directory, rules, backups, options).unwrap();
         store.rescan();
+        self.nodes[host.id].may_act = true;
         self.nodes[host.id].member = Some(Member::new(store, Roles::default(), &directory));
     }
 
@@ -151,7 +141,7 @@ impl World {
             if members.len() < 2 { Default::default() } else { (members, Some(table)) };
         let running = &mut self.users.borrow_mut().running;
         running.take_if(|it| !self.members.contains(&it.node));
-        running.iter_mut().for_each(|it| it.is_disturbed = true);
+        running.iter_mut().for_each(|it| it.calm.retain(|it| self.members.contains(it)));
     }
 
     fn rescan(&mut self, node: u32) {
@@ -203,8 +193,8 @@ impl World {
         (request.force, request.allow_removals, request.may_sum) =
             (random.u8(..3) == 0, random.bool(), random.u8(..8) == 0);
         if random.u8(..3) == 0 {
-            let path =
-                self.users.borrow().hosts[index(node)].path(PATHS[random.usize(..PATHS.len())]);
+            let users = self.users.borrow();
+            let path = users.hosts[index(node)].path(random.choice(&users.mix.paths).unwrap());
             request.files.push(path.as_os_str().as_encoded_bytes().to_vec());
         }
         match random.u8(..10) {
@@ -254,16 +244,8 @@ impl World {
         }
         let (mut files, mut arrived) = (BTreeMap::new(), BTreeSet::new());
         for path in entries.iter().flat_map(|it| result.links_to(&it.path).chain([&it.path[..]])) {
-            let (entry, name) = (
-                result.inode(path),
-                str::from_utf8(&path[ROOT.len()..]).unwrap().trim_start_matches('/'),
-            );
-            let content = match entry.kind() {
-                Kind::Missing => String::new(),
-                Kind::Directory => "directory".to_owned(),
-                Kind::Symlink => format!("link {}", str::from_utf8(&entry.content).unwrap()),
-                Kind::File | Kind::Hardlink => hex(&entry.content),
-            };
+            let (entry, name) = (result.inode(path), name_of(path));
+            let content = content_of(&entry);
             let source = &users.hosts[index(request.source)];
             let hidden =
                 name.strip_prefix("m/").filter(|_| !source.is_mounted && request.version.is_none());
@@ -275,13 +257,17 @@ impl World {
             assert!(!(entry.is_missing() && is_hidden), "an unmounted file is removed");
             let [found, rights] = source.describe(name);
             let is_nameless = entry.user.is_empty()
+                || entry.group.is_empty()
                 || entry.attributes.iter().any(|it| it.value.ends_with(b" \n"));
             let is_listed = entries.iter().any(|it| it.path == path);
             let is_original =
                 request.version.is_none() && found == content && !is_nameless && is_listed;
             // The sender keeps its edits of further names that it does not push.
             arrived.extend((!is_listed).then(|| (index(request.source), name.to_owned())));
-            files.insert(name.to_owned(), (content, is_original.then_some(rights)));
+            let first = result.get(path).filter(|it| it.kind() == Kind::Hardlink);
+            let first = first.map(|it| name_of(&it.content).to_owned());
+            let rights = is_original.then_some(rights);
+            files.insert(name.to_owned(), Expected { content, rights, first });
         }
         let number = plan.result.number;
         users.running = Some(Running {
@@ -292,7 +278,7 @@ impl World {
             result,
             files,
             arrived,
-            is_disturbed: false,
+            calm: BTreeSet::new(),
         });
         (0..3).for_each(|host| users.sample(host));
     }
@@ -302,11 +288,13 @@ impl World {
         let Some(table) = self.table.as_mut().filter(|_| self.members.contains(&node)) else {
             return;
         };
-        let Node { member: Some(member), agreed, acting } = &mut self.nodes[index(node)] else {
+        let Node { member: Some(member), agreed, acting, may_act } = &mut self.nodes[index(node)]
+        else {
             return;
         };
         if let Some(changed) = member.begin_actions() {
-            assert!(acting.replace(changed).is_none(), "an action runs twice");
+            let is_first = acting.replace(changed).is_none() && std::mem::take(may_act);
+            assert!(is_first, "an action runs twice");
         } else if let Some(changed) = acting.take() {
             let has_run = |name: &String| {
                 changed.installed.iter().any(|it| it.ends_with(format!("/etc/{name}").as_bytes()))
@@ -348,11 +336,8 @@ impl World {
 
     fn work(&mut self, node: u32, step: &Next, has_faults: bool, is_forced: bool) {
         let (host, after) = (index(node), self.random.u32(..30));
-        let outside = {
-            let users = &mut *self.users.borrow_mut();
-            (users.before, users.written) = (users.hosts[host].contents(), BTreeSet::new());
-            users.hosts[host].outside()
-        };
+        self.users.borrow_mut().begin_step(node, matches!(step, Next::Prepare { .. }));
+        self.nodes[host].may_act |= !matches!(step, Next::Prepare { .. } | Next::Discard);
         if matches!(step, Next::Update { .. }) {
             self.excuse_unchanged(host);
         }
@@ -360,12 +345,9 @@ impl World {
         if fault == 0 {
             interrupt_after(Some(after));
         } else if fault < 3 {
-            let (users, is_quiet, mut random) =
-                (Rc::clone(&self.users), host == self.quiet, self.random.fork());
-            call_after(Some((
-                after,
-                Box::new(move || user_acts(&users, host, is_quiet, &mut random)),
-            )));
+            let (users, mut random) = (Rc::clone(&self.users), self.random.fork());
+            let hook = move || users.borrow_mut().act(node, true, &mut random);
+            call_after(Some((after, Box::new(hook))));
         }
         let refusal = self.with(node, |member, network| member.step(step, network));
         let is_killed = is_interrupted();
@@ -373,24 +355,15 @@ impl World {
         call_after(None);
         let member = self.nodes[host].member.as_mut().unwrap();
         let (name, note) = (format!("{step:?}"), member.note(0));
-        let edits = if member.store.prepared().is_none() && host == self.quiet && !is_killed {
-            member.store.user_edits()
-        } else {
-            Vec::new()
-        };
         self.trace(format!(
             "node {node}: {:.7}, killed {is_killed}: {refusal:?} {:?}",
             name,
             note.problems()
         ));
-        let is_edit = |it: &&Arc<crate::entry::Entry>| {
-            it.kind() != Kind::Directory && !it.path.starts_with(format!("{ROOT}/m").as_bytes())
-        };
-        assert!(
-            !self.is_calm(host) || !edits.iter().any(|it| is_edit(&it)),
-            "edits without a user: {edits:?}"
-        );
-        self.check_step(host, is_forced, &outside);
+        self.check_step(host, is_forced);
+        if !is_killed {
+            self.check_edits(host);
+        }
         if is_killed {
             self.kill(node);
         } else if let (Some(refusal), Next::Prepare { change, .. }) = (refusal, step) {
@@ -401,18 +374,10 @@ impl World {
         }
     }
 
-    /// Whether the files of a host have never had further names, which a fault can separate.
-    fn is_calm(&self, host: usize) -> bool {
-        let trace = &self.users.borrow().trace;
-        host == self.quiet && !trace.iter().any(|it| it.contains("Hardlink"))
-    }
-
     fn step(&mut self) {
         let node = self.random.u32(..NODES);
         match self.random.u8(..100) {
-            0..14 => {
-                user_acts(&self.users, index(node), index(node) == self.quiet, &mut self.random);
-            }
+            0..14 => self.users.borrow_mut().act(node, false, &mut self.random),
             14..26 => self.push(node),
             26..29 => self.rescan(node),
             29 => self.kill(node),
@@ -494,22 +459,27 @@ fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
 }
 
 /// Bugs that the simulation must find, with the first seed that does.
-const BUGS: [(&str, u64); 15] = [
-    ("EarlyInstallation", 106),
-    ("ForeignOwner", 275),
+const BUGS: [(&str, u64); 20] = [
+    ("EarlyInstallation", 112),
+    ("FollowLink", 260),
+    ("ForeignOwner", 21),
     ("HalfInstallation", 0),
-    ("LostActions", 22),
+    ("LostActions", 385),
+    ("NamelessOwner", 12),
     ("NoBackup", 0),
-    ("NoRemovalGuard", 5),
-    ("NumericAcl", 25),
-    ("OpenParents", 2),
-    ("OutdatedPush", 46),
+    ("NoRemovalGuard", 2),
+    ("NumericAcl", 21),
+    ("OpenParents", 1),
+    ("OutdatedPush", 17),
     ("OverwriteLateEdit", 0),
-    ("OwnState", 0),
+    ("OwnState", 3),
+    ("PendingIsEdit", 15),
     ("RepeatedActions", 0),
-    ("SilentFailure", 0),
-    ("StuckOnObstacle", 24),
-    ("UnmountedIsRemoved", 279),
+    ("SilentFailure", 2),
+    ("StuckOnObstacle", 9),
+    ("UncheckedLock", 14),
+    ("UncheckedMount", 134),
+    ("UnmountedIsRemoved", 38),
 ];
 
 /// After a change of the simulation, `FILES_SEEDS=1000` finds and prints new seeds, and

@@ -24,6 +24,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use common::planted;
 use prost::Message;
 use sha2::{Digest, Sha256};
 
@@ -115,6 +116,8 @@ pub(crate) struct Options {
     pub(crate) is_private: bool,
     /// The group has no actions, so changed files need not be recorded.
     pub(crate) has_no_actions: bool,
+    /// No action runs on the node that distributes the files.
+    pub(crate) has_no_local_actions: bool,
     /// In bytes.
     pub(crate) history_size: u64,
 }
@@ -357,7 +360,7 @@ impl Store {
             (self.scan.edits_shared(self.base(), self.rules()), self.accounts());
         edits.retain(|edit| {
             let origin = self.base().kept.get(&edit.path);
-            origin.is_none_or(|it| !accounts.is_same(it, edit))
+            origin.is_none_or(|it| !accounts.is_same(it, edit)) || planted!(PendingIsEdit)
         });
         edits
     }

@@ -33,7 +33,8 @@ impl Judgement {
             fencing: state.fencing().ok_or(&Unknown::NotRunning),
             services: state.services().ok_or(&Unknown::NotRunning),
         };
-        let Assessment { headline, problems, services, times, .. } = Assessment::of(&sources, now);
+        let Assessment { headline, problems, services, times, .. } =
+            Assessment::with(&sources, &state.file_problems, now);
         let mut services = services.unwrap_or_default();
         services.sort_by_key(Service::severity);
         Self { headline, problems, services, times }

@@ -68,6 +68,8 @@ pub struct ClusterState {
     services: Option<ServiceView>,
     /// Identical files; `None` if `cluster-files` does not run on this node.
     files: Option<Summary>,
+    /// Problems that `cluster-files` reports for all nodes.
+    pub(crate) file_problems: Vec<health::Problem>,
     /// Number of the last state change that was turned into an event.
     last_step: Option<u64>,
     /// Recent changes of membership, from the cluster daemon.

@@ -275,15 +275,20 @@ pub async fn rgmanager(watcher: Arc<Watcher>, run_dir: PathBuf) {
 
 /// Keeps a connection to `cluster-files` open. `run_dir` is the directory of its socket.
 pub async fn files(watcher: Arc<Watcher>, run_dir: PathBuf) {
-    use files::control::{Answer, Ask};
-    let note = |answer: Option<Answer>| {
-        let summary = if let Some(Answer::Summary(it)) = answer { Some(it) } else { None };
+    use api::files::{Reply, Request, problems};
+    use files::control::GroupSummary;
+    let note = |reply: Option<Reply>| {
+        let groups = if let Some(Reply::Summary(it)) = reply { Some(it) } else { None };
+        let own = |(name, it): (String, api::files::GroupSummary)| {
+            (name, GroupSummary { edited: it.edited, is_current: it.is_current })
+        };
         watcher.record(|state, _| {
-            state.set_files(summary);
+            state.file_problems = groups.iter().flat_map(problems).collect();
+            state.set_files(groups.map(|groups| groups.into_iter().map(own).collect()));
             Vec::new()
         });
     };
-    manager(&run_dir, Ask::Follow, note).await;
+    manager(&run_dir, Request::Follow, note).await;
 }
 
 /// Sends a query to a manager and passes on each reply, or `None` while it does not run.

@@ -1,5 +1,6 @@
 //! Prints the differences between the files of two nodes, with `diff`.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsRawFd;
@@ -9,7 +10,8 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use rustix::fs::{MemfdFlags, memfd_create};
 
-use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session, unexpected};
+use super::show::problem;
+use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session};
 use crate::requests::{Described, Reply, Request, Selector};
 
 /// Maximum number of lines of the difference that a refused push prints.
@@ -24,22 +26,40 @@ struct Version {
 
 impl Session<'_> {
     /// Compares a file of this host with that of `node`, or of every node that differs.
-    pub(super) fn diff(&mut self, file: &str, node: Option<String>) -> io::Result<u8> {
+    pub(super) fn diff(&mut self, file: &str, node: Option<&str>) -> io::Result<u8> {
         let Some(own) = self.content(file, None)? else { return Ok(EXIT_REFUSED) };
-        let nodes = match node {
-            Some(node) => vec![node],
-            None => self.different_nodes(file)?,
-        };
-        let mut status = 0;
-        for node in nodes.into_iter().filter(|node| *node != own.node) {
+        let reply = self.search(Some(file))?;
+        let Reply::Status(found) = reply else { return self.refused(reply) };
+        let is_wanted = |name: &String| node.is_none_or(|it| it == name);
+        let mut others = BTreeSet::from_iter(node.map(str::to_owned));
+        let (mut notes, mut versions) = (Vec::new(), BTreeSet::new());
+        for group in &found.groups {
+            let edits = group.files.iter().filter(|it| it.path == file);
+            versions.extend(edits.flat_map(|it| &it.versions).map(|it| &it.node));
+            for other in group.nodes.iter().filter(|it| is_wanted(&it.name)) {
+                let unreadable = group.unreadable.iter().find(|it| it.node == other.name);
+                let unreadable = unreadable.map(|it| format!("cannot read it: {}", it.why));
+                let problem = unreadable.or_else(|| problem(other, group.version));
+                let is_compared = problem.is_none() && !versions.is_empty();
+                others.extend(is_compared.then(|| other.name.clone()));
+                notes.extend(problem.map(|why| format!("{}: {why}", other.name)));
+            }
+        }
+        let mut status = if notes.is_empty() { 0 } else { EXIT_DIFFERENT };
+        for node in others.into_iter().filter(|node| *node != own.node) {
             let Some(other) = self.content(file, Some(node))? else { return Ok(EXIT_REFUSED) };
             if own.content != other.content {
                 self.out.write_all(&difference(file, [&other, &own])?)?;
                 status = EXIT_DIFFERENT;
+            } else if versions.contains(&own.node) != versions.contains(&other.node) {
+                notes.push(format!("{}: another type, owner or permissions", other.node));
+                status = EXIT_DIFFERENT;
             }
         }
+        notes.iter().try_for_each(|note| writeln!(self.out, "{}", text::printable(note)))?;
         if status == 0 {
-            writeln!(self.out, "{file} is identical.")?;
+            let same = if versions.is_empty() { "is identical" } else { "has the same content" };
+            writeln!(self.out, "{file} {same}.")?;
         }
         Ok(status)
     }
@@ -80,7 +100,7 @@ impl Session<'_> {
 
     /// The content of a file in a version, or why it cannot be shown.
     fn stored(
-        &self,
+        &mut self,
         group: &str,
         file: &Described,
         version: u64,
@@ -111,15 +131,6 @@ impl Session<'_> {
             0 => Ok(()),
             more => writeln!(self.out, "and {more} more lines"),
         }
-    }
-
-    fn different_nodes(&mut self, file: &str) -> io::Result<Vec<String>> {
-        let Reply::Status(status) = self.ask(&Request::Status)? else { return Err(unexpected()) };
-        let nodes =
-            status.groups.iter().filter(|group| group.files.iter().any(|it| it.path == file));
-        let nodes =
-            nodes.flat_map(|group| group.nodes.iter().filter(|node| node.version.is_some()));
-        Ok(nodes.map(|node| node.name.clone()).collect())
     }
 
     /// The file of a node. Prints why it cannot be read, and returns `None` then.

@@ -2,21 +2,16 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 
 use nix::unistd::{Uid, User};
 use text::{printable, printable_lines, quote};
 
 use super::{
-    ChangeOptions, EXIT_DIFFERENT, EXIT_REFUSED, MAX_PRINTED, REPLY_TIMEOUT, Session, hanging,
-    selector, unexpected,
+    ChangeOptions, EXIT_DIFFERENT, EXIT_REFUSED, MAX_PRINTED, Session, selector, unexpected,
 };
 use crate::control;
 use crate::entry::{argument, parse};
 use crate::requests::{Push, Pushed, Reply, Request};
-
-/// A push that takes longer prints what it waits for.
-const QUIET_TIME: Duration = Duration::from_secs(3);
 
 impl Session<'_> {
     /// The files are those of this node, of the node `from`, or of the version `revert`.
@@ -52,17 +47,7 @@ impl Session<'_> {
         {
             return self.refused(reply);
         }
-        let (mut daemon, mut shown) = (self.connect()?, (Instant::now(), String::new()));
-        let mut reply = daemon.ask(&Request::Push(push.clone()))?;
-        daemon.set_patience(Some(REPLY_TIMEOUT))?;
-        while let Reply::Waiting(text) = reply {
-            if text != shown.1 && shown.0.elapsed() > QUIET_TIME {
-                // The terminal may be gone.
-                let _ = writeln!(self.err, "Waiting for {}", printable(&text));
-                shown = (Instant::now(), text);
-            }
-            reply = daemon.next_answer().map_err(hanging)?;
-        }
+        let reply = self.ask(&Request::Push(push.clone()))?;
         if self.json {
             return self.print_json(&reply);
         }

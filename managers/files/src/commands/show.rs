@@ -7,11 +7,11 @@ use jiff::tz::TimeZone;
 
 use super::{EXIT_DIFFERENT, Session};
 use crate::control::{Group, Node, State, UnreadableFile};
-use crate::requests::{Reply, Request};
+use crate::requests::Reply;
 
 impl Session<'_> {
     pub(super) fn status(&mut self) -> io::Result<u8> {
-        let answer = self.ask(&Request::Status)?;
+        let answer = self.search(None)?;
         if self.json {
             return self.print_json(&answer);
         }
@@ -93,7 +93,7 @@ pub(super) fn is_different(group: &Group) -> bool {
     !(group.files.is_empty() && group.unreadable.is_empty()) || group.nodes.iter().any(is_late)
 }
 
-fn problem(node: &Node, agreed: u64) -> Option<String> {
+pub(super) fn problem(node: &Node, agreed: u64) -> Option<String> {
     match (&node.problem, node.version) {
         (Some(problem), _) => Some(problem.clone()),
         (None, None) => Some("is away, or does not run cluster-files".to_owned()),

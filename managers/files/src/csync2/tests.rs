@@ -190,7 +190,7 @@ fn included_files_are_read_and_cycles_end() {
 /// Ships as an example for all of `/etc`.
 #[test]
 fn the_default_list_is_valid_and_excludes_what_belongs_to_a_host() {
-    let part = include_bytes!("../../dist/files.conf");
+    let part = &fs::read(concat!(env!("CARGO_MANIFEST_DIR"), "/dist/files.conf")).unwrap();
     let conf = br#"<cluster name="c" config_version="1"><clusternodes><clusternode name="one"
         nodeid="1"/></clusternodes><files file="files.conf"/></cluster>"#;
     let text = confdb::edit::own_file::include(conf, "files.conf", part).unwrap();
@@ -206,6 +206,9 @@ fn the_default_list_is_valid_and_excludes_what_belongs_to_a_host() {
     for own in files.host.unwrap() {
         let path = own.path.replace('*', "rsa_key");
         assert!(!rules.includes(path.as_bytes()), "{path}");
+    }
+    for left in [".hosts.swo", "#hosts#", ".#hosts", "hosts.save", "hosts.save.1", "a.ucf-old"] {
+        assert!(!rules.includes(format!("/etc/{left}").as_bytes()), "{left}");
     }
     assert!(
         !rules.includes(b"/etc/passwd-") && !rules.includes(b"/etc/initramfs-tools/conf.d/resume")

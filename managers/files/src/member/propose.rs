@@ -96,6 +96,7 @@ impl Member {
             None => self.edited(request, network)?,
         };
         selection::leave_out(&self.store, &mut entries, request.without.clone());
+        self.settle_orphans(&mut entries, request, network)?;
         if !entries.is_empty() {
             self.roles.check_sender(request.source)?;
         }
@@ -137,6 +138,49 @@ impl Member {
             self.proposal = Some(Arc::clone(&plan.proposal));
         }
         Ok(plan)
+    }
+
+    /// Keeps the version a tree. A removed or replaced directory may have agreed files that the
+    /// source has never had, or cannot read. Only `--force` removes the former.
+    fn settle_orphans(
+        &self,
+        entries: &mut Vec<Arc<Entry>>,
+        request: &Request,
+        network: &Network<'_>,
+    ) -> Result<(), String> {
+        let (store, scope, base) = (&self.store, self.store.scope(), self.store.base());
+        let is_own = request.source == network.me && request.version.is_none();
+        let (mut removed, mut staying) = (BTreeSet::new(), BTreeSet::new());
+        let is_gone =
+            |it: &&Arc<Entry>| it.kind() != Kind::Directory && base.manifest.is_directory(&it.path);
+        for entry in entries.iter().filter(is_gone) {
+            let local = scope.local(&entry.path);
+            for orphan in scope.below(&base.manifest, &local) {
+                let is_listed = entries.binary_search_by(|it| it.path.cmp(&orphan.path)).is_ok();
+                if is_listed || !scope.includes(&scope.local(&orphan.path)) {
+                    continue;
+                }
+                let is_pending = is_own
+                    && base.kept.contains_key(&orphan.path)
+                    && store.scan().reason(&orphan.path).is_none();
+                if is_pending && request.force {
+                    removed.insert(orphan.path.clone());
+                } else if is_pending {
+                    return Err(outdated_text(network.group, &local));
+                } else if entry.is_missing() {
+                    staying.insert(entry.path.clone());
+                } else {
+                    let (file, orphan) = (display(&local), store.display(&orphan.path));
+                    return Err(format!(
+                        "{file} replaces a directory, and the state of {orphan} in it is unknown"
+                    ));
+                }
+            }
+        }
+        entries.retain(|it| !staying.contains(&it.path));
+        entries.extend(removed.iter().map(|path| Arc::new(Entry::missing(path, 0))));
+        entries.sort_by(|one, other| one.path.cmp(&other.path));
+        Ok(())
     }
 
     /// Removes the list and the contents of a change that has ended.

@@ -159,6 +159,7 @@ impl Manager {
                     (Class::Group, b"/etc/group".to_vec()),
                 ],
                 has_no_actions: group.actions.is_empty(),
+                has_no_local_actions: !group.actions.iter().any(|action| action.local),
                 history_size: self.policies.history_size,
                 ..Options::default()
             };

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use common::replica::{Standing, State};
 use confdb::cluster::files;
-use tokio::sync::{Mutex, mpsc, watch};
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::{Mutex, mpsc, oneshot, watch};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::worker::Handle;
 use crate::entry::{display, parse};
@@ -18,6 +18,9 @@ use crate::transfer::export::{Export, Provider};
 
 /// Time for a new machine to copy all files.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Interval of the messages that show a client that its request is running.
+const HEARTBEAT: Duration = Duration::from_secs(1);
 
 /// The command of a group that is repeated until it has had its effect; `None` after that.
 pub(super) type ProposalUpdate = (String, Option<Command>);
@@ -35,7 +38,7 @@ pub(super) struct Context {
     pub(super) proposals: mpsc::UnboundedSender<ProposalUpdate>,
     /// Locked while files are distributed.
     pub(super) push_lock: Arc<Mutex<()>>,
-    /// The channel to a client that follows its push.
+    /// The channel to a client that follows its request.
     pub(super) progress: Option<watch::Sender<Reply>>,
 }
 
@@ -77,6 +80,30 @@ impl Context {
 
     pub(super) fn is_quorate(&self) -> bool {
         self.states.borrow().standing == Standing::Acting
+    }
+
+    /// Runs a request for a client that follows its progress.
+    pub(super) async fn follow(
+        mut self,
+        answer: oneshot::Sender<Reply>,
+        work: impl AsyncFnOnce(&mut Self) -> Reply,
+    ) {
+        let (progress, replies) = watch::channel(Reply::Waiting(String::new()));
+        drop(answer.send(Reply::Follow(replies)));
+        self.progress = Some(progress.clone());
+        let mut result = std::pin::pin!(work(&mut self));
+        let reply = loop {
+            match timeout(HEARTBEAT, &mut result).await {
+                Ok(reply) => break reply,
+                Err(_) => progress.send_modify(|_| {}),
+            }
+        };
+        progress.send_replace(reply);
+    }
+
+    /// The names of nodes, for messages.
+    pub(super) fn list(&self, nodes: &[u32]) -> String {
+        nodes.iter().map(|node| self.name(*node)).collect::<Vec<_>>().join(", ")
     }
 
     /// Shows the user what the request waits for.

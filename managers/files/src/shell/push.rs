@@ -8,6 +8,7 @@ use confdb::cluster::files;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::Instant;
 use tools::channel::Token;
+use tracing::info;
 
 use super::context::Context;
 use super::worker::Job;
@@ -144,15 +145,11 @@ async fn propose(context: &Context, group: &str, request: &Request) -> Result<Pl
 
 /// Lets the other nodes search for edits, which the change may replace or distribute.
 async fn refresh(context: &Context, group: &str, files: &[Vec<u8>]) {
-    let (shared, scope, mut scans) =
-        (context.shared(), context.export(group).scope, JoinSet::new());
+    let scope = context.export(group).scope;
     let paths: Vec<Vec<u8>> = files.iter().map(|file| scope.common(file)).collect();
-    for (_, report) in shared.0.reports().filter(|(node, _)| *node != context.me) {
-        let (report, group, paths) = (report.clone(), group.to_owned(), paths.clone());
-        scans.spawn_blocking(move || Peer::connect(&report, &group)?.scan(&paths));
-    }
+    let others = context.shared().0.members(group).filter(|it| *it != context.me).collect();
     // A node that fails here refuses the change, or keeps its edit in its own backups.
-    scans.join_all().await;
+    super::status::search(context, group, others, paths, |_| Ok(())).await;
 }
 
 fn list(context: &Context, group: &str, plan: &Plan, pushed: &mut Pushed, max: usize) {
@@ -305,7 +302,7 @@ async fn agree(
         let change = shared.0.group(group).and_then(|it| it.change.as_ref());
         let waiting: Vec<u32> =
             change.iter().flat_map(|it| it.waiting.clone()).chain(shared.0.silent()).collect();
-        context.report(format!("{} to copy the files", names(context, &waiting)));
+        context.report(format!("{} to copy the files", context.list(&waiting)));
         probe(context, group, &waiting, &mut probes, &mut next_probe);
         let why = match probes.try_join_next() {
             Some(Ok((node, Err(why)))) if waiting.contains(&node) => {
@@ -316,10 +313,11 @@ async fn agree(
                 "this node has lost the quorum".to_owned()
             }
             _ if began.elapsed() > CHANGE_TIMEOUT => {
-                format!("{} did not copy the files in time", names(context, &waiting))
+                format!("{} did not copy the files in time", context.list(&waiting))
             }
             _ => continue,
         };
+        info!(group, "group {group}: aborting the push: {why}");
         let refusal = Refusal { why: why.clone(), ..Refusal::default() };
         let cancel = Command::Refuse { group: group.to_owned(), id: id.clone(), refusal };
         let _ = context.proposals.send((group.to_owned(), Some(cancel)));
@@ -365,10 +363,6 @@ fn probe(context: &Context, group: &str, nodes: &[u32], probes: &mut Probes, nex
             (node, spawn_blocking(connect).await.map_or(Ok(()), |it| it.map(drop)))
         });
     }
-}
-
-fn names(context: &Context, nodes: &[u32]) -> String {
-    nodes.iter().map(|node| context.name(*node)).collect::<Vec<_>>().join(", ")
 }
 
 /// Waits until all present nodes have installed a version and run their actions, or have failed.
@@ -418,7 +412,7 @@ async fn finish(context: &mut Context, group: &files::Group, number: u64, pushed
                     Vec::new()
                 }
                 _ if blocker.is_some() => {
-                    vec![format!("waits for {}", names(context, blocker.as_slice()))]
+                    vec![format!("waits for {}", context.list(blocker.as_slice()))]
                 }
                 (_, Some((probed, Err(why)))) if probed == node => vec![why.clone()],
                 _ if began.elapsed() > limit => {
@@ -429,7 +423,7 @@ async fn finish(context: &mut Context, group: &files::Group, number: u64, pushed
             pushed.problems.extend(problems.into_iter().map(|why| (context.name(*node), why)));
             false
         });
-        context.report(format!("{} to install the files", names(context, &working)));
+        context.report(format!("{} to install the files", context.list(&working)));
         probe(context, name, &working, &mut probes, &mut next_probe);
     }
 }

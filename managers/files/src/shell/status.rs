@@ -16,6 +16,7 @@ use crate::control::{File, FileVersion, Group, Node, State, Status, UnreadableFi
 use crate::entry::{Entry, Kind, display, parse};
 use crate::manifest::Manifest;
 use crate::requests::Reply;
+use crate::rules::is_below;
 use crate::store::{FetchError, Source, fetch};
 use crate::table::Table;
 use crate::transfer::client::Peer;
@@ -30,32 +31,63 @@ const MAX_SHOWN: u64 = 1 << 20;
 /// Files that each node has edited, or why they are unknown.
 type Edits = BTreeMap<u32, Result<Differences, String>>;
 
-/// Compares all nodes.
-pub(super) async fn compare(context: &Context) -> Reply {
-    let table = &context.shared().0;
-    let mut groups = Vec::new();
+/// Lets nodes search for changes below these common paths, or everywhere, and then queries them.
+pub(super) async fn search<T: Send + 'static>(
+    context: &Context,
+    group: &str,
+    mut nodes: Vec<u32>,
+    paths: Vec<Vec<u8>>,
+    query: fn(&mut Peer) -> Result<T, String>,
+) -> BTreeMap<u32, Result<T, String>> {
+    let (shared, mut requests, mut found) = (context.shared(), JoinSet::new(), BTreeMap::new());
+    for (node, report) in shared.0.reports().filter(|(node, _)| nodes.contains(node)) {
+        let (report, group, paths) = (report.clone(), group.to_owned(), paths.clone());
+        requests.spawn_blocking(move || {
+            let peer = Peer::connect(&report, &group);
+            (node, peer.and_then(|mut peer| peer.scan(&paths).and_then(|()| query(&mut peer))))
+        });
+    }
+    while !requests.is_empty() {
+        nodes.retain(|node| !found.contains_key(node));
+        context.report(format!("{} to search for changed files", context.list(&nodes)));
+        found.extend(requests.join_next().await.and_then(Result::ok));
+    }
+    found
+}
+
+/// Compares all nodes. With a `file`, only that one is compared.
+pub(super) async fn compare(context: &Context, file: Option<&str>) -> Reply {
+    let (table, mut groups) = (&context.shared().0, Vec::new());
     for group in &context.groups {
-        let mut requests = JoinSet::new();
-        for (node, report) in table.reports() {
-            if report.installed.contains_key(&group.name) {
-                let (report, name) = (report.clone(), group.name.clone());
-                requests.spawn_blocking(move || {
-                    (
-                        node,
-                        Peer::connect(&report, &name)
-                            .and_then(|mut peer| peer.scan(&[]).and_then(|()| peer.differences())),
-                    )
-                });
-            }
+        let scope = context.export(&group.name).scope;
+        let local = file.map(|file| scope.local(&parse(file)));
+        if local.as_ref().is_some_and(|it| !scope.includes(it)) {
+            continue;
         }
-        let edits: Edits = requests.join_all().await.into_iter().collect();
-        groups.push(describe(context, table, group, &edits));
+        let (nodes, path) =
+            (table.members(&group.name).collect(), local.map(|it| scope.common(&it)));
+        let paths = path.iter().cloned().collect();
+        let mut edits = search(context, &group.name, nodes, paths, Peer::differences).await;
+        for (path, found) in path.iter().cycle().zip(edits.values_mut().flatten()) {
+            found.edits.retain(|it| it.path == *path);
+            found.unreadable.retain(|it| is_below(path, &it.path));
+        }
+        // The searches may have changed the notes.
+        groups.push(describe(context, &context.shared().0, group, &edits, file.is_some()));
     }
     Reply::Status(Box::new(Status { groups }))
 }
 
-fn describe(context: &Context, table: &Table, group: &files::Group, edits: &Edits) -> Group {
+/// With `is_one_file`, failed actions and conflicts of other files are left out.
+fn describe(
+    context: &Context,
+    table: &Table,
+    group: &files::Group,
+    edits: &Edits,
+    is_one_file: bool,
+) -> Group {
     let agreed = table.group(&group.name).map(|group| group.agreed.clone()).unwrap_or_default();
+    let since = if is_one_file { u64::MAX } else { 0 };
     let configured = context.names.iter().filter(|(_, name)| group.has_node(name));
     let nodes = configured.map(|(node, name)| {
         let report = table.report(*node);
@@ -64,7 +96,7 @@ fn describe(context: &Context, table: &Table, group: &files::Group, edits: &Edit
         let starting = is_starting.then(|| "is reading its files for the first time".to_owned());
         let failure = edits.get(node).and_then(|edits| edits.as_ref().err().cloned());
         // A file that cannot be read has a line of its own.
-        let problems = table.note(*node, &group.name).map(|it| it.problems_since(0).join("; "));
+        let problems = table.note(*node, &group.name).map(|it| it.problems_since(since).join("; "));
         let failure = problems.filter(|it| !it.is_empty()).or(failure);
         Node {
             name: name.clone(),

@@ -1,63 +1,12 @@
 //! The properties of the simulation. They look at the disks, not at the records of the store.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
-use std::path::PathBuf;
 
-use super::host::{Content, Host, contents, is_temporary, walk};
-use super::{GROUP, World, index};
-use crate::manifest::Manifest;
+use super::host::{PATHS, contents, is_temporary, walk};
+use super::{GROUP, ROOT, World, content_of, index, name_of};
+use crate::entry::Kind;
 use crate::notes::Progress;
-
-/// A push whose command has not ended yet.
-pub(super) struct Running {
-    pub(super) id: String,
-    pub(super) node: u32,
-    pub(super) number: u64,
-    pub(super) is_agreed: bool,
-    pub(super) result: Manifest,
-    /// Content and rights of its files on the sender. Rights are `None` if they have no names.
-    pub(super) files: BTreeMap<String, (String, Option<String>)>,
-    /// Hosts and files that have had that version at some time since.
-    pub(super) arrived: BTreeSet<(usize, String)>,
-    /// A user or a fault has acted since it began.
-    pub(super) is_disturbed: bool,
-}
-
-/// The hosts, and what their users have done.
-#[derive(Default)]
-pub(super) struct Users {
-    pub(super) hosts: Vec<Host>,
-    /// Contents that a user has replaced or removed by hand.
-    pub(super) seen: BTreeSet<Content>,
-    /// Contents that a user has replaced with `--force`, `accept` or `revert`.
-    pub(super) overruled: BTreeSet<Content>,
-    /// Contents of the acting host that have existed during its step.
-    pub(super) before: BTreeMap<PathBuf, Content>,
-    pub(super) written: BTreeSet<Content>,
-    /// Files that the cluster has changed, and whose action has not run.
-    pub(super) owed: [BTreeSet<String>; 3],
-    pub(super) running: Option<Running>,
-    pub(super) trace: Vec<String>,
-}
-
-impl Users {
-    /// Records which files of the running push a host has now.
-    pub(super) fn sample(&mut self, host: usize) {
-        let Some(Running { files, arrived, .. }) = &mut self.running else { return };
-        for (name, (content, rights)) in files {
-            let [found, found_rights] = self.hosts[host].describe(name);
-            // The root stays for the file that belongs to the host.
-            let is_left = content.is_empty() && found == "directory" && name.is_empty();
-            if is_left
-                || (found == *content && rights.as_ref().is_none_or(|it| *it == found_rights))
-            {
-                arrived.insert((host, name.clone()));
-            }
-        }
-    }
-}
 
 impl World {
     /// A node that was away keeps its edits of files in which the version does not differ from its
@@ -66,7 +15,7 @@ impl World {
         let base = &self.nodes[host].member.as_ref().unwrap().store.base().manifest;
         let Some(push) = &mut self.users.borrow_mut().running else { return };
         for name in push.files.keys() {
-            let path = format!("{}/{name}", super::ROOT);
+            let path = format!("{}/{name}", ROOT);
             let path = path.trim_end_matches('/').as_bytes();
             if base.inode(path).is_same(&push.result.inode(path)) {
                 push.arrived.insert((host, name.clone()));
@@ -75,7 +24,7 @@ impl World {
     }
 
     /// No edit is lost, and nothing outside of the group changes, in a step of a host.
-    pub(super) fn check_step(&self, host: usize, is_forced: bool, outside: &[String]) {
+    pub(super) fn check_step(&self, host: usize, is_forced: bool) {
         let users = &mut *self.users.borrow_mut();
         users.sample(host);
         let own = &users.hosts[host];
@@ -84,11 +33,13 @@ impl World {
         for content in existed.filter(|it| !after.values().any(|other| other == *it)) {
             let is_elsewhere =
                 || users.hosts.iter().any(|it| it.contents().values().any(|it| it == content));
-            if users.seen.contains(content) || is_elsewhere() {
+            let is_seen = users.seen.contains(content);
+            // The user may have removed it during the step.
+            if (is_seen && !users.written.is_empty()) || is_elsewhere() {
                 continue;
             }
             assert!(
-                is_forced || users.overruled.contains(content),
+                is_seen || is_forced || users.overruled.contains(content),
                 "host {host} has lost an edit that nobody had seen"
             );
             let is_saved = contents(&own.backups()).values().any(|it| it == content);
@@ -96,13 +47,14 @@ impl World {
             let is_stored = || {
                 histories.clone().any(|it| it.store.history().content(content, |_| Ok(())).is_ok())
             };
-            let was_agreed = users.overruled.contains(content);
-            assert!(
-                is_saved || was_agreed || is_stored(),
-                "host {host} cannot restore a replaced edit"
-            );
+            assert!(is_saved || is_stored(), "host {host} cannot restore a replaced content");
         }
-        assert_eq!(own.outside(), outside, "files outside of the group have changed");
+        assert_eq!(own.outside(), users.outside, "files outside of the group have changed");
+        for (name, (described, _)) in own.snapshot() {
+            if users.written.is_empty() && users.snapshot[name].0 != described {
+                users.touched[host].remove(name);
+            }
+        }
         let state = fs::read_to_string(own.path("own"));
         assert!(
             state.is_err() || state.is_ok_and(|it| it.is_empty() || it == format!("host {host}")),
@@ -121,8 +73,26 @@ impl World {
         users.owed[host].extend(names.map(|it| it.to_str().unwrap().to_owned()));
     }
 
+    /// Only files that a user has changed count as edits.
+    pub(super) fn check_edits(&self, host: usize) {
+        let (users, store) =
+            (self.users.borrow(), &self.nodes[host].member.as_ref().unwrap().store);
+        // A fault can separate the names of a file.
+        if store.prepared().is_some() || users.trace.iter().any(|it| it.contains("Hardlink")) {
+            return;
+        }
+        for edit in store.user_edits().iter().filter(|it| it.kind() != Kind::Directory) {
+            let name = name_of(&edit.path);
+            let is_touched = users.touched[host].contains(name)
+                || name.starts_with('m')
+                || !PATHS.contains(&name);
+            assert!(is_touched, "host {host} has an edit without a user: {edit:?}");
+        }
+    }
+
     /// Ends the running push if its command would exit now. Exit status 0 means that every member
-    /// has had all its files. Without a disturbance, an agreed version is complete in any case.
+    /// has had all its files, and has run its actions. A node that has prepared the version
+    /// installs it completely, unless it is disturbed after that.
     pub(super) fn check_push(&mut self) {
         let users = &mut *self.users.borrow_mut();
         let (Some(table), Some(push)) = (&self.table, &mut users.running) else { return };
@@ -134,7 +104,7 @@ impl World {
             for node in self
                 .members
                 .iter()
-                .filter(|it| progress(it) == Progress::Done || !push.is_disturbed)
+                .filter(|it| progress(it) == Progress::Done || push.calm.contains(it))
             {
                 let lacking = push
                     .files
@@ -145,6 +115,9 @@ impl World {
                     "node {node} lacks a file of version {}: {:?}",
                     push.number, push.files
                 );
+                let is_owed = |it: &String| users.owed[index(*node)].contains(it);
+                let has_acted = progress(node) != Progress::Done || !push.files.keys().any(is_owed);
+                assert!(has_acted, "node {node} has not run its action");
             }
             self.completed += 1;
         } else if push.is_agreed || last.is_none() {
@@ -157,7 +130,8 @@ impl World {
         users.running = None;
     }
 
-    /// All nodes have the agreed version, all actions have run, and no temporary file is left.
+    /// All nodes have the agreed version, all actions have run, and no temporary file is left. A
+    /// node reports each file that differs from that version.
     pub(super) fn check_end(&mut self) {
         let agreed = self
             .table
@@ -183,6 +157,17 @@ impl World {
             host.unlock();
             member.store.rescan();
             walk(&host.path(""), &mut |path, _| assert!(!is_temporary(path), "{path:?} is left"));
+            let (store, edits) = (&member.store, member.store.user_edits());
+            for (name, ([found, _], _)) in host.snapshot() {
+                let path = format!("{ROOT}/{name}");
+                let path = path.trim_end_matches('/').as_bytes();
+                let first = store.base().manifest.version(path).content;
+                let is_reported = edits.iter().any(|it| it.path == path || it.path == first)
+                    || store.kept().any(|it| it.path == path || it.path == first)
+                    || store.scan().reason(path).is_some();
+                let is_agreed = found == content_of(&store.base().manifest.inode(path));
+                assert!(is_agreed || is_reported, "host {} hides that {name} differs", host.id);
+            }
         }
     }
 }

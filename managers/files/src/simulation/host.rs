@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Permissions};
+use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, lchown, symlink};
 use std::path::{Path, PathBuf};
 
@@ -13,13 +14,83 @@ use sha2::{Digest, Sha256};
 /// Paths in the group. `m` is a mount point.
 pub(super) const PATHS: [&str; 9] = ["a", "b", "c", "d", "d/a", "d/e", "d/e/a", "m/a", "m/b"];
 
-/// The numbers of the users `web` and `other` on each host. The third one has no name for 2001.
+/// The numbers of the users and groups `web` and `other` on each host.
+/// The third one has no name for 2001.
 pub(super) const USERS: [[u32; 2]; 3] = [[2001, 2002], [2002, 2001], [2001, 2002]];
 
-const ACL: &str = "system.posix_acl_access";
+const ACLS: [&str; 2] = ["system.posix_acl_access", "system.posix_acl_default"];
+
+/// Something that a user does to a path.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Edit {
+    /// Keeps the inode.
+    Write,
+    Replace,
+    Remove,
+    Directory,
+    Chmod,
+    Chown,
+    Chgrp,
+    Acl,
+    Symlink,
+    /// Moves it out of the group, and leaves a symbolic link to it.
+    MoveOut,
+    Rename,
+    Link,
+    RemoveAll,
+    /// Writes the file that stands for the state of the cluster.
+    State,
+}
+
+/// A change that is no edit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Disturbance {
+    /// Mounts or unmounts the disk.
+    Mount,
+    Lock,
+    Bind,
+    Fill,
+    Repair,
+}
+
+/// The paths and steps of one seed. With few of them, rare sequences become likely (swarm testing).
+#[derive(Clone, Debug, Default)]
+pub(super) struct Mix {
+    pub(super) paths: Vec<&'static str>,
+    pub(super) edits: Vec<Edit>,
+    pub(super) disturbances: Vec<Disturbance>,
+}
+
+impl Mix {
+    pub(super) fn new(random: &mut Rng) -> Self {
+        fn subset<T: Copy>(all: &[T], random: &mut Rng) -> Vec<T> {
+            let count = if random.u8(..4) == 0 { 4 * all.len() } else { random.usize(2..5) };
+            (0..count).map(|_| all[random.usize(..all.len())]).collect()
+        }
+        use Disturbance::{Bind, Fill, Lock, Mount, Repair};
+        use Edit::{
+            Acl, Chgrp, Chmod, Chown, Directory, Link, MoveOut, Remove, RemoveAll, Rename, Replace,
+            State, Symlink, Write,
+        };
+        let edits = [
+            Replace, Replace, Remove, Directory, Chmod, Chown, Chown, Chgrp, Acl, Symlink, MoveOut,
+            Rename, Link, Link, RemoveAll, State,
+        ];
+        let mut mix = Self {
+            paths: subset(&PATHS, random),
+            edits: subset(&edits, random),
+            disturbances: subset(&[Mount, Mount, Lock, Lock, Bind, Fill], random),
+        };
+        mix.edits.extend(vec![Write; mix.edits.len().div_ceil(3)]);
+        mix.disturbances.extend(vec![Repair; mix.disturbances.len() / 2]);
+        mix
+    }
+}
 
 /// SHA-256 of a content.
 pub(super) type Content = Vec<u8>;
+
+pub(super) type Snapshot = BTreeMap<&'static str, ([String; 2], Option<[u64; 2]>)>;
 
 pub(super) struct Host {
     pub(super) id: usize,
@@ -114,22 +185,39 @@ impl Host {
         let found = path.symlink_metadata().ok().filter(|_| self.is_reachable(name));
         let Some(metadata) = found else { return Default::default() };
         let user = |number| USERS[self.id].iter().position(|it| *it == number);
-        let mut acl = [0; 44];
-        let has_acl = lgetxattr(&path, ACL, &mut acl[..]).is_ok();
-        let granted = has_acl.then(|| user(u32::from_le_bytes(acl[16..20].try_into().unwrap())));
+        let granted = ACLS.map(|name| {
+            let mut acl = [0; 44];
+            let has_acl = lgetxattr(&path, name, &mut acl[..]).is_ok();
+            has_acl.then(|| user(u32::from_le_bytes(acl[16..20].try_into().unwrap())))
+        });
+        let owner = [metadata.uid(), metadata.gid()].map(user);
         let content = match (fs::read_link(&path), metadata.is_dir()) {
             (Ok(target), _) => format!("link {}", target.display()),
             (_, true) => "directory".to_owned(),
             (_, false) => crate::manifest::hex(&Sha256::digest(fs::read(&path).unwrap())),
         };
-        [content, format!("{:o} {:?} {granted:?}", metadata.mode(), user(metadata.uid()))]
+        [content, format!("{:o} {owner:?} {granted:?}", metadata.mode())]
+    }
+
+    /// Inode and number of names of a regular file.
+    pub(super) fn inode(&self, name: &str) -> Option<[u64; 2]> {
+        let found = self.path(name).symlink_metadata().ok().filter(|it| it.is_file());
+        found.map(|it| [it.ino(), it.nlink()])
+    }
+
+    /// Descriptions of all paths, with their inodes.
+    pub(super) fn snapshot(&self) -> Snapshot {
+        let names = PATHS.into_iter().chain([""]);
+        names.map(|name| (name, (self.describe(name), self.inode(name)))).collect()
     }
 
     /// Everything that the cluster must not change.
     pub(super) fn outside(&self) -> Vec<String> {
         let mut found = Vec::new();
         walk(&self.root.join("target/out"), &mut |path, it| {
-            found.push(format!("{path:?} {:o} {} {:?}", it.mode(), it.uid(), fs::read(path).ok()));
+            let content = it.is_file().then(|| fs::read(path).unwrap());
+            let text = format!("{path:?} {:o} {} {content:?}", it.mode(), it.uid());
+            found.extend((!is_temporary(path)).then_some(text));
         });
         found.sort();
         found
@@ -146,39 +234,37 @@ impl Host {
         self.bound.drain(..).for_each(|path| unmount(&path));
     }
 
-    /// Changes something that is no edit: mounts, locks and free space.
-    pub(super) fn disturb(&mut self, random: &mut Rng) -> String {
-        let name = PATHS[random.usize(..PATHS.len())];
-        let (path, choice) = (self.path(name), random.u8(..10));
+    pub(super) fn disturb(&mut self, choice: Disturbance, name: &str, random: &mut Rng) {
+        let path = self.path(name);
         let metadata = path.symlink_metadata().ok().filter(|_| self.is_reachable(name));
         match choice {
-            0..3 if self.is_mounted => {
+            Disturbance::Mount if self.is_mounted => {
                 self.unlock();
                 unmount(&self.path("m"));
                 self.is_mounted = false;
             }
-            0..3 if self.is_reachable("m/a") => {
+            Disturbance::Mount if self.is_reachable("m/a") => {
                 self.unlock();
                 self.is_mounted = bind(&self.root.join("disk"), &self.path("m"));
             }
-            3 | 4 if metadata.as_ref().is_some_and(|it| !it.is_symlink()) => {
+            Disturbance::Lock if metadata.as_ref().is_some_and(|it| !it.is_symlink()) => {
                 let file = File::open(&path).unwrap();
                 ioctl_setflags(&file, IFlags::IMMUTABLE).unwrap();
                 self.locked.push(file);
             }
-            5 if metadata.is_some_and(|it| it.is_file()) && !name.contains('/') => {
+            Disturbance::Bind if metadata.is_some_and(|it| it.is_file()) && !name.contains('/') => {
                 self.bound.extend(bind(&path, &path).then_some(path));
             }
-            6 => {
+            Disturbance::Fill => {
                 let disk = self.root.join(["target", "state", "backups"][random.usize(..3)]);
                 let _ = fs::write(disk.join("filler"), vec![1; 384 << 10]);
             }
-            _ => {
+            Disturbance::Repair => {
                 self.unlock();
                 self.free_disks();
             }
+            Disturbance::Mount | Disturbance::Lock | Disturbance::Bind => {}
         }
-        format!("disturbance {choice} of {name}")
     }
 
     /// Mounts the disk before the group has any file.
@@ -200,67 +286,83 @@ impl Host {
         }
     }
 
-    /// Edits a file. The user has seen the contents that this adds to `seen`.
-    pub(super) fn edit(&mut self, random: &mut Rng, seen: &mut BTreeSet<Content>) -> String {
-        let [name, other] = [(); 2].map(|()| PATHS[random.usize(..PATHS.len())]);
-        let (path, second, choice) = (self.path(name), self.path(other), random.u8(..24));
+    /// Removes all files, and the directories above them if they are empty then.
+    fn remove_all(&self, seen: &mut BTreeSet<Content>) -> io::Result<()> {
+        seen.extend(contents(&self.path("")).into_values());
+        ["a", "b", "c", "d", "m/a", "m/b"].iter().for_each(|it| remove(&self.path(it)));
+        ["m", ""].iter().for_each(|it| drop(fs::remove_dir(self.path(it))));
+        fs::remove_dir(self.root.join("target/private"))
+    }
+
+    /// Edits the file `name`. The user has seen the contents that this adds to `seen`.
+    pub(super) fn edit(
+        &self,
+        choice: Edit,
+        [name, other]: [&str; 2],
+        random: &mut Rng,
+        seen: &mut BTreeSet<Content>,
+    ) -> io::Result<()> {
+        let (path, second) = (self.path(name), self.path(other));
         self.create_parents(name);
-        if !self.is_reachable(name)
-            || (choice >= 20 && (!self.is_reachable(other) || name == other))
-        {
-            return "nothing".to_owned();
+        let has_other = self.is_reachable(other) && name != other && !second.is_symlink();
+        if !self.is_reachable(name) || (matches!(choice, Edit::Rename | Edit::Link) && !has_other) {
+            return Ok(());
         }
-        let is_link = path.is_symlink();
         // The third host has no user `web`.
         let user = USERS[self.id][if self.id == 2 { 1 } else { random.usize(..2) }];
-        let content = format!("{:x}", random.u64(..));
-        if !(12..17).contains(&choice) {
+        let (content, is_link) = (format!("{:x}", random.u64(..)), path.is_symlink());
+        if !matches!(choice, Edit::Chmod | Edit::Chown | Edit::Chgrp | Edit::Acl | Edit::State) {
             seen.extend(contents(&path).into_values());
         }
-        let remove = |path: &Path| fs::remove_file(path).or_else(|_| fs::remove_dir_all(path));
-        // Locks, mounts and full disks let some of these fail.
-        let _ = match choice {
-            0..4 if !is_link => fs::write(&path, content),
-            0..8 => remove(&path)
-                .or(Ok(()))
-                .and_then(|()| File::create_new(&path))
-                .and_then(|_| fs::write(&path, content)),
-            8..10 => remove(&path),
-            10..12 => remove(&path).or(Ok(())).and_then(|()| fs::create_dir(&path)),
-            12 | 13 if !is_link => fs::set_permissions(
-                &path,
-                Permissions::from_mode([0o700, 0o755, 0o640][random.usize(..3)]),
-            ),
-            14 | 15 => lchown(&path, Some(user), None),
-            16 if !is_link => {
-                let entry = |tag: u8, id: u32| [[tag, 0, 6, 0], id.to_le_bytes()].concat();
-                let acl = [
-                    vec![2, 0, 0, 0],
-                    entry(1, !0),
-                    entry(2, user),
-                    entry(4, !0),
-                    entry(16, !0),
-                    entry(32, !0),
-                ];
-                lsetxattr(&path, ACL, &acl.concat(), XattrFlags::empty()).map_err(Into::into)
+        if matches!(
+            choice,
+            Edit::Replace | Edit::Remove | Edit::Directory | Edit::Symlink | Edit::Link
+        ) || (choice == Edit::Write && is_link)
+        {
+            remove(&path);
+        }
+        let out = format!("{}out", "../".repeat(2 + name.matches('/').count()));
+        match choice {
+            Edit::Write | Edit::Replace if !path.is_symlink() => fs::write(&path, content),
+            Edit::Directory => fs::create_dir(&path),
+            Edit::Chmod if !is_link => {
+                let mode = [0o700, 0o755, 0o640][random.usize(..3)];
+                fs::set_permissions(&path, Permissions::from_mode(mode))
             }
-            17 | 18 => remove(&path)
-                .or(Ok(()))
-                .and_then(|()| symlink(["../../out", "d"][random.usize(..2)], &path)),
-            19 if random.u8(..3) == 0 => {
-                seen.extend(contents(&self.path("")).into_values());
-                ["a", "b", "c", "d", "m/a", "m/b"]
-                    .iter()
-                    .for_each(|it| drop(remove(&self.path(it))));
-                Ok(())
+            Edit::Chown => lchown(&path, Some(user), None),
+            Edit::Chgrp => lchown(&path, None, Some(user)),
+            Edit::Acl if !is_link => {
+                let name = ACLS[usize::from(path.is_dir() && random.bool())];
+                Ok(lsetxattr(&path, name, &acl(user), XattrFlags::empty())?)
             }
-            19 => fs::write(self.path("own"), format!("host {}", self.id)),
-            20 | 21 => fs::rename(&second, &path),
-            22 | 23 if !second.is_symlink() => {
-                remove(&path).or(Ok(())).and_then(|()| fs::hard_link(&second, &path))
+            Edit::Symlink => symlink([&out[..], "d"][random.usize(..2)], &path),
+            Edit::MoveOut if !is_link => {
+                fs::rename(&path, self.root.join("target/out").join(&content))?;
+                symlink(format!("{out}/{content}"), &path)
             }
-            _ => Ok(()),
-        };
-        format!("edit {choice} of {name} with {other}")
+            Edit::Rename => fs::rename(&second, &path),
+            Edit::Link if self.is_reachable(other) => fs::hard_link(&second, &path),
+            Edit::RemoveAll => self.remove_all(seen),
+            Edit::State => fs::write(self.path("own"), format!("host {}", self.id)),
+            Edit::Write
+            | Edit::Replace
+            | Edit::Remove
+            | Edit::Chmod
+            | Edit::Acl
+            | Edit::MoveOut
+            | Edit::Link => Ok(()),
+        }
     }
+}
+
+fn remove(path: &Path) {
+    // It may be missing, locked or a mount point.
+    let _ = fs::remove_file(path).or_else(|_| fs::remove_dir_all(path));
+}
+
+/// An ACL that lets a user write, in the format of the kernel.
+fn acl(user: u32) -> Vec<u8> {
+    let entries = [(1, !0), (2, user), (4, !0), (16, !0), (32, !0)];
+    let entries = entries.into_iter().flat_map(|(tag, id)| [[tag, 0, 6, 0], id.to_le_bytes()]);
+    [[2, 0, 0, 0]].into_iter().chain(entries).flatten().collect()
 }

@@ -8,7 +8,6 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 use common::planted;
-use prost::Message;
 use rustix::fs::{Mode, RenameFlags, fchmod};
 use rustix::io::Errno;
 
@@ -97,11 +96,8 @@ impl Store {
             done.map(|it| &*it.entry).filter(|it| !kept.contains_key(&it.path)).collect();
         let is_lost = is_resumed && planted!(LostActions);
         if !self.options.has_no_actions && !is_lost {
-            let mut changed = self.changed.clone();
-            changed.installed.extend(done.iter().map(|entry| self.scope.local(&entry.path)));
-            let own = journal.entries.iter().filter(|_| journal.head.is_own);
-            changed.distributed.extend(own.map(|entry| self.scope.local(&entry.path)));
-            self.set_changed(changed)?;
+            let is_local = journal.head.is_own && !self.options.has_no_local_actions;
+            self.add_changed(&done, if is_local { &journal.entries } else { &[] })?;
         }
         kept.extend(journal.held.iter().map(|held| (held.path.clone(), held.why.clone())));
         let origins = kept.keys().map(|path| self.base().origin(path)).collect();
@@ -133,6 +129,10 @@ impl Store {
             (&mut self.changed.installed, &done.installed),
             (&mut self.changed.distributed, &done.distributed),
         ] {
+            if list.starts_with(done) {
+                *list = list.split_off(done.len());
+                continue;
+            }
             let mut counts: BTreeMap<&[u8], usize> = BTreeMap::new();
             done.iter().for_each(|path| *counts.entry(path).or_default() += 1);
             list.retain(|path| {
@@ -141,20 +141,33 @@ impl Store {
             });
         }
         // The actions must not be repeated because the disk is full.
-        let path = self.directory.join(CHANGED);
         if self.changed.is_empty() {
-            disk::remove(&path)
+            disk::remove(&self.directory.join(CHANGED))
         } else {
-            disk::replace(&path, &self.changed.encode_to_vec())
+            self.store_changed()
         }
     }
 
-    fn set_changed(&mut self, changed: Changed) -> io::Result<()> {
-        if changed != self.changed {
-            disk::replace(&self.directory.join(CHANGED), &changed.encode_to_vec())?;
-            self.changed = changed;
+    /// Adds files to those with pending actions.
+    fn add_changed(&mut self, installed: &[&Entry], distributed: &[Arc<Entry>]) -> io::Result<()> {
+        if installed.is_empty() && distributed.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        let before = (self.changed.installed.len(), self.changed.distributed.len());
+        self.changed.installed.extend(installed.iter().map(|it| self.scope.local(&it.path)));
+        self.changed.distributed.extend(distributed.iter().map(|it| self.scope.local(&it.path)));
+        self.store_changed().inspect_err(|_| {
+            self.changed.installed.truncate(before.0);
+            self.changed.distributed.truncate(before.1);
+        })
+    }
+
+    pub(super) fn store_changed(&self) -> io::Result<()> {
+        disk::replace_with(&self.directory.join(CHANGED), |file| {
+            let lists = (1..).zip([&self.changed.installed, &self.changed.distributed]);
+            let mut paths = lists.flat_map(|(tag, list)| list.iter().map(move |it| (tag, it)));
+            paths.try_for_each(|(tag, path)| disk::put_bytes(file, tag, path))
+        })
     }
 }
 

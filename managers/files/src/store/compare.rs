@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use common::planted;
 use confdb::cluster::files::Conflicts;
 
 use super::prepare::{HAS_CHANGED, Update, WAS_EDITED};
@@ -100,7 +101,7 @@ impl Store {
         // A hard link that is unchanged needs the new inode of its first name.
         let files = steps.iter().filter(|it| it.kind() == Kind::File);
         let links = files.flat_map(|it| comparison.future.links_to(&it.path));
-        let links = links.filter(|it| !comparison.held.contains_key(*it));
+        let links = links.filter(|it| !comparison.held.contains_key(*it) && !planted!(StaleLinks));
         let links: Vec<_> = links.filter_map(|it| agreed.get_shared(it)).cloned().collect();
         steps.extend(links.into_iter().filter(|it| it.kind() == Kind::Hardlink));
         steps.sort_by(|one, other| one.path.cmp(&other.path));

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use prost::{Enumeration, Message};
 
-use super::{CHANGED, Store};
+use super::Store;
 use crate::disk;
 use crate::entry::{Entry, as_path};
 use crate::place::{Place, Stat, names, optional, split};
@@ -216,7 +216,7 @@ impl Store {
                 self.changed
                     .installed
                     .extend(steps.iter().map(|it| self.scope.local(&it.entry.path)));
-                disk::replace(&self.directory.join(CHANGED), &self.changed.encode_to_vec())?;
+                self.store_changed()?;
             }
             if name == "journal" {
                 let entries: Vec<_> = entries.into_iter().map(Arc::new).collect();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::compare::Contest;
 use super::journal::{Head, Held, Journal, PREPARED};
-use super::stage::Stage;
+use super::stage::{Stage, Staging};
 use super::{Source, Store};
 use crate::disk::Unsynced;
 use crate::entry::{Entry, Kind, display};
@@ -210,9 +210,10 @@ impl Store {
         for entry in old.iter().filter(|it| !moved.contains(&it.content[..])) {
             writer.add(entry, || local(entry));
         }
+        let mut staging = Staging::default();
         for step in journal.steps.iter().filter(|it| it.entry.kind() == Kind::File) {
             if !moved.contains(&step.entry.content[..]) {
-                writer.add(&step.entry, || self.staged(&journal.head, step)?.open());
+                writer.add(&step.entry, || staging.place(self, &journal.head, step)?.open());
             }
         }
         for entry in new.iter().filter(|it| !moved.contains(&it.content[..])) {

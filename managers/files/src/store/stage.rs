@@ -52,6 +52,7 @@ pub(super) struct Stage<'a> {
     /// Index of the anchor and its mount, for directories that exist and stay, and for those that
     /// steps create. By local path.
     anchors: BTreeMap<Vec<u8>, (u32, u64)>,
+    staging: Staging,
     unsynced: Unsynced,
 }
 
@@ -62,9 +63,20 @@ impl<'a> Stage<'a> {
         agreed: &'a Manifest,
         held: BTreeMap<Vec<u8>, String>,
     ) -> Self {
-        let (steps, unavailable, anchors, unsynced) = Default::default();
+        let (steps, unavailable, anchors, staging, unsynced) = Default::default();
         let accounts = store.accounts();
-        Self { store, update, agreed, accounts, steps, held, unavailable, anchors, unsynced }
+        Self {
+            store,
+            update,
+            agreed,
+            accounts,
+            steps,
+            held,
+            unavailable,
+            anchors,
+            staging,
+            unsynced,
+        }
     }
 
     pub(super) fn finish(mut self) -> (Vec<Step>, BTreeMap<Vec<u8>, String>, Unsynced) {
@@ -142,10 +154,10 @@ impl<'a> Stage<'a> {
                 && !stat.is_some_and(|stat| stat.has_links())
         });
         match (stat, place) {
-            (Some(stat), _) if stat.is_locked => {
+            (Some(stat), _) if stat.is_locked && !planted!(UncheckedLock) => {
                 return obstacle("it is immutable or append-only");
             }
-            (Some(stat), _) if stat.mount != mount && !is_adjusted => {
+            (Some(stat), _) if stat.mount != mount && !is_adjusted && !planted!(UncheckedMount) => {
                 return obstacle("it is a mount point");
             }
             (Some(_), _) if present.is_none() => return obstacle("another kind of file is there"),
@@ -347,9 +359,15 @@ impl<'a> Stage<'a> {
         if step.action == Action::Adjust || matches!(entry.kind(), Kind::Missing | Kind::Hardlink) {
             return Ok(());
         }
-        let (place, access) = (store.staged(head, step)?, self.accounts.resolve(entry));
+        let (place, access) =
+            (self.staging.place(store, head, step)?, self.accounts.resolve(entry));
+        let copy_labels = || {
+            let old = step.present.as_ref().map(|it| store.scope.local(&it.path));
+            let old = old.and_then(|it| store.scope.tree.place(&it).ok());
+            old.map_or(Ok(()), |old| metadata::copy_labels(&old, &place))
+        };
         if entry.kind() == Kind::Symlink {
-            return Ok(metadata::create_link(&place, entry, &access)?);
+            return Ok(metadata::create_link(&place, entry, &access).and_then(|()| copy_labels())?);
         }
         let open = |entry: &Entry| store.scope.tree.open_file(&store.scope.local(&entry.path));
         let mut file =
@@ -366,12 +384,25 @@ impl<'a> Stage<'a> {
                 fetch(entry, as_path(&store.scope.local(&entry.path)), &mut file, source)
                     .map_err(Failure::Fetch)?;
             }
-            if let Some(old) = step.present.as_deref().and_then(|it| open(it).ok()) {
-                metadata::copy_labels(&old, &file)?;
-            }
+            copy_labels()?;
         }
         metadata::restore(&file, entry, &access).or_else(|why| obstacle(why.to_string()))?;
         Ok(self.unsynced.add(&file)?)
+    }
+}
+
+/// The hidden directory that was used last. Consecutive steps mostly have the same one.
+#[derive(Default)]
+pub(super) struct Staging(Option<(u32, Place)>);
+
+impl Staging {
+    /// Like [`Store::staged`], but does not check again where an open directory is.
+    pub(super) fn place(&mut self, store: &Store, head: &Head, step: &Step) -> io::Result<Place> {
+        let (_, last) = match self.0.take().filter(|(anchor, _)| *anchor == step.anchor) {
+            Some(open) => self.0.insert(open),
+            None => self.0.insert((step.anchor, store.staged(head, step)?)),
+        };
+        Ok(Place::new(&last.directory, step.number.to_string()))
     }
 }
 

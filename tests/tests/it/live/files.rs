@@ -1,6 +1,8 @@
 //! `cluster-files` on three hosts: a push reaches all nodes or none, no edit is lost, and a node
 //! that was away gets what it has missed.
 
+mod accounts;
+mod commands;
 mod etc;
 mod faults;
 mod machines;
@@ -203,6 +205,8 @@ fn an_edit_appears_in_the_status_the_metrics_and_the_log() {
     // Nothing requests a scan, and the next regular one is ten minutes away.
     hosts.write(1, "site", "edited\n");
     until_edited(1);
+    let note = "iscsi2 has 1 undistributed changes in the group web";
+    hosts.until(1, "curl -s -m 5 http://127.0.0.1:9664/", |it| it.stdout.contains(note));
     hosts.lab.until_logged(1, "cluster-files.log", "site differs from the agreed version");
     let status = hosts.lab.run(0, "cluster-files status");
     let row = status.stdout.lines().find(|line| line.contains("/etc/site")).unwrap_or_default();

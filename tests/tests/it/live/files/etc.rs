@@ -19,7 +19,7 @@ use sha2::{Digest, Sha256};
 use super::Hosts;
 
 /// An access control list: user 1000 may write, in the format of the kernel.
-const ACL: [u8; 44] = [
+pub(super) const ACL: [u8; 44] = [
     2, 0, 0, 0, // version
     1, 0, 6, 0, 255, 255, 255, 255, // owner
     2, 0, 6, 0, 232, 3, 0, 0, // user 1000

@@ -2,22 +2,24 @@
 //! group.
 
 use std::fs;
-use std::os::unix::fs::symlink;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use lab::{Ran, TIMEOUT, programs};
 use rustix::process::{Pid, Signal, kill_process};
+use testbed::process::Process;
 
 use super::Hosts;
 
 impl Hosts {
-    fn path(&self, host: usize, name: &str) -> String {
+    pub(super) fn path(&self, host: usize, name: &str) -> String {
         self.file(host, name).display().to_string().trim_end_matches('/').to_owned()
     }
 
     /// Runs a command that has to end with this status, and to print this text.
-    fn expect(&self, host: usize, line: &str, status: i32, text: &str) -> Ran {
+    pub(super) fn expect(&self, host: usize, line: &str, status: i32, text: &str) -> Ran {
         let ran = self.lab.run(host, line);
         let is_right = ran.code == Some(status) && ran.stdout.contains(text);
         assert!(is_right, "{line}: {ran:?}\n{}", self.logs());
@@ -25,17 +27,40 @@ impl Hosts {
     }
 
     /// Runs a command in the mount namespace of a daemon.
-    fn beside(&self, host: usize, line: &str) {
+    pub(super) fn beside(&self, host: usize, line: &str) {
         let pid = self.daemons[host].as_ref().expect("it runs").pid();
+        let mounts = |process: &str| fs::read_link(format!("/proc/{process}/ns/mnt")).ok();
+        assert_ne!(mounts(&pid.to_string()), mounts("self"));
         self.ok(host, &format!("nsenter --mount --target {pid} sh -c '{line}'"));
     }
 
-    fn signal(&self, host: usize, signal: Signal) {
+    pub(super) fn signal(&self, host: usize, signal: Signal) {
         let pid = self.daemons[host].as_ref().expect("it runs").pid().cast_signed();
         kill_process(Pid::from_raw(pid).expect("it is not 0"), signal).expect("it is ours");
     }
 
-    fn restart(&mut self, host: usize) {
+    /// Starts `cluster-files`. Its standard error goes to the returned file.
+    pub(super) fn begin(&self, host: usize, command: &str) -> (Process, PathBuf) {
+        let path = self.files.path().join(format!("{command}{host}.err"));
+        let mut program = Command::new(programs().expect("they are there").join("cluster-files"));
+        self.lab.home(host).settle(&mut program);
+        let errors = fs::File::create(&path).expect("the directory is ours");
+        (self.lab.spawn(host, program.arg(command).stdout(Stdio::null()).stderr(errors)), path)
+    }
+
+    /// Whether a host has prepared a change. Release 0.3 calls the file `journal`.
+    pub(super) fn has_prepared(&self, host: usize) -> bool {
+        let group = self.lab.home(host).dir().join("lib/files/groups/web");
+        ["prepared", "journal"].iter().any(|it| group.join(it).exists())
+    }
+
+    /// Runs independent checks in one cluster. A failure does not hide the later ones.
+    pub(super) fn check_all(&self, checks: &[fn(&Self)]) {
+        let fails = |check: &fn(&Self)| catch_unwind(AssertUnwindSafe(|| check(self))).is_err();
+        assert_eq!(checks.iter().filter(|check| fails(check)).count(), 0, "checks have failed");
+    }
+
+    pub(super) fn restart(&mut self, host: usize) {
         drop(self.daemons[host].take());
         self.launch(host, &programs().expect("the programs are there"));
     }
@@ -67,21 +92,37 @@ fn an_unmounted_disk_removes_nothing_and_large_removals_need_consent() {
 }
 
 #[test]
-fn a_returning_node_overwrites_nothing_and_gets_the_rest() {
+fn a_returning_node_overwrites_nothing() {
     let Some(mut hosts) = Hosts::start() else { return };
     ["a", "b"].iter().for_each(|name| hosts.write(0, name, "1\n"));
     hosts.ok(0, "cluster-files push");
     drop(hosts.daemons[2].take());
-    ["a", "b", "new"].iter().for_each(|name| hosts.write(2, name, "away\n"));
-    fs::create_dir(hosts.file(0, "new")).expect("the directory is ours");
-    ["a", "b", "new/file", "z"].iter().for_each(|name| hosts.write(0, name, "2\n"));
+    ["a", "b"].iter().for_each(|name| hosts.write(2, name, "away\n"));
+    ["a", "b", "z"].iter().for_each(|name| hosts.write(0, name, "2\n"));
     hosts.ok(0, "cluster-files push");
     hosts.restart(2);
     hosts.until(2, "true", |_| hosts.contents("z") == ["2\n"; 3]);
-    let line = format!("cluster-files push {}", hosts.path(2, "b"));
-    hosts.expect(2, &line, 3, "was changed on other nodes");
-    assert_eq!(hosts.contents("b"), ["2\n", "2\n", "away\n"]);
+    for name in ["a", "b"] {
+        let line = format!("cluster-files push {}", hosts.path(2, name));
+        hosts.expect(2, &line, 3, "was changed on other nodes");
+        assert_eq!(hosts.contents(name), ["2\n", "2\n", "away\n"]);
+    }
     hosts.expect(0, "cluster-files status", 1, "iscsi3: ");
+}
+
+#[test]
+fn a_returning_node_keeps_a_file_in_the_place_of_a_directory_and_gets_the_rest() {
+    let Some(mut hosts) = Hosts::start() else { return };
+    hosts.write(0, "z", "1\n");
+    hosts.ok(0, "cluster-files push");
+    drop(hosts.daemons[2].take());
+    hosts.write(2, "new", "away\n");
+    fs::create_dir(hosts.file(0, "new")).expect("the directory is ours");
+    ["new/file", "z"].iter().for_each(|name| hosts.write(0, name, "2\n"));
+    hosts.ok(0, "cluster-files push");
+    hosts.restart(2);
+    hosts.until(2, "true", |_| hosts.contents("z") == ["2\n"; 3]);
+    assert_eq!(hosts.contents("new")[2], "away\n");
     hosts.ok(2, &format!("cluster-files accept iscsi1 {}", hosts.path(2, "new")));
     assert_eq!(hosts.contents("new/file"), ["2\n"; 3]);
 }
@@ -93,11 +134,8 @@ fn an_edit_during_a_push_stays_and_is_reported() {
     hosts.ok(0, "cluster-files push");
     hosts.write(0, "a", "2\n");
     hosts.signal(2, Signal::STOP);
-    let mut push = Command::new(programs().expect("the programs are there").join("cluster-files"));
-    hosts.lab.home(0).settle(&mut push);
-    let mut push = hosts.lab.spawn(0, push.arg("push").stdout(Stdio::null()));
-    let group = hosts.lab.home(1).dir().join("lib/files/groups/web");
-    hosts.until(1, "true", |_| ["prepared", "journal"].iter().any(|it| group.join(it).exists()));
+    let (mut push, _) = hosts.begin(0, "push");
+    hosts.until(1, "true", |_| hosts.has_prepared(1));
     hosts.write(1, "a", "urgent\n");
     hosts.signal(2, Signal::CONT);
     let status = push.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
@@ -107,30 +145,20 @@ fn an_edit_during_a_push_stays_and_is_reported() {
 }
 
 #[test]
-fn a_link_becomes_a_directory_and_obstacles_refuse_the_whole_push() {
+fn obstacles_refuse_the_whole_push() {
     let Some(hosts) = Hosts::start() else { return };
-    fs::create_dir(hosts.file(0, "v1")).expect("the directory is ours");
-    symlink("v1", hosts.file(0, "www")).expect("the directory is ours");
     ["a", "b"].iter().for_each(|name| hosts.write(0, name, &"1".repeat(100_000)));
     hosts.ok(0, "cluster-files push");
-    hosts.ok(
-        0,
-        &format!("cd {} && rm www && mkdir www && echo hello >www/index", hosts.path(0, "")),
-    );
-    hosts.expect(0, "cluster-files status", 1, "www/index");
-    hosts.ok(0, "cluster-files push");
-    assert_eq!(hosts.contents("www/index"), ["hello\n"; 3]);
-
     ["a", "b"].iter().for_each(|name| hosts.write(0, name, "2"));
     let (b, backups) = (hosts.path(1, "b"), hosts.files.path().join("backups"));
     let backups = backups.display();
     for (fault, repair, text) in [
-        (format!("mount --bind {b} {b}"), format!("umount {b}"), "mount point"),
         (
             format!("mkdir -p {backups}; mount -t tmpfs -o size=150k test {backups}"),
             format!("umount {backups}"),
             "No space",
         ),
+        (format!("mount --bind {b} {b}"), format!("umount {b}"), "mount point"),
     ] {
         hosts.beside(1, &fault);
         hosts.expect(0, "cluster-files push", 3, text);
@@ -149,15 +177,23 @@ fn failures_of_a_node_of_an_action_and_of_a_second_group_are_reported() {
     }) else {
         return;
     };
-    hosts.write(0, "fail", "1\n");
-    hosts.expect(0, "cluster-files push", 1, "iscsi2 failed to run command 2 of the group (false)");
-    assert!(!hosts.logs().contains("secret"));
-    hosts.expect(0, "cluster status --full", 1, "iscsi2 failed to run command 2");
-    hosts.write(0, "a", "1\n");
-    (0..2).for_each(|host| hosts.write(host, "../second", &host.to_string()));
-    let ran = hosts.expect(0, "cluster-files push", 1, "The group second and later ones were not");
-    assert!(!ran.stdout.contains("Nothing was changed") && hosts.contents("a") == ["1\n"; 3]);
-
+    hosts.check_all(&[
+        |hosts| {
+            hosts.write(0, "fail", "1\n");
+            let text = "iscsi2 failed to run command 2 of the group (false)";
+            hosts.expect(0, "cluster-files push", 1, text);
+            assert!(!hosts.logs().contains("secret"));
+            hosts.expect(0, "cluster status --full", 1, "iscsi2 failed to run command 2");
+        },
+        |hosts| {
+            hosts.write(0, "a", "1\n");
+            (0..2).for_each(|host| hosts.write(host, "../second", &host.to_string()));
+            let text = "The group second and later ones were not";
+            let ran = hosts.expect(0, "cluster-files push", 1, text);
+            assert!(!ran.stdout.contains("Nothing was changed"));
+            assert_eq!(hosts.contents("a"), ["1\n"; 3]);
+        },
+    ]);
     let installed = hosts.lab.home(2).dir().join("lib/files/groups/web/installed");
     fs::write(installed, b"\xff\xff\xff").expect("the directory is ours");
     hosts.restart(2);
@@ -243,4 +279,42 @@ fn a_node_of_the_last_release_takes_part_and_keeps_its_state_after_the_upgrade()
     hosts.until(2, "cluster-files status", |ran| ran.code == Some(0));
     hosts.ok(2, &format!("cluster-files restore {} 1", hosts.path(2, "a")));
     assert_eq!(hosts.contents("a"), ["2\n", "2\n", "3\n"]);
+}
+
+#[test]
+fn each_rule_for_conflicts_lets_only_the_winner_push() {
+    // The first host has the older and bigger file. The losing hosts push first.
+    let rules = [
+        ("first", None, 1),
+        ("younger", Some(0), 1),
+        ("older", Some(1), 0),
+        ("bigger", Some(1), 0),
+        ("smaller", Some(0), 1),
+        ("left", Some(0), 1),
+        ("right", Some(1), 0),
+    ];
+    let group = |(rule, ..): &(&str, _, _)| {
+        format!(
+            "<group name=\"{rule}\" conflicts=\"{rule}\" nodes=\"iscsi2 iscsi1 iscsi3\">\
+             <include path=\"%root%/{rule}\"/></group>"
+        )
+    };
+    let groups = rules.iter().map(group).collect::<String>() + "</files>";
+    let Some(hosts) = Hosts::start_with(|conf| conf.replace("</files>", &groups)) else { return };
+    let contents = ["old and big", "new"];
+    for (rule, loser, winner) in rules {
+        let (name, push) = (format!("../{rule}"), format!("cluster-files push --group {rule}"));
+        (0..2).for_each(|host| hosts.write(host, &name, contents[host]));
+        let old = fs::File::open(hosts.file(0, &name));
+        old.and_then(|it| it.set_modified(std::time::UNIX_EPOCH)).expect("the file is ours");
+        if let Some(loser) = loser {
+            hosts.expect(loser, &push, 3, "has refused");
+            assert_eq!(hosts.contents(&name)[..2], contents, "{rule}");
+        }
+        hosts.ok(winner, &push);
+        assert_eq!(hosts.contents(&name), [contents[winner]; 3], "{rule}");
+        let replaced = hosts.path(1 - winner, &name);
+        hosts.ok(1 - winner, &format!("cluster-files restore {replaced} 1"));
+        assert_eq!(hosts.contents(&name)[1 - winner], contents[1 - winner], "{rule}");
+    }
 }

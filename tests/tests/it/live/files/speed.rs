@@ -14,7 +14,7 @@ use super::Hosts;
 const PER_DIRECTORY: usize = 100;
 const SIZE: usize = 2048;
 
-const RUNS: usize = 3;
+const RUNS: usize = 5;
 
 /// Copies the tree to two directories at the same time.
 const RSYNC: &str =
@@ -28,16 +28,38 @@ fn peak(process: u32) -> u64 {
     size.expect("the kernel reports the memory") / 1024
 }
 
+/// Elapsed time and processor time.
+type Cost = [Duration; 2];
+
+/// Processor time of a process and its children that have ended.
+fn processor_time(process: &str) -> Duration {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).expect("it runs");
+    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(4);
+    Duration::from_millis(10 * fields.map(|it| it.parse::<u64>().expect("ticks")).sum::<u64>())
+}
+
+fn print(what: &str, costs: &[Cost]) {
+    for (index, kind) in ["elapsed", "processor"].iter().enumerate() {
+        figure(&format!("{what}, {kind}"), &costs.iter().map(|it| it[index]).collect::<Vec<_>>());
+    }
+}
+
 impl Hosts {
+    /// Processor time of all commands so far, and of the three daemons.
+    fn processor_time(&self) -> Duration {
+        let daemons = self.daemons.iter().flatten().map(|it| it.pid().to_string());
+        daemons.chain(["self".to_owned()]).map(|it| processor_time(&it)).sum()
+    }
+
     /// Runs a program on the first host, without a time limit.
-    fn time(&self, program: &str, arguments: &[&str]) -> Duration {
+    fn time(&self, program: &str, arguments: &[&str]) -> Cost {
         let mut command = Command::new(program);
         self.lab.home(0).settle(&mut command);
         command.args(arguments).current_dir(self.files.path());
         command.stdin(Stdio::null()).stdout(Stdio::null());
-        let start = Instant::now();
+        let (start, used) = (Instant::now(), self.processor_time());
         let status = self.lab.spawn(0, &mut command).wait(None).expect("the test owns it");
-        let took = start.elapsed();
+        let took = [start.elapsed(), self.processor_time() - used];
         assert!(status.is_some_and(|status| status.success()), "{program} {arguments:?}");
         took
     }
@@ -59,16 +81,17 @@ fn pushes_beside_rsync() {
     let (tree, programs) =
         (hosts.file(0, "").display().to_string(), programs().expect("they exist"));
     hosts.time("sync", &["-f", &tree]);
-    figure(
+    print(
         "first copy, rsync",
         &[hosts.time("sh", &["-c", &format!("{RSYNC} && sync -f one"), &tree])],
     );
-    let (program, began) = (programs.join("cluster-files"), Instant::now());
+    let (program, began, used) =
+        (programs.join("cluster-files"), Instant::now(), hosts.processor_time());
     let program = program.to_str().expect("the path is text");
     hosts.spawn_daemon(0, &programs);
     hosts.until(0, "cluster-files log", |ran| ran.code == Some(0));
     hosts.time(program, &["push"]);
-    figure("first copy, push", &[began.elapsed()]);
+    print("first copy, push", &[[began.elapsed(), hosts.processor_time() - used]]);
     let (file, mut times) =
         (hosts.file(0, "0000/0").display().to_string(), [const { Vec::new() }; 3]);
     hosts.time(program, &["status"]);
@@ -82,7 +105,7 @@ fn pushes_beside_rsync() {
     for (name, times) in
         ["one file, rsync", "one file, push", "one file, push FILE"].iter().zip(&times)
     {
-        figure(name, times);
+        print(name, times);
     }
     let peaks: Vec<u64> = hosts.daemons.iter().flatten().map(|it| peak(it.pid())).collect();
     figure_of("peak memory", &format!("{peaks:?} MB"));
