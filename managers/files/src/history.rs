@@ -3,6 +3,9 @@
 //! `NUMBER.log` has a [`Record`] and the previous version of each changed file, so going back from
 //! the installed version gives any older one. `NUMBER.pack` has compressed contents, which are
 //! found by their SHA-256 and stored once. Above the limit, the oldest files are removed.
+//!
+//! A file for each content would take a block and an inode for each small file. A database file
+//! needs free space and a compaction to shrink, and the history must give way on a full disk.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

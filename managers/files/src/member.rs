@@ -432,7 +432,7 @@ impl Member {
         let files = self.store.replaced().len();
         self.store.commit().map_err(|why| why.to_string())?;
         // A push that still waits must also wait for the actions of these files.
-        if !self.store.changed().is_empty() {
+        if !self.store.changed().is_empty() && !planted!(EarlyExit) {
             self.done = self.done.min(number.saturating_sub(1));
         }
         let unavailable =

@@ -96,6 +96,7 @@ impl World {
             (0..3).map(|id| Host::new(id, directory.join(id.to_string()))).collect();
         let mut random = Rng::with_seed(seed);
         let (mix, quiet) = (Mix::new(&mut random), random.usize(..5));
+        let mix = if seed % 16 == 13 { mix.with_links() } else { mix };
         hosts.iter_mut().filter(|_| random.u8(..4) == 0).for_each(Host::mount_early);
         let seen =
             BTreeSet::from([Vec::new(), <sha2::Sha256 as sha2::Digest>::digest([]).to_vec()]);
@@ -459,7 +460,8 @@ fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
 }
 
 /// Bugs that the simulation must find, with the first seed that does.
-const BUGS: [(&str, u64); 20] = [
+const BUGS: [(&str, u64); 23] = [
+    ("EarlyExit", 422),
     ("EarlyInstallation", 112),
     ("FollowLink", 260),
     ("ForeignOwner", 21),
@@ -470,20 +472,22 @@ const BUGS: [(&str, u64); 20] = [
     ("NoRemovalGuard", 2),
     ("NumericAcl", 21),
     ("OpenParents", 1),
+    ("OrphanedFiles", 129),
     ("OutdatedPush", 17),
     ("OverwriteLateEdit", 0),
     ("OwnState", 3),
     ("PendingIsEdit", 15),
     ("RepeatedActions", 0),
     ("SilentFailure", 2),
+    ("StaleLinks", 477),
     ("StuckOnObstacle", 9),
     ("UncheckedLock", 14),
     ("UncheckedMount", 134),
     ("UnmountedIsRemoved", 38),
 ];
 
-/// After a change of the simulation, `FILES_SEEDS=1000` finds and prints new seeds, and
-/// `FILES_BUG` selects one bug.
+/// After a change of the simulation, `FILES_SEEDS=1000` finds and prints new seeds.
+/// `FILES_BUG` selects one bug, and `FILES_FROM` the first seed.
 #[test]
 fn the_simulation_finds_planted_bugs() {
     let Some(directory) = private_mounts() else { return };
@@ -496,6 +500,7 @@ fn the_simulation_finds_planted_bugs() {
             planted::plant(None);
             has_failed && run(*seed, directory.path()).is_ok()
         };
+        let first = variable("FILES_FROM", first);
         match (first..first + variable("FILES_SEEDS", 100)).find(finds) {
             Some(seed) => println!("(\"{bug}\", {seed}),"),
             None => missed.push(bug),

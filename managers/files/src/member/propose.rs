@@ -153,7 +153,7 @@ impl Member {
         let (mut removed, mut staying) = (BTreeSet::new(), BTreeSet::new());
         let is_gone =
             |it: &&Arc<Entry>| it.kind() != Kind::Directory && base.manifest.is_directory(&it.path);
-        for entry in entries.iter().filter(is_gone) {
+        for entry in entries.iter().filter(is_gone).filter(|_| !planted!(OrphanedFiles)) {
             let local = scope.local(&entry.path);
             for orphan in scope.below(&base.manifest, &local) {
                 let is_listed = entries.binary_search_by(|it| it.path.cmp(&orphan.path)).is_ok();

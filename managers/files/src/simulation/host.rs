@@ -85,6 +85,12 @@ impl Mix {
         mix.disturbances.extend(vec![Repair; mix.disturbances.len() / 2]);
         mix
     }
+
+    /// A hard link has to be pushed and then written to, which other mixes rarely achieve.
+    pub(super) fn with_links(self) -> Self {
+        let edits = [vec![Edit::Link], vec![Edit::Write; 4]].concat();
+        Self { paths: vec!["a", "b"], edits, ..self }
+    }
 }
 
 /// SHA-256 of a content.

@@ -123,6 +123,7 @@ impl Users {
         self.outside = own.outside();
         self.trace.push(format!("host {host}: {text}"));
         self.owed[host].clear();
+        self.sample(host);
         self.running.iter_mut().for_each(|push| push.calm.retain(|it| *it != node));
     }
 }
