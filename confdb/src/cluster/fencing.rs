@@ -61,8 +61,8 @@ struct MethodDevice {
     action: Option<String>,
 }
 
-pub(super) fn check(reader: &mut Reader<'_>, cluster: Handle) {
-    let tree = reader.tree();
+/// The fence devices by name, and their uses by nodes.
+fn devices_and_uses(tree: &Tree, cluster: Handle) -> (BTreeMap<String, Handle>, Vec<DeviceUse>) {
     let named = |device: Handle| Some((text(tree, device, "name")?, device));
     let devices: BTreeMap<String, Handle> =
         descendants(tree, cluster, &["fencedevices", "fencedevice"]).filter_map(named).collect();
@@ -74,15 +74,35 @@ pub(super) fn check(reader: &mut Reader<'_>, cluster: Handle) {
                 let Some(&common) = common else { continue };
                 let agent = text(tree, common, "agent").unwrap_or_default();
                 uses.push(DeviceUse { node, method, device, agent });
-                misread_attributes(reader, device);
             }
         }
     }
+    (devices, uses)
+}
+
+/// The `<device>` elements that use the same port as an earlier node, each with that node.
+#[must_use]
+pub fn port_conflicts(tree: &Tree) -> Vec<(Handle, Handle)> {
+    let Some(cluster) = tree.children_named(Handle::ROOT, "cluster").next() else {
+        return Vec::new();
+    };
+    let (devices, uses) = devices_and_uses(tree, cluster);
+    let mut known: BTreeMap<String, Handle> = BTreeMap::new();
+    let conflict = |DeviceUse { node, device, .. }| {
+        let first = *known.entry(target(tree, device, &devices)?).or_insert(node);
+        (first != node).then_some((device, first))
+    };
+    uses.into_iter().filter_map(conflict).collect()
+}
+
+pub(super) fn check(reader: &mut Reader<'_>, cluster: Handle) {
+    let (devices, uses) = devices_and_uses(reader.tree(), cluster);
+    uses.iter().for_each(|it| misread_attributes(reader, it.device));
     devices.values().for_each(|device| misread_attributes(reader, *device));
     let all = devices.values().copied().chain(uses.iter().map(|it| it.device));
     all.take(typos::MAX_DEVICES).for_each(|device| typos::device(reader, device));
     typos::nodes(reader, cluster);
-    shared_ports(reader, &uses, &devices);
+    shared_ports(reader);
     only_on_node_power(reader, &uses);
     methods_without_power_off(reader, cluster, &devices);
 }
@@ -150,22 +170,16 @@ fn misread_attributes(reader: &mut Reader<'_>, device: Handle) {
 }
 
 /// Warns if two nodes use the same port of a device: fencing one would switch off the other.
-fn shared_ports(reader: &mut Reader<'_>, uses: &[DeviceUse], devices: &BTreeMap<String, Handle>) {
-    let mut known: BTreeMap<String, Handle> = BTreeMap::new();
-    for DeviceUse { node, device, .. } in uses {
-        let tree = reader.tree();
-        let Some(port) = target(tree, *device, devices) else { continue };
-        let first = *known.entry(port).or_insert(*node);
-        if first == *node {
-            continue;
-        }
+fn shared_ports(reader: &mut Reader<'_>) {
+    let tree = reader.tree();
+    for (device, first) in port_conflicts(tree) {
         let other = text(tree, first, "name").unwrap_or_default();
-        let key = ["port", "plug"].into_iter().find(|key| tree.key(*device, key).is_some());
+        let key = ["port", "plug"].into_iter().find(|key| tree.key(device, key).is_some());
         let what = format!(
             "{} uses the same port of this device: fencing one node would switch off the other",
             quoted(&other)
         );
-        reader.warning(Some(*device), key, Fault::new(what).expected("the port of this node"));
+        reader.warning(Some(device), key, Fault::new(what).expected("the port of this node"));
     }
 }
 

@@ -54,7 +54,7 @@ pub(super) const fn reloaded_reason(why: &NotReloaded) -> Reason {
             Reason::InvalidConfiguration
         }
         NotReloaded::NotNewer { .. } | NotReloaded::Unchanged => Reason::NotNewer,
-        NotReloaded::Busy { .. } => Reason::TryAgain,
+        NotReloaded::Busy { .. } | NotReloaded::Interrupted => Reason::TryAgain,
         NotReloaded::NotYet { .. }
         | NotReloaded::Restart(_)
         | NotReloaded::NotQuorate
@@ -63,7 +63,6 @@ pub(super) const fn reloaded_reason(why: &NotReloaded) -> Reason {
         | NotReloaded::Contradicts(_)
         | NotReloaded::Refused { .. }
         | NotReloaded::NotJoined
-        | NotReloaded::Interrupted
         | NotReloaded::Undecided => Reason::NotReloaded,
     }
 }

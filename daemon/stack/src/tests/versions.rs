@@ -262,7 +262,7 @@ fn creating_a_configuration_object_returns_its_handle() {
     assert!(matches!(wrong, Reply::Objects(Err(found)) if found.to_string() == why));
 }
 
-/// `cluster` repeats a change that fails with this text, see `tools/src/cluster/execute.rs`.
+/// The tools of release 0.3 repeat a change that fails with this text.
 #[test]
 fn an_interrupted_change_has_the_error_text_that_clients_match() {
     let text = NotReloaded::Interrupted.to_string();
