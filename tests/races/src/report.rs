@@ -10,12 +10,12 @@ use std::path::{Path, PathBuf};
 use self::plot::{Line, Plot};
 use self::rows::Rows;
 
-mod bars;
 mod faults;
 mod large;
 mod plot;
 mod releases;
 mod rows;
+mod summary;
 
 /// The daemon that all results are compared with.
 const BASE: &str = "corosync-aes256";
@@ -61,7 +61,7 @@ pub fn write(records: &[PathBuf], into: &Path) -> Result<(), String> {
     fs::create_dir_all(into).map_err(|error| format!("{}: {error}", into.display()))?;
     let mut report = Report { rows, into, text: String::new() };
     report.head();
-    report.text += &bars::table(&report.rows);
+    report.text += &summary::table(&report.rows);
     report.ordinary();
     report.text += &releases::table(&report.rows);
     report.speed()?;
@@ -222,7 +222,7 @@ impl Report<'_> {
         for n in self.rows.values("ordinary", "nodes") {
             for size in &sizes {
                 for (who, senders) in [("one", "1"), ("all", n.as_str())] {
-                    let key = bars::key(&[("nodes", &n), ("size", size), ("senders", senders)]);
+                    let key = summary::key(&[("nodes", &n), ("size", size), ("senders", senders)]);
                     let spreads =
                         [ENGINES[0], FORMER, BASE].map(|it| self.spread(it, &key, &figure));
                     let of = |engine| self.rows.median(figure.bench, engine, &key, figure.field);

@@ -22,7 +22,7 @@ pub(super) fn table(rows: &Rows) -> String {
 
 /// Median, minimum and maximum of the successful runs, and the number of failed runs.
 fn cell(rows: &Rows, engine: &str, nodes: &str, step: Step) -> String {
-    let key = super::bars::key(&[("engine", engine), ("nodes", nodes), ("step", step.name())]);
+    let key = super::summary::key(&[("engine", engine), ("nodes", nodes), ("step", step.name())]);
     let spread = rows.median_of("large", &key, "nanos").zip(rows.range("large", &key, "nanos"));
     let spread = spread.map(|(median, (min, max))| {
         format!("{} ({}–{})", seconds(median), seconds(min), seconds(max))

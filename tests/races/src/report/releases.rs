@@ -4,7 +4,7 @@
 //! the same round, and the table shows the quartiles of these ratios.
 
 use super::rows::Rows;
-use super::{ENGINES, FORMER, bars, cell};
+use super::{ENGINES, FORMER, cell, summary};
 
 const HEAD: &str = "\
 Throughput divided by that of the last release in the same round, for all cases of a size:
@@ -36,7 +36,7 @@ fn sorted_ratios(rows: &Rows, size: &str) -> Vec<f64> {
             let [ours, former] = [ENGINES[0], FORMER].map(|engine| {
                 let key =
                     [("engine", engine), ("nodes", nodes), ("size", size), ("senders", senders)];
-                rows.series("ordinary", &bars::key(&key), "megabytes_per_second")
+                rows.series("ordinary", &summary::key(&key), "megabytes_per_second")
             });
             let ratio = |(ours, former): (Option<f64>, Option<f64>)| Some(ours? / former?);
             ratios.extend(ours.into_iter().zip(former).filter_map(ratio));

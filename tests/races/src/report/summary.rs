@@ -1,4 +1,4 @@
-//! Table of performance goals with the measured values, for the benchmark report.
+//! The first table of the benchmark report: one figure for each subject that was measured.
 
 use std::fmt::Write as _;
 
@@ -31,19 +31,18 @@ fn worst(figures: Vec<Option<f64>>, least: bool) -> Option<f64> {
 
 /// Formats the table.
 pub(super) fn table(rows: &Rows) -> String {
-    let mut text = "## Where we must be\n\n\
+    let mut text = "## Summary\n\n\
                     Ratios are ours to Corosync's with aes256; the worst of the cells that a row \
-                    names.\n\n| measure | bar | aim | measured |\n|---|---|---|---|\n"
+                    names.\n\n| measure | result |\n|---|---|\n"
         .to_owned();
-    for (name, bar, aim, measured) in [speeds(rows), delays(rows), times(rows)].concat() {
-        let measured = measured.unwrap_or_else(|| "not measured".to_owned());
-        writeln!(text, "| {name} | {bar} | {aim} | {measured} |")
-            .expect("writing to a string cannot fail");
+    for (name, measured) in [speeds(rows), delays(rows), times(rows)].concat() {
+        let Some(measured) = measured else { continue };
+        writeln!(text, "| {name} | {measured} |").expect("writing to a string cannot fail");
     }
     text + "\n"
 }
 
-type Row = (String, &'static str, &'static str, Option<String>);
+type Row = (String, Option<String>);
 
 fn times_of(value: Option<f64>) -> Option<String> {
     value.map(|value| format!("{value:.2} ×"))
@@ -58,11 +57,11 @@ fn speeds(rows: &Rows) -> Vec<Row> {
     let large = ["1024", "8192", "65536"];
     let every = ["64", "1024", "8192", "65536"];
     let mut list = Vec::new();
-    for (n, bar, aim) in [("3", "4 ×", "8 ×"), ("8", "8 ×", "15 ×")] {
+    for n in ["3", "8"] {
         let measured = times_of(worst(speed(n, &large, "megabytes_per_second"), true));
-        list.push((format!("throughput, 1 KiB–64 KiB, {n} nodes"), bar, aim, measured));
+        list.push((format!("throughput, 1 KiB–64 KiB, {n} nodes"), measured));
     }
-    for (n, bar, aim) in [("3", "4 ×", "8 ×"), ("8", "6 ×", "12 ×")] {
+    for n in ["3", "8"] {
         let of = |size: &&str| {
             ["1", n].map(|senders| {
                 let at = key(&[("nodes", n), ("size", size), ("senders", senders)]);
@@ -70,26 +69,25 @@ fn speeds(rows: &Rows) -> Vec<Row> {
             })
         };
         let measured = times_of(worst(every.iter().flat_map(of).collect(), true));
-        list.push((format!("ordinary programs, 64 B–64 KiB, {n} nodes"), bar, aim, measured));
+        list.push((format!("ordinary programs, 64 B–64 KiB, {n} nodes"), measured));
     }
     for n in ["3", "8"] {
         let measured = times_of(worst(speed(n, &["64"], "messages_per_second"), true));
-        list.push((format!("messages/s at 64 B, {n} nodes"), "3 ×", "6 ×", measured));
+        list.push((format!("messages/s at 64 B, {n} nodes"), measured));
         let measured = times_of(worst(speed(n, &every, "cpu_ns_per_message"), false));
-        list.push((format!("CPU per delivered message, {n} nodes"), "≤ 0.4", "≤ 0.2", measured));
+        list.push((format!("CPU per delivered message, {n} nodes"), measured));
     }
     let lossy = |rate: &str| key(&[("nodes", "3"), ("loss_per_cent", rate)]);
     let kept = |rate: &str| {
         let of = |rate| both(rows, "loss", &lossy(rate), "megabytes_per_second").0;
         of(rate).zip(of("0")).map(|(lossy, clean)| format!("{:.0} %", 100.0 * lossy / clean))
     };
-    for (rate, bar, aim) in [("0.1", "90 %", "97 %"), ("1", "75 %", "90 %"), ("5", "40 %", "60 %")]
-    {
-        list.push((format!("throughput kept at {rate} % loss"), bar, aim, kept(rate)));
+    for rate in ["0.1", "1", "5"] {
+        list.push((format!("throughput kept at {rate} % loss"), kept(rate)));
     }
     let silence = both(rows, "silence", &lossy("1"), "silence").0;
     let silence = silence.map(|nanos| format!("{:.1} ms", nanos / 1e6));
-    list.push(("longest silence at 1 % loss, 3 nodes".to_owned(), "50 ms", "10 ms", silence));
+    list.push(("longest silence at 1 % loss, 3 nodes".to_owned(), silence));
     list
 }
 
@@ -101,7 +99,7 @@ fn delays(rows: &Rows) -> Vec<Row> {
             let ratios = fields.map(|field| ratio(rows, "latency", &at, field));
             let measured = times_of(worst(ratios.into(), false));
             let name = format!("latency {name} at 100 msg/s, {n} nodes");
-            list.push((name, "≤ 0.6", "≤ 0.3", measured));
+            list.push((name, measured));
         }
     }
     list
@@ -117,46 +115,46 @@ fn times(rows: &Rows) -> Vec<Row> {
     for n in ["3", "5", "8", "16"] {
         let at = [("nodes", n), ("blow", "kill"), ("token", "0")];
         let name = format!("kill -9 → all agree, {n} nodes, default timers");
-        list.push((name, "250 ms", "50 ms", took("failure", &at)));
+        list.push((name, took("failure", &at)));
     }
-    for (n, bar) in [("3", "1.3 s"), ("16", "1.5 s")] {
+    for n in ["3", "16"] {
         let at = [("nodes", n), ("blow", "cut"), ("token", "1000")];
         let name = format!("link cut → all agree, token 1000 ms, {n} nodes");
-        list.push((name, bar, "< 0.5 s", took("failure", &at)));
+        list.push((name, took("failure", &at)));
     }
     for n in ["3", "16"] {
         let at = [("nodes", n), ("blow", "leave"), ("token", "0")];
-        list.push((format!("clean leave, {n} nodes"), "50 ms", "10 ms", took("failure", &at)));
+        list.push((format!("clean leave, {n} nodes"), took("failure", &at)));
     }
     for n in ["32", "64"] {
         let rings = both(rows, "formation", &key(&[("nodes", n)]), "rings").0;
         let rings = rings.map(|rings| format!(", {rings} configurations")).unwrap_or_default();
         let measured = took("formation", &[("nodes", n)]).map(|took| took + &rings);
         let name = format!("formation of {n} nodes from cold");
-        list.push((name, "5 s, ≤ 3 configurations", "2 s", measured));
+        list.push((name, measured));
     }
     for n in ["3", "64"] {
         let of = |field| both(rows, "idle", &key(&[("nodes", n)]), field).0;
         let measured = of("cpu_millionths").zip(of("resident_mib"));
         let measured =
             measured.map(|(cpu, memory)| format!("{:.2} %, {memory:.1} MiB", cpu / 10_000.0));
-        list.push((format!("idle daemon, {n} nodes"), "< 0.15 %, < 15 MB", "less", measured));
+        list.push((format!("idle daemon, {n} nodes"), measured));
     }
-    list.push(("largest cluster formed, and under load".to_owned(), "64", "128", largest(rows)));
+    list.push(("largest cluster formed, and under load".to_owned(), largest(rows)));
     list
 }
 
 /// The largest cluster that formed, and the largest one that delivered messages.
 fn largest(rows: &Rows) -> Option<String> {
-    let most = |bench: &str, field| {
+    let largest = |bench: &str, field| {
         let nodes = rows.values(bench, "nodes").into_iter().rev();
         nodes.into_iter().find_map(|n| {
             let figure = both(rows, bench, &key(&[("nodes", &n)]), field).0?;
             Some((n, figure))
         })
     };
-    let (formed, ms) = most("formation", "ms")?;
-    let loaded = most("throughput", "messages_per_second");
+    let (formed, ms) = largest("formation", "ms")?;
+    let loaded = largest("throughput", "messages_per_second");
     let loaded =
         loaded.map(|(n, speed)| format!("; {n} under load, {speed:.0} messages/s at each"));
     Some(format!("{formed} in {ms:.0} ms{}", loaded.unwrap_or_default()))
