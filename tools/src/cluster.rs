@@ -27,6 +27,7 @@ mod command;
 mod condition;
 mod config;
 mod diagnosis;
+mod draft;
 mod drain;
 mod edit;
 mod engine;
@@ -34,7 +35,8 @@ mod execute;
 mod fence;
 mod files;
 mod finding;
-mod gate;
+mod flags;
+pub(crate) mod gate;
 mod host_report;
 mod inspect;
 mod invite;
@@ -42,6 +44,7 @@ mod key;
 mod live;
 mod log;
 mod memory_root;
+mod mode;
 mod modes;
 mod nodes;
 mod operation;
@@ -54,6 +57,8 @@ mod remote;
 mod replace;
 mod report;
 mod service;
+mod source;
+mod ssh_keys;
 mod status;
 mod steps;
 mod stop;
@@ -62,32 +67,32 @@ mod wait;
 mod witness;
 
 use std::ffi::OsString;
+use std::fmt;
 use std::io::{self, BufReader, Write};
-use std::path::Path;
 
 use api::Facts;
 use confdb::load::{Configuration, configuration};
-use jiff::Timestamp;
-use serde_json::json;
-use text::printable_lines;
+use serde_json::{Value, json};
+use text::{printable, printable_lines};
 
 use self::backend::{Inspect, RealCluster, hostname};
 use self::check::News;
 use self::command::{Abort, Checked, Detail, Plan, Status};
 use self::finding::{Finding, Level, any_problem};
+use self::flags::StepOptions;
 use self::host_report::{Host, ReportRequest};
-use self::nodes::{Planned, PlannedChange, check_witness};
-use self::operation::StepOptions;
 use self::options::{Command, Options};
 use self::outcome::{InterruptNotice, Outcome};
 use self::plan::config::NewCluster;
 use self::remote::Remote;
-use self::report::Report;
+use self::remote::guest::Guest;
 use self::steps::{StepResult, Steps};
-use crate::ldif::Streams;
 use crate::loader::Environment;
+use crate::terminal::Streams;
 
 const NAME: &str = "cluster";
+
+const DEFAULT_SSH: &str = "ssh";
 
 /// Files of a node.
 const CONF: &str = "/etc/cluster/cluster.conf";
@@ -128,25 +133,25 @@ fn execute(session: &mut Session<'_, '_, '_>) -> Status {
             let (name, nodes, witness) = (name.clone(), nodes.clone(), witness.clone());
             let (unicast, overwrite) = (*unicast, change_options.overwrite);
             let new_cluster = NewCluster { name, nodes, witness, unicast, overwrite, text: None };
-            let PlannedChange { planned, remote, conf, .. } = session.plan_setup(&new_cluster)?;
-            session.apply(&remote, planned, change_options, conf)?
+            session.change_nodes(session.plan_setup(&new_cluster)?, change_options.dry_run)?
         }
         Command::Add { nodes, change_options } => {
-            session.change(nodes, change_options, |here, hosts| {
-                plan::change::add(here, hosts, change_options.overwrite)
-            })?
+            let overwrite = change_options.overwrite;
+            let change =
+                session.plan_add(nodes, |here, hosts| plan::change::add(here, hosts, overwrite))?;
+            session.change_nodes(change, change_options.dry_run)?
         }
         Command::Apply(options) => session.apply_description(options)?,
         Command::Invitation(command) => session.invitation(command)?,
         Command::Remove { node, force, change_options } => {
-            session.remove(node, *force, change_options)?
+            session.change_nodes(session.plan_remove(node, *force)?, change_options.dry_run)?
         }
         Command::Replace(options) => session.replace(options)?,
         Command::Witness(command) => session.witness(command)?,
         Command::Operate(operation) => session.operate(operation)?,
         Command::Status { full } => status::run(options.json, *full, session.streams.out)?,
         Command::Log { lines } => session.log(*lines)?,
-        Command::Report { from, to, file } => session.archive(*from, *to, file.as_deref())?,
+        Command::Report(options) => session.archive(options)?,
         Command::Check { nodes, here } => session.check(nodes, *here)?,
         Command::Wait(options) => session.wait(options)?,
         Command::Engine { claim: true, .. } => match engine::claim() {
@@ -207,7 +212,7 @@ struct Session<'o, 's, 't> {
     options: &'o Options,
     streams: &'s mut Streams<'t>,
     /// The host that is joining without `ssh`.
-    guest: Option<invite::Guest>,
+    guest: Option<Guest>,
 }
 
 impl Session<'_, '_, '_> {
@@ -221,7 +226,7 @@ impl Session<'_, '_, '_> {
         if conf.tree.original().is_none() {
             return Ok((here, conf));
         }
-        if !engine::connects_hosts(here.report.corosync_conf.as_deref().unwrap_or_default())
+        if !source::connects_hosts(here.report.corosync_conf.as_deref().unwrap_or_default())
             && here.report.conf.is_none()
         {
             let what = "its corosync.conf connects no hosts, like the example that Debian installs";
@@ -272,19 +277,6 @@ impl Session<'_, '_, '_> {
         Ok(self.report(nodes.len(), |show| check::all(&remote, &nodes, &conf, show))?)
     }
 
-    /// Collects a report from all nodes.
-    fn archive(
-        &mut self,
-        from: Option<Timestamp>,
-        to: Option<Timestamp>,
-        file: Option<&Path>,
-    ) -> Status {
-        let (_, conf) = self.local_host(&[])?;
-        let nodes = node_names(&conf);
-        let request = Report { cluster: &conf.cluster.name, nodes: &nodes, from, to, file };
-        Ok(report::run(&request, &self.remote(&nodes), self.options.json, self.streams)?)
-    }
-
     /// Prints findings as they arrive, then a summary.
     fn report(
         &mut self,
@@ -315,8 +307,29 @@ impl Session<'_, '_, '_> {
         Ok(if any_problem(&findings) { EXIT_PROBLEM } else { 0 })
     }
 
+    /// Prints the result of a query: the object with `--json`, and else the lines.
+    fn show(&mut self, object: &Value, lines: Vec<String>) -> Status {
+        if self.options.json {
+            writeln!(self.streams.out, "{object}")?;
+        } else {
+            lines
+                .into_iter()
+                .try_for_each(|it| writeln!(self.streams.out, "{}", printable(&it)))?;
+        }
+        Ok(0)
+    }
+
+    /// Prints a line for the operator to standard error, except with `--json`.
+    fn note(&mut self, line: fmt::Arguments<'_>) -> io::Result<()> {
+        if self.options.json {
+            return Ok(());
+        }
+        writeln!(self.streams.err, "{NAME}: {}", printable(&line.to_string()))
+    }
+
     fn refuse(&mut self, findings: &[Finding]) -> io::Result<u8> {
-        Outcome::refused(findings.to_vec()).print(self.options.json, self.streams)
+        let findings = findings.iter().map(|it| it.clone().at(&hostname()));
+        Outcome::refused(findings.collect()).print(self.options.json, self.streams)
     }
 
     /// Prints a refusal. Returns the exit status.
@@ -344,9 +357,6 @@ impl Session<'_, '_, '_> {
     }
 
     fn carry_out(&mut self, cluster: &RealCluster, options: StepOptions, plan: Plan) -> Status {
-        if !self.options.json && !any_problem(&plan.findings) {
-            finding::print(&plan.findings, self.streams.err)?;
-        }
         let way_out = plan.way_out.clone();
         let outcome = self.with_runner(cluster, options, &way_out, |steps| steps.carry_out(plan));
         Ok(outcome.print(self.options.json, self.streams)?)
@@ -380,6 +390,9 @@ impl Session<'_, '_, '_> {
         let _notice = (!options.dry_run).then(|| InterruptNotice::new(*json, way_out));
         let out: &mut dyn Write = if *json { &mut silent } else { &mut *self.streams.out };
         let mut steps = Steps::new(cluster, &cluster.remote, options, out);
+        if !*json {
+            steps.err = Some(&mut *self.streams.err);
+        }
         if *verbose {
             steps.detail = Detail::Steps;
         }

@@ -37,6 +37,7 @@ pub(crate) mod history;
 mod join;
 mod kill;
 mod leave;
+mod line;
 mod links;
 pub mod managers;
 mod nodes;
@@ -138,7 +139,7 @@ impl Environment {
 }
 
 /// Path of another program of this project: in `program_dir` if it exists there, else in `PATH`.
-pub(crate) fn find_program(program_dir: Option<&Path>, name: &str) -> PathBuf {
+fn find_program(program_dir: Option<&Path>, name: &str) -> PathBuf {
     let sibling = program_dir.map(|dir| dir.join(name)).filter(|program| program.is_file());
     sibling.unwrap_or_else(|| PathBuf::from(name))
 }

@@ -148,7 +148,8 @@ const GENERATED: &str = "<!-- generated from confdb/src/cluster/schema by tests/
 fn attributes() -> String {
     let mut text = String::new();
     for element in elements() {
-        if element.attributes.is_empty() && element.others.is_empty() && !element.open {
+        // Other pages explain the attributes of other programs.
+        if element.attributes.is_empty() {
             continue;
         }
         // Writing to a string cannot fail.
@@ -166,15 +167,8 @@ fn attributes() -> String {
             let space = if keys.is_empty() { "" } else { "\n" };
             let _ = writeln!(text, "{space}Without effect: `{}`.", names.join("`, `"));
         }
-        if !element.others.is_empty() {
-            let names = element.others.join("`, `");
-            let _ = writeln!(text, "For the programs that read it: `{names}`.");
-        }
         if element.open {
-            text.push_str(match element.attributes {
-                [] => "Kept as it is; a node does not read it.\n",
-                _ => "\nAny others are for its agent or program.\n",
-            });
+            text.push_str("\nAny others are for its agent or program.\n");
         }
     }
     text
@@ -191,6 +185,21 @@ fn page_lists_every_attribute() {
         return;
     }
     assert!(now == made, "{} is out of date: run tests/regenerate", path.display());
+}
+
+#[test]
+fn pages_name_every_attribute_of_the_services() {
+    let pages = ["operations", "resources", "services"];
+    let pages = pages.map(|page| read(&root().join(format!("docs/{page}.md")))).concat();
+    let is_checked = |path: &str| path.starts_with("/cluster/rm") && !path.contains("/events/");
+    let elements = elements().into_iter().filter(|it| is_checked(&it.path));
+    let mut missing: Vec<&str> = elements.flat_map(|it| it.others).collect();
+    // A resource inherits these from its service.
+    missing.retain(|name| !["service_name", "svcname"].contains(name));
+    missing.retain(|name| {
+        !pages.contains(&format!("`{name}`")) && !pages.contains(&format!("{name}="))
+    });
+    assert_eq!(missing, [""; 0]);
 }
 
 /// Collects the source files below a directory, except tests.

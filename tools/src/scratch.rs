@@ -3,24 +3,18 @@
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use crate::loader::{Environment, HostFacts};
 
-/// The first configuration of the article that the tests reproduce.
+/// A configuration of two nodes.
 pub(crate) const LISTING1: &str = include_str!("../../confdb/src/load/testdata/listing1.conf");
 
 #[derive(Debug)]
-pub(crate) struct Scratch(PathBuf);
+pub(crate) struct Scratch(tempfile::TempDir);
 
 impl Scratch {
     pub(crate) fn new() -> Self {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("cluster-tools-{}-{number}", std::process::id());
-        let path = std::env::temp_dir().join(name);
-        std::fs::create_dir(&path).expect("temporary files have a place");
-        Self(path)
+        Self(tempfile::tempdir().expect("temporary files have a place"))
     }
 
     /// A directory with this text as its `cluster.conf`.
@@ -31,17 +25,11 @@ impl Scratch {
     }
 
     pub(crate) fn path(&self) -> &Path {
-        &self.0
+        self.0.path()
     }
 
     pub(crate) fn conf(&self) -> PathBuf {
-        self.0.join("cluster.conf")
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
+        self.path().join("cluster.conf")
     }
 }
 

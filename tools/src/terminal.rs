@@ -3,8 +3,32 @@
 //! Names and values come from other nodes, programs and agents. An escape sequence in them could
 //! rewrite the screen of an operator.
 
+use std::ffi::OsString;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::process::ExitCode;
+
+use clap::Parser;
+
+/// The output streams of a tool.
+pub struct Streams<'s> {
+    pub out: &'s mut dyn Write,
+    pub err: &'s mut dyn Write,
+}
+
+/// Parses a command line with clap. Prints help and usage errors, and returns their exit status.
+pub(crate) fn parse<T: Parser>(
+    arguments: Vec<OsString>,
+    streams: &mut Streams<'_>,
+) -> Result<T, u8> {
+    let no_arguments = arguments.len() <= 1;
+    T::try_parse_from(arguments).map_err(|error| {
+        let text = error.render().to_string();
+        let stream = if error.use_stderr() { &mut *streams.err } else { &mut *streams.out };
+        // An error of stderr cannot be reported anywhere.
+        let _ = stream.write_all(text.as_bytes());
+        if no_arguments || !error.use_stderr() { 0 } else { 2 }
+    })
+}
 
 /// What a tool prints on standard output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,19 +1,25 @@
 //! The state of a cluster as one node sees it, and its problems.
 //!
-//! Tools call [`Facts::collect`]. The monitor subscribes to the same replies instead. Both pass
-//! them to [`Assessment::of`], so that all interfaces report the same problems.
+//! The tools and the monitor call [`Facts::collect`], and [`Assessment::of`] judges the result, so
+//! that all interfaces report the same problems.
+
+use std::thread::{self, ScopedJoinHandle};
 
 use client::map::{FENCE_DEVICES, SERVICES};
 use client::picture::{Picture, is_there};
 use client::{Connection, Error, HistoryEvent, Node};
 use confdb::cluster::modes::Modes;
+use fence::domain::FenceReason;
 use health::{
     FencedNode, Headline, Kind, ManagerView, MissingProgram, Problem, Program, Programs, Service,
     Times,
 };
 use text::{printable, quote};
 
-use crate::{FenceView, Managers, ServiceView, Unknown};
+use crate::{FenceRecord, FenceView, Managers, ServiceView, Unknown};
+
+/// Longest time from a fencing by hand until the ring notices the loss, seconds.
+const FENCING_TO_LOSS: i64 = 60;
 
 /// Replies of the cluster daemon and the managers of one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -53,8 +59,13 @@ impl Facts {
     /// The daemon does not reply.
     pub fn collect(daemon: &mut Connection, managers: &Managers) -> Result<Self, Error> {
         // The managers may take long, and the members should be the more recent information.
-        let (fencing, mut services) = (managers.fencing(), managers.services());
-        let files = managers.files();
+        // They are queried in parallel, so that several hanging ones cost one timeout.
+        let (fencing, files, mut services) = thread::scope(|scope| {
+            let (fencing, files) =
+                (scope.spawn(|| managers.fencing()), scope.spawn(|| managers.files()));
+            let services = managers.services();
+            (joined(fencing), joined(files), services)
+        });
         let picture = Picture::take(daemon)?;
         if let Ok(view) = &mut services {
             view.see(&picture.nodes);
@@ -91,16 +102,18 @@ impl Facts {
             modes: &self.modes,
             fencing: self.fencing.as_ref(),
             services: self.services.as_ref(),
+            files: &self.files,
         };
-        Assessment::with(&sources, &self.files, now)
+        Assessment::of(&sources, now)
     }
 }
 
+fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
 /// The managers that the configuration requires.
-///
-/// # Errors
-/// The daemon does not reply.
-pub fn required(daemon: &mut Connection) -> Result<Programs, Error> {
+fn required(daemon: &mut Connection) -> Result<Programs, Error> {
     let fenced = daemon.map_has_any(FENCE_DEVICES)?;
     Ok(Programs { fenced, rgmanager: daemon.map_has_any(SERVICES)? })
 }
@@ -124,6 +137,7 @@ pub struct Sources<'a> {
     pub modes: &'a Modes,
     pub fencing: Result<&'a FenceView, &'a Unknown>,
     pub services: Result<&'a ServiceView, &'a Unknown>,
+    pub files: &'a [Problem],
 }
 
 /// The health of a cluster.
@@ -146,12 +160,6 @@ impl Assessment {
     /// Judges replies at the Unix time `now`.
     #[must_use]
     pub fn of(sources: &Sources<'_>, now: i64) -> Self {
-        Self::with(sources, &[], now)
-    }
-
-    /// Like [`Assessment::of`], with `further` problems, such as those of [`crate::files`].
-    #[must_use]
-    pub fn with(sources: &Sources<'_>, further: &[Problem], now: i64) -> Self {
         let fencing = sources.fencing.ok().map(|view| view.domain.facts());
         let services = sources.services.ok().map(services_of);
         let rgmanagers: Option<Vec<u32>> =
@@ -180,9 +188,12 @@ impl Assessment {
         };
         let mut problems = health::problems(&facts);
         if let Some(picture) = sources.picture.filter(|_| sources.away.is_none()) {
+            if let Ok(view) = sources.fencing {
+                problems.iter_mut().for_each(|problem| explain_fencing(problem, view));
+            }
             problems.extend(unknowns(sources, &picture.status.me, &missing));
             problems.extend(sources.services.ok().and_then(|view| locks(view, picture)));
-            problems.extend_from_slice(further);
+            problems.extend_from_slice(sources.files);
             problems.sort_by_key(|problem| (problem.severity, problem.kind));
         }
         let (headline, times) = (health::headline(&facts, &problems), Times::of(&facts));
@@ -207,6 +218,20 @@ pub fn services_of(view: &ServiceView) -> Vec<Service> {
 fn problem(kind: Kind, names: Vec<String>, [what, why, remedy]: [String; 3]) -> Problem {
     let [what, why] = [what, why].map(|text| printable(&text).into_owned());
     Problem { kind, severity: kind.severity(), names, what, why, remedy, since: None }
+}
+
+/// Replaces the cause of a missing node if an operator has fenced it: nothing has to be diagnosed.
+fn explain_fencing(problem: &mut Problem, view: &FenceView) {
+    let (Kind::NodeMissing, [name]) = (problem.kind, &problem.names[..]) else { return };
+    let last = view.domain.history().iter().rev().find(|it| it.name == *name);
+    let Some(last) = last.map(FenceRecord::with_reason) else { return };
+    let is_off = view.domain.nodes().get(&last.victim).is_some_and(|node| node.is_safe());
+    // An older record belongs to an earlier absence.
+    let at = i64::try_from(last.at).unwrap_or(i64::MAX).saturating_add(FENCING_TO_LOSS);
+    if is_off && last.stopped && last.why == FenceReason::Asked && problem.since <= Some(at) {
+        "an operator has fenced it".clone_into(&mut problem.why);
+        problem.remedy = format!("if it does not return by itself: cluster start {}", quote(name));
+    }
 }
 
 /// Managers whose state is required and unknown, unless they are reported as `missing`.

@@ -5,6 +5,7 @@
 //! | [`managers`] | requests to `fenced` and `rgmanager` of this node |
 //! | [`facts`] | the state of the daemon and the managers, and its problems |
 //! | [`files`] | the state of `cluster-files`, and its problems |
+//! | [`questions`] | tests of the fence devices, and the resources of services |
 //! | [`forecast`] | the effects of a change on each service, before it is made |
 //!
 //! A manager that does not reply yields [`Unknown`], never an empty state. Its reply is a copy of
@@ -12,11 +13,13 @@
 
 pub mod facts;
 pub mod files;
-pub mod forecast;
 pub mod managers;
+pub mod questions;
 
 pub use fence::domain::{Proof, Record as FenceRecord};
 pub use fence::shell::control::{Answer as FenceReply, Ask as FenceRequest, View as FenceView};
+pub use fence::tools::domain::{list as print_fence_domain, object as fence_domain_object};
+pub use services::forecast;
 pub use services::machine::{Code, Goal, Phase, Service as ServiceRecord, Wish as Operation};
 pub use services::shell::control::{
     Answer as ServiceReply, Ask as ServiceRequest, View as ServiceView,
@@ -24,3 +27,9 @@ pub use services::shell::control::{
 
 pub use self::facts::{Assessment, Facts, Sources};
 pub use self::managers::{Managers, Unknown};
+
+/// Whether an event is the start of a service. Its reason is still that of the last stop.
+#[must_use]
+pub fn is_start(event: &services::machine::Event) -> bool {
+    ["starting", "started"].contains(&event.state.as_str())
+}

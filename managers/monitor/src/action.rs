@@ -1,7 +1,7 @@
 //! The actions that the page offers to an operator, and the commands that run them.
 //!
-//! An action runs the same program as an operator in a shell, so the checks and the reasons of a
-//! refusal are the same, too. Names are passed as separate arguments, and no shell is involved.
+//! An action runs `cluster`, as an operator does in a shell, so it passes the same gate. Names are
+//! passed as separate arguments, and no shell is involved. [`crate::task`] has further actions.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 use services::shell::control::View as ServiceView;
 
 use crate::state::ClusterState;
+
+pub(crate) const PROGRAM: &str = "cluster";
 
 /// Fields of a form or of a query.
 pub type Fields = BTreeMap<String, String>;
@@ -88,18 +90,17 @@ impl Action {
     /// The program and its arguments.
     #[must_use]
     pub fn command(&self) -> (&'static str, Vec<&str>) {
-        match self {
-            Self::Move { service, to: None } => ("clusvcadm", vec!["-r", service]),
-            Self::Move { service, to: Some(node) } => {
-                ("clusvcadm", vec!["-r", service, "-m", node])
+        // After `--`, a name that begins with a hyphen is no option.
+        let arguments = match self {
+            Self::Move { service, to } => {
+                ["service", "move", "--", service].into_iter().chain(to.as_deref()).collect()
             }
-            Self::Restart { service } => ("clusvcadm", vec!["-R", service]),
-            // The failover domain selects the node, not the host of this program.
-            Self::Start { service } => ("clusvcadm", vec!["-e", service, "-F"]),
-            // A name that begins with a hyphen is no option.
-            Self::Standby { node } => ("cluster", vec!["standby", "--", node]),
-            Self::Confirm { node, .. } => ("fence_tool", vec!["confirm", "--", node]),
-        }
+            Self::Restart { service } => vec!["service", "restart", "--", service],
+            Self::Start { service } => vec!["service", "enable", "--", service],
+            Self::Standby { node } => vec!["standby", "--", node],
+            Self::Confirm { node, .. } => vec!["fence", "confirm", "--", node],
+        };
+        (PROGRAM, arguments)
     }
 
     /// Text of the button.
@@ -117,9 +118,7 @@ impl Action {
     /// The action as a title or a button: `Restart service:www`.
     #[must_use]
     pub fn sentence(&self) -> String {
-        let text = self.to_string();
-        let mut letters = text.chars();
-        letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
+        capitalized(&self.to_string())
     }
 
     /// The actions that make sense for a service in its present state.
@@ -174,6 +173,11 @@ impl Action {
         let nodes = state.picture().map(|picture| picture.nodes.as_slice()).unwrap_or_default();
         services || nodes.iter().filter_map(|node| Self::for_node(state, node)).any(|it| same(&it))
     }
+}
+
+pub(crate) fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
 }
 
 /// Names of the other nodes that can run the service now.

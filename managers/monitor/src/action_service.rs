@@ -1,7 +1,7 @@
 //! `cluster-monitor actions`: checks passwords and runs the actions of operators.
 //!
 //! The web server has no permissions. It forwards passwords, session tokens and actions to this
-//! service, which runs as root and can do nothing else than the five actions. They speak JSON over
+//! service, which runs as root and can do nothing else than a [`Task`]. They speak JSON over
 //! a socket in the run directory of the cluster daemon. Every local user may connect to it, as to
 //! the web server, and needs the password there, too.
 
@@ -13,7 +13,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use agents::Call;
-use common::control::{self, PendingRequest};
+use client::Connection;
+use common::control::{self, PendingRequest, Question};
+use common::host_paths::HostPaths;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
@@ -23,9 +26,14 @@ use tracing::{info, warn};
 
 pub use self::socket::ActionSocket;
 use crate::action::Action;
-use crate::operators::{ActionResult, Operators, Record};
+use crate::operators::{ActionResult, Entry, Sessions};
 use crate::password::{self, HashedPassword, MAX_LENGTH};
+#[doc(hidden)]
+pub use crate::renamed::action_service::*;
+use crate::task::Task;
 use crate::watcher::unix_time;
+
+const SOCKET: &str = "actions.sock";
 
 /// Timeout of a command. `cluster standby` itself waits for up to 10 minutes.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(660);
@@ -48,7 +56,7 @@ const MAX_OUTPUT: usize = 4 << 10;
 /// Request of the web server. `client` is the address of the browser.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Ask {
+pub enum Request<A = Task> {
     LogIn {
         password: String,
         client: String,
@@ -64,38 +72,68 @@ pub enum Ask {
     Act {
         session: String,
         client: String,
-        action: Action,
+        action: A,
     },
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Answer {
+pub enum Reply<A = Task> {
     /// The token of the new session.
     LoggedIn(String),
     /// There is no such session, or it has ended.
     NoSession,
-    Session(SessionView),
+    Session(Session<A>),
     Done,
     Refused(String),
 }
 
 /// The session as its operator sees it.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct SessionView {
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Session<A = Task> {
     /// End of the session, Unix time.
     pub ends: i64,
     /// Recent actions of all operators, the newest first.
-    pub records: Vec<Record>,
+    pub records: Vec<Entry<A>>,
 }
 
-impl control::Question for Ask {
-    type Answer = Answer;
+impl<A> Default for Session<A> {
+    fn default() -> Self {
+        Self { ends: 0, records: Vec::new() }
+    }
+}
+
+impl<A> Session<A> {
+    /// Converts the actions, and leaves out those without a counterpart.
+    pub(crate) fn map<B>(self, convert: impl Fn(A) -> Option<B>) -> Session<B> {
+        let entry = |Entry { number, at, client, action, result }| {
+            Some(Entry { number, at, client, action: convert(action)?, result })
+        };
+        Session { ends: self.ends, records: self.records.into_iter().filter_map(entry).collect() }
+    }
+}
+
+/// A type of actions that requests and replies can contain.
+pub trait Wire: Serialize + DeserializeOwned + Send + Sync + 'static {}
+
+impl Wire for Action {}
+impl Wire for Task {}
+
+/// Query for the resources of a service, which only root can read in the configuration. The reply
+/// is a list of texts, and empty without a valid session.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct ResourceQuery {
+    pub(crate) session: String,
+    pub(crate) service: String,
+}
+
+impl<A: Wire> Question for Request<A> {
+    type Answer = Reply<A>;
     const DAEMON: &'static str = "cluster-monitor actions";
-    const SOCKET: &'static str = "actions.sock";
+    const SOCKET: &'static str = SOCKET;
 }
 
-impl control::Answer for Answer {
+impl<A: Wire> control::Answer for Reply<A> {
     type View = ();
 
     fn refused(why: String) -> Self {
@@ -116,19 +154,31 @@ impl control::Answer for Answer {
 ///
 /// # Errors
 /// The service does not run, or does not reply in time.
-pub async fn ask(run_dir: &Path, ask: &Ask) -> io::Result<Answer> {
-    use control::Question;
-    let asked = async {
-        let mut stream = UnixStream::connect(run_dir.join(Ask::SOCKET)).await?;
-        let mut line = serde_json::to_vec(ask)?;
+pub async fn ask<A: Wire>(run_dir: &Path, request: &Request<A>) -> io::Result<Reply<A>> {
+    let is_slow = matches!(request, Request::LogIn { .. });
+    exchange(run_dir, request, if is_slow { LOG_IN_TIMEOUT } else { REPLY_TIMEOUT }).await
+}
+
+/// The resources of a service; empty if they cannot be read.
+pub(crate) async fn resources(run_dir: &Path, query: &ResourceQuery) -> Vec<String> {
+    exchange(run_dir, query, REPLY_TIMEOUT).await.unwrap_or_default()
+}
+
+async fn exchange<R: DeserializeOwned>(
+    run_dir: &Path,
+    request: &(impl Serialize + Sync),
+    limit: Duration,
+) -> io::Result<R> {
+    let exchanged = async {
+        let mut stream = UnixStream::connect(run_dir.join(SOCKET)).await?;
+        let mut line = serde_json::to_vec(request)?;
         line.push(b'\n');
         stream.write_all(&line).await?;
-        let mut answer = Vec::new();
-        BufReader::new(stream).take(MAX_REPLY).read_until(b'\n', &mut answer).await?;
-        Ok(serde_json::from_slice(&answer)?)
+        let mut reply = Vec::new();
+        BufReader::new(stream).take(MAX_REPLY).read_until(b'\n', &mut reply).await?;
+        Ok(serde_json::from_slice(&reply)?)
     };
-    let limit = if matches!(ask, Ask::LogIn { .. }) { LOG_IN_TIMEOUT } else { REPLY_TIMEOUT };
-    timeout(limit, asked).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+    timeout(limit, exchanged).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
 #[derive(Debug)]
@@ -136,7 +186,7 @@ pub struct ActionService {
     password_file: PathBuf,
     /// Directory of the programs. If empty, they are searched in `PATH`.
     programs: PathBuf,
-    operators: Mutex<Operators>,
+    operators: Mutex<Sessions>,
     /// The password that opened the sessions. A new one ends them.
     password: Mutex<Option<HashedPassword>>,
     /// Passwords are checked one after the other, so that each failure delays the next attempt.
@@ -157,7 +207,7 @@ impl ActionService {
         }))
     }
 
-    fn operators(&self) -> MutexGuard<'_, Operators> {
+    fn operators(&self) -> MutexGuard<'_, Sessions> {
         self.operators.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -166,38 +216,72 @@ impl ActionService {
     ///
     /// # Errors
     /// The service is running already, or the socket cannot be created.
-    pub async fn listen(run_dir: &Path) -> io::Result<mpsc::Receiver<PendingRequest<Ask>>> {
-        use control::Question;
-        control::listen::<Ask>(run_dir.join(Ask::SOCKET)).await
+    pub async fn listen(
+        run_dir: &Path,
+    ) -> io::Result<mpsc::Receiver<PendingRequest<Request<Action>>>> {
+        control::listen(run_dir.join(SOCKET)).await
     }
 
     /// Serves requests until the socket fails.
-    pub async fn serve(self: Arc<Self>, mut requests: mpsc::Receiver<PendingRequest<Ask>>) {
+    pub async fn serve(
+        self: Arc<Self>,
+        mut requests: mpsc::Receiver<PendingRequest<Request<Action>>>,
+    ) {
         while let Some(PendingRequest { ask, answer, .. }) = requests.recv().await {
             let service = Arc::clone(&self);
             tokio::spawn(async move {
+                let request = match ask {
+                    Request::LogIn { password, client } => Request::LogIn { password, client },
+                    Request::LogOut { session } => Request::LogOut { session },
+                    Request::Session { session } => Request::Session { session },
+                    Request::Act { session, client, action } => {
+                        Request::Act { session, client, action: action.into() }
+                    }
+                };
+                let action = |task| if let Task::Action(it) = task { Some(it) } else { None };
                 // The web server may have disconnected.
-                let _ = answer.send(service.reply(None, ask).await);
+                let _ = answer.send(match service.reply(None, request).await {
+                    Reply::LoggedIn(token) => Reply::LoggedIn(token),
+                    Reply::NoSession => Reply::NoSession,
+                    Reply::Session(session) => Reply::Session(session.map(action)),
+                    Reply::Done => Reply::Done,
+                    Reply::Refused(why) => Reply::Refused(why),
+                });
             });
         }
     }
 
     /// `caller` is the user id of the process that has sent the request.
-    async fn reply(self: Arc<Self>, caller: Option<u32>, ask: Ask) -> Answer {
+    async fn reply(self: Arc<Self>, caller: Option<u32>, request: Request) -> Reply {
         match self.read_password() {
-            Ok(password) => match ask {
-                Ask::LogIn { password: tried, client } => {
+            Ok(password) => match request {
+                Request::LogIn { password: tried, client } => {
                     self.log_in(password, tried, caller, &client).await
                 }
-                Ask::LogOut { session } => {
+                Request::LogOut { session } => {
                     self.operators().log_out(&session);
-                    Answer::Done
+                    Reply::Done
                 }
-                Ask::Session { session } => self.session(&session),
-                Ask::Act { session, client, action } => self.act(&session, &client, action),
+                Request::Session { session } => self.session(&session),
+                Request::Act { session, client, action } => self.act(&session, &client, action),
             },
-            Err(why) => Answer::Refused(why),
+            Err(why) => Reply::Refused(why),
         }
+    }
+
+    async fn resources(&self, ResourceQuery { session, service }: ResourceQuery) -> Vec<String> {
+        if self.read_password().is_err()
+            || self.operators().remaining(&session, Instant::now()).is_none()
+        {
+            return Vec::new();
+        }
+        let read = move || {
+            let socket = HostPaths::of_process().socket;
+            let daemon = Connection::open_within(&socket, "cluster-actions", Some(REPLY_TIMEOUT));
+            let running = daemon.and_then(|mut daemon| daemon.running()).ok()?;
+            Some(api::questions::resources_of(&running.text, &service))
+        };
+        tokio::task::spawn_blocking(read).await.ok().flatten().unwrap_or_default()
     }
 
     /// Reads the password file. A change ends all sessions.
@@ -217,58 +301,58 @@ impl ActionService {
         tried: String,
         caller: Option<u32>,
         client: &str,
-    ) -> Answer {
+    ) -> Reply {
         if client.len() > MAX_CLIENT_LEN {
-            return Answer::Refused("the name of the client is too long".to_owned());
+            return Reply::Refused("the name of the client is too long".to_owned());
         }
         let shown = client.escape_debug().to_string();
         let _checking = self.checking.lock().await;
         if let Err(wait) = self.operators().may_try_through(caller, client, Instant::now()) {
             let seconds = wait.as_secs() + 1;
-            return Answer::Refused(format!("too many wrong passwords; try again in {seconds} s"));
+            return Reply::Refused(format!("too many wrong passwords; try again in {seconds} s"));
         }
         let is_right = tried.len() <= MAX_LENGTH
             && tokio::task::spawn_blocking(move || password.matches(&tried)).await.unwrap_or(false);
         if !is_right {
             warn!(client = shown, caller, "{shown}: wrong password");
             self.operators().wrong_password_through(caller, client, Instant::now());
-            return Answer::Refused("wrong password".to_owned());
+            return Reply::Refused("wrong password".to_owned());
         }
         let token = match password::random::<32>() {
             Ok(token) => token.iter().map(|byte| format!("{byte:02x}")).collect::<String>(),
-            Err(why) => return Answer::Refused(why),
+            Err(why) => return Reply::Refused(why),
         };
         info!(client = shown, "{shown}: logged in");
         self.operators().log_in(token.clone(), client, Instant::now());
-        Answer::LoggedIn(token)
+        Reply::LoggedIn(token)
     }
 
-    fn session(&self, token: &str) -> Answer {
+    fn session(&self, token: &str) -> Reply {
         let operators = self.operators();
         let Some(left) = operators.remaining(token, Instant::now()) else {
-            return Answer::NoSession;
+            return Reply::NoSession;
         };
         let ends = unix_time().saturating_add_unsigned(left.as_secs());
-        Answer::Session(SessionView { ends, records: operators.records().cloned().collect() })
+        Reply::Session(Session { ends, records: operators.records().cloned().collect() })
     }
 
-    fn act(self: Arc<Self>, token: &str, client: &str, action: Action) -> Answer {
+    fn act(self: Arc<Self>, token: &str, client: &str, action: Task) -> Reply {
         let number = {
             let (mut operators, now) = (self.operators(), Instant::now());
             if operators.remaining(token, now).is_none() {
-                return Answer::NoSession;
+                return Reply::NoSession;
             }
             let (client, action) = (client.to_owned(), action.clone());
-            let record = Record { number: 0, at: unix_time(), client, action, result: None };
+            let record = Entry { number: 0, at: unix_time(), client, action, result: None };
             match operators.begin(token, record, now) {
                 Ok(number) => number,
-                Err(why) => return Answer::Refused(why),
+                Err(why) => return Reply::Refused(why),
             }
         };
         let client = client.to_owned();
         tokio::spawn(async move {
             let what = format!("{client}: {action}").escape_debug().to_string();
-            let (node, service) = (action.node(), action.service());
+            let (node, service) = action.subject();
             info!(node, service, "{what}");
             let result = run(&self.programs, &action).await;
             let text = result.text.escape_debug();
@@ -279,11 +363,11 @@ impl ActionService {
             }
             self.operators().end(number, result);
         });
-        Answer::Done
+        Reply::Done
     }
 }
 
-async fn run(programs: &Path, action: &Action) -> ActionResult {
+async fn run(programs: &Path, action: &Task) -> ActionResult {
     let (program, arguments) = action.command();
     let call = Call {
         arguments: arguments.into_iter().map(Into::into).collect(),

@@ -13,7 +13,8 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::{Request, StatusCode, Uri};
 use tokio::time::{sleep, timeout};
 
-use crate::judgement::Summary;
+pub use crate::summary::OtherCluster;
+use crate::summary::Summary;
 use crate::watcher::Watcher;
 use crate::webhook::{self, HttpClient};
 
@@ -45,15 +46,6 @@ impl FromStr for Monitors {
                 .to_owned()
         })
     }
-}
-
-/// Another cluster at the last query.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct OtherCluster {
-    /// Address of the monitor that has replied, else of the first one.
-    pub address: String,
-    /// The reply, or why there is none.
-    pub summary: Result<Summary, String>,
 }
 
 /// Queries a cluster until the program ends. `place` is its place on the page.

@@ -4,7 +4,7 @@
 use fence::domain::{Node, Proof, Record};
 use fence::shell::control::View;
 
-use crate::state::Event;
+use crate::event::Event;
 
 /// Events between two views of the fence domain. For the first view, `before` is empty.
 #[must_use]

@@ -18,7 +18,7 @@ use serde_json::json;
 use tokio::sync::mpsc;
 use tracing::{info, warn};
 
-use crate::state::Event;
+use crate::event::Event;
 use crate::webhook::Webhook;
 
 /// Maximum number of events that wait for one hook. Further ones are dropped.

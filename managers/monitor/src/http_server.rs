@@ -34,6 +34,7 @@ use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 use self::visit::Visit;
+use crate::action_service::{self, ResourceQuery};
 use crate::judgement::Summary;
 use crate::page::Layout;
 use crate::watcher::{Watcher, unix_time};
@@ -158,9 +159,10 @@ async fn answer(server: &Server, visit: &Visit, request: Request<Incoming>) -> R
             let now = unix_time();
             let layout = Layout::of_query(address.query());
             let access = operators::access(server, visit).await;
-            let page = page::page(&watcher.state(), now, &TimeZone::system(), layout, &access);
+            let page = page::render(&watcher.state(), now, &TimeZone::system(), layout, &access);
             respond(StatusCode::OK, "text/html; charset=utf-8", page)
         }
+        "/service" => service(server, visit, address.query().unwrap_or_default()).await,
         "/status.json" => {
             watcher.refresh().await;
             let summary = Summary::of(&watcher.state(), unix_time());
@@ -177,6 +179,21 @@ async fn answer(server: &Server, visit: &Visit, request: Request<Incoming>) -> R
         "/page.css" => respond(StatusCode::OK, "text/css; charset=utf-8", page::STYLE),
         "/page.js" => respond(StatusCode::OK, "text/javascript; charset=utf-8", page::SCRIPT),
         _ => text(StatusCode::NOT_FOUND, "not found; available are /, /metrics and /status.json\n"),
+    }
+}
+
+/// The details of the service that the query names.
+async fn service(server: &Server, visit: &Visit, query: &str) -> Reply {
+    let name = form_urlencoded::parse(query.as_bytes()).find(|(key, _)| key == "name");
+    let service = name.map(|(_, name)| name.into_owned()).unwrap_or_default();
+    server.watcher.refresh().await;
+    let permission = operators::access(server, visit).await;
+    let query = ResourceQuery { session: visit.session.clone().unwrap_or_default(), service };
+    let resources = action_service::resources(&server.run_dir, &query).await;
+    let state = server.watcher.state();
+    match page::details::render(&state, &query.service, &resources, &permission, unix_time()) {
+        Some(page) => respond(StatusCode::OK, "text/html; charset=utf-8", page),
+        None => text(StatusCode::NOT_FOUND, "there is no such service, or its state is unknown\n"),
     }
 }
 

@@ -19,6 +19,7 @@
 //! | [`page`] | the status page |
 //! | [`http_server`] | HTTP server for both |
 //! | [`action`] | the actions of operators, and when each of them makes sense |
+//! | [`task`] | the same with their opposites, and the maintenance mode |
 //! | [`action_service`] | the process that runs actions as root |
 //! | [`operators`] | sessions, and the limit for wrong passwords |
 //! | [`password`] | the hashed password |
@@ -29,6 +30,7 @@ pub mod action;
 pub mod action_service;
 pub mod alerts;
 pub mod clusters;
+mod event;
 pub mod fence_events;
 pub mod hooks;
 pub mod http_server;
@@ -39,7 +41,10 @@ pub mod operators;
 pub mod options;
 pub mod page;
 pub mod password;
+mod renamed;
 pub mod service_events;
 pub mod state;
+mod summary;
+pub mod task;
 pub mod watcher;
 mod webhook;

@@ -119,10 +119,10 @@ fn node(values: &mut Values, picture: &Picture, node: &Node) {
         values.flag("clusterd_link_relayed", &labels, link.via.is_some());
         values.add("clusterd_link_outages_total", &labels, link.outages.into());
     }
-    if let Some(way) = picture.way(node.id) {
-        values.flag("clusterd_way_answers", &labels, way.answers);
-        values.flag("clusterd_way_copies", &labels, way.copies || way.unheard);
-        values.add("clusterd_way_largest_packet_bytes", &labels, way.fits.into());
+    if let Some(path) = picture.way(node.id) {
+        values.flag("clusterd_way_answers", &labels, path.answers);
+        values.flag("clusterd_way_copies", &labels, path.copies || path.unheard);
+        values.add("clusterd_way_largest_packet_bytes", &labels, path.fits.into());
     }
 }
 

@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use crate::action::Action;
+#[doc(hidden)]
+pub use crate::renamed::operators::*;
+use crate::task::Task;
 
 /// A session ends after this time without an action.
 pub const SESSION_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -63,14 +65,14 @@ struct Session {
 
 /// An action and its result.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Record {
-    /// Set by [`Operators::begin`].
+pub struct Entry<A = Task> {
+    /// Set by [`Sessions::begin`].
     pub number: u64,
     /// Begin, Unix time.
     pub at: i64,
     /// Address of the operator.
     pub client: String,
-    pub action: Action,
+    pub action: A,
     /// `None` while it runs.
     pub result: Option<ActionResult>,
 }
@@ -82,16 +84,23 @@ pub struct ActionResult {
     pub text: String,
 }
 
-#[derive(Debug, Default)]
-pub struct Operators {
+#[derive(Debug)]
+pub struct Sessions<A = Task> {
     sessions: BTreeMap<String, Session>,
     /// Wrong passwords within [`WINDOW`], oldest first.
     failures: VecDeque<(Instant, Source)>,
-    records: VecDeque<Record>,
+    records: VecDeque<Entry<A>>,
     last_number: u64,
 }
 
-impl Operators {
+impl<A> Default for Sessions<A> {
+    fn default() -> Self {
+        let (sessions, failures, records) = Default::default();
+        Self { sessions, failures, records, last_number: 0 }
+    }
+}
+
+impl<A: PartialEq> Sessions<A> {
     /// Checks whether a client may try a password now.
     ///
     /// # Errors
@@ -175,7 +184,12 @@ impl Operators {
     ///
     /// # Errors
     /// The reason why it cannot begin now.
-    pub fn begin(&mut self, token: &str, mut record: Record, now: Instant) -> Result<u64, String> {
+    pub fn begin(
+        &mut self,
+        token: &str,
+        mut record: Entry<A>,
+        now: Instant,
+    ) -> Result<u64, String> {
         let running = || self.records.iter().filter(|record| record.result.is_none());
         if running().any(|other| other.action == record.action) {
             return Err("this is running already".to_owned());
@@ -204,7 +218,7 @@ impl Operators {
     }
 
     /// Recent actions, the newest first.
-    pub fn records(&self) -> impl Iterator<Item = &Record> {
+    pub fn records(&self) -> impl Iterator<Item = &Entry<A>> {
         self.records.iter()
     }
 }

@@ -8,6 +8,7 @@
 //! actions, too.
 
 mod clusters;
+pub(crate) mod details;
 pub mod forms;
 mod nodes;
 mod operator;
@@ -20,9 +21,11 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use maud::{DOCTYPE, Markup, html};
 
-pub use self::operator::Access;
+pub use self::operator::Permission;
 use crate::fence_events;
 use crate::judgement::Judgement;
+#[doc(hidden)]
+pub use crate::renamed::page::*;
 use crate::state::{Away, ClusterState, Event};
 
 pub const STYLE: &str = include_str!("page/page.css");
@@ -74,16 +77,16 @@ impl LocalTime<'_> {
 
 /// Renders the page. `now` is the Unix time.
 #[must_use]
-pub fn page(
+pub fn render(
     state: &ClusterState,
     now: i64,
     zone: &TimeZone,
     layout: Layout,
-    access: &Access,
+    access: &Permission,
 ) -> String {
     let clock = LocalTime(zone);
     // Nobody operates a wall.
-    let access = if layout == Layout::Wall { &Access::Off } else { access };
+    let access = if layout == Layout::Wall { &Permission::Off } else { access };
     let acts = access.is_operator();
     let judgement = Judgement::of(state, now);
     let severity = judgement.headline.severity;
@@ -116,7 +119,7 @@ pub fn page(
                     (clusters::section(state, now))
                     (attention(state, &judgement, now, &clock))
                     @if let Some(picture) = state.picture() {
-                        (nodes::section(picture, state, &clock, acts))
+                        (nodes::section(picture, state, &judgement.services, &clock, acts))
                         (votes(picture))
                     }
                     (events(state, &clock))
@@ -264,10 +267,10 @@ fn ring(picture: &Picture) -> Markup {
     let status = &picture.status;
     html! {
         section #ring {
-            h2 { "Ring" }
+            h2 { "Network traffic" }
             dl {
                 div { dt { "phase" } dd { (status.phase) } }
-                div { dt { "number" } dd { (status.generation) } }
+                div { dt { "generation" } dd { (status.generation) } }
                 @if let Some(rotation) = picture.counter("rotation_nanos") {
                     div { dt { "token rotation" } dd { (milliseconds(rotation)) } }
                 }

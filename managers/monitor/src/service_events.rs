@@ -4,7 +4,7 @@
 use services::machine::Event as Step;
 use services::shell::control::View;
 
-use crate::state::Event;
+use crate::event::Event;
 
 /// Number of the last state change.
 #[must_use]

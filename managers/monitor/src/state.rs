@@ -6,45 +6,19 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use api::{Facts, Unknown};
 use client::HistoryEvent;
 use client::picture::{News, Picture};
 use fence::shell::control::View;
 use files::control::Summary;
-use health::Programs;
+use health::{Problem, Programs};
 use services::shell::control::View as ServiceView;
 
-use crate::clusters::OtherCluster;
+pub use crate::event::{Event, KINDS};
+use crate::summary::OtherCluster;
 use crate::{fence_events, service_events};
 
 const MAX_EVENTS: usize = 200;
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Event {
-    /// When the monitor noticed it, Unix time.
-    pub at: i64,
-    /// Identifier for programs: one of [`KINDS`] or [`client::picture::Kind`].
-    pub kind: &'static str,
-    /// Whether the event is a problem.
-    pub trouble: bool,
-    /// Names of the affected nodes.
-    pub nodes: Vec<String>,
-    /// Event and its cause, in one line.
-    pub text: String,
-}
-
-/// Kinds of events, in addition to those of [`client::picture::Kind`].
-pub const KINDS: [&str; 10] = [
-    "daemon_answers",
-    "daemon_gone",
-    "fence_wanted",
-    "fence_done",
-    "fence_failed",
-    "fence_trouble",
-    "service_started",
-    "service_stopped",
-    "service_recovering",
-    "service_failed",
-];
 
 /// The daemon does not reply.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -66,10 +40,14 @@ pub struct ClusterState {
     received: Option<ServiceView>,
     /// The same, updated with the current members.
     services: Option<ServiceView>,
+    /// Why `fenced` and `rgmanager` gave no reply to the last query, although they run. Their
+    /// subscriptions cannot show that: a manager that hangs just sends no changes.
+    fencing_error: Option<Unknown>,
+    services_error: Option<Unknown>,
+    /// Problems that `cluster-files` reports for all nodes.
+    file_problems: Vec<Problem>,
     /// Identical files; `None` if `cluster-files` does not run on this node.
     files: Option<Summary>,
-    /// Problems that `cluster-files` reports for all nodes.
-    pub(crate) file_problems: Vec<health::Problem>,
     /// Number of the last state change that was turned into an event.
     last_step: Option<u64>,
     /// Recent changes of membership, from the cluster daemon.
@@ -95,17 +73,38 @@ impl ClusterState {
         self.away.as_ref()
     }
 
-    /// The fence domain; `None` if `fenced` does not run on this node.
+    /// The fence domain; `None` if `fenced` does not run on this node, or does not reply.
     #[must_use]
     pub const fn fencing(&self) -> Option<&View> {
-        self.fencing.as_ref()
+        if self.fencing_error.is_some() { None } else { self.fencing.as_ref() }
     }
 
     /// The services, updated with the current members; `None` if `rgmanager` does not run on this
-    /// node.
+    /// node, or does not reply.
     #[must_use]
     pub const fn services(&self) -> Option<&ServiceView> {
-        self.services.as_ref()
+        if self.services_error.is_some() { None } else { self.services.as_ref() }
+    }
+
+    /// Why there is no state of the fence domain, and of the services.
+    pub(crate) fn unknown(&self) -> [&Unknown; 2] {
+        [&self.fencing_error, &self.services_error]
+            .map(|it| it.as_ref().unwrap_or(&Unknown::NotRunning))
+    }
+
+    pub(crate) fn file_problems(&self) -> &[Problem] {
+        &self.file_problems
+    }
+
+    /// Stores the result of a query, and returns the new events. The views of the managers come
+    /// from their subscriptions, which miss no change.
+    pub(crate) fn update_facts(&mut self, at: i64, facts: Facts, first: bool) -> Vec<Event> {
+        let Facts { picture, history, required, fencing, services, files, .. } = facts;
+        let runs = |why: &Unknown| *why != Unknown::NotRunning;
+        (self.fencing_error, self.services_error) =
+            (fencing.err().filter(runs), services.err().filter(runs));
+        (self.history, self.required, self.file_problems) = (history, required, files);
+        self.update(at, picture, first)
     }
 
     /// Identical files; `None` if `cluster-files` does not run on this node.
@@ -215,6 +214,7 @@ impl ClusterState {
     /// Stores a view of the fence domain and returns the new events. `None` means that `fenced`
     /// does not run.
     pub fn update_fencing(&mut self, at: i64, view: Option<View>) -> Vec<Event> {
+        self.fencing_error = None;
         let before = std::mem::replace(&mut self.fencing, view);
         let Some(now) = &self.fencing else { return Vec::new() };
         let new = fence_events::news(at, &before.unwrap_or_default(), now);
@@ -224,7 +224,7 @@ impl ClusterState {
     /// Stores a view of the services and returns the new events. `None` means that `rgmanager` does
     /// not run. The first view causes no events.
     pub fn update_services(&mut self, at: i64, view: Option<ServiceView>) -> Vec<Event> {
-        self.received = view;
+        (self.received, self.services_error) = (view, None);
         self.refresh_services();
         let Some(now) = &self.received else { return Vec::new() };
         let seen = self.last_step.replace(service_events::newest(now));

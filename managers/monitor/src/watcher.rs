@@ -1,8 +1,9 @@
 //! Watches the cluster daemon, `fenced`, `rgmanager` and `cluster-files`, and updates the shared
 //! state.
 //!
-//! All of them send a notice on every change, so little is polled. The daemon is queried again when
-//! a client requests the page or the metrics, unless the state is recent. Lost connections are
+//! All of them send a notice on every change, so little is polled. After a notice of the daemon,
+//! and when a client requests the page or the metrics, the facts are collected as for `cluster
+//! status`, unless they are recent. That also finds a manager that hangs. Lost connections are
 //! retried every second.
 //!
 //! A host that runs Corosync instead is queried with Corosync's tools, every few seconds.
@@ -12,12 +13,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use api::{Facts, FenceRequest, Managers, ServiceRequest};
 use client::corosync::CorosyncState;
 use client::picture::Picture;
 use client::tasks::Daemon;
-use client::{Connection, Error, HistoryEvent};
+use client::{Connection, Error};
 use common::control::Question;
-use health::Programs;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::{mpsc, oneshot};
@@ -88,16 +89,13 @@ impl Watcher {
         }
     }
 
-    fn update(&self, reply: Reply, first: bool) {
-        let Reply { picture, history, required, has_pacemaker } = reply;
-        let mut state = self.state();
-        state.set_history(history);
-        state.set_required(required);
-        if has_pacemaker {
-            state.see_pacemaker();
-        }
-        drop(state);
-        self.record(|state, at| state.update(at, picture, first));
+    fn update(&self, Reply { facts, has_pacemaker }: Reply, first: bool) {
+        self.record(|state, at| {
+            if has_pacemaker {
+                state.see_pacemaker();
+            }
+            state.update_facts(at, facts, first)
+        });
     }
 
     fn record(&self, change: impl FnOnce(&mut ClusterState, i64) -> Vec<Event>) {
@@ -120,9 +118,10 @@ pub(crate) fn unix_time() -> i64 {
 /// Keeps a connection to the daemon at `socket` open.
 pub async fn daemon(watcher: Arc<Watcher>, socket: PathBuf, mut requests: RefreshRequests) {
     let mut next_corosync = Instant::now();
+    let managers = Managers::beside(&socket).with_timeout(REPLY_TIMEOUT);
     loop {
         let ended = match Daemon::open(&socket, "cluster-monitor").await {
-            Ok(daemon) => follow_connection(&watcher, &daemon, &mut requests).await,
+            Ok(daemon) => follow_connection(&watcher, &daemon, &managers, &mut requests).await,
             Err(why) => Err(why),
         };
         let mut delay = RETRY_DELAY;
@@ -159,27 +158,17 @@ async fn query_corosync(watcher: &Watcher) -> bool {
     true
 }
 
-/// Reply of the cluster daemon.
+/// Replies of the cluster daemon and the managers.
 struct Reply {
-    picture: Picture,
-    /// Empty from a daemon of release 0.1.0.
-    history: Vec<HistoryEvent>,
-    /// Programs that the configuration requires.
-    required: Programs,
+    facts: Facts,
     has_pacemaker: bool,
 }
 
-fn query(daemon: &mut Connection) -> Result<Reply, Error> {
-    let picture = Picture::take(daemon)?;
-    let history = match daemon.history() {
-        Ok(history) => history,
-        Err(Error::Refused { .. }) => Vec::new(),
-        Err(why) => return Err(why),
-    };
-    let required = api::facts::required(daemon)?;
+fn query(daemon: &mut Connection, managers: &Managers) -> Result<Reply, Error> {
+    let facts = Facts::collect(daemon, managers)?;
     let members = daemon.group_members(PACEMAKER_GROUP);
     let has_pacemaker = members.is_ok_and(|members| !members.is_empty());
-    Ok(Reply { picture, history, required, has_pacemaker })
+    Ok(Reply { facts, has_pacemaker })
 }
 
 /// Queries the daemon after each change and on request. Returns when the connection fails, or when
@@ -187,18 +176,20 @@ fn query(daemon: &mut Connection) -> Result<Reply, Error> {
 async fn follow_connection(
     watcher: &Watcher,
     daemon: &Daemon,
+    managers: &Managers,
     requests: &mut RefreshRequests,
 ) -> Result<(), Error> {
     daemon
-        .ask(|asks| {
-            asks.set_patience(Some(REPLY_TIMEOUT));
-            asks.watch(true)
+        .ask(|connection| {
+            connection.set_patience(Some(REPLY_TIMEOUT));
+            connection.watch(true)
         })
         .await?;
     let mut first = true;
     let mut waiting: Vec<oneshot::Sender<()>> = Vec::new();
     loop {
-        match daemon.ask(query).await {
+        let managers = managers.clone();
+        match daemon.ask(move |daemon| query(daemon, &managers)).await {
             Ok(reply) => {
                 watcher.update(reply, first);
                 first = false;
@@ -245,7 +236,7 @@ async fn follow_connection(
 
 /// Keeps a connection to `fenced` open. `run_dir` is the directory of its socket.
 pub async fn fenced(watcher: Arc<Watcher>, run_dir: PathBuf) {
-    use fence::shell::control::{Answer, Ask};
+    use api::FenceReply as Answer;
     let view = |answer| match answer {
         Answer::Domain(view) => Some(*view),
         Answer::Dump(_)
@@ -257,12 +248,12 @@ pub async fn fenced(watcher: Arc<Watcher>, run_dir: PathBuf) {
     let note = |answer: Option<Answer>| {
         watcher.record(|state, at| state.update_fencing(at, answer.and_then(view)));
     };
-    manager(&run_dir, Ask::Follow, note).await;
+    manager(&run_dir, FenceRequest::Follow, note).await;
 }
 
 /// Keeps a connection to `rgmanager` open. `run_dir` is the directory of its socket.
 pub async fn rgmanager(watcher: Arc<Watcher>, run_dir: PathBuf) {
-    use services::shell::control::{Answer, Ask};
+    use api::ServiceReply as Answer;
     let view = |answer| match answer {
         Answer::Services(view) => Some(*view),
         Answer::Done { .. } | Answer::Refused(_) | Answer::Follow(_) => None,
@@ -270,12 +261,12 @@ pub async fn rgmanager(watcher: Arc<Watcher>, run_dir: PathBuf) {
     let note = |answer: Option<Answer>| {
         watcher.record(|state, at| state.update_services(at, answer.and_then(view)));
     };
-    manager(&run_dir, Ask::Follow, note).await;
+    manager(&run_dir, ServiceRequest::Follow, note).await;
 }
 
 /// Keeps a connection to `cluster-files` open. `run_dir` is the directory of its socket.
 pub async fn files(watcher: Arc<Watcher>, run_dir: PathBuf) {
-    use api::files::{Reply, Request, problems};
+    use api::files::{Reply, Request};
     use files::control::GroupSummary;
     let note = |reply: Option<Reply>| {
         let groups = if let Some(Reply::Summary(it)) = reply { Some(it) } else { None };
@@ -283,7 +274,6 @@ pub async fn files(watcher: Arc<Watcher>, run_dir: PathBuf) {
             (name, GroupSummary { edited: it.edited, is_current: it.is_current })
         };
         watcher.record(|state, _| {
-            state.file_problems = groups.iter().flat_map(problems).collect();
             state.set_files(groups.map(|groups| groups.into_iter().map(own).collect()));
             Vec::new()
         });
@@ -292,12 +282,12 @@ pub async fn files(watcher: Arc<Watcher>, run_dir: PathBuf) {
 }
 
 /// Sends a query to a manager and passes on each reply, or `None` while it does not run.
-async fn manager<Q: Question>(run_dir: &Path, ask: Q, note: impl Fn(Option<Q::Answer>)) {
+async fn manager<Q: Question>(run_dir: &Path, request: Q, note: impl Fn(Option<Q::Answer>)) {
     // Serialization of a query cannot fail.
-    let ask = serde_json::to_vec(&ask).unwrap_or_default();
+    let request = serde_json::to_vec(&request).unwrap_or_default();
     loop {
         // The manager may not be installed, which is no error.
-        let _ = answers::<Q>(run_dir, &ask, &note).await;
+        let _ = answers::<Q>(run_dir, &request, &note).await;
         note(None);
         sleep(RETRY_DELAY).await;
     }
@@ -305,11 +295,11 @@ async fn manager<Q: Question>(run_dir: &Path, ask: Q, note: impl Fn(Option<Q::An
 
 async fn answers<Q: Question>(
     run_dir: &Path,
-    ask: &[u8],
+    request: &[u8],
     note: impl Fn(Option<Q::Answer>),
 ) -> io::Result<()> {
     let mut stream = UnixStream::connect(run_dir.join(Q::SOCKET)).await?;
-    stream.write_all(&[ask, b"\n"].concat()).await?;
+    stream.write_all(&[request, b"\n"].concat()).await?;
     let mut lines = BufReader::new(stream);
     loop {
         let mut line = Vec::new();

@@ -288,7 +288,8 @@ async fn changed(
 }
 
 /// Describes the effects of a configuration change, one line per effect on a service.
-fn changes(old: &Plan, new: &Plan) -> Vec<String> {
+#[must_use]
+pub fn changes(old: &Plan, new: &Plan) -> Vec<String> {
     let (olds, news) = (old.services_by_name(), new.services_by_name());
     let one = |service: &Service| {
         let Some(next) = news.get(service.name.as_str()) else {

@@ -11,6 +11,7 @@
 //! | [`colocation`] | colocation: services that share a node, and services that never do |
 //! | [`placement`] | placement: where a service may run, and why not elsewhere |
 //! | [`machine`] | replicated state machine: state and owner of each service |
+//! | [`forecast`] | the effects of a change on each service, before it is made |
 //! | [`node_agent`] | node agent: starts and aborts the jobs of one node |
 //! | [`proof`] | evidence of the fence domain that a node has stopped |
 //! | [`shell`] | `rgmanager`: main loop and all I/O |
@@ -18,6 +19,7 @@
 
 pub mod clones;
 pub mod colocation;
+pub mod forecast;
 pub mod machine;
 pub mod node_agent;
 pub mod placement;

@@ -289,8 +289,8 @@ fn number(text: &str, what: &str, range: std::ops::RangeInclusive<u32>) -> Resul
     let digits = text.bytes().all(|byte| byte.is_ascii_digit());
     let number = text.parse().ok().filter(|number| digits && range.contains(number));
     number.ok_or_else(|| {
-        let (least, most) = range.into_inner();
-        Failure::die(format_args!("{what} {text:?} is not a number from {least} to {most}"))
+        let (min, max) = range.into_inner();
+        Failure::die(format_args!("{what} {text:?} is not a number from {min} to {max}"))
     })
 }
 

@@ -17,12 +17,14 @@ use text::quote;
 
 use super::Session;
 use super::command::{Checked, Plan, Status, Step};
-use super::edit::{Draft, Editor, value};
-use super::finding::{Finding, Level, list};
-use super::gate::{self, config::EditOptions, config::Rules};
+use super::draft::Draft;
+use super::edit::{Editor, value};
+use super::finding::{Finding, list};
+use super::flags::EditOptions;
+use super::gate::{self, config::Rules};
 use super::host_report::Host;
 use super::plan::shell_quote;
-use super::remote::{Remote, RemoteError, in_parallel, remedy};
+use super::remote::{Remote, RemoteError, in_parallel};
 
 const ALERTS: &str = "cluster.alerts";
 
@@ -79,7 +81,7 @@ impl Session<'_, '_, '_> {
                     None => Err(format!("{receiver} receives no events")),
                 };
                 let remedy = "cluster alert list shows the programs and addresses";
-                removed.map_err(|why| draft.mistake((why, remedy.to_owned())))?;
+                removed.map_err(|why| Finding::new(why, remedy))?;
                 let plan = gate::config::check(draft, &Rules { force, refuses: &|_| false })?;
                 Ok(plan.with_result(format!("{receiver} receives no more events")))
             }),
@@ -89,32 +91,21 @@ impl Session<'_, '_, '_> {
 
     fn list_alerts(&mut self) -> Status {
         let (_, conf) = self.editable_host(&[])?;
-        let alerts = alerts::read(&conf.tree);
-        if self.options.json {
-            let object = |alert: &Alert| match alert {
-                Alert::Program { path, user } => json!({ "path": path, "user": user }),
-                Alert::Web(url) => json!({ "url": url }),
-            };
-            let all: Vec<_> = alerts.iter().map(object).collect();
-            writeln!(self.streams.out, "{}", json!({ "alerts": all }))?;
-            return Ok(0);
-        }
-        for alert in alerts {
-            match alert {
-                Alert::Program { path, user } => {
-                    writeln!(self.streams.out, "{path} (as {user})")?;
-                }
-                Alert::Web(url) => writeln!(self.streams.out, "{url}")?,
+        let entry = |alert: Alert| match alert {
+            Alert::Program { path, user } => {
+                (json!({ "path": path, "user": user }), format!("{path} (as {user})"))
             }
-        }
-        Ok(0)
+            Alert::Web(url) => (json!({ "url": url }), url),
+        };
+        let (objects, lines): (Vec<_>, _) = alerts::read(&conf.tree).into_iter().map(entry).unzip();
+        self.show(&json!({ "alerts": objects }), lines)
     }
 }
 
 fn add(draft: &mut Draft, receiver: &str, user: &str, force: bool) -> Checked<Plan> {
-    let alert = parse(receiver, user).map_err(|it| draft.mistake(it))?;
+    let alert = parse(receiver, user)?;
     let remedy = "correct the name of the program or user, or the address";
-    put(&mut draft.editor, &alert).map_err(|why| draft.mistake((why, remedy.to_owned())))?;
+    put(&mut draft.editor, &alert).map_err(|why| Finding::new(why, remedy))?;
     let mut plan = gate::config::check(draft, &Rules { force, refuses: &|_| false })?;
     let members = draft.here.members();
     plan.findings.extend(check(&draft.cluster.remote, &draft.here.name, &members, &alert));
@@ -125,8 +116,7 @@ fn add(draft: &mut Draft, receiver: &str, user: &str, force: bool) -> Checked<Pl
     Ok(plan.with_result(format!("{receiver} receives the events of {}", list(&members))))
 }
 
-/// The alert, or a problem and its remedy.
-fn parse(receiver: &str, user: &str) -> Result<Alert, (String, String)> {
+fn parse(receiver: &str, user: &str) -> Result<Alert, Finding> {
     if is_web_address(receiver) {
         return Ok(Alert::Web(receiver.to_owned()));
     }
@@ -134,7 +124,7 @@ fn parse(receiver: &str, user: &str) -> Result<Alert, (String, String)> {
         let what = format!("{receiver} is neither a full path nor a web address");
         let remedy = "use a path such as /usr/local/bin/notify, or an address that begins with \
                       http:// or https://";
-        return Err((what, remedy.to_owned()));
+        return Err(Finding::new(what, remedy));
     }
     Ok(Alert::Program { path: receiver.to_owned(), user: user.to_owned() })
 }
@@ -181,7 +171,7 @@ pub(super) fn missing_programs(
     let programs = alerts::read(&conf.tree).into_iter();
     let programs = programs.filter(|it| matches!(it, Alert::Program { .. }));
     let missing = programs.flat_map(|alert| check(remote, here, &new, &alert));
-    missing.map(|it| Finding { level: Level::Warning, ..it }).collect()
+    missing.map(Finding::into_warning).collect()
 }
 
 /// Checks whether the nodes can call the receiver. A problem of several nodes is one finding.
@@ -208,10 +198,9 @@ fn check(remote: &Remote, here: &String, nodes: &[String], alert: &Alert) -> Vec
             Some(RemoteError::Failed(status @ NOT_INSTALLED..=NOT_EXECUTABLE, _)) => {
                 failed.entry(status).or_default().push(node);
             }
-            Some(RemoteError::Failed(_, output) | RemoteError::Unreachable(output)) => {
-                let last = output.lines().last().unwrap_or_default();
-                let what = format!("not checked whether events can be sent from here: {last}");
-                unchecked.push(Finding::warning([node], what, remedy(node, &output)));
+            Some(why) => {
+                let what = "not checked whether events can be sent from here";
+                unchecked.push(why.finding(node, what).into_warning());
             }
         }
     }

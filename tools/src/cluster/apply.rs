@@ -18,15 +18,18 @@ use text::quote;
 use super::backend::{RealCluster, hostname};
 use super::command::{Checked, Detail, Plan, Status, Step};
 use super::condition::Condition;
-use super::edit::{Draft, Editor, descendants, finding_of, value};
-use super::finding::{Finding, Level, any_problem};
-use super::gate::{self, config::EditOptions, config::Rules};
+use super::draft::Draft;
+use super::edit::{Editor, descendants, finding_of, value};
+use super::finding::{Finding, any_problem};
+use super::flags::EditOptions;
+use super::gate::{self, config::Rules};
 use super::host_report::{Host, ReportRequest};
-use super::modes::AUTOSTART;
+use super::mode::AUTOSTART;
+use super::nodes::NodeChange;
 use super::plan::config::NewCluster;
 use super::plan::join::key_and_witness;
 use super::service::hosts::{self, definitions};
-use super::{AGAIN, CONF, KEY, PlannedChange, Session, collect, node_names, plan, stop};
+use super::{AGAIN, CONF, KEY, Session, collect, node_names, plan, stop};
 use crate::loader::{Environment, read_file};
 
 const PASSWORD_FILE: &str = "password_file";
@@ -84,8 +87,8 @@ impl Session<'_, '_, '_> {
             let (what, remedy) = ("it is no node of the description", "run this on one of them");
             return Err(Finding::problem([hostname()], what, remedy).into());
         }
-        let PlannedChange { planned, remote, hosts, .. } = self.plan_setup(&new_cluster)?;
-        let mut plan = Plan { detail: Detail::Waits, ..planned.into_plan() };
+        let NodeChange { mut plan, remote, hosts, .. } = self.plan_setup(&new_cluster)?;
+        plan.detail = Detail::Waits;
         if !any_problem(&plan.findings) && !force {
             let idle = hosts.iter().all(|host| host.report.daemon.is_none());
             let nodes = if idle { &new_cluster.nodes[..] } else { &[] };
@@ -114,7 +117,7 @@ impl Session<'_, '_, '_> {
         // Layout and comments make no new version.
         if !between(&old, &new).is_empty() {
             let replaced = draft.editor.replace(CONF, text.as_bytes());
-            replaced.map_err(|why| draft.mistake((why, "correct the description".to_owned())))?;
+            replaced.map_err(|why| invalid(&why))?;
         }
         let mut plan = gate::config::check(draft, &Rules { force, refuses: &|it| it.misspelled })?;
         self.plan_joins(draft, &old, &new, &mut plan)?;
@@ -147,14 +150,14 @@ impl Session<'_, '_, '_> {
         }
         // The steps copy the new version, in which the nodes are configured.
         let text = Editor::text(&draft.editor);
-        let PlannedChange { planned, hosts, .. } = self.plan_change(&joining, |here, hosts| {
-            let mut here: Host = here.clone();
-            if draft.editor.is_changed() {
-                here.report.conf = Some(text.clone());
-            }
-            plan::change::add(&here, hosts, false)
-        })?;
-        let Plan { steps, findings, .. } = planned.into_plan();
+        let NodeChange { plan: Plan { steps, findings, .. }, hosts, .. } =
+            self.plan_add(&joining, |here, hosts| {
+                let mut here: Host = here.clone();
+                if draft.editor.is_changed() {
+                    here.report.conf = Some(text.clone());
+                }
+                plan::change::add(&here, hosts, false)
+            })?;
         plan.findings.extend(findings);
         // The nodes join before the wait for services, which may need them.
         let place = plan.steps.len().min(1);
@@ -172,14 +175,14 @@ fn refusals(problems: Vec<Problem>) -> Vec<Finding> {
 }
 
 fn invalid(why: &dyn std::fmt::Display) -> Finding {
-    Finding::problem([hostname()], why.to_string(), "correct the description")
+    Finding::new(why.to_string(), "correct the description")
 }
 
 /// Validates a text. Misspelled attributes are errors, because they would have no effect.
 fn parse(text: &str) -> Checked<Configuration> {
     let conf = configuration(CONF, text.as_bytes()).map_err(refusals)?;
     let typos = refusals(conf.warnings.iter().filter(|it| it.misspelled).cloned().collect());
-    if typos.iter().any(|it| it.level == Level::Problem) { Err(typos) } else { Ok(conf) }
+    if typos.is_empty() { Ok(conf) } else { Err(typos) }
 }
 
 /// Reads a description, and inserts the passwords. Their paths are relative to its directory.

@@ -1,6 +1,7 @@
 //! All access of plans to the cluster. [`RealCluster`] uses sockets and `ssh`; the model test has
 //! another implementation.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use api::{Code, Facts, Managers, Operation, Unknown};
@@ -8,11 +9,11 @@ use client::{Connection, Error, Step};
 use confdb::load::configuration;
 
 use super::edit::Editor;
-use super::engine::{connects_hosts, uses_directory};
 use super::execute::{FailedStep, run_tasks};
 use super::finding::Finding;
 use super::plan::HostTask;
 use super::remote::{Remote, RemoteError, in_parallel};
+use super::source::{uses_corosync_conf, uses_directory};
 use super::{CONF, NAME};
 use crate::loader::{Environment, read_file};
 
@@ -81,6 +82,12 @@ impl RealCluster {
         Self { remote, environment: Environment::from_env() }
     }
 
+    /// The cluster of the daemon at this socket, without access to other hosts.
+    pub(super) fn at(socket: &Path) -> Self {
+        let environment = Environment { socket: socket.to_owned(), ..Environment::from_env() };
+        Self { remote: Remote::new("false", false, []), environment }
+    }
+
     fn sockets(&self) -> Managers {
         Managers::beside(&self.environment.socket)
     }
@@ -108,11 +115,6 @@ impl RealCluster {
 
 pub(super) fn hostname() -> String {
     nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned()
-}
-
-pub(super) fn uses_corosync_conf(environment: &Environment) -> bool {
-    let text = read_file(environment.file_in_use()).unwrap_or_default();
-    connects_hosts(&String::from_utf8_lossy(&text))
 }
 
 impl Inspect for RealCluster {

@@ -15,10 +15,11 @@ use api::Unknown;
 use confdb::load::Configuration;
 
 use super::backend::{Backend, Inspect, RealCluster};
-use super::collect;
+use super::collect::{self, Unreached};
 use super::condition::{Condition, Unmet};
 use super::diagnosis::{self, has_known_cause};
-use super::finding::{Finding, Level, list};
+use super::edit::finding_of;
+use super::finding::{Finding, list};
 use super::host_report::{Host, HostReport, ReportRequest};
 use super::remote::Remote;
 use super::{gate, live, memory_root, node_names, service};
@@ -43,6 +44,25 @@ impl Report<'_> {
         (self.show)(News::Findings(&found));
         self.findings.extend(found);
     }
+
+    /// The first checks. Their findings explain those of later ones.
+    fn add_causes(&mut self, hosts: &[Host], configured: &[String]) {
+        self.add(diagnosis::programs(hosts));
+        self.add(diagnosis::names::names(hosts, configured));
+        self.add(diagnosis::disks(hosts));
+        self.add(diagnosis::files::files(hosts));
+    }
+
+    /// The last checks: would the cluster survive a failure?
+    fn finish(mut self, remote: &Remote, hosts: &mut [Host], conf: &Configuration) -> Vec<Finding> {
+        self.add(memory_root::findings(hosts));
+        self.add(super::adopt::findings(hosts, conf));
+        self.add(diagnosis::safety::safety(hosts, &conf.cluster, &conf.tree, &self.findings));
+        self.add(ineffective_settings(hosts, conf));
+        self.add(services(remote, hosts));
+        fence_devices(remote, hosts, conf, &mut self);
+        self.findings
+    }
 }
 
 /// Checks all `nodes` over `ssh`.
@@ -58,35 +78,26 @@ pub(super) fn all(
     apply_corosync_conf(&mut hosts, conf);
     let here = hosts.iter().find(|host| Some(&host.name) == remote.own());
     report.add(unreachable_findings(here, unreached));
-    report.add(diagnosis::programs(&hosts));
-    report.add(diagnosis::names::names(&hosts, &configured));
-    report.add(diagnosis::disks(&hosts));
-    report.add(diagnosis::files::files(&hosts));
+    report.add_causes(&hosts, &configured);
     report.add(diagnosis::engines::engines(&hosts));
     report.add(hosts.iter().flat_map(diagnosis::engines::broken_links).collect());
     let comparable = comparable(&hosts, &report.findings);
     report.add(collect::network_findings(remote, &comparable, &conf.cluster));
     report.add(diagnosis::members::members(&hosts, &configured, &report.findings));
     report.add(diagnosis::clocks(&hosts));
-    report.add(memory_root::findings(&hosts));
-    report.add(super::adopt::findings(&hosts, conf));
-    let safety = diagnosis::safety::safety(&hosts, &conf.cluster, &conf.tree, &report.findings);
-    report.add(safety);
-    report.add(services(remote, &hosts));
-    fence_devices(remote, &mut hosts, conf, &mut report);
-    report.findings
+    report.finish(remote, &mut hosts, conf)
 }
 
 /// Collects the reports. If this host has missed the version that names the next key of the
 /// cluster, a second round asks for that key.
-fn reports(remote: &Remote, nodes: &[String], conf: &Configuration) -> (Vec<Host>, Vec<Finding>) {
+fn reports(remote: &Remote, nodes: &[String], conf: &Configuration) -> (Vec<Host>, Vec<Unreached>) {
     let request = request(conf);
-    let (hosts, unreached) = collect::reports(remote, nodes, &request);
+    let (hosts, unreached) = collect::replies(remote, nodes, &request);
     let next_key = diagnosis::files::next_key_of_cluster(&hosts);
     if next_key.is_none() || next_key == request.next_key {
         return (hosts, unreached);
     }
-    collect::reports(remote, nodes, &ReportRequest { next_key, ..request })
+    collect::replies(remote, nodes, &ReportRequest { next_key, ..request })
 }
 
 /// Checks with the information of this host and its daemon only.
@@ -100,22 +111,13 @@ pub(super) fn here(
     let mut report = Report { findings: Vec::new(), show };
     let mut hosts = [here];
     apply_corosync_conf(&mut hosts, conf);
-    report.add(diagnosis::programs(&hosts));
-    report.add(diagnosis::names::names(&hosts, &configured));
-    report.add(diagnosis::disks(&hosts));
-    report.add(diagnosis::files::files(&hosts));
+    report.add_causes(&hosts, &configured);
     report.add(diagnosis::members::members(&hosts, &configured, &report.findings));
     let [own] = &hosts;
     report.add(diagnosis::engines::broken_links(own));
     report.add(diagnosis::members::others(own, &configured));
     report.add(diagnosis::members::releases(own));
-    report.add(memory_root::findings(&hosts));
-    report.add(super::adopt::findings(&hosts, conf));
-    let safety = diagnosis::safety::safety(&hosts, &conf.cluster, &conf.tree, &report.findings);
-    report.add(safety);
-    report.add(services(remote, &hosts));
-    fence_devices(remote, &mut hosts, conf, &mut report);
-    report.findings
+    report.finish(remote, &mut hosts, conf)
 }
 
 /// Selects the facts that the checks of a cluster require from each host.
@@ -168,7 +170,18 @@ pub(super) fn ready(
 /// without them, and get them later.
 pub(super) fn missing_packages(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
     let missing = diagnosis::safety::not_installed(hosts, &conf.cluster, &conf.tree);
-    missing.into_iter().map(|it| Finding { level: Level::Warning, ..it }).collect()
+    missing.into_iter().map(Finding::into_warning).collect()
+}
+
+/// The warnings of `ccs_config_validate` about services and typing errors. Those about keys and
+/// fencing have findings of their own.
+fn ineffective_settings(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
+    let Some(host) = hosts.first().filter(|_| conf.tree.original().is_none()) else {
+        return Vec::new();
+    };
+    let warnings =
+        conf.warnings.iter().filter(|it| it.misspelled || it.path.starts_with("cluster.rm"));
+    warnings.map(|it| finding_of(it.clone(), &host.name, false)).collect()
 }
 
 /// Services that are down, hosts that could not start a service, and hosts that would not start the
@@ -256,23 +269,16 @@ fn fence_devices(
 
 /// Findings for hosts that `ssh` does not reach. If this host has no access to any other, the
 /// cluster was set up from elsewhere. That is one finding, and not a fault of the others.
-fn unreachable_findings(here: Option<&Host>, unreached: Vec<Finding>) -> Vec<Finding> {
-    let is_refused = |it: &Finding| {
-        ["Host key verification failed", "Permission denied"]
-            .iter()
-            .any(|why| it.what.contains(why))
-    };
-    let Some(here) = here.filter(|_| !unreached.is_empty() && unreached.iter().all(is_refused))
-    else {
-        return unreached;
-    };
-    let names: Vec<String> = unreached.into_iter().flat_map(|it| it.nodes).collect();
+fn unreachable_findings(here: Option<&Host>, unreached: Vec<Unreached>) -> Vec<Finding> {
+    let are_denied = !unreached.is_empty() && unreached.iter().all(|it| it.is_denied);
+    let unreached = unreached.into_iter().map(|it| it.finding);
+    let Some(here) = here.filter(|_| are_denied) else { return unreached.collect() };
+    let names: Vec<String> = unreached.flat_map(|it| it.nodes).collect();
     let what = format!(
         "it cannot log in to {} with ssh; these findings come from its own daemon only",
         list(&names)
     );
-    let remedy = "run cluster check on the host that set up the cluster, or allow ssh from here: \
-                  see /usr/share/doc/clusterd/docs/first-cluster.md";
+    let remedy = "on a node that can log in to all others: cluster key ssh";
     let mut findings = vec![Finding::warning([&here.name], what, remedy)];
     findings.extend(diagnosis::members::others(here, &names));
     findings.extend(diagnosis::members::releases(here));

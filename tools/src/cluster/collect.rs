@@ -14,7 +14,7 @@ use super::finding::Finding;
 use super::host_report::{FenceCheck, Host, HostReport, ReportRequest};
 use super::inspect::now;
 use super::probe::{ProbePlan, READY, Received};
-use super::remote::{Conversation, Remote, RemoteError, cause, in_parallel, remedy};
+use super::remote::{Conversation, Remote, RemoteError, in_parallel};
 
 /// Prints the report of a host. Release 0.1.0 has no `cluster` command, so the release of
 /// `clusterd` is printed.
@@ -33,22 +33,43 @@ const PROBE_TIMEOUT: u32 = 30;
 /// Exit status of the shell for an unknown command.
 const COMMAND_NOT_FOUND: i32 = 127;
 
+/// A host without a report.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Unreached {
+    pub(super) finding: Finding,
+    /// See [`RemoteError::is_denied`].
+    pub(super) is_denied: bool,
+}
+
 /// Returns the reports of these hosts, and a finding for each host that did not reply.
 pub(super) fn reports(
     remote: &Remote,
     names: &[String],
     request: &ReportRequest,
 ) -> (Vec<Host>, Vec<Finding>) {
+    let (hosts, unreached) = replies(remote, names, request);
+    (hosts, unreached.into_iter().map(|it| it.finding).collect())
+}
+
+pub(super) fn replies(
+    remote: &Remote,
+    names: &[String],
+    request: &ReportRequest,
+) -> (Vec<Host>, Vec<Unreached>) {
     let request = serde_json::to_vec(request).unwrap_or_default();
     let replies = in_parallel(names, |name| {
         let before = now();
-        let output = remote
-            .run(name, REPORT_COMMAND, &request, REPORT_TIMEOUT)
-            .map_err(|why| report_failed(name, remote.destination(name), why))?;
+        let output = remote.run(name, REPORT_COMMAND, &request, REPORT_TIMEOUT).map_err(|why| {
+            Unreached {
+                is_denied: why.is_denied(),
+                finding: report_failed(name, remote.destination(name), why),
+            }
+        })?;
         let after = now();
         let found: HostReport = serde_json::from_slice(&output).map_err(|why| {
             let remedy = format!("install release {} on it", env!("CARGO_PKG_VERSION"));
-            Finding::problem([name], format!("invalid report: {why}"), remedy)
+            let finding = Finding::problem([name], format!("invalid report: {why}"), remedy);
+            Unreached { finding, is_denied: false }
         })?;
         let clock_offset = clock_offset(found.clock, before, after);
         Ok(Host { name: name.clone(), clock_offset, report: found })
@@ -79,9 +100,8 @@ fn clock_offset(clock: i64, before: i64, after: i64) -> i64 {
 fn report_failed(name: &String, destination: &str, why: RemoteError) -> Finding {
     let own = env!("CARGO_PKG_VERSION");
     match why {
-        RemoteError::Unreachable(output) => {
-            let what = format!("ssh failed: {}", cause(&output));
-            Finding::problem([name], what, remedy(destination, &output))
+        RemoteError::Unreachable(_) => {
+            Finding { nodes: vec![name.clone()], ..why.finding(destination, "ssh failed") }
         }
         RemoteError::Failed(COMMAND_NOT_FOUND, output) => {
             let release = output.lines().find_map(|line| line.strip_prefix("clusterd "));
@@ -105,7 +125,8 @@ fn report_failed(name: &String, destination: &str, why: RemoteError) -> Finding 
     }
 }
 
-/// The result of `fence_tool check` on a host.
+/// Lets a host test the fence devices. Each host has to call the agents itself, and all releases
+/// have this command for it.
 pub(super) fn fence_checks(remote: &Remote, host: &str) -> Result<Vec<FenceCheck>, Finding> {
     #[derive(Deserialize)]
     struct Answer {
@@ -115,10 +136,10 @@ pub(super) fn fence_checks(remote: &Remote, host: &str) -> Result<Vec<FenceCheck
     let output = remote.run(host, "fence_tool check --json || :", &[], FENCE_CHECK_TIMEOUT);
     let answer = match output {
         Ok(output) => serde_json::from_slice::<Answer>(&output).map_err(|_| "no result".to_owned()),
-        Err(RemoteError::Unreachable(why) | RemoteError::Failed(_, why)) => Err(why),
+        Err(why) => Err(why.cause().to_owned()),
     };
     answer.map(|answer| answer.devices).map_err(|why| {
-        let what = format!("it is unknown whether it can fence other nodes: {}", cause(&why));
+        let what = format!("it is unknown whether it can fence other nodes: {why}");
         Finding::problem([host], what, "repeat the test of the fence devices on it")
     })
 }

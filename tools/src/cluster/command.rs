@@ -11,12 +11,10 @@ use api::forecast::Effect;
 use super::backend::Inspect;
 use super::condition::Condition;
 use super::edit::Editor;
+pub(super) use super::finding::Checked;
 use super::finding::Finding;
-use super::modes::ModeChange;
+use super::mode::ModeChange;
 use super::plan::{HostTask, Stages};
-
-/// A result, or the problems that refuse the command.
-pub(super) type Checked<T> = Result<T, Vec<Finding>>;
 
 /// The exit status of a command, or why it has ended early.
 pub(super) type Status = Result<u8, Abort>;
@@ -45,12 +43,6 @@ impl From<io::Error> for Abort {
     }
 }
 
-impl From<Finding> for Vec<Finding> {
-    fn from(problem: Finding) -> Self {
-        vec![problem]
-    }
-}
-
 /// Plans further steps from the state that the earlier ones have reached.
 type Planner = Box<dyn FnOnce(&dyn Inspect) -> Checked<Vec<Step>>>;
 
@@ -72,6 +64,8 @@ pub(super) enum Step {
     Wait(Condition),
     /// Prints a line.
     Note(String),
+    /// Prints a warning, unless the plan has the same one.
+    Warn(Finding),
     Later(Planner),
 }
 

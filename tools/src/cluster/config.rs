@@ -19,11 +19,13 @@ use jiff::{Timestamp, tz::TimeZone};
 use serde_json::json;
 
 use super::command::{Checked, Plan, Status};
-use super::edit::{Draft, difference, without_secrets};
-use super::engine::uses_directory;
+use super::draft::Draft;
+use super::edit::{difference, without_secrets};
 use super::finding::Finding;
-use super::gate::{self, config::EditOptions, config::Rules};
+use super::flags::EditOptions;
+use super::gate::{self, config::Rules};
 use super::outcome::Outcome;
+use super::source::uses_directory;
 use super::{CONF, NAME, Session};
 use crate::ccs::store::Store;
 use crate::loader::{Environment, read_complete, read_file};
@@ -99,10 +101,10 @@ impl Session<'_, '_, '_> {
         let document = Document::parse(CONF, &text).map_err(|_| io::Error::other("invalid XML"))?;
         let text = if passwords { document.text() } else { without_secrets(&document, None) };
         if self.options.json {
-            writeln!(self.streams.out, "{}", json!({ "version": version, "text": text }))?;
-        } else {
-            write!(self.streams.out, "{text}")?;
+            return self.show(&json!({ "version": version, "text": text }), Vec::new());
         }
+        // The output can be saved and restored, so nothing in it is escaped.
+        write!(self.streams.out, "{text}")?;
         Ok(0)
     }
 
@@ -127,16 +129,15 @@ impl Session<'_, '_, '_> {
             let saved = it.saved.map(|time| {
                 time.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S").to_string()
             });
-            if self.options.json {
-                let changes = difference.map(|it| it.changes);
-                let line = json!({ "version": it.version(), "saved": saved, "changes": changes });
-                writeln!(self.streams.out, "{line}")?;
-                continue;
-            }
-            let saved = saved.unwrap_or_else(|| "in use".to_owned());
-            let changes = difference.map(|it| summary(&it.changes)).unwrap_or_default();
-            let line = format!("{:<5} {saved:<19}  {changes}", it.version());
-            writeln!(self.streams.out, "{}", text::printable(line.trim_end()))?;
+            let changes = difference.map(|it| it.changes);
+            let shown = changes.as_deref().map(summary).unwrap_or_default();
+            let line = format!(
+                "{:<5} {:<19}  {shown}",
+                it.version(),
+                saved.as_deref().unwrap_or("in use")
+            );
+            let object = json!({ "version": it.version(), "saved": saved, "changes": changes });
+            self.show(&object, vec![line.trim_end().to_owned()])?;
         }
         Ok(0)
     }
@@ -157,7 +158,7 @@ impl Session<'_, '_, '_> {
         self.edit(options, |draft, force| {
             let text = read_copy(&path, &draft.here.name)?;
             let replaced = draft.editor.replace(&path.display().to_string(), &text);
-            replaced.map_err(|why| draft.mistake((why, LIST.to_owned())))?;
+            replaced.map_err(|why| Finding::new(why, LIST))?;
             // A typo in a version that was in use has done no harm.
             let rules = Rules { force, refuses: &|it| it.misspelled && !is_version };
             Ok(gate::config::check(draft, &rules)?.with_result(format!("{what} is restored")))
@@ -173,11 +174,10 @@ fn read_copy(path: &Path, here: &str) -> Result<Vec<u8>, Finding> {
 /// Lets the user edit a private copy of the text. After a refusal, the copy is kept.
 fn edit(draft: &mut Draft, force: bool) -> Checked<Plan> {
     let edited = run_editor(draft.editor.original());
-    let (file, text) = edited.map_err(|why| {
-        draft.mistake((format!("the editor has failed: {why}"), "set EDITOR".to_owned()))
-    })?;
-    let planned = draft.editor.replace(CONF, &text).map_err(|why| (why, "correct it".to_owned()));
-    let planned = planned.map_err(|it| vec![draft.mistake(it)]);
+    let (file, text) = edited
+        .map_err(|why| Finding::new(format!("the editor has failed: {why}"), "set EDITOR"))?;
+    let planned = draft.editor.replace(CONF, &text);
+    let planned = planned.map_err(|why| vec![Finding::new(why, "correct it")]);
     let rules = Rules { force, refuses: &|it| it.misspelled };
     let plan =
         planned.and_then(|()| gate::config::check(draft, &rules)).map_err(|mut problems| {

@@ -149,8 +149,8 @@ pub(super) fn usual_and_others<'g, K: Ord>(
         let newest = daemons().map(|daemon| daemon.version).max();
         (daemons().filter(|daemon| daemon.quorate).count(), nodes.len(), newest)
     };
-    let most = groups.values().map(weight).max()?;
-    let usual = groups.iter().find(|(_, nodes)| weight(nodes) == most).map(|(key, _)| key)?;
+    let max = groups.values().map(weight).max()?;
+    let usual = groups.iter().find(|(_, nodes)| weight(nodes) == max).map(|(key, _)| key)?;
     let others: Vec<_> = groups.iter().filter(|(key, _)| *key != usual).collect();
     (!others.is_empty()).then_some((usual, others))
 }

@@ -12,10 +12,11 @@
 //! Each change sets the next version explicitly. If another administrator was faster, the daemon
 //! refuses the change, because the version is not new any more.
 
-use std::process::Command;
-use std::time::Duration;
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::fd::AsRawFd;
+use std::process::{Command, Stdio};
 
-use api::Facts;
 use client::Connection;
 use client::confdb::Edit;
 use confdb::diff::is_secret;
@@ -24,19 +25,13 @@ use confdb::edit::batch::{PathEdit, apply_step};
 use confdb::load::configuration;
 use confdb::load::normalize::normalize;
 use confdb::{Handle, Path, Problem, Severity, Tree};
+use rustix::fs::{MemfdFlags, memfd_create};
 
-use super::backend::RealCluster;
+use super::CONF;
 use super::finding::Finding;
-use super::host_report::Host;
-use super::{CONF, NAME, Session, engine};
 use crate::ccs::store::Store;
-use crate::cman::version::compare;
 use crate::loader::{Environment, read_complete};
 use crate::retry::retry;
-
-/// Limits of the wait for the file of this node.
-const MAX_WRITE_CHECKS: u32 = 30;
-const WRITE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 const ROOT: &str = "cluster";
 
@@ -246,11 +241,18 @@ pub(super) fn difference(
     let texts =
         [(old, None), (new, Some(old))].map(|(document, before)| without_secrets(document, before));
     let labels = versions.map(|version| format!("--label={CONF} (version {version})"));
-    let mut command = Command::new("diff");
-    let [old, new] = &texts;
-    let ran = compare(command.arg("-u").args(labels), old.as_bytes(), new.as_bytes());
-    let ran = ran.map_err(|why| format!("diff: {why}"))?;
-    Ok(String::from_utf8_lossy(&ran.stdout).into_owned())
+    // A temporary file would be left behind after an interrupt.
+    let in_memory = |text: String| -> io::Result<File> {
+        let mut file = File::from(memfd_create("cluster.conf", MemfdFlags::empty())?);
+        file.write_all(text.as_bytes()).map(|()| file)
+    };
+    let [old, new] = texts.map(in_memory);
+    let ran = old.and_then(|old| {
+        let files = [old, new?];
+        let paths = files.each_ref().map(|file| format!("/proc/self/fd/{}", file.as_raw_fd()));
+        Command::new("diff").arg("-u").args(labels).args(paths).stdin(Stdio::null()).output()
+    });
+    Ok(String::from_utf8_lossy(&ran.map_err(|why| format!("diff: {why}"))?.stdout).into_owned())
 }
 
 /// The text with hidden passwords. Those that `before` does not have are marked as new.
@@ -307,73 +309,6 @@ pub(super) fn finding_of(problem: Problem, host: &str, is_wrong: bool) -> Findin
     };
     let make = if is_wrong { Finding::problem } else { Finding::warning };
     make([host], problem.what, remedy)
-}
-
-/// The file of this node. If it is older than the version in use, another node may just have
-/// changed that, and the daemon is about to write the file.
-fn written_file(file: &std::path::Path, version: u64) -> Vec<u8> {
-    let is_old = |text: &[u8]| {
-        let read = configuration(CONF, text);
-        read.is_ok_and(|read| u64::from(read.cluster.config_version) < version)
-    };
-    let mut text = read_complete(file).unwrap_or_default();
-    for _ in 0..MAX_WRITE_CHECKS {
-        if !is_old(&text) {
-            break;
-        }
-        std::thread::park_timeout(WRITE_CHECK_INTERVAL);
-        text = read_complete(file).unwrap_or_default();
-    }
-    text
-}
-
-/// A change in preparation.
-pub(super) struct Draft {
-    /// This host.
-    pub(super) here: Host,
-    pub(super) editor: Editor,
-    pub(super) cluster: RealCluster,
-    pub(super) facts: Facts,
-}
-
-impl Session<'_, '_, '_> {
-    /// Reads the configuration in use, for a change by this command.
-    pub(super) fn draft(&self) -> Result<Draft, Finding> {
-        let environment = Environment::from_env();
-        if engine::uses_directory(&environment) {
-            let name = nix::unistd::gethostname().unwrap_or_default();
-            return Err(Finding::problem(
-                [name.to_string_lossy()],
-                "this cluster is configured in an LDAP directory",
-                "change it there and raise rhcsConfig-version, then run cman_tool version -r",
-            ));
-        }
-        let (here, _) = self.editable_host(&[])?;
-        let problem = |what: String, remedy: &str| Finding::problem([&here.name], what, remedy);
-        let connected =
-            Connection::open(&environment.socket, NAME).and_then(|mut daemon| daemon.running());
-        let running = connected.map_err(|why| {
-            problem(why.to_string(), "run this as root on a node of the running cluster")
-        })?;
-        if here.report.daemon.as_ref().is_some_and(|daemon| !daemon.quorate) {
-            let what = "the cluster is not quorate, so its configuration cannot change";
-            return Err(problem(what.to_owned(), "cman_tool status shows what is missing"));
-        }
-        let file = written_file(environment.file(), running.version);
-        if *normalize(&file) != *normalize(&running.text) {
-            let what = format!("{CONF} has changes that are not in use");
-            let remedy = format!(
-                "cman_tool version -r activates them, if config_version is raised; cluster config \
-                 restore {} removes them",
-                running.version
-            );
-            return Err(problem(what, &remedy));
-        }
-        let editor = Editor::new(running.version, &running.text)
-            .map_err(|why| problem(why, "make this change with a text editor"))?;
-        let (cluster, facts) = self.connect()?;
-        Ok(Draft { here, editor, cluster, facts })
-    }
 }
 
 #[cfg(test)]

@@ -24,6 +24,7 @@ use super::adopt::{JOURNAL, proxmox};
 use super::finding::{Finding, list};
 use super::host_report::EngineReport;
 use super::inspect::{corosync, fingerprint};
+pub(super) use super::source::{connects_hosts, defaults, uses_directory, variable};
 use super::{EXIT_PROBLEM, Session};
 use crate::loader::Environment;
 
@@ -107,42 +108,6 @@ fn has_cluster_conf(environment: &Environment) -> bool {
     let file = variable(&defaults(), "COROSYNC_CLUSTER_CONFIG_FILE");
     let file = environment.file.clone().or_else(|| file.map(Into::into));
     uses_directory(environment) || file.as_deref().unwrap_or(Path::new(super::CONF)).exists()
-}
-
-/// Whether the configuration of this host comes from an LDAP directory.
-pub(super) fn uses_directory(environment: &Environment) -> bool {
-    let loader = environment.loader.clone().or_else(|| variable(&defaults(), "CONFIG_LOADER"));
-    loader.is_some_and(|loader| loader.to_lowercase().starts_with("ldap"))
-}
-
-/// The environment variables that the units of this host set.
-fn defaults() -> String {
-    let files = ["/etc/sysconfig/cman", "/etc/default/cman"];
-    files.map(|path| fs::read_to_string(path).unwrap_or_default()).concat()
-}
-
-/// The last value of a variable in a file for systemd; `None` if it is empty or not set.
-fn variable(text: &str, name: &str) -> Option<String> {
-    let value = |line: &str| Some(line.trim().strip_prefix(name)?.strip_prefix('=')?.to_owned());
-    let value = text.lines().filter_map(value).next_back()?;
-    let value = value.trim().trim_matches(['"', '\'']);
-    (!value.is_empty()).then(|| value.to_owned())
-}
-
-/// Whether a `corosync.conf` connects this host with others. The one that Debian installs has only
-/// the loopback address.
-pub(super) fn connects_hosts(conf: &str) -> bool {
-    let address = |line: &str| {
-        let (name, value) = line.split_once(':')?;
-        let name = name.trim();
-        let is_address =
-            name == "bindnetaddr" || name.starts_with("ring") && name.ends_with("_addr");
-        is_address.then(|| value.trim().to_owned())
-    };
-    let is_local = |address: &String| {
-        address.starts_with("127.") || address == "::1" || address == "localhost"
-    };
-    conf.lines().filter_map(address).any(|address| !is_local(&address))
 }
 
 /// Whether a service of Proxmox VE's HA manager runs on this host.

@@ -27,10 +27,9 @@ impl FailedStep {
     }
 
     /// A shell command that has failed.
-    pub(super) fn of(host: &str, line: &str, why: RemoteError) -> Self {
-        let (RemoteError::Unreachable(why) | RemoteError::Failed(_, why)) = why;
+    pub(super) fn of(host: &str, line: &str, why: &RemoteError) -> Self {
         let action = line.lines().next().unwrap_or_default().to_owned();
-        Self { action, ..Self::because(host, why.trim()) }
+        Self { action, ..Self::because(host, why.output().trim()) }
     }
 
     /// A step that these problems prevent.
@@ -76,7 +75,7 @@ fn run_task(remote: &Remote, task: &HostTask, seconds: u32) -> Result<(), Failed
             .and_then(|content| write(path, *mode, &content)),
     };
     done.map_err(|why| {
-        let mut failed = FailedStep::of(host, &action.to_string(), why);
+        let mut failed = FailedStep::of(host, &action.to_string(), &why);
         if failed.action == super::plan::join::START_DAEMON {
             // systemctl only refers to the journal, so the last log lines are added.
             let log = remote.run_idempotent(host, JOURNAL, seconds).unwrap_or_default();

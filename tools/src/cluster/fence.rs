@@ -14,31 +14,30 @@ pub(super) mod verbs;
 use std::io;
 use std::path::Path;
 
+use confdb::Tree;
+use confdb::cluster::fencing::port_conflicts;
+use confdb::error::MAX_VALUE_LEN;
 use serde_json::json;
-use text::{printable, quote};
+use text::quote;
 
 use self::agent::{Agent, Parameter, Status};
 use self::options::{DeviceOptions, FenceCommand};
 use self::plan::{Target, arguments, uses};
 use self::terminal::Terminal;
-use confdb::error::MAX_VALUE_LEN;
-
 use super::Session;
 use super::command::{Checked, Plan};
-use super::edit::{Draft, value};
+use super::draft::Draft;
+use super::edit::value;
 use super::finding::{Finding, list};
 use super::gate::config::{Rules, check};
 use super::remote::{Remote, RemoteError, in_parallel};
-use super::service::resource::{Mistake, assignment};
+use super::service::resource::assignment;
 
 /// Seconds to find out whether an agent is installed on a node.
 const LOOK_TIMEOUT: u32 = 30;
 
 /// Questions to the user before the command gives up.
 const MAX_ROUNDS: u32 = 5;
-
-/// Problems of the configuration that prevent a change: a node would be switched off for another.
-const SHARED_PORT: &str = "uses the same port of this device";
 
 /// A device as requested.
 struct Request<'a> {
@@ -53,20 +52,18 @@ impl Session<'_, '_, '_> {
         match command {
             FenceCommand::Add { name, agent, device } => {
                 self.edit(device.options, |draft, force| {
-                    let remote = draft.cluster.remote.clone();
-                    let request = add(draft, &remote, name, agent, device);
-                    activate(draft, &request.map_err(|it| draft.mistake(it))?, force)
+                    let request = add(draft, name, agent, device)?;
+                    activate(draft, &request, force)
                 })
             }
             FenceCommand::Change { name, device, without } => {
                 self.edit(device.options, |draft, force| {
-                    let remote = draft.cluster.remote.clone();
-                    let request = change(draft, &remote, name, device, without);
-                    activate(draft, &request.map_err(|it| draft.mistake(it))?, force)
+                    let request = change(draft, name, device, without)?;
+                    activate(draft, &request, force)
                 })
             }
             FenceCommand::Remove { name, options } => self.edit(*options, |draft, force| {
-                remove(draft, name).map_err(|it| draft.mistake(it))?;
+                remove(draft, name)?;
                 let plan = check(draft, &Rules { force, refuses: &|_| false })?;
                 Ok(plan.with_result(format!("{name} is removed")))
             }),
@@ -86,40 +83,41 @@ impl Session<'_, '_, '_> {
     fn list_devices(&mut self) -> super::Status {
         let (_, conf) = self.editable_host(&[])?;
         let tree = &conf.tree;
-        let mut all = Vec::new();
+        let (mut objects, mut lines) = (Vec::new(), Vec::new());
         for device in plan::devices(tree) {
             let [name, agent] = ["name", "agent"].map(|key| value(tree, device, key));
-            let port = |element| {
-                let ports = ["port", "plug"].map(|key| value(tree, element, key));
-                ports.into_iter().find(|port| !port.is_empty())
-            };
-            let nodes = uses(tree, &name).into_iter().map(|(node, element)| match port(element) {
-                Some(port) => format!("{node}:{port}"),
-                None => node,
-            });
+            let nodes =
+                used_ports(tree, &name).into_iter().map(|Target { node, port }| match port {
+                    Some(port) => format!("{node}:{port}"),
+                    None => node,
+                });
             let nodes: Vec<String> = nodes.collect();
-            if !self.options.json {
-                let nodes = if nodes.is_empty() { "no node".to_owned() } else { nodes.join(", ") };
-                writeln!(
-                    self.streams.out,
-                    "{}",
-                    printable(&format!("{name}: {agent} for {nodes}"))
-                )?;
-                continue;
-            }
-            all.push(json!({ "name": name, "agent": agent, "nodes": nodes }));
+            let shown = if nodes.is_empty() { "no node".to_owned() } else { nodes.join(", ") };
+            lines.push(format!("{name}: {agent} for {shown}"));
+            objects.push(json!({ "name": name, "agent": agent, "nodes": nodes }));
         }
-        if self.options.json {
-            writeln!(self.streams.out, "{}", json!({ "devices": all }))?;
-        }
-        Ok(0)
+        self.show(&json!({ "devices": objects }), lines)
     }
+}
+
+/// The nodes that a device fences.
+fn used_ports(tree: &Tree, device: &str) -> Vec<Target> {
+    let target = |(node, element)| {
+        let ports = ["port", "plug"].map(|key| value(tree, element, key));
+        Target { node, port: ports.into_iter().find(|port| !port.is_empty()) }
+    };
+    uses(tree, device).into_iter().map(target).collect()
 }
 
 /// Tests the device, and activates the change.
 fn activate(draft: &Draft, request: &Request<'_>, force: bool) -> Checked<Plan> {
+    // With a shared port, one node would be switched off for another.
+    let tree = draft.editor.tree();
+    let shared = port_conflicts(tree).into_iter().map(|(device, _)| tree.path(device).to_string());
+    let shared: Vec<String> = shared.collect();
     let refuses = |it: &confdb::Problem| {
-        it.misspelled || it.severity == confdb::Severity::Schema || it.what.contains(SHARED_PORT)
+        let is_shared = shared.iter().any(|device| it.path.starts_with(device));
+        it.misspelled || it.severity == confdb::Severity::Schema || is_shared
     };
     let (mut plan, remote) =
         (check(draft, &Rules { force, refuses: &refuses })?, &draft.cluster.remote);
@@ -136,9 +134,9 @@ fn activate(draft: &Draft, request: &Request<'_>, force: bool) -> Checked<Plan> 
     Ok(plan.with_result(format!("{name} fences {nodes}")))
 }
 
-fn remove(Draft { editor, .. }: &mut Draft, name: &str) -> Result<(), Mistake> {
+fn remove(Draft { editor, .. }: &mut Draft, name: &str) -> Result<(), Finding> {
     plan::require(editor, name)?;
-    let invalid = |why| (why, "remove the device with a text editor".to_owned());
+    let invalid = |why| Finding::new(why, "remove the device with a text editor");
     plan::release(editor, name, None).map_err(invalid)?;
     let device = plan::require(editor, name)?;
     editor.delete(device).map_err(invalid)
@@ -146,21 +144,21 @@ fn remove(Draft { editor, .. }: &mut Draft, name: &str) -> Result<(), Mistake> {
 
 fn add<'a>(
     draft: &mut Draft,
-    remote: &Remote,
     name: &'a str,
     agent: &str,
     device: &DeviceOptions,
-) -> Result<Request<'a>, Mistake> {
+) -> Result<Request<'a>, Finding> {
     if plan::require(&draft.editor, name).is_ok() {
         let remedy =
             format!("choose another name, or change it: cluster fence change {}", quote(name));
-        return Err((format!("there is already a fence device {name}"), remedy));
+        return Err(Finding::new(format!("there is already a fence device {name}"), remedy));
     }
     let mut targets = plan::targets(&draft.editor, &device.nodes)?;
     if targets.is_empty() {
         let remedy = "name the nodes that it switches off: --node NODE, or --node NODE:PORT";
-        return Err((format!("{name} fences no node"), remedy.to_owned()));
+        return Err(Finding::new(format!("{name} fences no node"), remedy));
     }
+    let remote = &draft.cluster.remote;
     let agent = Agent::read(remote, &draft.here.name, agent)?;
     let mut arguments = given(device, &agent)?;
     complete(remote, &draft.here.name, &agent, &mut arguments, &mut targets)?;
@@ -169,25 +167,24 @@ fn add<'a>(
         .and_then(|()| {
             plan::add_targets(&mut draft.editor, name, method, agent.port_key(), &targets)
         })
-        .map_err(|why| (why, "correct this value".to_owned()))?;
+        .map_err(|why| Finding::new(why, "correct this value"))?;
     Ok(Request { name, agent, arguments, targets })
 }
 
 fn change<'a>(
     draft: &mut Draft,
-    remote: &Remote,
     name: &'a str,
     device: &DeviceOptions,
     without: &[String],
-) -> Result<Request<'a>, Mistake> {
-    let editor = &mut draft.editor;
+) -> Result<Request<'a>, Finding> {
+    let (editor, remote) = (&mut draft.editor, &draft.cluster.remote);
     let element = plan::require(editor, name)?;
     let path = editor.tree().path(element).to_string();
     let agent = value(editor.tree(), element, "agent");
     let agent = Agent::read(remote, &draft.here.name, &agent)?;
     let _ = plan::targets(editor, without)?;
     let new = plan::targets(editor, &device.nodes)?;
-    let invalid = |why| (why, "correct this value".to_owned());
+    let invalid = |why| Finding::new(why, "correct this value");
     let given = given(device, &agent)?;
     for (key, text) in &given {
         // The device may have the argument with its old name.
@@ -201,11 +198,7 @@ fn change<'a>(
     plan::add_targets(editor, name, method, agent.port_key(), &new).map_err(invalid)?;
     let tree = editor.tree();
     let arguments = arguments(tree, plan::require(editor, name)?, &["name", "agent"]);
-    let target = |(node, element)| {
-        let ports = ["port", "plug"].map(|key| value(tree, element, key));
-        Target { node, port: ports.into_iter().find(|port| !port.is_empty()) }
-    };
-    let targets: Vec<Target> = uses(tree, name).into_iter().map(target).collect();
+    let targets = used_ports(tree, name);
     let removed = given.iter().filter(|(_, text)| text.is_empty()).map(|(key, _)| key);
     let removed: Vec<&String> = removed.collect();
     if !removed.is_empty() {
@@ -217,20 +210,20 @@ fn change<'a>(
         if let Some(it) = missing.find(|it| removed.iter().any(|key| agent.is_same(&it.name, key)))
         {
             let what = format!("{} needs {}", agent.name(), it.name);
-            return Err((what, "set another value instead of removing it".to_owned()));
+            return Err(Finding::new(what, "set another value instead of removing it"));
         }
     }
     Ok(Request { name, agent, arguments, targets })
 }
 
 /// The arguments of the command line, and the password.
-fn given(device: &DeviceOptions, agent: &Agent) -> Result<Vec<(String, String)>, Mistake> {
+fn given(device: &DeviceOptions, agent: &Agent) -> Result<Vec<(String, String)>, Finding> {
     let mut all =
         device.arguments.iter().map(|text| assignment(text)).collect::<Result<Vec<_>, _>>()?;
     if let Some(file) = &device.password_file {
         let text = read_password(file).map_err(|why| {
             let file = file.display();
-            (format!("cannot read {file}: {why}"), "name a file with one line".to_owned())
+            Finding::new(format!("cannot read {file}: {why}"), "name a file with one line")
         })?;
         let text = text.lines().next().unwrap_or_default().to_owned();
         all.push(("password".to_owned(), text));
@@ -253,7 +246,7 @@ fn complete(
     agent: &Agent,
     arguments: &mut Vec<(String, String)>,
     targets: &mut [Target],
-) -> Result<(), Mistake> {
+) -> Result<(), Finding> {
     let port_key = agent.port_key();
     for _ in 0..MAX_ROUNDS {
         let mut all = arguments.clone();
@@ -271,17 +264,20 @@ fn complete(
         let without: Vec<&mut Target> = without.collect();
         if missing.is_empty() && without.is_empty() {
             let remedy = format!("{} -h explains its arguments", agent.name());
-            return other.map_or(Ok(()), |why| Err((why, remedy)));
+            return other.map_or(Ok(()), |why| Err(Finding::new(why, remedy)));
         }
         let Some(mut terminal) = terminal else {
             let what = format!("{} needs more arguments", agent.name());
-            return Err((what, format!("add {}", listed(&missing, &without).join(" "))));
+            return Err(Finding::new(
+                what,
+                format!("add {}", listed(&missing, &without).join(" ")),
+            ));
         };
         ask(&mut terminal, &missing, arguments, without)
-            .map_err(|why| (format!("no answer: {why}"), "run the command again".to_owned()))?;
+            .map_err(|why| Finding::new(format!("no answer: {why}"), "run the command again"))?;
     }
     let what = format!("{} needs more arguments", agent.name());
-    Err((what, format!("{} -h explains them", agent.name())))
+    Err(Finding::new(what, format!("{} -h explains them", agent.name())))
 }
 
 /// Missing arguments, in the form for the command line.

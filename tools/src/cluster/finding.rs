@@ -33,16 +33,42 @@ impl Finding {
         Self { level: Level::Problem, nodes, what: what.into(), remedy: remedy.into() }
     }
 
+    /// A problem with the request itself. [`Finding::at`] adds the host before it is printed.
+    pub(super) fn new(what: impl Into<String>, remedy: impl Into<String>) -> Self {
+        Self::problem([""; 0], what, remedy)
+    }
+
+    /// Names the host, unless the finding has one.
+    pub(super) fn at(mut self, host: &str) -> Self {
+        if self.nodes.is_empty() {
+            self.nodes.push(host.to_owned());
+        }
+        self
+    }
+
+    pub(super) fn into_warning(self) -> Self {
+        Self { level: Level::Warning, ..self }
+    }
+
     pub(super) fn warning<N: ToString>(
         nodes: impl IntoIterator<Item = N>,
         what: impl Into<String>,
         remedy: impl Into<String>,
     ) -> Self {
-        Self { level: Level::Warning, ..Self::problem(nodes, what, remedy) }
+        Self::problem(nodes, what, remedy).into_warning()
     }
 
     pub(super) fn is_about(&self, node: &str) -> bool {
         self.nodes.iter().any(|about| about == node)
+    }
+}
+
+/// A result, or the problems that refuse the command.
+pub(super) type Checked<T> = Result<T, Vec<Finding>>;
+
+impl From<Finding> for Vec<Finding> {
+    fn from(problem: Finding) -> Self {
+        vec![problem]
     }
 }
 

@@ -3,7 +3,7 @@
 //!
 //! If the state of the services is unknown, that is an objection too.
 
-pub(super) mod config;
+pub(crate) mod config;
 
 use api::forecast::{Change, Effect, EffectKind, forecast};
 use api::{Code, Facts, Operation, Phase, ServiceView, Unknown};
@@ -50,7 +50,7 @@ pub(super) fn check(
             objections.extend(vacated.into_iter().flat_map(|node| left_behind(view, Some(node))));
             // Services that need a disabled one stop with it, as the operator has configured.
             if !changes.iter().all(|it| matches!(it, Change::Operate(_, Operation::Disable))) {
-                objections.extend(predicted.effects.iter().filter_map(stranded));
+                objections.extend(predicted.stranded().map(stranded));
             }
             effects = predicted.effects;
         }
@@ -87,10 +87,9 @@ pub(super) fn known_services<'f>(
     Err(Finding::problem([facts.here()], what, remedy))
 }
 
-fn stranded(effect: &Effect) -> Option<Finding> {
+fn stranded(effect: &Effect) -> Finding {
     let remedy = "make another node able to run it, or accept that with --force";
-    matches!(effect.kind, EffectKind::Stranded(_))
-        .then(|| Finding::problem([&effect.node], effect.to_string(), remedy))
+    Finding::problem([&effect.node], effect.to_string(), remedy)
 }
 
 /// Services that would stay on a node that leaves. Without a node, all nodes leave.

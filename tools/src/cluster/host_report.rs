@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+pub(super) use api::questions::DeviceCheck as FenceCheck;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -208,19 +209,6 @@ pub(super) enum QdeviceState {
     HasCa,
     /// Has a client certificate signed by the witness.
     Certified,
-}
-
-/// Result of a check whether a device can fence a node.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct FenceCheck {
-    pub(super) node: String,
-    /// Empty if no device is configured for the node.
-    pub(super) device: String,
-    /// Whether the device would work.
-    pub(super) works: bool,
-    /// Description of the result.
-    pub(super) finding: String,
 }
 
 /// Why the cluster daemons of a host would hang with its disk, although they should not.

@@ -164,7 +164,7 @@ fn daemon(socket: &Path) -> Option<(Daemon, Option<Vec<u8>>)> {
 pub(super) fn corosync() -> Option<Daemon> {
     let CorosyncState { mut picture, links } = CorosyncState::take().ok()?;
     // Knet does not count the headers of its packets, so its MTU cannot be compared.
-    picture.status.ways.iter_mut().for_each(|way| way.fits = 0);
+    picture.status.ways.iter_mut().for_each(|path| path.fits = 0);
     Some(state(picture, links.release.unwrap_or_default()))
 }
 
@@ -190,21 +190,21 @@ fn state(Picture { status, nodes }: Picture, release: String) -> Daemon {
 }
 
 /// The paths that the daemon has tested. No answer of a member that has just joined proves nothing.
-fn tested<'w>(ways: &'w [Way], links: &[Link], nodes: &[Node]) -> impl Iterator<Item = &'w Way> {
+fn tested<'w>(paths: &'w [Way], links: &[Link], nodes: &[Node]) -> impl Iterator<Item = &'w Way> {
     let now = now() / 1000;
     let is_recent = move |since: i64| now.saturating_sub(since) < PATH_TEST;
-    let is_new = move |way: &Way| {
-        let mut links = links.iter().filter(|link| link.way.node == way.node).peekable();
+    let is_new = move |path: &Way| {
+        let mut links = links.iter().filter(|link| link.way.node == path.node).peekable();
         let new = |link: &Link| link.outages == 0 && is_recent(link.since);
         // The node may have been configured, but absent, for a long time.
-        let joined = nodes.iter().find(|node| node.id == way.node).and_then(|node| node.joined);
+        let joined = nodes.iter().find(|node| node.id == path.node).and_then(|node| node.joined);
         joined.is_some_and(is_recent) || links.peek().is_some() && links.all(new)
     };
-    ways.iter().filter(move |way| way.answers || way.hears || !is_new(way))
+    paths.iter().filter(move |path| path.answers || path.hears || !is_new(path))
 }
 
-fn peer_path(way: &Way, nodes: &[Node]) -> Option<PeerPath> {
-    let Way { node, answers, copies, unheard, fits, hears } = *way;
+fn peer_path(path: &Way, nodes: &[Node]) -> Option<PeerPath> {
+    let Way { node, answers, copies, unheard, fits, hears } = *path;
     let node = nodes.iter().find(|it| it.id == node)?.name.clone();
     Some(PeerPath { node, hears, answers, copies, unheard, fits })
 }

@@ -7,9 +7,7 @@
 //! A refused host can correct the problem and try again. The invitation ends with the first change:
 //! after that, the token is useless. It exists only in the memory of the two commands.
 
-mod guest;
 mod join;
-mod link;
 mod listener;
 mod options;
 mod plan;
@@ -22,19 +20,20 @@ use std::time::{Duration, Instant};
 use jiff::{Timestamp, tz::TimeZone};
 use serde_json::json;
 
-pub(super) use self::guest::Guest;
-use self::guest::Mirror;
-use self::link::Kind;
 use self::listener::{Event, OpenInvitation, Visitor};
 pub(super) use self::options::Invitation;
 use self::options::InviteOptions;
+use super::command::Status;
 use super::diagnosis::safety::packages;
-use super::finding::{Finding, Level, list};
+use super::finding::{Finding, list};
+use super::flags::ChangeOptions;
 use super::host_report::Host;
-use super::options::{ChangeOptions, Options};
+use super::options::Options;
+use super::remote::guest::{Guest, Mirror};
+use super::remote::link::Kind;
 use super::{EXIT_PROBLEM, EXIT_REFUSED, NAME, Session};
 use crate::channel::Token;
-use crate::ldif::Streams;
+use crate::terminal::Streams;
 
 /// Maximum number of wrong tokens that are printed.
 const MAX_REPORTED: usize = 10;
@@ -43,27 +42,21 @@ const MAX_REPORTED: usize = 10;
 const MAX_NAME: usize = 253;
 
 impl Session<'_, '_, '_> {
-    pub(super) fn invitation(&mut self, command: &Invitation) -> io::Result<u8> {
+    pub(super) fn invitation(&mut self, command: &Invitation) -> Status {
         match command {
             Invitation::Invite(options) => self.invite(options),
             Invitation::Join(options) => self.join(options),
         }
     }
 
-    fn invite(&mut self, options: &InviteOptions) -> io::Result<u8> {
-        let (address, conf) = match self.address_for_invitation(options.node.as_ref()) {
-            Ok((address, conf)) => (SocketAddr::new(address, options.port), conf),
-            Err(findings) => return self.refuse(&findings),
-        };
-        let listener = match TcpListener::bind(address) {
-            Ok(listener) => listener,
-            Err(why) => {
-                let what = format!("cannot wait at {address}: {why}");
-                let remedy = "end the other invitation, or choose another port with --port; \
-                              ss -tlnp shows the program that uses it";
-                return self.refuse(&[Finding::problem([&address.ip()], what, remedy)]);
-            }
-        };
+    fn invite(&mut self, options: &InviteOptions) -> Status {
+        let (address, conf) = self.address_for_invitation(options.node.as_ref())?;
+        let address = SocketAddr::new(address, options.port);
+        let listener = TcpListener::bind(address).map_err(|why| {
+            let remedy = "end the other invitation, or choose another port with --port; \
+                          ss -tlnp shows the program that uses it";
+            Finding::problem([address.ip()], format!("cannot wait at {address}: {why}"), remedy)
+        })?;
         let token = Token::random()?;
         self.announce(address, &token, options.seconds, &packages(&conf))?;
         let end = Instant::now() + Duration::from_secs(options.seconds.into());
@@ -137,7 +130,8 @@ impl Session<'_, '_, '_> {
         let mut streams = Streams { out: &mut out, err: &mut err };
         let mut session =
             Session { options: &settings, streams: &mut streams, guest: Some(guest.clone()) };
-        let code = session.add_guest(&guest.name, address, &change_options)?;
+        let status = session.add_guest(&guest.name, address, change_options);
+        let code = session.conclude(status)?;
         let is_open = code == EXIT_REFUSED || (hello.dry_run && !own.dry_run);
         if is_open && !settings.json {
             writeln!(err, "{NAME}: the invitation is still open for the same command")?;
@@ -148,38 +142,32 @@ impl Session<'_, '_, '_> {
         Ok((!is_open).then_some(code))
     }
 
-    fn add_guest(
-        &mut self,
-        name: &String,
-        address: IpAddr,
-        change_options: &ChangeOptions,
-    ) -> io::Result<u8> {
+    fn add_guest(&mut self, name: &String, address: IpAddr, options: ChangeOptions) -> Status {
         if !is_host_name(name) {
             let what = "the new host has an invalid name";
             let remedy = "set another one there: hostnamectl hostname NAME";
-            return self.refuse(&[Finding::problem([address], what, remedy)]);
+            return Err(Finding::problem([address], what, remedy).into());
         }
-        let conf = match self.local_host(&[]) {
-            Ok((here, _)) if here.members().contains(name) => {
-                return self.refuse(&[plan::already_member(name)]);
-            }
-            Ok((_, conf)) => conf,
-            Err(finding) => return self.refuse(&[finding]),
-        };
-        self.progress(format_args!(
-            "{name} ({address}) has the token: checking it and the network"
-        ))?;
-        let (_, witness) = super::plan::join::key_and_witness(&conf);
-        let code = self.change(std::slice::from_ref(name), change_options, |here, hosts| {
-            plan::stages(here, hosts, witness.as_deref(), change_options.overwrite)
-        })?;
-        if code == EXIT_REFUSED || change_options.dry_run {
-            return Ok(code);
-        }
-        let Ok((here, conf)) = self.local_host(&[]) else { return Ok(code) };
+        let (here, conf) = self.local_host(&[])?;
         if here.members().contains(name) {
-            self.progress(format_args!("{name} is a member of cluster {}", conf.cluster.name))?;
-        } else if conf.cluster.node(name).is_some() {
+            return Err(plan::already_member(name).into());
+        }
+        if !self.options.json {
+            writeln!(
+                self.streams.out,
+                "{name} ({address}) has the token: checking it and the network"
+            )?;
+        }
+        let (_, witness) = super::plan::join::key_and_witness(&conf);
+        let change = self.plan_add(std::slice::from_ref(name), |here, hosts| {
+            plan::stages(here, hosts, witness.is_some(), options.overwrite)
+        })?;
+        let code = self.change_nodes(change, options.dry_run)?;
+        if code == EXIT_PROBLEM
+            && let Ok((here, conf)) = self.local_host(&[])
+            && conf.cluster.node(name).is_some()
+            && !here.members().contains(name)
+        {
             writeln!(
                 self.streams.err,
                 "{NAME}: {name} is configured, but not a member. To complete the join: cluster \
@@ -189,20 +177,11 @@ impl Session<'_, '_, '_> {
         Ok(code)
     }
 
-    fn progress(&mut self, line: std::fmt::Arguments<'_>) -> io::Result<()> {
-        if self.options.json {
-            return Ok(());
-        }
-        writeln!(self.streams.out, "{line}")?;
-        self.streams.out.flush()
-    }
-
     /// Warnings about members that `ssh` does not reach. An invitation does not depend on `ssh`, so
     /// there the warning is that nobody has checked whether they resolve the name of the new host.
     pub(super) fn unchecked(&self, unreached: Vec<Finding>, new: &[Host]) -> Vec<Finding> {
         let (Some(_), Some(host), false) = (&self.guest, new.first(), unreached.is_empty()) else {
-            let warnings = unreached.into_iter().map(|it| Finding { level: Level::Warning, ..it });
-            return warnings.collect();
+            return unreached.into_iter().map(Finding::into_warning).collect();
         };
         let nodes: Vec<&String> = unreached.iter().flat_map(|finding| &finding.nodes).collect();
         let address = host.address().map_or_else(|| "ADDRESS".to_owned(), |it| it.to_string());

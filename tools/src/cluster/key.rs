@@ -6,7 +6,6 @@
 //! in the usual file. No step writes a file that the configuration in use names, so every node can
 //! restart at any time. After an interruption, the command starts again from any of these states.
 
-use std::io;
 use std::path::Path;
 
 use clap::Subcommand;
@@ -16,15 +15,15 @@ use confdb::edit::escaped;
 use confdb::{Cluster, Configuration, Handle};
 use text::quote;
 
-use super::command::{Detail, Plan, Status, Step};
-use super::edit::{Draft, Editor, descendants, value};
-use super::finding::{self, Finding, list};
+use super::command::{Plan, Status, Step};
+use super::edit::{Editor, descendants, value};
+use super::finding::{Finding, list};
+use super::flags::StepOptions;
 use super::host_report::Host;
-use super::operation::StepOptions;
 use super::plan::{Action, CONF_MODE, HostTask, KEY_MODE, STEP_TIMEOUT, Stages, shell_quote};
-use super::remote::{Remote, RemoteError, in_parallel};
+use super::remote::{Remote, in_parallel};
 use super::report::secrets::without_secrets;
-use super::{EXIT_REFUSED, KEY, Session, engine, node_names};
+use super::{DEFAULT_SSH, KEY, Session, node_names, source};
 use crate::loader::{Environment, kept_versions, read_file};
 
 /// Follows the name of the usual key file in the name of a temporary one.
@@ -42,36 +41,25 @@ pub(super) enum KeyCommand {
         #[command(flatten)]
         options: StepOptions,
     },
-}
-
-/// A planned rotation.
-struct Rotation {
-    draft: Draft,
-    members: Vec<String>,
-    steps: Vec<Step>,
-    /// The key file afterwards.
-    file: String,
-    findings: Vec<Finding>,
+    /// Let all nodes log in to each other as root: exchange their public ssh keys.
+    Ssh(StepOptions),
 }
 
 impl Session<'_, '_, '_> {
     pub(super) fn key(&mut self, command: &KeyCommand) -> Status {
-        let KeyCommand::Rotate { force, options } = command;
-        let Rotation { draft, members, steps, file, findings } = self.rotation(*force)?;
-        let result = format!("the new key of {} is in {file}", list(&members));
-        let way_out = "the cluster keeps running; to complete the change: cluster key rotate";
-        let (way_out, detail) = (way_out.to_owned(), Detail::Steps);
-        let plan = Plan { steps, findings, result, way_out, detail, ..Plan::default() };
-        self.carry_out(&draft.cluster, *options, plan)
+        match command {
+            KeyCommand::Rotate { force, options } => self.rotate(*force, *options),
+            KeyCommand::Ssh(options) => self.exchange_all_keys(*options),
+        }
     }
 
-    fn rotation(&self, force: bool) -> Result<Rotation, Finding> {
+    fn rotate(&mut self, force: bool, options: StepOptions) -> Status {
         let environment = Environment::from_env();
-        if engine::uses_directory(&environment) || environment.file_in_use() != environment.file() {
-            let name = nix::unistd::gethostname().unwrap_or_default();
+        if source::uses_directory(&environment) || environment.file_in_use() != environment.file() {
             let remedy = "see \"Change the key\" in /usr/share/doc/clusterd/docs/operations.md";
-            let what = "this cluster is not configured in cluster.conf";
-            return Err(Finding::problem([name.to_string_lossy()], what, remedy));
+            return Err(
+                Finding::new("this cluster is not configured in cluster.conf", remedy).into()
+            );
         }
         let (draft, (_, conf)) = (self.draft()?, self.local_host(&[])?);
         let (here, file) = (&draft.here.name, usual_file(&conf.cluster, environment.file()));
@@ -81,32 +69,27 @@ impl Session<'_, '_, '_> {
         findings.extend(missing.iter().map(|node| locked_out(node, force)));
         let steps = steps(&draft.editor, here, &members, &file, obsolete)
             .map_err(|why| Finding::problem([here], why, "make this change with a text editor"))?;
-        Ok(Rotation { draft, members, steps, file, findings })
+        let result = format!("the new key of {} is in {file}", list(&members));
+        let way_out = "the cluster keeps running; to complete the change: cluster key rotate";
+        let plan = Plan { steps, findings, result, way_out: way_out.into(), ..Plan::default() };
+        self.carry_out(&draft.cluster, options, plan)
     }
 
-    /// The step that locks out a host whose key could not be erased. `None` if there is no key.
-    pub(super) fn lock_out(&self, here: &Host) -> Option<HostTask> {
-        let cluster = confdb::load::configuration("", here.report.conf.as_ref()?.as_bytes());
-        let options = self.options;
-        let ssh = (options.ssh != "ssh").then(|| format!(" --ssh {}", shell_quote(&options.ssh)));
-        let sudo = if options.sudo { " --sudo" } else { "" };
-        let line = format!("cluster key rotate --force{}{sudo}", ssh.unwrap_or_default());
-        let has_key = !matches!(cluster.ok()?.cluster.ring.key, Key::Name(_));
-        has_key.then(|| HostTask::run(&here.name, line))
-    }
-
-    /// Warns of the consequences if the old host of a node could not be erased. `status` is the
-    /// exit status of the command.
-    pub(super) fn warn_of_old_host(&mut self, node: &str, status: u8) -> io::Result<u8> {
-        if let (Ok((here, conf)), true) = (self.local_host(&[]), status != EXIT_REFUSED) {
-            let has_key = !matches!(conf.cluster.ring.key, Key::Name(_));
-            let is_missing = |it: &String| has_key && it != node && !here.members().contains(it);
-            let missing = node_names(&conf).into_iter().filter(is_missing);
-            let mut findings: Vec<Finding> = missing.map(|it| locked_out(&it, true)).collect();
-            findings.extend(known_passwords(node, &conf));
-            finding::print(&findings, self.streams.err)?;
+    /// The steps that lock out the old host of a node, whose key could not be erased, and the
+    /// warnings about their consequences.
+    pub(super) fn lock_out(&self, here: &Host, conf: &Configuration, node: &str) -> Vec<Step> {
+        let mut steps = Vec::new();
+        if !matches!(conf.cluster.ring.key, Key::Name(_)) {
+            let (ssh, sudo) = (&self.options.ssh, if self.options.sudo { " --sudo" } else { "" });
+            let ssh = (ssh != DEFAULT_SSH).then(|| format!(" --ssh {}", shell_quote(ssh)));
+            let line = format!("cluster key rotate --force{}{sudo}", ssh.unwrap_or_default());
+            steps.push(Step::run(std::slice::from_ref(&here.name), &line));
+            let is_missing = |it: &String| it != node && !here.members().contains(it);
+            let missing = node_names(conf).into_iter().filter(is_missing);
+            steps.extend(missing.map(|it| Step::Warn(locked_out(&it, true))));
         }
-        Ok(status)
+        steps.extend(known_passwords(node, conf).map(Step::Warn));
+        steps
     }
 }
 
@@ -118,8 +101,6 @@ fn steps(
     usual: &str,
     mut obsolete: Vec<String>,
 ) -> Result<Vec<Step>, String> {
-    let on_all =
-        |line: &str| Step::Tasks(members.iter().map(|it| HostTask::run(it, line)).collect());
     let temporary = format!("{usual}{TEMPORARY}{}-{}", current.next_version(), std::process::id());
     let (mut version, mut text) = (current.next_version() - 1, current.original().to_vec());
     let mut steps = Vec::new();
@@ -131,11 +112,11 @@ fn steps(
             (version, text) = (editor.next_version(), editor.text().into_bytes());
             steps.push(Step::Activate(Box::new(editor)));
         }
-        steps.push(on_all(&wait_until_used(file)));
+        steps.push(Step::run(members, &wait_until_used(file)));
     }
     obsolete.extend([temporary, format!("{usual}.old")]);
     let obsolete: Vec<String> = obsolete.iter().map(|file| shell_quote(file)).collect();
-    steps.push(on_all(&format!("rm -f {}", obsolete.join(" "))));
+    steps.push(Step::run(members, &format!("rm -f {}", obsolete.join(" "))));
     Ok(steps)
 }
 
@@ -163,12 +144,7 @@ fn leftovers(remote: &Remote, members: &[String], usual: &str) -> (Vec<String>, 
                 let listed = String::from_utf8_lossy(&listed);
                 files.extend(listed.lines().filter(|it| it.starts_with(&prefix)).map(String::from));
             }
-            Err(RemoteError::Unreachable(why) | RemoteError::Failed(_, why)) => {
-                let what = format!("the key cannot be copied to it: {}", why.trim());
-                let remedy =
-                    "allow ssh from here: see /usr/share/doc/clusterd/docs/first-cluster.md";
-                problems.push(Finding::problem([member], what, remedy));
-            }
+            Err(why) => problems.push(why.finding(member, "the key cannot be copied to it")),
         }
     }
     files.sort();

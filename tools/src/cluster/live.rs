@@ -6,9 +6,9 @@ use confdb::spelling::nearest;
 use health::Remedy;
 use health::services::split_instance;
 
-use super::backend::{Inspect, hostname, uses_corosync_conf};
+use super::backend::{Inspect, hostname};
 use super::finding::{Finding, list};
-use super::remote::{RemoteError, cause, remedy};
+use super::source::uses_corosync_conf;
 use crate::loader::Environment;
 
 /// Refuses a command that stops units, if Pacemaker and its engine run in other ones.
@@ -54,10 +54,7 @@ pub(super) fn ask(
     for (host, reply) in hosts.iter().zip(cluster.ask(hosts, line)) {
         match reply {
             Ok(output) => outputs.push(output.trim().to_owned()),
-            Err(RemoteError::Unreachable(output) | RemoteError::Failed(_, output)) => {
-                let what = format!("ssh failed: {}", cause(&output));
-                problems.push(Finding::problem([host], what, remedy(host, &output)));
-            }
+            Err(why) => problems.push(why.finding(host, "ssh failed")),
         }
     }
     if problems.is_empty() { Ok(outputs) } else { Err(problems) }

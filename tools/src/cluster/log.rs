@@ -1,13 +1,10 @@
 //! `cluster log`: one history of membership, fencing, services and versions of the configuration,
 //! as far as this node has stored them.
 
-use std::io::{self, Write};
-
 use api::{FenceRecord, FenceView, Proof, ServiceView, Unknown};
 use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde_json::json;
-use text::printable;
 
 use super::command::Status;
 use super::finding::{self, Finding};
@@ -44,22 +41,19 @@ pub(super) fn fencings(view: &FenceView) -> Vec<Entry> {
 fn services(view: &ServiceView) -> impl Iterator<Item = Entry> {
     view.services.events().iter().map(|event| {
         let node = event.node.map(|id| format!(" ({})", view.services.policies().name(id)));
-        // A service that runs still has the reason of its last stop.
-        let is_up = ["starting", "started"].contains(&event.state.as_str());
-        let why = if is_up { String::new() } else { format!(": {}", event.why) };
+        let why = if api::is_start(event) { String::new() } else { format!(": {}", event.why) };
         let text = format!("{} {}{}{why}", event.service, event.state, node.unwrap_or_default());
         entry(event.at, "service", &text)
     })
 }
 
-pub(super) fn print(entries: &[Entry], none: &str, out: &mut dyn Write) -> io::Result<()> {
-    if entries.is_empty() {
-        return writeln!(out, "{none}");
-    }
+/// One line for each entry, or else the line `none`.
+pub(super) fn lines(entries: &[Entry], none: &str) -> Vec<String> {
     let zone = TimeZone::system();
-    entries.iter().try_for_each(|Entry { at, kind, text }| {
-        writeln!(out, "{}  {kind:<13}  {}", local_time(*at, &zone), printable(text))
-    })
+    let line = |Entry { at, kind, text }: &Entry| {
+        format!("{}  {kind:<13}  {text}", local_time(*at, &zone))
+    };
+    entries.iter().map(line).chain(entries.is_empty().then(|| none.to_owned())).collect()
 }
 
 impl Session<'_, '_, '_> {
@@ -87,12 +81,8 @@ impl Session<'_, '_, '_> {
             Some(Finding::warning([facts.here()], what, "run this on another node"))
         };
         let findings: Vec<Finding> = managers.into_iter().filter_map(gap).collect();
-        if self.options.json {
-            writeln!(self.streams.out, "{}", json!({ "events": entries, "findings": findings }))?;
-        } else {
-            print(&entries, "no events are stored", self.streams.out)?;
-            finding::print(&findings, self.streams.err)?;
-        }
-        Ok(0)
+        finding::print(&findings, self.streams.err)?;
+        let lines = lines(&entries, "no events are stored");
+        self.show(&json!({ "events": entries, "findings": findings }), lines)
     }
 }

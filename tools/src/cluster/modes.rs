@@ -1,114 +1,22 @@
 //! `cluster standby`, `unstandby` and `maintenance`, and the lasting part of `cluster service
-//! disable`: modes of the resource manager.
-//!
-//! The modes are attributes in `cluster.conf`. So every node has them, they survive restarts of
-//! daemons and hosts, and a change needs a quorum, like every new version of the configuration.
-//! Nodes that are down receive them when they return.
-
-use std::fmt;
+//! disable`.
 
 use api::Facts;
 use api::forecast::Change;
-use confdb::boolean::parse_bool;
-use confdb::cluster::modes::{MAINTENANCE, STANDBY};
 use confdb::directory::names;
-use confdb::{Handle, Tree};
 use text::quote;
 
 use super::backend::{Inspect, Source};
 use super::command::{Checked, Detail, Plan, Step};
 use super::condition::Condition;
-use super::edit::{Editor, value};
 use super::finding::Finding;
+use super::mode::{Mode, ModeChange};
 use super::{gate, live};
-
-/// The attribute that lets a service start without an operator.
-pub(super) const AUTOSTART: &str = "autostart";
 
 const WAY_OUT: &str =
     "to continue, run the command again; cluster service show explains the services";
 
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Mode {
-    /// No service runs on the node with this name.
-    Standby(String),
-    Maintenance,
-    /// The service with this full name does not start by itself.
-    Disabled(String),
-}
-
-/// A mode that an operator turns on or off.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct ModeChange {
-    pub(super) mode: Mode,
-    pub(super) on: bool,
-}
-
-impl Mode {
-    /// The attribute, and its value while the mode is on.
-    const fn attribute(&self) -> (&'static str, bool) {
-        match self {
-            Self::Standby(_) => (STANDBY, true),
-            Self::Maintenance => (MAINTENANCE, true),
-            Self::Disabled(_) => (AUTOSTART, false),
-        }
-    }
-
-    /// The element with the attribute. Nodes and services are found by their names.
-    pub(super) fn element(&self, tree: &Tree) -> Option<Handle> {
-        let (path, name) = match self {
-            Self::Standby(node) => ("cluster.clusternodes.clusternode".to_owned(), Some(&**node)),
-            Self::Maintenance => ("cluster.rm".to_owned(), None),
-            Self::Disabled(service) => {
-                let (kind, name) = service.split_once(':')?;
-                (format!("cluster.rm.{kind}"), Some(name))
-            }
-        };
-        let mut all = tree.find(&path.parse().ok()?).into_iter();
-        all.find(|it| name.is_none_or(|name| value(tree, *it, "name") == name))
-    }
-
-    fn is_on(&self, tree: &Tree) -> bool {
-        let (key, on) = self.attribute();
-        self.element(tree).is_some_and(|it| parse_bool(&value(tree, it, key)) == Some(on))
-    }
-}
-
-impl fmt::Display for ModeChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (key, on) = self.mode.attribute();
-        let subject = match &self.mode {
-            Mode::Standby(name) | Mode::Disabled(name) => name,
-            Mode::Maintenance => "the cluster",
-        };
-        write!(f, "set {key}={} for {subject} in cluster.conf", u8::from(on == self.on))
-    }
-}
-
 impl ModeChange {
-    /// Edits a version of the configuration. The daemon refuses the result if another version is
-    /// active by then, so the edit cannot reach another element.
-    pub(super) fn edit(&self, version: u64, text: &[u8]) -> Result<Editor, String> {
-        let mut editor = Editor::new(version, text)?;
-        if self.mode.is_on(editor.tree()) == self.on {
-            return Ok(editor);
-        }
-        let (key, on) = self.mode.attribute();
-        let text = if self.on { u8::from(on).to_string() } else { String::new() };
-        match (self.mode.element(editor.tree()), &self.mode) {
-            (Some(element), _) => {
-                editor.set(&editor.tree().path(element).to_string(), key, &text)?;
-            }
-            (None, Mode::Maintenance) => {
-                editor.add("cluster", "rm", &[(key.into(), text)])?;
-            }
-            (None, Mode::Standby(name) | Mode::Disabled(name)) => {
-                return Err(format!("{name} is not in the configuration"));
-            }
-        }
-        Ok(editor)
-    }
-
     /// The step that makes the change; `None` if the configuration has it already.
     pub(super) fn plan(self, cluster: &dyn Inspect, here: &str) -> Result<Option<Step>, Finding> {
         let problem = |what: &str, remedy: String| Finding::problem([here], what, remedy);

@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Subcommand, ValueEnum};
 
 use super::command::Status;
+use super::flags::{AbsenceOptions, Scope, StepOptions};
 use super::{Session, drain, modes};
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
@@ -87,36 +88,6 @@ pub(super) enum Operation {
 pub(super) enum Switch {
     On,
     Off,
-}
-
-/// The nodes that a command applies to.
-#[derive(Clone, PartialEq, Eq, Debug, Args)]
-pub(super) struct Scope {
-    /// Name of the node. Default: this host.
-    pub(super) node: Option<String>,
-    /// All nodes.
-    #[arg(long, conflicts_with = "node")]
-    pub(super) all: bool,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Args)]
-pub(super) struct StepOptions {
-    /// Print the steps without running them.
-    #[arg(long)]
-    pub(super) dry_run: bool,
-    /// Time out if a step takes longer than this many seconds.
-    #[arg(short = 't', long = "timeout", value_name = "SECONDS", default_value_t = 600)]
-    pub(super) seconds: u32,
-}
-
-/// Options of commands that take a node out of service.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Args)]
-pub(super) struct AbsenceOptions {
-    /// Accept a loss of quorum, and services that stop or stay.
-    #[arg(short, long)]
-    pub(super) force: bool,
-    #[command(flatten)]
-    pub(super) steps: StepOptions,
 }
 
 impl Session<'_, '_, '_> {

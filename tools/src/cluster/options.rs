@@ -1,28 +1,27 @@
 //! Command line of `cluster`. Every command that changes something has `--dry-run`.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
 
 use clap::error::ErrorKind;
-use clap::{Args, Parser, Subcommand};
-use jiff::Timestamp;
+use clap::{Parser, Subcommand};
 
 use super::alert::AlertCommand;
 use super::apply::ApplyOptions;
 use super::config::ConfigCommand;
 use super::engine::Engine;
 use super::fence::options::FenceCommand;
+use super::flags::ChangeOptions;
 use super::invite::Invitation;
 use super::key::KeyCommand;
 use super::operation::Operation;
 use super::replace::ReplaceOptions;
-use super::report::time;
+use super::report::ReportOptions;
 use super::service::options::ServiceCommand;
 use super::wait::WaitOptions;
 use super::witness::WitnessCommand;
-use super::{NAME, pcs};
-use crate::ldif::{Streams, parse as parsed};
+use super::{DEFAULT_SSH, NAME, pcs};
 use crate::loader::{Environment, read_file};
+use crate::terminal::{Streams, parse as parsed};
 
 /// Exit status of a usage error, as in `clap`.
 const EXIT_USAGE: u8 = 2;
@@ -44,8 +43,10 @@ pub(super) struct Options {
     /// Print each step.
     #[arg(short, long, global = true)]
     pub(super) verbose: bool,
-    /// Command that connects to other hosts, with its own options.
-    #[arg(long, global = true, env = "CLUSTER_SSH", value_name = "COMMAND", default_value = "ssh")]
+    /// Command that connects to other hosts, with its own options. With any other than the
+    /// default, new nodes exchange no ssh keys.
+    #[arg(long, global = true, env = "CLUSTER_SSH", value_name = "COMMAND")]
+    #[arg(default_value = DEFAULT_SSH)]
     pub(super) ssh: String,
     /// Become root there with sudo, which must not ask for a password.
     #[arg(long, global = true)]
@@ -126,17 +127,7 @@ pub(super) enum Command {
     /// Collect logs and states of all nodes into one archive, for support.
     ///
     /// It has the configuration without passwords, the history and the links, too.
-    Report {
-        /// Begin of the logs: local time, such as 2026-11-20T10:40, or how long ago, such as 2h;
-        /// default: 24h.
-        #[arg(long, value_name = "TIME", value_parser = time)]
-        from: Option<Timestamp>,
-        /// End of the logs; default: now.
-        #[arg(long, value_name = "TIME", value_parser = time)]
-        to: Option<Timestamp>,
-        /// Archive to write; default: cluster-report-NAME-TIME.tar.gz in this directory.
-        file: Option<PathBuf>,
-    },
+    Report(ReportOptions),
     /// Wait until nodes are members and the cluster is quorate.
     Wait(WaitOptions),
     /// Show or select the program that forms the cluster on this host: clusterd or corosync.
@@ -168,7 +159,7 @@ pub(super) enum Command {
     /// Send each event of the cluster to programs and web addresses.
     #[command(subcommand)]
     Alert(AlertCommand),
-    /// Change or create the key of the cluster.
+    /// Change or create the key of the cluster, or exchange the ssh keys of its nodes.
     #[command(subcommand)]
     Key(KeyCommand),
     /// Show and edit cluster.conf, list its versions, and restore one or a backup.
@@ -197,16 +188,6 @@ pub(super) enum Command {
     /// Test the network. Other hosts run this over ssh.
     #[command(hide = true)]
     Talk,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Args)]
-pub(super) struct ChangeOptions {
-    /// Print the steps without running them.
-    #[arg(long)]
-    pub(super) dry_run: bool,
-    /// Replace the cluster.conf of another cluster, and keep it as cluster.conf.old.
-    #[arg(long)]
-    pub(super) overwrite: bool,
 }
 
 /// Parses the command line. Prints help and usage errors, and returns their exit status.

@@ -12,7 +12,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::execute::FailedStep;
 use super::finding::{self, Finding};
 use super::{EXIT_PROBLEM, EXIT_REFUSED, NAME};
-use crate::ldif::Streams;
+use crate::terminal::Streams;
 
 pub(super) const UNCHANGED: &str = "nothing was changed";
 

@@ -6,6 +6,8 @@
 //! are passed through stdin, never on a command line, where other users could read them.
 
 mod conversation;
+pub(super) mod guest;
+pub(super) mod link;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -16,8 +18,8 @@ use client::names::addresses;
 use confdb::cluster::nodes::ClusterNode;
 
 pub(super) use self::conversation::Conversation;
-use super::invite::Guest;
-use super::plan::shell_quote;
+use self::guest::Guest;
+use super::finding::Finding;
 use crate::loader::interfaces;
 
 /// Adds the directories of administration tools, which `PATH` of an ordinary user may lack.
@@ -36,8 +38,14 @@ const SSH_OPTIONS: [&str; 10] = [
     "--",
 ];
 
-/// Part of the warning of `ssh` for a host whose key differs from the known one.
+/// Parts of the messages of `ssh`, which has one exit status for all its errors.
 const HOST_KEY_CHANGED: &str = "IDENTIFICATION HAS CHANGED";
+const HOST_KEY_UNKNOWN: &str = "Host key verification failed";
+const KEY_REFUSED: &str = "Permission denied";
+
+/// Option of `ssh` for a host that is about to get other keys. Without it, `ssh` removes those from
+/// the known ones.
+pub(super) const KEEP_HOST_KEYS: &str = "-o UpdateHostKeys=no";
 
 /// Printed before the output of a command. Everything before it comes from the login shell.
 const OUTPUT_START: u8 = 0o36;
@@ -69,6 +77,34 @@ pub(super) enum RemoteError {
     Unreachable(String),
     /// Exit status and output of the command.
     Failed(i32, String),
+}
+
+impl RemoteError {
+    pub(super) fn output(&self) -> &str {
+        let (Self::Unreachable(output) | Self::Failed(_, output)) = self;
+        output
+    }
+
+    /// The cause in one line. The last line of `ssh` is the same for an unknown host key and for a
+    /// changed one.
+    pub(super) fn cause(&self) -> &str {
+        if self.output().contains(HOST_KEY_CHANGED) {
+            return "its host key has changed";
+        }
+        self.output().lines().last().unwrap_or_default()
+    }
+
+    /// Whether the host has replied, and the log-in needs keys that were never exchanged.
+    pub(super) fn is_denied(&self) -> bool {
+        let Self::Unreachable(output) = self else { return false };
+        let has = |text: &str| output.contains(text);
+        (has(HOST_KEY_UNKNOWN) || has(KEY_REFUSED)) && !has(HOST_KEY_CHANGED)
+    }
+
+    /// The problem of a host, with the cause after `what`.
+    pub(super) fn finding(&self, host: &str, what: &str) -> Finding {
+        Finding::problem([host], format!("{what}: {}", self.cause()), remedy(host, self.output()))
+    }
 }
 
 impl Remote {
@@ -204,7 +240,7 @@ impl Remote {
             return command;
         }
         let sudo: &[&str] = if self.sudo { &["sudo", "-n"] } else { &[] };
-        let words = sudo.iter().chain(&bounded).map(|text| shell_quote(text));
+        let words = sudo.iter().chain(&bounded).map(|word| text::quote_for_script(word));
         let mut ssh = self.ssh.iter();
         let mut command = Command::new(ssh.next().map_or("ssh", String::as_str));
         let host = self.destination(host);
@@ -256,24 +292,15 @@ pub(super) fn in_parallel<H: Sync, T: Send>(hosts: &[H], work: impl Fn(&H) -> T 
     })
 }
 
-/// The cause in an error message of `ssh`. Its last line is the same for an unknown host key and
-/// for a changed one.
-pub(super) fn cause(output: &str) -> &str {
-    if output.contains(HOST_KEY_CHANGED) {
-        return "its host key has changed";
-    }
-    output.lines().last().unwrap_or_default()
-}
-
 /// The remedy for an error message of `ssh`.
 pub(super) fn remedy(host: &str, output: &str) -> String {
     let host = text::quote(host);
     let has = |text: &str| output.contains(text);
     if has(HOST_KEY_CHANGED) {
         format!("if it is a new machine: ssh-keygen -R {host}; then ssh {host} once")
-    } else if has("Host key verification failed") {
+    } else if has(HOST_KEY_UNKNOWN) {
         format!("run ssh {host} once and verify the host key")
-    } else if has("Permission denied") {
+    } else if has(KEY_REFUSED) {
         format!(
             "add /root/.ssh/id_*.pub of this host to /root/.ssh/authorized_keys on {host}; or log \
              in as another user, with --sudo"

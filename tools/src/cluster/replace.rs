@@ -6,16 +6,17 @@ mod host_keys;
 mod machine;
 mod packages;
 
-use std::cell::Cell;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use confdb::Configuration;
 
+use super::command::{Status, Step};
+use super::flags::ChangeOptions;
 use super::host_report::Host;
-use super::options::ChangeOptions;
 use super::plan::{self, PlanResult, Stages};
-use super::{NAME, Session};
+use super::remote::Remote;
+use super::{Session, node_names};
 
 /// Directory in which `cluster-files` keeps the files of the other hosts.
 const COPIES: &str = "/var/lib/cluster/files/hosts";
@@ -55,30 +56,45 @@ impl ReplaceOptions {
 }
 
 impl Session<'_, '_, '_> {
-    pub(super) fn replace(&mut self, options: &ReplaceOptions) -> io::Result<u8> {
+    pub(super) fn replace(&mut self, options: &ReplaceOptions) -> Status {
         if options.adopt {
             return self.replace_and_adopt(options);
         }
         let ReplaceOptions { node, by, change_options, .. } = options;
         let new = by.as_ref().unwrap_or(node);
-        let (is_blank, is_other_host) = (Cell::new(false), Cell::new(false));
-        let lock_out = self.local_host(&[]).ok().and_then(|(here, _)| self.lock_out(&here));
-        let status = self.change(std::slice::from_ref(new), change_options, |here, hosts| {
-            is_blank.set(hosts.iter().all(|host| host.report.conf.is_none()));
-            is_other_host.set(is_blank.get() || new != node);
-            let mut stages = options.plan(here, hosts)?;
-            stages.extend(lock_out.clone().filter(|_| is_other_host.get()).map(|task| vec![task]));
-            Ok(stages)
-        })?;
-        if is_other_host.get() {
-            self.warn_of_old_host(node, status)?;
+        let (mut change, here) =
+            self.plan_join(std::slice::from_ref(new), |here, hosts| options.plan(here, hosts))?;
+        change.plan.steps.push(self.replace_keys(&change.remote, &here, &change.conf, [node, new]));
+        let is_blank = change.hosts.iter().all(|host| host.report.conf.is_none());
+        if is_blank || new != node {
+            change.plan.steps.extend(self.lock_out(&here, &change.conf, node));
         }
-        if is_blank.get() && new == node && copies(node).is_dir() && !self.options.json {
+        if is_blank && new == node && copies(node).is_dir() {
             let command = format!("cluster replace {} --adopt", text::quote(node));
-            let text = format!("to give a new machine the packages and files of {node}");
-            writeln!(self.streams.err, "{NAME}: {text}: {command}")?;
+            self.note(format_args!(
+                "to give a new machine the packages and files of {node}: {command}"
+            ))?;
         }
-        Ok(status)
+        change.plan.result = if new == node {
+            format!("{node} is replaced")
+        } else {
+            format!("{new} has replaced {node}")
+        };
+        self.change_nodes(change, change_options.dry_run)
+    }
+
+    /// The step after which the nodes accept the ssh keys of the new machine, and not the old ones.
+    fn replace_keys(
+        &self,
+        remote: &Remote,
+        here: &Host,
+        conf: &Configuration,
+        [old, new]: [&String; 2],
+    ) -> Step {
+        let [nodes, members] = [node_names(conf), here.members()].map(|names| {
+            names.into_iter().filter(|it| it != old).chain([new.clone()]).collect::<Vec<_>>()
+        });
+        self.exchange_keys(remote, &nodes, &members).into()
     }
 }
 

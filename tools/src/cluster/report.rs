@@ -14,15 +14,17 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use clap::Args;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Zoned};
+use serde::Serialize;
 use serde_json::json;
 
 use self::node::{NodeFiles, TimeRange};
+use super::command::Status;
 use super::remote::{Remote, RemoteError, in_parallel, remedy};
-use super::{EXIT_PROBLEM, NAME};
-use crate::ldif::Streams;
+use super::{EXIT_PROBLEM, Session, node_names};
 
 /// Time for a node to collect everything, seconds.
 const NODE_TIMEOUT: u32 = 180;
@@ -33,7 +35,7 @@ const PARALLEL: usize = 16;
 const DEFAULT_RANGE: SignedDuration = SignedDuration::from_hours(24);
 
 /// Parses the time of `--from` or `--to`: a local time, or how long ago.
-pub(super) fn time(text: &str) -> Result<Timestamp, String> {
+fn time(text: &str) -> Result<Timestamp, String> {
     let now = Zoned::now();
     let wrong = "must be a time such as 2026-11-20T10:40, or how long ago, such as 2h or 3d";
     if let Ok(ago) = text.parse::<jiff::Span>() {
@@ -44,73 +46,68 @@ pub(super) fn time(text: &str) -> Result<Timestamp, String> {
     local.to_zoned(TimeZone::system()).map(|time| time.timestamp()).map_err(|_| wrong.to_owned())
 }
 
-/// The request of the user.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Report<'a> {
-    pub(super) cluster: &'a str,
-    pub(super) nodes: &'a [String],
-    pub(super) from: Option<Timestamp>,
-    pub(super) to: Option<Timestamp>,
-    pub(super) file: Option<&'a Path>,
+#[derive(Clone, PartialEq, Eq, Debug, Args)]
+pub(super) struct ReportOptions {
+    /// Begin of the logs: local time, such as 2026-11-20T10:40, or how long ago, such as 2h;
+    /// default: 24h.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    from: Option<Timestamp>,
+    /// End of the logs; default: now.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    to: Option<Timestamp>,
+    /// Archive to write; default: cluster-report-NAME-TIME.tar.gz in this directory.
+    file: Option<PathBuf>,
 }
 
 /// A node without files, and why.
+#[derive(Serialize)]
 struct Missing {
     node: String,
     why: String,
 }
 
-/// Writes the archive. The exit status is 1 if a node is missing in it.
-pub(super) fn run(
-    request: &Report<'_>,
-    remote: &Remote,
-    json: bool,
-    streams: &mut Streams<'_>,
-) -> io::Result<u8> {
-    let to = request.to.unwrap_or_else(Timestamp::now);
-    let from = request.from.unwrap_or(to - DEFAULT_RANGE);
-    if from >= to {
-        return Err(io::Error::other("--from must be before --to"));
+impl Session<'_, '_, '_> {
+    /// Writes the archive. The exit status is 1 if a node is missing in it.
+    pub(super) fn archive(&mut self, options: &ReportOptions) -> Status {
+        let (_, conf) = self.local_host(&[])?;
+        self.archive_of(&conf.cluster.name, &node_names(&conf), options)
     }
-    let name = archive_name(request.cluster);
-    let file = request.file.map_or_else(|| PathBuf::from(format!("{name}.tar.gz")), Path::to_owned);
-    // The logs may contain more than everybody should read. An existing file is not overwritten.
-    let archive = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&file);
-    let archive =
-        archive.map_err(|why| io::Error::new(why.kind(), format!("{}: {why}", file.display())))?;
-    let scratch = Scratch::new()?;
-    let dir = scratch.0.join(&name);
-    let range = TimeRange { from: from.as_second(), to: to.as_second() };
-    if !json {
-        writeln!(streams.err, "{NAME}: collecting from {} nodes", request.nodes.len())?;
-    }
-    let missing = collect(request.nodes, remote, range, &dir)?;
-    fs::write(dir.join("README.txt"), overview(request, from, to, &missing))?;
-    let tar = Command::new("tar")
-        .arg("-C")
-        .arg(&scratch.0)
-        .args(["--owner=0", "--group=0", "-cz", "--", &name])
-        .stdin(Stdio::null())
-        .stdout(archive)
-        .status()?;
-    if !tar.success() {
-        return Err(io::Error::other(format!("tar failed: {tar}")));
-    }
-    let (size, all) = (fs::metadata(&file)?.len(), request.nodes.len());
-    let there = all - missing.len();
-    if json {
-        let list = missing.iter().map(|it| json!({ "node": it.node, "why": it.why }));
-        let list: Vec<_> = list.collect();
-        let object = json!({ "file": file, "bytes": size, "nodes": there, "missing": list });
-        writeln!(streams.out, "{object}")?;
-    } else {
-        for Missing { node, why } in &missing {
-            writeln!(streams.err, "{NAME}: {node} is missing in the report: {why}")?;
+
+    fn archive_of(&mut self, cluster: &str, nodes: &[String], options: &ReportOptions) -> Status {
+        let to = options.to.unwrap_or_else(Timestamp::now);
+        let from = options.from.unwrap_or(to - DEFAULT_RANGE);
+        if from >= to {
+            return Err(io::Error::other("--from must be before --to").into());
         }
-        let kib = size.div_ceil(1024);
-        writeln!(streams.out, "{}: {there} of {all} nodes, {kib} KiB", file.display())?;
+        let name = archive_name(cluster);
+        let file = options.file.clone().unwrap_or_else(|| format!("{name}.tar.gz").into());
+        // The logs are not for everybody. An existing file is not overwritten.
+        let archive = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&file);
+        let archive = archive
+            .map_err(|why| io::Error::new(why.kind(), format!("{}: {why}", file.display())))?;
+        let private = Permissions::from_mode(0o700);
+        let scratch =
+            tempfile::Builder::new().prefix("cluster-report-").permissions(private).tempdir()?;
+        let dir = scratch.path().join(&name);
+        let range = TimeRange { from: from.as_second(), to: to.as_second() };
+        self.note(format_args!("collecting from {} nodes", nodes.len()))?;
+        let missing = collect(nodes, &self.remote(nodes), range, &dir)?;
+        fs::write(dir.join("README.txt"), overview(cluster, nodes, [from, to], &missing))?;
+        let mut tar = Command::new("tar");
+        tar.arg("-C").arg(scratch.path()).args(["--owner=0", "--group=0", "-cz", "--", &name]);
+        let status = tar.stdin(Stdio::null()).stdout(archive).status()?;
+        if !status.success() {
+            return Err(io::Error::other(format!("tar failed: {status}")).into());
+        }
+        for Missing { node, why } in &missing {
+            self.note(format_args!("{node} is missing in the report: {why}"))?;
+        }
+        let (size, all) = (fs::metadata(&file)?.len(), nodes.len());
+        let (there, kib) = (all - missing.len(), size.div_ceil(1024));
+        let object = json!({ "file": file, "bytes": size, "nodes": there, "missing": missing });
+        self.show(&object, vec![format!("{}: {there} of {all} nodes, {kib} KiB", file.display())])?;
+        Ok(if missing.is_empty() { 0 } else { EXIT_PROBLEM })
     }
-    Ok(if missing.is_empty() { 0 } else { EXIT_PROBLEM })
 }
 
 /// Name of the directory in the archive, with the local time.
@@ -155,9 +152,8 @@ fn collect(
 
 fn reason(node: &str, why: RemoteError) -> String {
     match why {
-        RemoteError::Unreachable(output) => {
-            let last = output.lines().last().unwrap_or_default().to_owned();
-            format!("ssh failed: {last}; {}", remedy(node, &output))
+        RemoteError::Unreachable(_) => {
+            format!("ssh failed: {}; {}", why.cause(), remedy(node, why.output()))
         }
         // Usage errors of clap.
         RemoteError::Failed(2, _) => {
@@ -168,43 +164,23 @@ fn reason(node: &str, why: RemoteError) -> String {
     }
 }
 
-fn overview(request: &Report<'_>, from: Timestamp, to: Timestamp, missing: &[Missing]) -> String {
+fn overview(
+    cluster: &str,
+    nodes: &[String],
+    [from, to]: [Timestamp; 2],
+    missing: &[Missing],
+) -> String {
     let mut text = format!(
-        "Report of cluster {}, release {}.\nLogs from {from} to {to}.\n\n",
-        request.cluster,
+        "Report of cluster {cluster}, release {}.\nLogs from {from} to {to}.\n\n",
         env!("CARGO_PKG_VERSION")
     );
-    for node in request.nodes {
+    for node in nodes {
         let why = missing.iter().find(|missing| missing.node == *node);
         let state = why.map_or_else(|| "complete".to_owned(), |it| format!("MISSING: {}", it.why));
         text.push_str(&format!("{node}: {state}\n"));
     }
     text.push_str("\nPasswords and keys are replaced by \"(hidden)\".\n");
     text
-}
-
-/// A temporary directory that only this user can read, removed at the end.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    fn new() -> io::Result<Self> {
-        let made =
-            Command::new("mktemp").args(["-d", "--tmpdir", "cluster-report-XXXXXX"]).output()?;
-        let path = PathBuf::from(String::from_utf8_lossy(&made.stdout).trim_end());
-        if !made.status.success() || !path.is_dir() {
-            return Err(io::Error::other("cannot create a temporary directory"));
-        }
-        let scratch = Self(path);
-        fs::set_permissions(&scratch.0, Permissions::from_mode(0o700))?;
-        Ok(scratch)
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        // A leftover in the temporary directory harms nobody.
-        let _ = fs::remove_dir_all(&self.0);
-    }
 }
 
 #[cfg(test)]

@@ -12,19 +12,17 @@ pub(super) mod verbs;
 use api::Operation;
 use confdb::{Handle, Tree};
 use serde_json::json;
-use text::printable;
 
 use self::options::{Parts, ServiceCommand};
 use self::plan::Service;
 use self::verbs::Verb;
 use super::command::{Checked, Plan, Status, Step};
-use super::edit::{Draft, Editor, descendants, value};
+use super::draft::Draft;
+use super::edit::{descendants, value};
 use super::finding::Finding;
 use super::gate::{self, config::Rules};
 use super::modes::managers_before;
 use super::{Session, live};
-use crate::cman;
-use crate::cman::version::service_changes;
 
 /// Version of the rules of `rgmanager` that introduced clones.
 const CLONE_RULES: u32 = 2;
@@ -39,13 +37,13 @@ impl Session<'_, '_, '_> {
                     } else {
                         plan::add(&mut draft.editor, name, parts)
                     };
-                    activate(draft, &added.map_err(|it| draft.mistake(it))?, parts, force)
+                    activate(draft, &added?, parts, force)
                 });
             }
             ServiceCommand::Change { name, parts, also, without, options } => {
                 return self.edit(*options, |draft, force| {
                     let changed = plan::change(&mut draft.editor, name, parts, *also, without);
-                    activate(draft, &changed.map_err(|it| draft.mistake(it))?, parts, force)
+                    activate(draft, &changed?, parts, force)
                 });
             }
             ServiceCommand::Remove { name, options } => {
@@ -67,33 +65,17 @@ impl Session<'_, '_, '_> {
 
     fn list_services(&mut self) -> Status {
         let (_, conf) = self.editable_host(&[])?;
-        let services = plan::all(&conf.tree);
-        if self.options.json {
-            let one = |service: &Handle| {
-                let tree = &conf.tree;
-                json!({
-                    "name": format!("{}:{}", tree.name(*service), value(tree, *service, "name")),
-                    "attributes": attributes(tree, *service),
-                    "resources": resources(tree, *service),
-                })
-            };
-            let all: Vec<_> = services.iter().map(one).collect();
-            writeln!(self.streams.out, "{}", json!({ "services": all }))?;
-            return Ok(0);
+        let (tree, mut objects, mut lines) = (&conf.tree, Vec::new(), Vec::new());
+        for service in plan::all(tree) {
+            let (kind, name) = (tree.name(service), value(tree, service, "name"));
+            let (mut attributes, resources) = (attributes(tree, service), resources(tree, service));
+            let id = format!("{kind}:{name}");
+            objects.push(json!({ "name": id, "attributes": attributes, "resources": resources }));
+            attributes.splice(0..0, (kind == "clone").then(|| kind.to_owned()));
+            let more = (!attributes.is_empty()).then(|| format!(" ({})", attributes.join(" ")));
+            lines.push(format!("{name}: {}{}", resources.join(", "), more.unwrap_or_default()));
         }
-        for service in services {
-            let name = value(&conf.tree, service, "name");
-            let mut line = format!("{name}: {}", resources(&conf.tree, service).join(", "));
-            let mut others = attributes(&conf.tree, service);
-            if conf.tree.name(service) == "clone" {
-                others.insert(0, "clone".to_owned());
-            }
-            if !others.is_empty() {
-                line = format!("{line} ({})", others.join(" "));
-            }
-            writeln!(self.streams.out, "{}", printable(&line))?;
-        }
-        Ok(0)
+        self.show(&json!({ "services": objects }), lines)
     }
 }
 
@@ -123,7 +105,7 @@ fn activate(draft: &Draft, service: &Service, parts: &Parts, force: bool) -> Che
 fn remove(draft: &mut Draft, name: &str, force: bool) -> Checked<Plan> {
     let service = Service::resolve(draft.editor.tree(), name);
     let primary = service.primary(draft.editor.tree());
-    plan::remove(&mut draft.editor, &service).map_err(|it| draft.mistake(it))?;
+    plan::remove(&mut draft.editor, &service)?;
     let (id, view) = (service.id(), live::services(&draft.facts)?);
     let mut plan = gate::config::check(draft, &Rules { force, refuses: &|_| false })?;
     let mut stops = vec![Step::Note(format!("stopping {id}"))];
@@ -154,12 +136,6 @@ fn unsupported(draft: &Draft, service: &Service, parts: &Parts) -> Checked<Optio
     let what = "rgmanager of release 0.2 or earlier runs there, so that services do not run \
                 together or apart yet";
     Ok((parts.has_colocation() && !old.is_empty()).then(|| Finding::warning(&old, what, remedy)))
-}
-
-/// The effect of edits on the resources of services, as `rg_test` prints it.
-pub(super) fn changes(editor: &Editor) -> Vec<String> {
-    let (program_dir, new) = (cman::Environment::from_env().program_dir, editor.text());
-    service_changes(program_dir.as_deref(), editor.original(), new.as_bytes()).unwrap_or_default()
 }
 
 /// Resources of a service, as `type:name`.

@@ -8,6 +8,7 @@ use std::fmt;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
+use api::questions::resource_changes;
 use api::{Code, Facts, Operation, Unknown};
 use serde_json::json;
 use text::printable_lines;
@@ -17,14 +18,14 @@ use super::command::{Detail, Plan, Step};
 use super::condition::{Condition, Unmet};
 use super::edit::Editor;
 use super::execute::{FailedStep, write_command};
-use super::finding::{any_problem, list};
+use super::finding::{self, Finding, any_problem, list};
+use super::flags::StepOptions;
 use super::live::{describe, location};
-use super::modes::ModeChange;
-use super::operation::StepOptions;
+use super::mode::ModeChange;
 use super::outcome::{Outcome, UNCHANGED};
-use super::plan::{Action, HostTask, Stages, lines};
+use super::plan::{Action, HostTask, lines};
 use super::remote::{CONNECTION_LOST, Remote, RemoteError, in_parallel};
-use super::{EXIT_PROBLEM, EXIT_REFUSED, gate, service};
+use super::{EXIT_PROBLEM, EXIT_REFUSED, gate};
 
 /// Mode of the written files.
 const FILE_MODE: u32 = 0o644;
@@ -49,6 +50,10 @@ pub(super) struct Steps<'a> {
     remote: &'a Remote,
     /// Receives the progress.
     out: &'a mut dyn Write,
+    /// Receives the warnings, unless they are only recorded.
+    pub(super) err: Option<&'a mut dyn Write>,
+    /// Whether the plan activates several versions, which are then steps, and not its result.
+    has_interim_versions: bool,
     outcome: Outcome,
     /// Whether the last step was refused, and so has changed nothing.
     was_refused: bool,
@@ -63,7 +68,18 @@ impl<'a> Steps<'a> {
     ) -> Self {
         let StepOptions { dry_run, seconds } = options;
         let (detail, outcome) = (Detail::default(), Outcome::default());
-        Self { dry_run, cluster, detail, seconds, remote, out, outcome, was_refused: false }
+        Self {
+            dry_run,
+            cluster,
+            detail,
+            seconds,
+            remote,
+            out,
+            err: None,
+            has_interim_versions: false,
+            outcome,
+            was_refused: false,
+        }
     }
 
     /// Runs a plan, unless it has problems.
@@ -73,7 +89,9 @@ impl<'a> Steps<'a> {
             return Outcome::refused(findings);
         }
         self.detail = self.detail.max(detail);
-        self.outcome.findings = findings;
+        self.has_interim_versions =
+            steps.iter().filter(|it| matches!(it, Step::Activate(_))).count() > 1;
+        findings.into_iter().for_each(|it| self.warn(it));
         self.outcome.effects = effects.iter().map(ToString::to_string).collect();
         if self.detail > Detail::Result && !self.dry_run {
             effects.iter().for_each(|effect| self.print(effect));
@@ -153,6 +171,10 @@ impl<'a> Steps<'a> {
                 }
                 Ok(())
             }
+            Step::Warn(finding) => {
+                self.warn(finding);
+                Ok(())
+            }
             Step::Later(plan) => {
                 let steps = plan(self.cluster).map_err(|problems| {
                     self.was_refused = true;
@@ -169,6 +191,14 @@ impl<'a> Steps<'a> {
         let line = line.to_string();
         // A closed pipe must not stop the command half-way.
         let _ = writeln!(self.out, "{}", printable_lines(&line)).and_then(|()| self.out.flush());
+    }
+
+    fn warn(&mut self, warning: Finding) {
+        if !self.outcome.findings.contains(&warning) {
+            let _ =
+                self.err.as_mut().map(|err| finding::print(std::slice::from_ref(&warning), *err));
+            self.outcome.findings.push(warning);
+        }
     }
 
     /// Records a step for the JSON output, and prints it if steps are requested.
@@ -202,11 +232,6 @@ impl<'a> Steps<'a> {
     /// Runs a shell command on these hosts in parallel.
     pub(super) fn run(&mut self, hosts: &[String], line: &str) -> StepResult {
         self.step(Step::run(hosts, line))
-    }
-
-    /// Runs the stages of a plan.
-    pub(super) fn run_plan(&mut self, stages: &Stages) -> StepResult {
-        self.all(Step::stages(stages.clone()))
     }
 
     /// Runs tasks. Returns the first failure, and records the others.
@@ -251,7 +276,7 @@ impl<'a> Steps<'a> {
         }
         match self.remote.run(host, line, &[], self.seconds) {
             Ok(_) | Err(RemoteError::Failed(CONNECTION_LOST, _)) => Ok(()),
-            Err(why) => Err(FailedStep::of(host, line, why)),
+            Err(why) => Err(FailedStep::of(host, line, &why)),
         }
     }
 
@@ -267,7 +292,7 @@ impl<'a> Steps<'a> {
         let (remote, seconds) = (self.remote, self.seconds);
         let ended = in_parallel(hosts, |host| {
             let written = remote.run(host, &line, content, seconds);
-            written.map_err(|why| FailedStep::of(host, &action, why))
+            written.map_err(|why| FailedStep::of(host, &action, &why))
         });
         ended.into_iter().try_for_each(|ended| ended.map(drop))
     }
@@ -275,7 +300,7 @@ impl<'a> Steps<'a> {
     /// Runs a shell command that changes nothing, even in a dry run. Returns its output.
     pub(super) fn ask(&self, host: &str, line: &str) -> StepResult<String> {
         let ran = self.remote.run_idempotent(host, line, self.seconds);
-        ran.map_err(|why| FailedStep::of(host, line, why))
+        ran.map_err(|why| FailedStep::of(host, line, &why))
     }
 
     fn activate(&mut self, editor: &Editor) -> StepResult {
@@ -286,7 +311,11 @@ impl<'a> Steps<'a> {
         if self.dry_run {
             let difference = difference.map_err(|why| self.failure(why))?;
             self.print(difference.trim_end());
-            service::changes(editor).iter().for_each(|line| self.print(line));
+            let changes = resource_changes(editor.original(), editor.text().as_bytes());
+            changes
+                .map_err(|why| self.failure(why.to_string()))?
+                .iter()
+                .for_each(|it| self.print(it));
             self.note_reply(false);
             return Ok(());
         }
@@ -296,7 +325,9 @@ impl<'a> Steps<'a> {
         let done = self.cluster.activate(editor);
         self.note_reply(done.is_err());
         done.map_err(|why| self.failure(why))?;
-        self.print(format_args!("all nodes use version {version} of the configuration"));
+        if !self.has_interim_versions || self.detail == Detail::Steps {
+            self.print(format_args!("all nodes use version {version} of the configuration"));
+        }
         Ok(())
     }
 

@@ -16,11 +16,11 @@ use super::backend::{Inspect, RealCluster};
 use super::command::{Checked, Detail, Plan, Status, Step};
 use super::condition::Condition;
 use super::drain::{vacate, with_manager};
-use super::engine::uses_directory;
 use super::finding::{Finding, Level, list};
+use super::flags::{AbsenceOptions, Scope, StepOptions};
 use super::host_report::{Host, ReportRequest};
-use super::operation::{AbsenceOptions, Scope, StepOptions};
 use super::plan::{self, HostTask, join, witness};
+use super::source::uses_directory;
 use super::{Session, collect, gate, live, node_names};
 use crate::loader::Environment;
 
@@ -181,7 +181,7 @@ impl Session<'_, '_, '_> {
             return Err(unreached.into());
         }
         // The others can start without a host that is off.
-        let findings = unreached.into_iter().map(|it| Finding { level: Level::Warning, ..it });
+        let findings = unreached.into_iter().map(Finding::into_warning);
         let plan = Plan { findings: findings.collect(), ..start(&hosts, scope.all) };
         self.carry_out(&RealCluster::new(remote), options, plan)
     }
@@ -270,7 +270,9 @@ impl Session<'_, '_, '_> {
         let (own, others): (Vec<String>, Vec<String>) = names.partition(|it| *it == here.name);
         let delete = plan::change::delete_files(&conf);
         plan.steps.extend([Step::run(&others, &delete), Step::run(&own, &delete)]);
-        let result = format!("cluster {name} is destroyed on {}", list(&[own, others].concat()));
+        let names = [own, others].concat();
+        plan.steps.push(self.exchange_keys(&cluster.remote, &[], &names).into());
+        let result = format!("cluster {name} is destroyed on {}", list(&names));
         let way_out = "to complete it, run the command again".to_owned();
         self.carry_out(&cluster, options.steps, Plan { result, way_out, ..plan })
     }

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use client::NodeState;
 
 use self::packages::{Manager, QUERY_FORMAT};
-use super::command::Status;
+use super::command::{Status, Step};
 use super::drain::{await_return, vacate};
 use super::execute::FailedStep;
-use super::finding::{self, Finding, list};
-use super::operation::AbsenceOptions;
+use super::finding::{Finding, list};
+use super::flags::AbsenceOptions;
 use super::plan::HostTask;
 use super::steps::{StepResult, Steps};
 use super::{NAME, Session, live};
@@ -44,19 +44,20 @@ impl Session<'_, '_, '_> {
         members.sort_by_key(|name| name == facts.here());
         let absent = facts.picture.nodes.iter().filter(|node| node.state != NodeState::Member);
         let absent: Vec<&String> = absent.map(|node| &node.name).collect();
-        if !absent.is_empty() {
-            let (what, remedy) = ("it is not a member, and is left out", "run this again later");
-            finding::print(&[Finding::warning(&absent, what, remedy)], self.streams.err)?;
-        }
+        let (what, remedy) = ("it is not a member, and is left out", "run this again later");
+        let warning = (!absent.is_empty()).then(|| Finding::warning(&absent, what, remedy));
         let way_out = "this node and those after it were not upgraded; fix the problem, then run \
                        the command again, which continues here";
         Ok(self.in_steps(&cluster, options.steps, way_out, |steps| {
+            steps.all(warning.map(Step::Warn))?;
             for (name, content) in &packages {
                 steps.write(&members, &format!("{FOLDER}/{name}"), content)?;
             }
             let names: Vec<String> = packages.iter().map(|(name, _)| name.clone()).collect();
             members.iter().try_for_each(|it| one(it, &names, options.force, steps))?;
-            Ok(format!("the packages of {} are the newest ones", list(&members)))
+            // A dry run does not refresh the lists of the repositories.
+            let limit = if steps.dry_run { ", as far as their package lists know" } else { "" };
+            Ok(format!("the packages of {} are the newest ones{limit}", list(&members)))
         })?)
     }
 }

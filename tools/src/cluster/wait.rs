@@ -11,7 +11,7 @@ use super::command::{Plan, Status, Step};
 use super::condition::Condition;
 use super::execute::FailedStep;
 use super::finding::list;
-use super::operation::StepOptions;
+use super::flags::StepOptions;
 use super::outcome::Outcome;
 use super::{EXIT_PROBLEM, NAME, Session};
 use crate::loader::Environment;
@@ -50,13 +50,22 @@ impl Session<'_, '_, '_> {
                 },
             );
         }
-        let Err(why) = wait(&Environment::from_env().socket, options) else { return Ok(0) };
-        if !self.options.json {
-            return Err(std::io::Error::other(why).into());
-        }
-        let (failed, result) = (vec![FailedStep::because("", &why)], "the wait failed".to_owned());
-        let outcome = Outcome { failed, result, status: EXIT_PROBLEM, ..Outcome::default() };
-        Ok(outcome.print(true, self.streams)?)
+        let outcome = match wait(&Environment::from_env().socket, options) {
+            Ok(()) if options.gone => Outcome {
+                result: format!("no longer members: {}", list(&options.nodes)),
+                ..Outcome::default()
+            },
+            Ok(()) => Outcome {
+                result: "the nodes are members of a quorate cluster".to_owned(),
+                ..Outcome::default()
+            },
+            Err(why) => {
+                let (failed, result) =
+                    (vec![FailedStep::because("", &why)], "the wait failed".to_owned());
+                Outcome { failed, result, status: EXIT_PROBLEM, ..Outcome::default() }
+            }
+        };
+        Ok(outcome.print(self.options.json, self.streams)?)
     }
 }
 

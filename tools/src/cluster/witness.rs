@@ -1,14 +1,14 @@
 //! `cluster witness`: adds a witness to the running cluster, or removes it. A witness is a host
 //! outside of the cluster that runs `corosync-qnetd` and has a vote.
 
-use std::io;
-
 use clap::Subcommand;
 
+use super::command::Status;
+use super::flags::ChangeOptions;
 use super::host_report::ReportRequest;
-use super::options::ChangeOptions;
+use super::nodes::{NodeChange, check_witness, plan_of};
 use super::plan::change;
-use super::{Planned, Session, check_witness, collect, diagnosis, node_names};
+use super::{Session, collect, diagnosis, node_names};
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(super) enum WitnessCommand {
@@ -27,11 +27,8 @@ pub(super) enum WitnessCommand {
 }
 
 impl Session<'_, '_, '_> {
-    pub(super) fn witness(&mut self, command: &WitnessCommand) -> io::Result<u8> {
-        let (here, conf) = match self.editable_host(&[]) {
-            Ok(found) => found,
-            Err(finding) => return self.refuse(&[finding]),
-        };
+    pub(super) fn witness(&mut self, command: &WitnessCommand) -> Status {
+        let (here, conf) = self.editable_host(&[])?;
         let nodes = node_names(&conf);
         let remote = self.remote(&nodes);
         let mut names = nodes.clone();
@@ -41,16 +38,20 @@ impl Session<'_, '_, '_> {
         let request =
             ReportRequest { names: names.iter().cloned().collect(), ..ReportRequest::default() };
         let (hosts, mut findings) = collect::reports(&remote, &nodes, &request);
-        let (planned, change_options) = match command {
+        let name = &conf.cluster.name;
+        let (stages, result, options) = match command {
             WitnessCommand::Add { host, change_options } => {
                 findings.extend(diagnosis::names::names(&hosts, &names));
                 findings.extend(check_witness(&remote, host, &hosts));
-                (change::add_witness(&here, &hosts, host), change_options)
+                let result = format!("{host} is the witness of cluster {name}");
+                (change::add_witness(&here, &hosts, host), result, change_options)
             }
             WitnessCommand::Remove { change_options } => {
-                (change::remove_witness(&here, &hosts), change_options)
+                let result = format!("cluster {name} has no witness");
+                (change::remove_witness(&here, &hosts), result, change_options)
             }
         };
-        self.apply(&remote, Planned { stages: planned, findings }, change_options, conf)
+        let plan = plan_of(stages, findings, result);
+        self.change_nodes(NodeChange { plan, remote, conf, hosts }, options.dry_run)
     }
 }

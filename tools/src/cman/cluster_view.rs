@@ -9,8 +9,8 @@ use client::{Connection, Error, HistoryEvent};
 use health::{Facts, Problem, Severity};
 use jiff::Timestamp;
 
+use super::line::Line;
 use super::managers::{self, Managers};
-use super::top::Line;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClusterView {

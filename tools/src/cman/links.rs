@@ -27,9 +27,9 @@ use serde_json::{Value, json};
 use self::pairs::{Links, Pair, State};
 use super::Context;
 use super::failure::Failure;
+use super::line::Line;
 use super::nodes::local_time;
 use super::options::Options;
-use super::top::Line;
 
 /// Interval between queries with `--watch`.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

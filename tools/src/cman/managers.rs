@@ -5,7 +5,6 @@
 
 use std::io::{self, Write};
 use std::path::Path;
-use std::process::{Command, Stdio};
 
 use api::{Assessment, Facts};
 use client::Connection;
@@ -17,13 +16,10 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{Context, find_program, print_json};
+use super::{Context, print_json};
 
 /// Key under which `fenced` publishes its warnings, one per line.
 const KEY: &str = "fenced.warning";
-
-/// Time for `fence_tool` to reply, in seconds. It has a shorter timeout itself.
-const TIMEOUT: &str = "15";
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Managers {
@@ -111,25 +107,12 @@ pub(super) fn warnings(daemon: &mut Connection) -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
-/// Prints the fence domain with `fence_tool ls`.
+/// Prints the fence domain. Fencing is optional, so without a reply of `fenced` there is none.
 pub(super) fn services(context: &Context, json: bool, out: &mut dyn Write) -> io::Result<()> {
-    let output = Command::new("timeout")
-        .arg(TIMEOUT)
-        .arg(find_program(context.environment.program_dir.as_deref(), "fence_tool"))
-        .arg("ls")
-        .args(json.then_some("--json"))
-        .env("CLUSTER_RUN_DIR", context.socket.parent().unwrap_or(Path::new("/")))
-        .env("CLUSTER_SOCKET", &context.socket)
-        .stdin(Stdio::null())
-        .stderr(Stdio::null())
-        .output();
-    // Fencing is optional, and so is its tool.
-    let output = output.map(|ran| ran.stdout).unwrap_or_default();
+    let view = api::Managers::beside(&context.socket).fencing().ok();
     if !json {
-        return out.write_all(&output);
+        return view.map_or(Ok(()), |view| api::print_fence_domain(&view, false, false, out));
     }
-    let domain: Option<serde_json::Value> = serde_json::from_slice(&output).ok();
-    let services: Vec<serde_json::Value> =
-        domain.into_iter().map(|it| json!({ "fence": it })).collect();
-    print_json(out, &json!({ "services": services }))
+    let services = view.iter().map(|view| json!({ "fence": api::fence_domain_object(view) }));
+    print_json(out, &json!({ "services": services.collect::<Vec<_>>() }))
 }

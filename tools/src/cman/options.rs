@@ -241,8 +241,8 @@ impl Options {
                 return Err(failure(format!("argument to m ({value}) is not an address")));
             }
             'c' if value.len() > MAX_CLUSTER_NAME_LENGTH => {
-                let most = MAX_CLUSTER_NAME_LENGTH;
-                return Err(failure(format!("maximum cluster name length is {most}")));
+                let max = MAX_CLUSTER_NAME_LENGTH;
+                return Err(failure(format!("maximum cluster name length is {max}")));
             }
             'c' | 'm' | 'k' | 'C' => self.overrides.push((letter, value)),
             'D' => self.skip_validation = !validation(&value)?,

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 use super::cluster_view::{ClusterView, problem_lines};
 use super::failure::Failure;
+pub use super::line::Line;
 use super::managers::FenceRecord;
 use super::options::Options;
 use super::status::condition;
@@ -27,23 +28,6 @@ const PROGRAM: &str = "cman_top";
 
 const NODES: [&str; 7] = ["ID", "NODE", "STATE", "VOTES", "MEMBER SINCE", "PACKETS", "ADDRESS"];
 const SERVICES: [&str; 5] = ["SERVICE", "STATE", "NODE", "SINCE", "WHY"];
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Line {
-    /// The text without control characters.
-    pub text: String,
-    /// Whether the line reports a problem.
-    pub trouble: bool,
-}
-
-impl Line {
-    /// Replaces control characters and removes blanks at the end.
-    #[must_use]
-    pub fn new(text: &str, trouble: bool) -> Self {
-        let clean = |letter: char| if letter.is_control() { '\u{fffd}' } else { letter };
-        Self { text: text.trim_end().chars().map(clean).collect(), trouble }
-    }
-}
 
 pub(super) fn run(
     options: &Options,
@@ -73,17 +57,17 @@ fn exec_cman_top(context: &Context) -> Failure {
 
 pub(crate) fn object(view: &ClusterView, problems: &[Problem]) -> Value {
     let ClusterView { picture, managers, .. } = view;
-    let way = |way: &client::Way| {
+    let path = |path: &client::Way| {
         json!({
-            "id": way.node, "answers": way.answers, "copies": way.copies, "unheard": way.unheard,
-            "largest_packet": way.fits,
+            "id": path.node, "answers": path.answers, "copies": path.copies,
+            "unheard": path.unheard, "largest_packet": path.fits,
         })
     };
     json!({
         "status": status::object(&picture.status),
         "condition": picture.condition().as_ref().map(condition::object),
         "nodes": picture.nodes.iter().map(nodes::object).collect::<Vec<_>>(),
-        "ways": picture.status.ways.iter().map(way).collect::<Vec<_>>(),
+        "ways": picture.status.ways.iter().map(path).collect::<Vec<_>>(),
         "fencing": managers.warnings,
         "last_fencing": managers.last_fencing,
         "services": managers.services.as_deref().unwrap_or_default(),
@@ -206,16 +190,16 @@ fn row(node: &Node, picture: &Picture, zone: &TimeZone) -> [String; 7] {
         state.to_owned(),
         node.votes.to_string(),
         joined.unwrap_or_default(),
-        way(node, picture).to_owned(),
+        path(node, picture).to_owned(),
         addresses.join(" "),
     ]
 }
 
-fn way(node: &Node, picture: &Picture) -> &'static str {
+fn path(node: &Node, picture: &Picture) -> &'static str {
     match picture.way(node.id).filter(|_| is_there(node)) {
         None => "",
-        Some(way) if way.copies || way.unheard => "by copies",
-        Some(way) if !way.answers => "no answer",
+        Some(path) if path.copies || path.unheard => "by copies",
+        Some(path) if !path.answers => "no answer",
         Some(_) => "direct",
     }
 }

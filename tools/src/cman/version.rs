@@ -3,33 +3,28 @@
 //! `version -r` makes all nodes load the `cluster.conf` of this node, and `--dry-run` prints the
 //! differences instead. The daemon reads the file, so it applies its own path and permissions.
 //! Problems of the new version are printed to stderr. Misspelled attributes would have no effect,
-//! so they are refused without `-Dwarn`; a node only warns of them when it starts. `--json` also
-//! prints the release of the daemon, which the line of CMAN lacks.
+//! so they are refused without `-Dwarn`; a node only warns of them when it starts. The objections
+//! of the gate of `cluster` are printed as warnings, because scripts expect no refusal for them.
+//! `--json` also prints the release of the daemon, which the line of CMAN lacks.
 
-use std::fs;
 use std::io::{self, Write};
-use std::os::fd::AsRawFd;
-use std::path::Path;
-use std::process::{Command, Output, Stdio};
 
+use api::questions::resource_changes;
 use client::proto::Reason;
 use client::{Connection, Error, Reloaded};
 use confdb::load::configuration;
 use confdb::load::corosync::is_corosync;
 use confdb::{Problem, Severity};
-use rustix::fs::{MemfdFlags, memfd_create};
 use serde_json::{Value, json};
 
 use super::failure::{Failure, Summary};
 use super::options::Options;
 use super::status::PROTOCOL;
-use super::{Context, NAME, find_program, print_json};
-use crate::ldif::Streams;
+use super::{Context, NAME, print_json};
+use crate::cluster::gate::config::objections;
 use crate::loader::{problem_line, read_complete};
 use crate::retry::retry;
-
-/// Tool of `rgmanager` that compares the services of two configurations.
-const RG_TEST: &str = "rg_test";
+use crate::terminal::Streams;
 
 pub(super) fn run(
     options: &Options,
@@ -40,12 +35,18 @@ pub(super) fn run(
     let mut daemon = context.connect()?;
     // With `-f`, the cluster has lost its quorum, and a typo must not delay the repair.
     let is_strict = !options.skip_validation && !options.accept_quorum_loss;
-    if let Some(least) = options.reload.filter(|_| is_strict) {
-        refuse_typos(u64::from(least), context, &mut daemon)?;
+    // The reload itself reports other reasons for a refusal. Release 0.1.0 returns no text.
+    if let Some(least) = options.reload.filter(|_| is_strict)
+        && let Ok((_, text)) = daemon.preview(least.into())
+    {
+        refuse_typos(&text, context)?;
+        for objection in objections(&context.socket, &mut daemon, &text) {
+            writeln!(err, "{NAME}: warning: {}", text::printable(&objection))?;
+        }
     }
     match options.reload {
         Some(least) if options.dry_run => {
-            return preview(options, context, u64::from(least), &mut daemon, Streams { out, err });
+            return preview(options, u64::from(least), &mut daemon, Streams { out, err });
         }
         Some(least) => {
             let reloaded = reload(options, u64::from(least), &mut daemon, out, err);
@@ -76,11 +77,9 @@ pub(super) fn run(
 }
 
 /// Refuses misspelled attributes in the configuration that would be loaded.
-fn refuse_typos(least: u64, context: &Context, daemon: &mut Connection) -> Result<(), Failure> {
-    // Other reasons for a refusal are reported by the reload itself. Release 0.1.0 returns no text.
-    let Ok((_, text)) = daemon.preview(least) else { return Ok(()) };
+fn refuse_typos(text: &[u8], context: &Context) -> Result<(), Failure> {
     let source = context.config().display().to_string();
-    let read = configuration(&source, &text);
+    let read = configuration(&source, text);
     let misspelled = read.into_iter().flat_map(|read| read.warnings).filter(|it| it.misspelled);
     let mut lines: Vec<String> = misspelled
         .map(|problem| problem_line(&Problem { severity: Severity::Error, ..problem }))
@@ -142,7 +141,6 @@ fn danger_of_next_start(context: &Context, daemon: &mut Connection) -> Option<St
 /// Prints the differences, and the services that would restart.
 fn preview(
     options: &Options,
-    context: &Context,
     least: u64,
     daemon: &mut Connection,
     Streams { out, err }: Streams<'_>,
@@ -156,8 +154,7 @@ fn preview(
     let services = if text.is_empty() {
         Vec::new()
     } else {
-        let program_dir = context.environment.program_dir.as_deref();
-        service_changes(program_dir, &daemon.running()?.text, &text).unwrap_or_default()
+        resource_changes(&daemon.running()?.text, &text)?
     };
     if options.json {
         let difference = difference
@@ -177,30 +174,6 @@ fn preview(
         write!(out, "{}", difference.text)?;
     }
     Ok(services.iter().try_for_each(|line| writeln!(out, "{line}"))?)
-}
-
-/// The effect of a new configuration on services, as `rg_test` prints it. `None` if it is not
-/// installed.
-pub(crate) fn service_changes(
-    program_dir: Option<&Path>,
-    old: &[u8],
-    new: &[u8],
-) -> Option<Vec<String>> {
-    let mut command = Command::new(find_program(program_dir, RG_TEST));
-    let ran = compare(command.arg("changes"), old, new).ok().filter(|ran| ran.status.success())?;
-    Some(String::from_utf8_lossy(&ran.stdout).lines().map(str::to_owned).collect())
-}
-
-/// Runs a program with two configurations as its last arguments. They may contain passwords, so
-/// they are passed in memory and not in temporary files.
-pub(crate) fn compare(command: &mut Command, old: &[u8], new: &[u8]) -> io::Result<Output> {
-    let in_memory = |text: &[u8]| -> io::Result<fs::File> {
-        let mut file = fs::File::from(memfd_create("cluster.conf", MemfdFlags::empty())?);
-        file.write_all(text).map(|()| file)
-    };
-    let files = [in_memory(old)?, in_memory(new)?];
-    let paths = files.each_ref().map(|file| format!("/proc/self/fd/{}", file.as_raw_fd()));
-    command.args(paths).stdin(Stdio::null()).stderr(Stdio::null()).output()
 }
 
 /// An invalid configuration has the message of CMAN.

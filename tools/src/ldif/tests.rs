@@ -1,5 +1,4 @@
 use std::fs;
-use std::process;
 
 use super::*;
 
@@ -21,10 +20,8 @@ fn run(tool: Tool, words: &[&str]) -> Ran {
     Ran { code, out: text(out), err: text(err) }
 }
 
-fn file(name: &str, text: &str) -> String {
-    let dir = std::env::temp_dir().join(format!("ldif-{}", process::id()));
-    fs::create_dir_all(&dir).expect("a directory of our own");
-    let path = dir.join(name);
+fn file(dir: &tempfile::TempDir, name: &str, text: &str) -> String {
+    let path = dir.path().join(name);
     fs::write(&path, text).expect("it can be written");
     path.display().to_string()
 }
@@ -52,13 +49,14 @@ fn compat_prints_the_output_of_cman() {
 
 #[test]
 fn configuration_survives_the_round_trip() {
+    let dir = tempfile::tempdir().expect("a directory of our own");
     let ldif = run(to_ldif, &["dc=a\\,b,dc=de", "--from", LISTING1, "--fold"]).out;
-    let path = file("back.ldif", &ldif);
+    let path = file(&dir, "back.ldif", &ldif);
     let back = run(from_ldif, &["dc=a\\,b,dc=de", "--from", &path]);
     assert_eq!((back.code, back.err.as_str()), (0, ""));
-    let path = file("back.conf", &back.out);
+    let path = file(&dir, "back.conf", &back.out);
     let again = run(to_ldif, &["dc=a\\,b,dc=de", "--from", &path, "--fold"]).out;
-    let path = file("again.ldif", &again);
+    let path = file(&dir, "again.ldif", &again);
     assert_eq!(run(from_ldif, &["dc=a\\,b,dc=de", "--from", &path]).out, back.out);
     let mut lines: [Vec<&str>; 2] = [ldif.lines().collect(), again.lines().collect()];
     lines.iter_mut().for_each(|lines| lines.sort_unstable());
@@ -67,8 +65,12 @@ fn configuration_survives_the_round_trip() {
 
 #[test]
 fn errors_go_to_stderr_and_nothing_to_stdout() {
-    let bad =
-        file("bad.conf", "<cluster name='c' config_version='1'>\n<cman port='x'/>\n</cluster>");
+    let dir = tempfile::tempdir().expect("a directory of our own");
+    let bad = file(
+        &dir,
+        "bad.conf",
+        "<cluster name='c' config_version='1'>\n<cman port='x'/>\n</cluster>",
+    );
     let tries: [(Tool, Vec<&str>, u8, &str); 7] = [
         (to_ldif, vec!["nonsense", "--from", LISTING1], 1, "not a DN"),
         (to_ldif, vec!["dc=de", "--from", "/nonexistent"], 1, "/nonexistent: No such file"),

@@ -1,4 +1,4 @@
-//! Test of the table of resource types in docs/services.md, which is generated from
+//! Test of the sections about resource types in docs/resources.md, which is generated from
 //! [`confdb::resources`].
 
 use std::fmt::Write as _;
@@ -7,31 +7,37 @@ use confdb::resources::{Attribute, Backend, Effect, ResourceType, types};
 
 use super::{read, root};
 
-/// The generated table is between these lines.
+/// The generated part is between these lines.
 const BEGIN: &str = "<!-- generated from confdb/src/resources by tests/regenerate -->\n";
 const END: &str = "<!-- end -->\n";
 
-fn table() -> String {
-    let mut text = "| element | run by | attributes | |\n|---|---|---|---|\n".to_owned();
+fn sections() -> String {
+    let mut text = String::new();
     for kind in types().filter(|kind| !["service", "clone"].contains(&kind.name)) {
-        let by = backend(kind);
+        let rows = [
+            ("Run by", backend(kind)),
+            ("Attributes", attributes(kind)),
+            ("Needs", kind.packages.to_owned()),
+            ("Without effect", ignored(kind)),
+        ];
         // Writing to a string cannot fail.
-        let _ =
-            writeln!(text, "| `{}` | {by} | {} | {} |", kind.name, attributes(kind), notes(kind));
+        let _ = writeln!(text, "\n### `{}`\n\n{}", kind.name, notes(kind));
+        for (title, value) in rows.iter().filter(|(_, value)| !value.is_empty()) {
+            let _ = writeln!(text, "- {title}: {value}");
+        }
     }
-    text
+    text.replace("\n\n\n", "\n\n") + "\n"
 }
 
 fn backend(kind: &ResourceType) -> String {
     let short = |agent: &str| format!("`{}`", agent.trim_start_matches("heartbeat:"));
     match kind.backend {
-        Backend::Group => "–".to_owned(),
+        Backend::Group | Backend::Unsupported(_) => String::new(),
         Backend::Agent(agent, _) => short(agent),
         Backend::Script => "the program itself".to_owned(),
         Backend::Unit => "`systemctl`".to_owned(),
         Backend::Server(_, Some((agent, _))) => format!("its unit, or {}", short(agent)),
         Backend::Server(_, None) => "its unit or init script".to_owned(),
-        Backend::Unsupported(_) => "not supported".to_owned(),
     }
 }
 
@@ -51,32 +57,26 @@ fn attributes(kind: &ResourceType) -> String {
     if is_policy { format!("those of `service`, {names}") } else { names }
 }
 
-fn notes(kind: &ResourceType) -> String {
+fn ignored(kind: &ResourceType) -> String {
     let idle = kind.attributes.iter().filter(|it| matches!(it.effect, Effect::Ignored { .. }));
-    let idle: Vec<&str> = idle.map(|it| it.name).filter(|name| *name != "nfslock").collect();
-    let why = if let Backend::Unsupported(why) = kind.backend { why } else { kind.notes };
-    let mut parts = vec![why.to_owned()];
-    if !kind.packages.is_empty() {
-        parts.push(format!("Needs {}", kind.packages));
-    }
-    if !idle.is_empty() {
-        parts.push(format!("Without effect: `{}`", idle.join("`, `")));
-    }
-    parts.retain(|part| !part.is_empty());
-    let mut text = parts.join(". ");
-    if let Some(first) = text.get(..1).map(str::to_uppercase) {
-        text.replace_range(..1, &first);
-    }
-    text
+    idle.map(|it| format!("`{}`", it.name)).collect::<Vec<_>>().join(", ")
+}
+
+/// A paragraph, or nothing.
+fn notes(kind: &ResourceType) -> String {
+    let text = if let Backend::Unsupported(why) = kind.backend { why } else { kind.notes };
+    let mut letters = text.chars();
+    let first = letters.next().map(|it| it.to_ascii_uppercase());
+    first.map(|first| format!("{first}{}.\n", letters.as_str())).unwrap_or_default()
 }
 
 #[test]
 fn page_lists_every_resource_type() {
-    let path = root().join("docs/services.md");
+    let path = root().join("docs/resources.md");
     let page = read(&path);
-    let (before, rest) = page.split_once(BEGIN).expect("the page says where the table begins");
+    let (before, rest) = page.split_once(BEGIN).expect("the page says where they begin");
     let (now, after) = rest.split_once(END).expect("and where it ends");
-    let made = table();
+    let made = sections();
     if std::env::var_os("REGENERATE").is_some() {
         let text = format!("{before}{BEGIN}{made}{END}{after}");
         std::fs::write(&path, text).expect("it can be written");

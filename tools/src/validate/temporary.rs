@@ -7,9 +7,6 @@ use std::path::PathBuf;
 
 use super::options::Options;
 
-/// Number of generated names to try.
-const ATTEMPTS: u32 = 1000;
-
 #[derive(Debug)]
 pub(super) struct Temporary {
     open: Option<(PathBuf, File)>,
@@ -32,15 +29,13 @@ impl Temporary {
         if !options.verbose && !keep {
             return Ok(Self { open: None, name: String::new(), keep });
         }
-        let dir = std::env::temp_dir();
-        for attempt in 0..ATTEMPTS {
-            let name = format!("tmp.{:07}{attempt:03}", std::process::id());
-            let path = dir.join(&name);
-            if let Ok(file) = OpenOptions::new().write(true).create_new(true).open(&path) {
-                return Ok(Self { open: Some((path, file)), name, keep });
-            }
-        }
-        Err(format!("Error: cannot create a temporary file in {}", dir.display()))
+        // The name has the form that `mktemp` generates.
+        let made = tempfile::Builder::new().prefix("tmp.").rand_bytes(10).tempfile();
+        let (file, path) = made.and_then(|file| Ok(file.keep()?)).map_err(|_| {
+            format!("Error: cannot create a temporary file in {}", std::env::temp_dir().display())
+        })?;
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        Ok(Self { open: Some((path, file)), name, keep })
     }
 
     pub(super) fn name(&self) -> &str {

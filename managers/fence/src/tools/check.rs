@@ -5,11 +5,12 @@
 //! default, which is a reboot.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use agents::Ended;
 use confdb::cluster::fencing::power_off::{NEVER_OFF, can_power_off, switches_on};
 use health::fencing::NO_METHOD;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::domain::shorten;
 use crate::plan::{Agents, Device, Method, NodePlan, Plan};
@@ -29,7 +30,8 @@ const NON_PORT_ARGUMENTS: [&str; 2] = ["nodename", "delay"];
 const PORTS: [&str; 4] = ["port", "plug", "ip", "ipaddr"];
 
 /// Result for one device of one node.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Checked {
     pub node: String,
     pub method: String,
@@ -40,6 +42,18 @@ pub struct Checked {
     pub checked: bool,
     /// Result, with the remedy for a problem.
     pub finding: String,
+}
+
+impl fmt::Display for Checked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { node, method, device, works, checked, finding } = self;
+        let mark = match (works, checked) {
+            (false, _) => "PROBLEM",
+            (true, false) => "unknown",
+            (true, true) => "ok     ",
+        };
+        write!(f, "{mark} {node} {method} {device}: {finding}")
+    }
 }
 
 /// Result of one device, before the results of the other methods are taken into account.
@@ -60,6 +74,20 @@ pub async fn check(plan: &Plan, alive: &[u32], only: Option<u32>) -> Vec<Checked
         found.extend(check_node(plan, node, alive.contains(&node.id), &agents).await);
     }
     found
+}
+
+/// Tests all devices of the running configuration, and reports the results to `fenced`. `client` is
+/// the name of the calling program.
+///
+/// # Errors
+/// The cluster daemon does not reply.
+pub async fn check_all(paths: &HostPaths, client: &str) -> Result<Vec<Checked>, client::Error> {
+    let (plan, _) = super::plan(paths, client)?;
+    let nodes = super::connect(paths, client)?.nodes()?;
+    let alive = nodes.iter().filter(|node| node.state == client::NodeState::Member);
+    let found = check(&plan, &alive.map(|node| node.id).collect::<Vec<_>>(), None).await;
+    report(&plan, &found, paths);
+    Ok(found)
 }
 
 /// Joins all findings that need an operator into one line. Empty if there are none.

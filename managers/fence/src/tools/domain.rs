@@ -156,7 +156,7 @@ async fn execute(
         "help" => Ok(()),
         "ls" => {
             let view = view(&mut Asker::open(&paths.run_dir).map_err(|_| Failure(String::new()))?)?;
-            list(&view, &options, out)?;
+            list(&view, options.all, options.json, out)?;
             // Where scripts that read the list do not look.
             let warnings = view.domain.warnings();
             Ok(warnings.iter().try_for_each(|warning| writeln!(err, "{NAME}: {warning}"))?)
@@ -210,11 +210,21 @@ fn unexpected(answer: &Answer) -> Failure {
     })
 }
 
-fn list(view: &View, options: &Options, out: &mut impl Write) -> Result<(), Failure> {
-    if options.json {
-        let mut object = serde_json::to_value(view)?;
-        object["nodes"] = serde_json::to_value(view.domain.facts())?;
-        return Ok(writeln!(out, "{object}")?);
+/// The fence domain as `fence_tool ls --json` prints it.
+#[must_use]
+pub fn object(view: &View) -> serde_json::Value {
+    let mut object = json!(view);
+    object["nodes"] = json!(view.domain.facts());
+    object
+}
+
+/// Prints the fence domain as `fence_tool ls` does. `all` is its option `-n`.
+///
+/// # Errors
+/// The output cannot be written.
+pub fn list(view: &View, all: bool, json: bool, out: &mut dyn Write) -> io::Result<()> {
+    if json {
+        return writeln!(out, "{}", object(view));
     }
     if !view.joined {
         return Ok(());
@@ -238,7 +248,7 @@ fn list(view: &View, options: &Options, out: &mut impl Write) -> Result<(), Fail
     writeln!(out, "master nodeid {}", members.first().copied().unwrap_or(0))?;
     writeln!(out, "wait state    {state}")?;
     writeln!(out, "members       {shown}")?;
-    if options.all {
+    if all {
         writeln!(out, "all nodes")?;
         for (id, node) in domain.nodes() {
             let (member, victim) = (members.contains(id), victims.contains(id));
@@ -252,7 +262,7 @@ fn list(view: &View, options: &Options, out: &mut impl Write) -> Result<(), Fail
             )?;
         }
     }
-    Ok(writeln!(out)?)
+    writeln!(out)
 }
 
 fn history(view: &View, options: &Options, out: &mut impl Write) -> Result<(), Failure> {
@@ -423,24 +433,12 @@ async fn checked(
     paths: &HostPaths,
     out: &mut impl Write,
 ) -> Result<(), Failure> {
-    let (plan, _) = super::plan(paths, NAME)?;
-    let nodes = super::connect(paths, NAME)?.nodes()?;
-    let alive = nodes.iter().filter(|node| node.state == client::NodeState::Member);
-    let alive: Vec<u32> = alive.map(|node| node.id).collect();
-    let found = check::check(&plan, &alive, None).await;
+    let found = check::check_all(paths, NAME).await?;
     let works = found.iter().all(|found| found.works);
-    check::report(&plan, &found, paths);
     if options.json {
         writeln!(out, "{}", json!({ "works": works, "devices": found }))?;
     } else {
-        for check::Checked { node, method, device, works, checked, finding } in &found {
-            let mark = match (works, checked) {
-                (false, _) => "PROBLEM",
-                (true, false) => "unknown",
-                (true, true) => "ok     ",
-            };
-            writeln!(Printable(&mut *out), "{mark} {node} {method} {device}: {finding}")?;
-        }
+        found.iter().try_for_each(|it| writeln!(Printable(&mut *out), "{it}"))?;
     }
     if works { Ok(()) } else { Err(Failure(String::new())) }
 }

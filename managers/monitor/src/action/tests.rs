@@ -68,6 +68,6 @@ fn a_name_that_begins_with_a_hyphen_is_no_option() {
     let standby = Action::Standby { node: node() };
     assert_eq!(standby.command(), ("cluster", vec!["standby", "--", "--force"]));
     let confirm = Action::Confirm { node: node(), incarnation: 1 };
-    assert_eq!(confirm.command(), ("fence_tool", vec!["confirm", "--", "--force"]));
+    assert_eq!(confirm.command(), ("cluster", vec!["fence", "confirm", "--", "--force"]));
     assert_eq!(confirm.sentence(), "Confirm that --force is off");
 }

@@ -10,12 +10,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use common::control::Question;
+use serde_json::to_vec;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
-use super::{ActionService, Answer, Ask, LOG_IN_TIMEOUT};
+use super::{ActionService, LOG_IN_TIMEOUT, Reply, Request, SOCKET};
+use crate::task::Task;
 
 /// Maximum number of open connections of one user.
 const MAX_CONNECTIONS_PER_USER: usize = 128;
@@ -36,10 +38,10 @@ impl ActionSocket {
     /// # Errors
     /// The service is running already, or the socket cannot be created.
     pub async fn bind(run_dir: &Path) -> io::Result<Self> {
-        if super::ask(run_dir, &Ask::Session { session: String::new() }).await.is_ok() {
-            return Err(io::Error::other(format!("{} is already running", Ask::DAEMON)));
+        if super::ask(run_dir, &Request::<Task>::Session { session: String::new() }).await.is_ok() {
+            return Err(io::Error::other(format!("{} is already running", <Request>::DAEMON)));
         }
-        let path = run_dir.join(Ask::SOCKET);
+        let path = run_dir.join(SOCKET);
         // A socket file without a listener is a leftover. The removal fails if there is none.
         let _ = fs::remove_file(&path);
         let listener = UnixListener::bind(&path)?;
@@ -79,11 +81,11 @@ async fn converse(service: Arc<ActionService>, stream: UnixStream, user: u32) ->
         if timeout(LOG_IN_TIMEOUT, limited.read_until(b'\n', &mut line)).await?? == 0 {
             return Ok(());
         }
-        let answer = match serde_json::from_slice(&line) {
-            Ok(ask) => Arc::clone(&service).reply(Some(user), ask).await,
-            Err(why) => Answer::Refused(format!("invalid request: {why}")),
+        let mut line = match (serde_json::from_slice(&line), serde_json::from_slice(&line)) {
+            (Ok(request), _) => to_vec(&Arc::clone(&service).reply(Some(user), request).await)?,
+            (_, Ok(query)) => to_vec(&service.resources(query).await)?,
+            (Err(why), _) => to_vec(&Reply::<Task>::Refused(format!("invalid request: {why}")))?,
         };
-        let mut line = serde_json::to_vec(&answer)?;
         line.push(b'\n');
         timeout(LOG_IN_TIMEOUT, stream.write_all(&line)).await??;
     }

@@ -23,15 +23,17 @@ fn set_password(dir: &Path, password: &str) {
 pub(crate) struct TestService {
     pub(crate) dir: PathBuf,
     service: Arc<ActionService>,
+    _scratch: tempfile::TempDir,
 }
 
 impl TestService {
-    pub(crate) async fn start(name: &str) -> Self {
-        let dir = std::env::temp_dir().join(format!("actions-{}-{name}", std::process::id()));
+    pub(crate) async fn start() -> Self {
+        let scratch = tempfile::tempdir().expect("the temporary directory is writable");
+        let dir = scratch.path().to_owned();
         let programs = dir.join("programs");
         fs::create_dir_all(&programs).expect("the temporary directory is writable");
         // `sh` writes the scripts: this process must not have them open ("Text file busy").
-        let write = "cd \"$0\" && echo \"$1\" | tee clusvcadm cluster >fence_tool && chmod 755 *";
+        let write = "cd \"$0\" && echo \"$1\" >cluster && chmod 755 *";
         let mut shell = std::process::Command::new("sh");
         let shell = shell.args(["-c", write]).arg(&programs).arg(SCRIPT);
         let written = shell.stdout(std::process::Stdio::null()).status();
@@ -41,51 +43,45 @@ impl TestService {
         let service = service.expect("it has a password");
         let socket = ActionSocket::bind(&dir).await.expect("the directory is writable");
         tokio::spawn(socket.serve(Arc::clone(&service)));
-        Self { dir, service }
+        Self { dir, service, _scratch: scratch }
     }
 
-    async fn ask(&self, request: Ask) -> Answer {
+    async fn ask(&self, request: Request) -> Reply {
         ask(&self.dir, &request).await.expect("it replies")
     }
 
-    async fn log_in(&self, password: &str, client: &str) -> Answer {
+    async fn log_in(&self, password: &str, client: &str) -> Reply {
         let (password, client) = (password.to_owned(), client.to_owned());
-        self.ask(Ask::LogIn { password, client }).await
+        self.ask(Request::LogIn { password, client }).await
     }
 
-    async fn records(&self, session: &str) -> Vec<Record> {
-        let answer = self.ask(Ask::Session { session: session.to_owned() }).await;
-        let Answer::Session(view) = answer else { panic!("{answer:?}") };
+    async fn records(&self, session: &str) -> Vec<Entry> {
+        let answer = self.ask(Request::Session { session: session.to_owned() }).await;
+        let Reply::Session(view) = answer else { panic!("{answer:?}") };
         view.records
-    }
-}
-
-impl Drop for TestService {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.dir);
     }
 }
 
 #[tokio::test]
 async fn actions_need_a_session_and_report_their_result() {
-    let service = TestService::start("results").await;
-    let act = |session: &str, action: &Action| {
+    let service = TestService::start().await;
+    let act = |session: &str, action: &Task| {
         let (session, client) = (session.to_owned(), "192.0.2.9".to_owned());
-        service.ask(Ask::Act { session, client, action: action.clone() })
+        service.ask(Request::Act { session, client, action: action.clone() })
     };
-    let restart = Action::Restart { service: HOSTILE.to_owned() };
-    assert_eq!(act("", &restart).await, Answer::NoSession);
-    assert_eq!(service.log_in("wrong", "a").await, Answer::Refused("wrong password".to_owned()));
-    let Answer::LoggedIn(session) = service.log_in(PASSWORD, "b").await else { panic!("refused") };
+    let restart = Task::from(Action::Restart { service: HOSTILE.to_owned() });
+    assert_eq!(act("", &restart).await, Reply::NoSession);
+    assert_eq!(service.log_in("wrong", "a").await, Reply::Refused("wrong password".to_owned()));
+    let Reply::LoggedIn(session) = service.log_in(PASSWORD, "b").await else { panic!("refused") };
     assert_eq!(session.len(), 64);
-    let refused = Action::Standby { node: "iscsi2".to_owned() };
+    let refused = Task::Unstandby { node: "iscsi2".to_owned() };
     let moved = Action::Move { service: "service:www".to_owned(), to: Some("--force".to_owned()) };
     for (action, success, text) in [
-        (restart, true, format!("<-R><{}>", HOSTILE.trim())),
+        (restart, true, format!("<service><restart><--><{}>", HOSTILE.trim())),
         (refused, false, "no: iscsi2".to_owned()),
-        (moved, true, "<-r><service:www><-m><--force>".to_owned()),
+        (moved.into(), true, "<service><move><--><service:www><--force>".to_owned()),
     ] {
-        assert_eq!(act(&session, &action).await, Answer::Done);
+        assert_eq!(act(&session, &action).await, Reply::Done);
         let record = loop {
             let record = service.records(&session).await.swap_remove(0);
             if record.result.is_some() {
@@ -95,35 +91,35 @@ async fn actions_need_a_session_and_report_their_result() {
         assert_eq!((&record.action, record.client.as_str()), (&action, "192.0.2.9"));
         assert_eq!(record.result, Some(ActionResult { success, text }));
     }
-    service.ask(Ask::LogOut { session: session.clone() }).await;
-    assert_eq!(service.ask(Ask::Session { session }).await, Answer::NoSession);
+    service.ask(Request::LogOut { session: session.clone() }).await;
+    assert_eq!(service.ask(Request::Session { session }).await, Reply::NoSession);
 }
 
 #[tokio::test]
 async fn wrong_passwords_delay_even_the_right_one() {
-    let test = TestService::start("guesses").await;
+    let test = TestService::start().await;
     let before = Instant::now();
-    let wrong = Answer::Refused("wrong password".to_owned());
+    let wrong = Reply::Refused("wrong password".to_owned());
     assert_eq!(test.log_in("wrong", "a").await, wrong);
     let caller = Some(rustix::process::geteuid().as_raw());
     assert!(test.service.operators().may_try_through(caller, "a", before).is_err());
     for _ in 0..8 {
         test.service.operators().wrong_password_through(caller, "a", Instant::now());
     }
-    let Answer::Refused(why) = test.log_in(PASSWORD, "a").await else { panic!("no delay") };
+    let Reply::Refused(why) = test.log_in(PASSWORD, "a").await else { panic!("no delay") };
     assert!(why.contains("too many wrong passwords; try again in"), "{why}");
-    assert!(matches!(test.log_in(PASSWORD, "b").await, Answer::LoggedIn(_)));
+    assert!(matches!(test.log_in(PASSWORD, "b").await, Reply::LoggedIn(_)));
 }
 
 #[tokio::test]
 async fn a_new_password_ends_all_sessions() {
-    let service = TestService::start("changed").await;
-    let Answer::LoggedIn(session) = service.log_in(PASSWORD, "a").await else { panic!("refused") };
+    let service = TestService::start().await;
+    let Reply::LoggedIn(session) = service.log_in(PASSWORD, "a").await else { panic!("refused") };
     assert_eq!(service.records(&session).await, []);
     set_password(&service.dir, "another one");
-    assert_eq!(service.ask(Ask::Session { session }).await, Answer::NoSession);
-    assert!(matches!(service.log_in("another one", "a").await, Answer::LoggedIn(_)));
+    assert_eq!(service.ask(Request::Session { session }).await, Reply::NoSession);
+    assert!(matches!(service.log_in("another one", "a").await, Reply::LoggedIn(_)));
     fs::remove_file(service.dir.join("password")).expect("it is ours");
-    let Answer::Refused(why) = service.log_in("another one", "a").await else { panic!("accepted") };
+    let Reply::Refused(why) = service.log_in("another one", "a").await else { panic!("accepted") };
     assert!(why.contains("cluster-monitor password"), "{why}");
 }

@@ -37,8 +37,7 @@ fn program_hook(path: impl Into<PathBuf>) -> Hook {
 /// Writes a shell script, which the caller removes. `sh` creates it: if this process had it open, a
 /// child of another test could inherit the descriptor, and the script could not be executed ("Text
 /// file busy").
-fn program(name: &str, text: &str) -> PathBuf {
-    let path = std::env::temp_dir().join(format!("cluster-hook-{}-{name}", std::process::id()));
+fn program(path: PathBuf, text: &str) -> PathBuf {
     let write = "printf '#!/bin/sh\n%s\n' \"$1\" >\"$0\" && chmod 755 \"$0\"";
     let mut shell = std::process::Command::new("sh");
     let status = shell.args(["-c", write]).arg(&path).arg(text).status();
@@ -48,21 +47,21 @@ fn program(name: &str, text: &str) -> PathBuf {
 
 #[tokio::test]
 async fn program_reads_the_event_and_is_killed_after_the_limit() {
-    let path = program("reads", "cat >\"$0.out\"; echo \"$CLUSTER_EVENT\" >>\"$0.out\"");
+    let dir = tempfile::tempdir().expect("temporary files have a place");
+    let path =
+        program(dir.path().join("reads"), "cat >\"$0.out\"; echo \"$CLUSTER_EVENT\" >>\"$0.out\"");
     let out = path.with_file_name(format!("{}.out", path.file_name().unwrap().display()));
     let came = notify(program_hook(&path), Duration::from_secs(30)).await;
     let output = fs::read_to_string(&out).expect("it has written");
-    let _ = (fs::remove_file(path), fs::remove_file(out));
     assert_eq!(came, [1, 0, 0]);
     let (json, kind) = output.split_once('\n').expect("two lines");
     let json: Value = serde_json::from_str(json).expect("JSON");
     assert_eq!((&json["text"], &json["seen_by"]), (&event().text.into(), &"iscsi1".into()));
     assert_eq!(kind, "nodes_lost\n");
 
-    let path = program("hangs", "exec sleep 600");
+    let path = program(dir.path().join("hangs"), "exec sleep 600");
     let begun = Instant::now();
     let came = notify(program_hook(&path), Duration::from_millis(100)).await;
-    let _ = fs::remove_file(path);
     assert_eq!(came, [0, 1, 0]);
     assert!(begun.elapsed() < Duration::from_secs(60), "{:?}", begun.elapsed());
     let missing = program_hook("/nowhere/at/all");

@@ -11,8 +11,9 @@ use hyper::{Method, Request, StatusCode};
 use super::visit::Visit;
 use super::{Reply, Server, local_user, respond, text};
 use crate::action::{Action, Fields};
-use crate::action_service::{self, Answer, Ask};
-use crate::page::{Access, forms};
+use crate::action_service::{self, Reply as ActionReply, Request as ActionRequest};
+use crate::page::{Permission, forms};
+use crate::task::Task;
 
 /// Maximum size of a form in bytes.
 const MAX_FORM: usize = 8 << 10;
@@ -22,25 +23,32 @@ const HTML: &str = "text/html; charset=utf-8";
 /// Paths of this module.
 pub(super) const PATHS: [&str; 3] = ["/login", "/logout", "/act"];
 
+async fn send(server: &Server, request: &ActionRequest) -> std::io::Result<ActionReply> {
+    action_service::ask(&server.run_dir, request).await
+}
+
 /// Looks up the permission of a visitor by the session cookie.
-pub(super) async fn access(server: &Server, visit: &Visit) -> Access {
+pub(super) async fn access(server: &Server, visit: &Visit) -> Permission {
     let session = visit.session.clone().unwrap_or_default();
-    match action_service::ask(&server.run_dir, &Ask::Session { session }).await {
-        Ok(Answer::Session(session)) => Access::Operator(session),
-        Ok(Answer::LoggedIn(_) | Answer::NoSession | Answer::Done | Answer::Refused(_)) => {
-            Access::Visitor
-        }
-        Err(_) => Access::Off,
+    match send(server, &ActionRequest::Session { session }).await {
+        Ok(ActionReply::Session(session)) => Permission::Operator(session),
+        Ok(
+            ActionReply::LoggedIn(_)
+            | ActionReply::NoSession
+            | ActionReply::Done
+            | ActionReply::Refused(_),
+        ) => Permission::Visitor,
+        Err(_) => Permission::Off,
     }
 }
 
 pub(super) async fn answer(server: &Server, visit: &Visit, request: Request<Incoming>) -> Reply {
     let access = access(server, visit).await;
-    if access == Access::Off {
+    if access == Permission::Off {
         return text(StatusCode::NOT_FOUND, "not found; root has not enabled actions\n");
     }
     // The log-in form is the only page that a visitor gets here.
-    let gets_form = request.method() != Method::POST && access == Access::Visitor;
+    let gets_form = request.method() != Method::POST && access == Permission::Visitor;
     if !visit.is_private || (gets_form && visit.may_be_proxied) {
         return refused("Log in over an encrypted path", &unencrypted(server, visit));
     }
@@ -64,7 +72,7 @@ pub(super) async fn answer(server: &Server, visit: &Visit, request: Request<Inco
         "/login" => log_in(server, visit, fields).await,
         "/logout" => {
             let session = visit.session.clone().unwrap_or_default();
-            match action_service::ask(&server.run_dir, &Ask::LogOut { session }).await {
+            match send(server, &ActionRequest::LogOut { session }).await {
                 Ok(_) => to_page(Some(&visit.set_cookie(None))),
                 Err(why) => refused("Not logged out", &why.to_string()),
             }
@@ -104,39 +112,39 @@ async fn log_in(server: &Server, visit: &Visit, mut fields: Fields) -> Reply {
     let (peer, at) = (visit.peer, visit.at);
     let user = tokio::task::spawn_blocking(move || local_user::find(peer, at)).await;
     let client = crate::operators::client_of_user(&visit.client, user.ok().flatten());
-    let ask = Ask::LogIn { password, client };
-    match action_service::ask(&server.run_dir, &ask).await {
-        Ok(Answer::LoggedIn(token)) => to_page(Some(&visit.set_cookie(Some(&token)))),
-        Ok(Answer::Refused(why)) => login_form(server, Some(&why)),
-        Ok(answer @ (Answer::NoSession | Answer::Session(_) | Answer::Done)) => {
+    let request = ActionRequest::LogIn { password, client };
+    match send(server, &request).await {
+        Ok(ActionReply::LoggedIn(token)) => to_page(Some(&visit.set_cookie(Some(&token)))),
+        Ok(ActionReply::Refused(why)) => login_form(server, Some(&why)),
+        Ok(answer @ (ActionReply::NoSession | ActionReply::Session(_) | ActionReply::Done)) => {
             login_form(server, Some(&format!("unexpected answer: {answer:?}")))
         }
         Err(why) => login_form(server, Some(&format!("cluster-monitor actions: {why}"))),
     }
 }
 
-fn question(server: &Server, access: &Access, query: &str) -> Reply {
-    if !matches!(access, Access::Operator(_)) {
+fn question(server: &Server, access: &Permission, query: &str) -> Reply {
+    if !matches!(access, Permission::Operator(_)) {
         return login_form(server, None);
     }
     let fields = parse(query.as_bytes()).into_owned().collect();
-    let Some(action) = Action::from_fields(&fields) else {
+    let Some(action) = Task::from_fields(&fields) else {
         return text(StatusCode::BAD_REQUEST, "unknown action\n");
     };
     let state = server.watcher.state();
     if !action.is_offered(&state) {
         return refused(&action.sentence(), CHANGED);
     }
-    respond(StatusCode::OK, HTML, forms::question(&state, &action))
+    respond(StatusCode::OK, HTML, forms::question_of(&state, &action))
 }
 
 const CHANGED: &str = "This is not possible now: the state of the cluster has changed.";
 
 async fn act(server: &Server, visit: &Visit, fields: &Fields) -> Reply {
-    let Some(action) = Action::from_fields(fields) else {
+    let Some(action) = Task::from_fields(fields) else {
         return text(StatusCode::BAD_REQUEST, "unknown action\n");
     };
-    if matches!(action, Action::Confirm { .. }) {
+    if matches!(action, Task::Action(Action::Confirm { .. })) {
         if !fields.contains_key("sure") {
             return refused(&action.sentence(), "You have not confirmed that the machine is off.");
         }
@@ -148,11 +156,11 @@ async fn act(server: &Server, visit: &Visit, fields: &Fields) -> Reply {
     }
     let title = action.sentence();
     let (session, client) = (visit.session.clone().unwrap_or_default(), visit.client.clone());
-    match action_service::ask(&server.run_dir, &Ask::Act { session, client, action }).await {
-        Ok(Answer::Done) => to_page(None),
-        Ok(Answer::NoSession) => login_form(server, Some("Your session has ended.")),
-        Ok(Answer::Refused(why)) => refused(&title, &why),
-        Ok(answer @ (Answer::LoggedIn(_) | Answer::Session(_))) => {
+    match send(server, &ActionRequest::Act { session, client, action }).await {
+        Ok(ActionReply::Done) => to_page(None),
+        Ok(ActionReply::NoSession) => login_form(server, Some("Your session has ended.")),
+        Ok(ActionReply::Refused(why)) => refused(&title, &why),
+        Ok(answer @ (ActionReply::LoggedIn(_) | ActionReply::Session(_))) => {
             refused(&title, &format!("unexpected answer: {answer:?}"))
         }
         Err(why) => refused(&title, &format!("cluster-monitor actions: {why}")),

@@ -87,7 +87,7 @@ async fn silent_clients_do_not_block_others() {
 
 #[tokio::test]
 async fn a_proxy_that_reports_nothing_gets_no_log_in_form() {
-    let service = TestService::start("proxy").await;
+    let service = TestService::start().await;
     let at = start(ClusterState::default(), &service.dir).await;
     let browser = "user-agent: Mozilla/5.0\r\n";
     for (version, host, headers, has_form) in [
@@ -120,7 +120,7 @@ fn browser(at: SocketAddr, line: &str, cookie: &str, form: &str) -> Vec<u8> {
 
 #[tokio::test]
 async fn operators_log_in_act_and_log_out() {
-    let service = TestService::start("forms").await;
+    let service = TestService::start().await;
     let mut state = ClusterState::default();
     let _ = state.update(1, picture(|_, _| {}), true);
     let _ = state.update_fencing(1, Some(domain(&[])));
@@ -170,7 +170,7 @@ async fn operators_log_in_act_and_log_out() {
 
 #[tokio::test]
 async fn forms_of_other_sites_and_unencrypted_passwords_are_refused() {
-    let service = TestService::start("refused").await;
+    let service = TestService::start().await;
     let at = start(ClusterState::default(), &service.dir).await;
     let post = |host: &str, origin: &str| {
         let request = format!(

@@ -31,7 +31,7 @@ pub(super) fn corosync(values: &mut Values, picture: &Picture) {
     }
     let is_member = |id: u32| picture.nodes.iter().filter(there).any(|node| node.id == id);
     // Daemons of release 0.1.0 have one link and do not report links.
-    let detour = |way: &Way| is_member(way.node) && (way.copies || way.unheard);
+    let detour = |path: &Way| is_member(path.node) && (path.copies || path.unheard);
     let is_well = |number: usize| {
         let links = status.links.iter().filter(|link| usize::try_from(link.number) == Ok(number));
         let mut first = status.ways.iter().filter(|_| number == 0);

@@ -1,16 +1,17 @@
 use super::*;
+use crate::action::Action;
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// The record of a restart.
-fn restart(name: &str) -> Record {
-    let action = Action::Restart { service: name.to_owned() };
-    Record { number: 0, at: 5, client: "a".to_owned(), action, result: None }
+fn restart(name: &str) -> Entry {
+    let action = Action::Restart { service: name.to_owned() }.into();
+    Entry { number: 0, at: 5, client: "a".to_owned(), action, result: None }
 }
 
 #[test]
 fn each_wrong_password_doubles_the_delay_of_its_client_only() {
-    let (mut operators, now) = (Operators::default(), Instant::now());
+    let (mut operators, now) = (<Sessions>::default(), Instant::now());
     for seconds in [1, 2, 4, 8] {
         assert_eq!(operators.may_try("a", now), Ok(()));
         operators.wrong_password("a", now);
@@ -25,7 +26,7 @@ fn each_wrong_password_doubles_the_delay_of_its_client_only() {
 
 #[test]
 fn wrong_passwords_of_all_clients_are_limited_for_a_while() {
-    let (mut operators, now) = (Operators::default(), Instant::now());
+    let (mut operators, now) = (<Sessions>::default(), Instant::now());
     for client in 0..MAX_FAILURES {
         assert_eq!(operators.may_try("b", now), Ok(()));
         operators.wrong_password(&client.to_string(), now);
@@ -37,7 +38,7 @@ fn wrong_passwords_of_all_clients_are_limited_for_a_while() {
 
 #[test]
 fn one_client_alone_does_not_lock_out_the_others() {
-    let (mut operators, mut now) = (Operators::default(), Instant::now());
+    let (mut operators, mut now) = (<Sessions>::default(), Instant::now());
     for _ in 0..100 {
         match operators.may_try("a", now) {
             Ok(()) => operators.wrong_password("a", now),
@@ -49,7 +50,7 @@ fn one_client_alone_does_not_lock_out_the_others() {
 
 #[test]
 fn sessions_end_after_a_time_without_actions_and_are_limited() {
-    let (mut operators, now) = (Operators::default(), Instant::now());
+    let (mut operators, now) = (<Sessions>::default(), Instant::now());
     operators.log_in("t".to_owned(), "a", now);
     let later = now + SESSION_TIMEOUT - SECOND;
     assert_eq!(operators.remaining("t", later), Some(SECOND));
@@ -68,8 +69,8 @@ fn sessions_end_after_a_time_without_actions_and_are_limited() {
 
 #[test]
 fn an_action_runs_once_at_a_time() {
-    let (mut operators, now) = (Operators::default(), Instant::now());
-    let begin = |operators: &mut Operators, name: &str| operators.begin("t", restart(name), now);
+    let (mut operators, now) = (<Sessions>::default(), Instant::now());
+    let begin = |operators: &mut Sessions, name: &str| operators.begin("t", restart(name), now);
     assert_eq!(begin(&mut operators, "first"), Ok(1));
     assert!(begin(&mut operators, "first").expect_err("it runs").contains("already"));
     let done = || ActionResult { success: true, text: "Success".to_owned() };
@@ -89,7 +90,7 @@ fn an_action_runs_once_at_a_time() {
 
 #[test]
 fn a_local_user_locks_out_only_itself() {
-    let (mut operators, now) = (Operators::default(), Instant::now());
+    let (mut operators, now) = (<Sessions>::default(), Instant::now());
     let (web_server, attacker) = (Some(900), Some(65534));
     let mut guesses = |caller, user: &dyn Fn(u32) -> Option<u32>| {
         let guess = |number: &u32| {

@@ -1,16 +1,17 @@
 //! Pages with a form: the log-in, and the question before each action. They need no script, and do
 //! not refresh themselves while somebody reads them.
 
-use api::Operation;
 use api::forecast::{Change, EffectKind, forecast};
+use api::{Operation, Phase};
 use maud::{DOCTYPE, Markup, html};
 use services::shell::control::View as ServiceView;
 
 use crate::action::{Action, targets};
 use crate::state::ClusterState;
+use crate::task::Task;
 
 /// A page with this title and content.
-fn form_page(title: &str, content: &Markup) -> String {
+pub(super) fn form_page(title: &str, content: &Markup) -> String {
     let markup = html! {
         (DOCTYPE)
         html lang="en" {
@@ -58,11 +59,15 @@ pub fn message(title: &str, text: &str) -> String {
 /// The question before an action.
 #[must_use]
 pub fn question(state: &ClusterState, action: &Action) -> String {
+    question_of(state, &action.clone().into())
+}
+
+pub(crate) fn question_of(state: &ClusterState, action: &Task) -> String {
     let content = html! {
         (consequences(state, action))
         form method="post" action="act" {
             @for (name, value) in action.fields() { input type="hidden" name=(name) value=(value); }
-            (choice(state, action))
+            @if let Task::Action(action) = action { (choice(state, action)) }
             button { (action.sentence()) }
             a href="./" { "Cancel" }
         }
@@ -75,44 +80,87 @@ fn facts(state: &ClusterState) -> Vec<health::Service> {
     state.services().map(ServiceView::facts).unwrap_or_default()
 }
 
-/// The effect of a change on each service, as `cluster` predicts it.
-fn effects(state: &ClusterState, change: Option<Change>) -> Markup {
-    let Some((view, change)) = state.services().zip(change) else {
-        return html! { p.refusal { "The effect on the services is unknown." } };
+/// The changes that `cluster` passes to its gate for a task.
+fn changes(view: &ServiceView, task: &Task) -> Vec<Change> {
+    let services = &view.services;
+    let operate = |name: &String, operation| {
+        let is_needed = |phase| operation != Operation::Restart || phase == Phase::Started;
+        let instances = services.instances(name).filter(|(_, it)| is_needed(it.phase));
+        let parts = services.services().get_key_value(name).into_iter().chain(instances);
+        parts.map(|(name, _)| Change::Operate(name.clone(), operation)).collect()
     };
-    let effects = forecast(view, &[change]).effects;
-    html! {
-        @if effects.is_empty() { p { "No service stops or moves now." } }
-        @for effect in effects {
-            p.refusal[matches!(effect.kind, EffectKind::Stranded(_))] { bdi { (effect) } "." }
+    let nodes = |name: &String| {
+        let all = services.policies().nodes.iter();
+        Vec::from_iter(all.filter(|(_, node)| node.name == *name).map(|(id, _)| *id)).into_iter()
+    };
+    match task {
+        Task::Action(Action::Move { service, .. }) => {
+            operate(service, Operation::Relocate { target: None })
         }
+        Task::Action(Action::Restart { service }) => operate(service, Operation::Restart),
+        Task::Action(Action::Start { service }) => {
+            operate(service, Operation::Enable { target: None, only: false })
+        }
+        Task::Stop { service } => operate(service, Operation::Disable),
+        Task::Action(Action::Standby { node }) => {
+            nodes(node).map(|id| Change::Standby(id, true)).collect()
+        }
+        Task::Unstandby { node } => nodes(node).map(|id| Change::Standby(id, false)).collect(),
+        Task::Action(Action::Confirm { node, .. }) => nodes(node).map(Change::Fence).collect(),
+        Task::Maintenance { on } => vec![Change::Maintenance(*on)],
     }
 }
 
-fn consequences(state: &ClusterState, action: &Action) -> Markup {
-    let all = facts(state);
-    let operate = |service: &String, operation| Some(Change::Operate(service.clone(), operation));
-    match action {
-        Action::Move { service, .. } => html! {
-            p { "With the best other node:" }
-            (effects(state, operate(service, Operation::Relocate { target: None })))
-        },
-        Action::Restart { service } => effects(state, operate(service, Operation::Restart)),
-        Action::Start { service } => html! {
-            @for known in all.iter().filter(|it| it.name == *service) {
+/// The effect of a task on each service, as `cluster` predicts it.
+fn effects(state: &ClusterState, task: &Task) -> Markup {
+    let Some(view) = state.services() else {
+        return html! { p.refusal { "The effect on the services is unknown." } };
+    };
+    let predicted = forecast(view, &changes(view, task));
+    let is_guarded = matches!(
+        task,
+        Task::Action(Action::Move { .. } | Action::Restart { .. } | Action::Standby { .. })
+    );
+    let is_refused =
+        predicted.refusal.is_some() || is_guarded && predicted.stranded().next().is_some();
+    let vacated = if let Task::Action(Action::Standby { node }) = task { Some(node) } else { None };
+    let mut staying = predicted.after.facts();
+    staying.retain(|it| vacated.is_some() && it.owner.as_ref() == vacated);
+    html! {
+        @if predicted.effects.is_empty() { p { "No service starts, stops or moves now." } }
+        @for effect in &predicted.effects {
+            p.refusal[matches!(effect.kind, EffectKind::Stranded(_))] { bdi { (effect) } "." }
+        }
+        @for service in staying { p.refusal { bdi { (service.name) } " cannot leave it now." } }
+        @if is_refused { p.refusal { "In this state, the cluster will refuse the action." } }
+    }
+}
+
+fn consequences(state: &ClusterState, task: &Task) -> Markup {
+    let effects = effects(state, task);
+    match task {
+        Task::Action(Action::Move { .. }) => html! { p { "With the best other node:" } (effects) },
+        Task::Action(Action::Restart { .. }) | Task::Unstandby { .. } => effects,
+        Task::Action(Action::Start { service }) => html! {
+            @for known in facts(state).iter().filter(|it| it.name == *service) {
                 p { "It is " (known.state) ": " (known.reason) }
             }
-            p { "It starts on the best node of its failover domain." }
+            (effects)
         },
-        Action::Standby { node } => {
-            let mut nodes = state.picture().into_iter().flat_map(|picture| &picture.nodes);
-            let change = nodes.find(|it| it.name == *node).map(|it| Change::Standby(it.id, true));
-            html! {
-                (effects(state, change))
-                p { "None starts there until somebody runs: cluster unstandby " bdi { (node) } }
-            }
-        }
-        Action::Confirm { node, .. } => html! {
+        Task::Stop { .. } => html! { (effects) p { "It stays stopped until somebody starts it." } },
+        Task::Action(Action::Standby { .. }) => html! {
+            (effects)
+            p { "No service starts there until somebody ends the standby." }
+        },
+        Task::Maintenance { on: true } => html! {
+            p { "Services keep running, and are still checked." }
+            p.refusal { "Until the mode ends, none is restarted or moved, even if its node fails." }
+        },
+        Task::Maintenance { on: false } => html! {
+            p { "The nodes check which services run, and start those that are missing." }
+            (effects)
+        },
+        Task::Action(Action::Confirm { node, .. }) => html! {
             p.refusal {
                 "Only if you have made sure that the machine is really off: its power is cut, or "
                 "somebody has seen it."
@@ -121,6 +169,7 @@ fn consequences(state: &ClusterState, action: &Action) -> Markup {
                 "Other nodes then start the services of " bdi { (node) } ". If it still runs, both "
                 "write to the same data and destroy it. That it does not answer proves nothing."
             }
+            (effects)
         },
     }
 }

@@ -8,36 +8,37 @@ use maud::{Markup, html};
 
 use super::{LocalTime, labelled};
 use crate::action::Action;
-use crate::action_service::SessionView;
-use crate::operators::Record;
+use crate::action_service::Session;
+use crate::operators::Entry;
 use crate::state::ClusterState;
+use crate::task::Task;
 
-/// Number of actions at the top of the page.
+/// Number of listed actions. Only the latest one is open, so that the services stay in view.
 const SHOWN_RECORDS: usize = 5;
 
 /// Permission of a visitor to run actions.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub enum Access {
+pub enum Permission<A = Task> {
     /// Root has not enabled actions.
     #[default]
     Off,
     /// The visitor has not logged in.
     Visitor,
-    Operator(SessionView),
+    Operator(Session<A>),
 }
 
-impl Access {
+impl Permission {
     pub(super) const fn is_operator(&self) -> bool {
         matches!(self, Self::Operator(_))
     }
 }
 
 /// Log-in or log-out, in the corner of the headline.
-pub(super) fn access(access: &Access, clock: &LocalTime<'_>) -> Markup {
+pub(super) fn access(access: &Permission, clock: &LocalTime<'_>) -> Markup {
     match access {
-        Access::Off => Markup::default(),
-        Access::Visitor => html! { nav #access { a href="login" { "Log in" } } },
-        Access::Operator(session) => html! {
+        Permission::Off => Markup::default(),
+        Permission::Visitor => html! { nav #access { a href="login" { "Log in" } } },
+        Permission::Operator(session) => html! {
             form #access method="post" action="logout" {
                 button title={ "Session ends " (clock.text(session.ends)) } { "Log out" }
             }
@@ -46,32 +47,38 @@ pub(super) fn access(access: &Access, clock: &LocalTime<'_>) -> Markup {
 }
 
 /// Nodes to confirm, and recent actions with their results.
-pub(super) fn section(access: &Access, state: &ClusterState, clock: &LocalTime<'_>) -> Markup {
-    let Access::Operator(session) = access else { return Markup::default() };
+pub(super) fn section(access: &Permission, state: &ClusterState, clock: &LocalTime<'_>) -> Markup {
+    let Permission::Operator(session) = access else { return Markup::default() };
     let nodes = state.picture().map(|Picture { nodes, .. }| nodes.as_slice()).unwrap_or_default();
     let lost = nodes.iter().filter_map(|node| Action::for_node(state, node));
     let lost = lost.filter(|action| matches!(action, Action::Confirm { .. }));
-    let lost: Vec<Action> = lost.collect();
+    let lost: Vec<Task> = lost.map(Task::from).collect();
     if lost.is_empty() && session.records.is_empty() {
         return Markup::default();
     }
-    let shown = session.records.iter().take(SHOWN_RECORDS);
+    let (latest, earlier) = session.records.split_at(session.records.len().min(1));
     html! {
         section #operator {
             @for action in lost {
                 p { a.button href=(address(&action)) { (action.sentence()) } }
             }
             @if !session.records.is_empty() {
-                h2 { "Recent actions" }
-                ol { @for record in shown { (row(record, clock)) } }
+                ol { @for record in latest { (row(record, clock)) } }
+            }
+            @if !earlier.is_empty() {
+                details #earlier {
+                    summary { "Earlier actions" }
+                    @let shown = earlier.iter().take(SHOWN_RECORDS - 1);
+                    ol { @for record in shown { (row(record, clock)) } }
+                }
             }
         }
     }
 }
 
 /// An action with its result.
-fn row(record: &Record, clock: &LocalTime<'_>) -> Markup {
-    let Record { at, client, action, result, .. } = record;
+fn row(record: &Entry, clock: &LocalTime<'_>) -> Markup {
+    let Entry { at, client, action, result, .. } = record;
     let (severity, state, text) = match result {
         None => (Severity::Note, "running", ""),
         Some(it) if it.success => (Severity::Good, "done", it.text.lines().last().unwrap_or("")),
@@ -87,7 +94,7 @@ fn row(record: &Record, clock: &LocalTime<'_>) -> Markup {
 }
 
 /// Buttons that lead to the questions of these actions.
-pub(super) fn buttons(actions: &[Action]) -> Markup {
+pub(super) fn buttons(actions: &[Task]) -> Markup {
     html! {
         @if !actions.is_empty() {
             p.actions {
@@ -102,7 +109,7 @@ pub(super) fn buttons(actions: &[Action]) -> Markup {
 }
 
 /// Address of the question, relative to the page.
-fn address(action: &Action) -> String {
+fn address(action: &Task) -> String {
     let path = "act?";
     Serializer::for_suffix(path.to_owned(), path.len()).extend_pairs(action.fields()).finish()
 }

@@ -1,13 +1,15 @@
-//! The services as large tiles, those with a problem first. Without quorum, a note says that the
-//! states are old.
+//! The services as large tiles, those with a problem first. A clone has one tile, after the other
+//! services. Without quorum, a note says that the states are old.
+
+use std::collections::BTreeMap;
 
 use health::{Service, Severity, duration};
 use maud::{Markup, html};
 use services::shell::control::View;
 
-use super::{LocalTime, labelled, operator};
-use crate::action::Action;
+use super::{LocalTime, details, labelled, operator};
 use crate::judgement::Judgement;
+use crate::task::Task;
 
 /// For this many seconds, a service that works shows why it was started.
 const NEWS: i64 = 86_400;
@@ -22,25 +24,63 @@ pub(super) fn section(
     let Some(view) = view.filter(|_| !judgement.services.is_empty()) else {
         return Markup::default();
     };
-    let actions = |service| if acts { Action::for_service(view, service) } else { Vec::new() };
     // The headline explains these.
     let explained = judgement.problems.first().map(|it| it.names.as_slice()).unwrap_or_default();
+    let offered = |tasks: Vec<Task>| if acts { tasks } else { Vec::new() };
+    let (mut tiles, mut clones) = (Vec::new(), BTreeMap::<&str, Vec<&Service>>::new());
+    for service in &judgement.services {
+        if let Some(clone) = service.clone_name() {
+            clones.entry(clone).or_default().push(service);
+            continue;
+        }
+        let since = service.since(&judgement.times);
+        let lasts = html! { time title=(clock.text(since)) { (duration(now - since)) } };
+        let (reason, tasks) =
+            (reason(service, explained, now - since), Task::for_service(view, service));
+        tiles.push((service.severity(), tile(service, &lasts, reason, &offered(tasks))));
+    }
+    for (name, instances) in &clones {
+        tiles.extend(clone_tile(
+            view,
+            name,
+            instances,
+            &offered(Task::for_clone(view, name, instances)),
+        ));
+    }
+    tiles.sort_by_key(|(severity, _)| *severity);
     html! {
         section #services {
             h2 { "Services" }
-            @if !view.acting { p { "State when this node was last quorate." } }
-            ul.tiles {
-                @for service in &judgement.services {
-                    @let since = service.since(&judgement.times);
-                    @let lasts = html! {
-                        time title=(clock.text(since)) { (duration(now - since)) }
-                    };
-                    @let reason = reason(service, explained, now - since);
-                    (tile(service, &lasts, reason, &actions(service)))
-                }
-            }
+            @if !view.acting { p { "State when this node last had quorum." } }
+            ul.tiles { @for (_, tile) in tiles { (tile) } }
+            (operator::buttons(&offered(Vec::from_iter(Task::for_cluster(view)))))
         }
     }
+}
+
+/// The tile of a clone, with its severity. The instances with a problem come first.
+fn clone_tile(
+    view: &View,
+    name: &str,
+    instances: &[&Service],
+    tasks: &[Task],
+) -> Option<(Severity, Markup)> {
+    let running = instances.iter().filter(|it| it.is_running());
+    let nodes: Vec<&str> = running.filter_map(|it| it.owner.as_deref()).collect();
+    // An instance on a node that is down or in standby is no problem of the clone.
+    let due = instances.iter().find(|it| !view.services.is_due_later(&it.name));
+    let worst = due.or(instances.first())?;
+    let severity = worst.severity();
+    let tile = html! {
+        li.tile.(severity.class()) {
+            h3 { (details::link(name)) }
+            p.state { (labelled(severity, &format!("{} of {} run", nodes.len(), instances.len()))) }
+            p { @if nodes.is_empty() { "on no node" } @else { "on " bdi { (nodes.join(", ")) } } }
+            @if severity != Severity::Good { p.why { bdi { (worst.name) } ": " (worst.summary) } }
+            (operator::buttons(tasks))
+        }
+    };
+    Some((severity, tile))
 }
 
 /// Why the service is in its state, unless the headline explains it, or it has worked for long.
@@ -53,12 +93,11 @@ fn reason<'s>(service: &'s Service, explained: &[String], lasts: i64) -> Option<
     }
 }
 
-fn tile(service: &Service, lasts: &Markup, reason: Option<&str>, actions: &[Action]) -> Markup {
+fn tile(service: &Service, lasts: &Markup, reason: Option<&str>, tasks: &[Task]) -> Markup {
     let severity = service.severity();
     html! {
         li.tile.(severity.class()) {
-            // The type is only shown if it is not the usual one. `clusvcadm` accepts both names.
-            h3 { bdi { (service.name.strip_prefix("service:").unwrap_or(&service.name)) } }
+            h3 { (details::link(&service.name)) }
             p.state {
                 (labelled(severity, &service.state))
                 @if service.frozen { " " small { "frozen" } }
@@ -76,7 +115,7 @@ fn tile(service: &Service, lasts: &Markup, reason: Option<&str>, actions: &[Acti
                     (reason)
                 }
             }
-            (operator::buttons(actions))
+            (operator::buttons(tasks))
         }
     }
 }

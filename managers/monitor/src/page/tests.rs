@@ -9,7 +9,7 @@ const NOW: i64 = 1_795_171_200;
 mod browser;
 
 fn shown(state: &ClusterState) -> String {
-    page(state, NOW, &TimeZone::UTC, Layout::Desk, &Access::Off)
+    render(state, NOW, &TimeZone::UTC, Layout::Desk, &Permission::Off)
 }
 
 /// The headline, the services, and everything below them.
@@ -75,7 +75,7 @@ fn missing_node_is_shown_with_its_reason() {
     let _ = state.update_fencing(NOW, Some(fenced));
     let page = shown(&state);
     assert!(
-        page.contains("missing: it stopped responding") && page.contains(" stopped<"),
+        page.contains("missing: it stopped responding") && page.contains(" proven to be off<"),
         "{page}"
     );
 }
@@ -148,7 +148,7 @@ fn the_query_selects_the_layout() {
     }
     assert_eq!([None, Some("walls")].map(Layout::of_query), [Layout::Desk; 2]);
     let state = ClusterState::default();
-    let page = page(&state, NOW, &TimeZone::UTC, Layout::Wall, &Access::Visitor);
+    let page = render(&state, NOW, &TimeZone::UTC, Layout::Wall, &Permission::Visitor);
     assert!(!page.contains("id=\"operator\""), "nobody operates a wall: {page}");
     assert!(page.contains("class=\"wall\""), "{page}");
 }
@@ -156,22 +156,22 @@ fn the_query_selects_the_layout() {
 #[test]
 fn operators_see_results_and_buttons_with_escaped_names() {
     use crate::action::Action;
-    use crate::action_service::SessionView;
-    use crate::operators::{ActionResult, Record};
+    use crate::action_service::Session;
+    use crate::operators::{ActionResult, Entry};
     let mut state = ClusterState::default();
     let _ = state.update(NOW, picture(loss), true);
     let _ = state.update_fencing(NOW, Some(crate::state::tests::failed_fencing()));
     let _ = state.update_services(NOW, Some(services(false)));
     let text = HOSTILE.to_owned();
-    let record = Record {
+    let record = Entry {
         number: 1,
         at: NOW,
         client: text.clone(),
-        action: Action::Restart { service: text.clone() },
+        action: Action::Restart { service: text.clone() }.into(),
         result: Some(ActionResult { success: false, text }),
     };
-    let access = Access::Operator(SessionView { ends: NOW + 60, records: vec![record] });
-    let page = page(&state, NOW, &TimeZone::UTC, Layout::Desk, &access);
+    let access = Permission::Operator(Session { ends: NOW + 60, records: vec![record] });
+    let page = render(&state, NOW, &TimeZone::UTC, Layout::Desk, &access);
     let (headline, rest) = page.split_once("</header>").expect("it has a headline");
     let (problem, _) = headline.split_once("Log out").expect("it has a log-out");
     assert!(problem.contains("could not be fenced"), "the most serious problem comes first");
@@ -200,7 +200,7 @@ fn services_are_shown_with_node_state_and_reason() {
     }
     view.acting = false;
     let _ = state.update_services(NOW, Some(view));
-    assert!(shown(&state).contains("when this node was last quorate"));
+    assert!(shown(&state).contains("when this node last had quorum"));
 }
 
 /// Fencing fails, so the service cannot be recovered. The page shows that with and without quorum
@@ -234,4 +234,62 @@ fn page_shows_when_the_daemon_was_lost() {
     );
     assert!(page.contains("10:39:30"), "{page}");
     assert!(page.contains("iscsi3"), "what was known stays: {page}");
+}
+
+#[test]
+fn a_manager_that_hangs_is_unknown_and_problems_of_files_are_shown() {
+    let mut state = ClusterState::default();
+    let _ = state.update_services(NOW, Some(services(false)));
+    let mut facts = api::Facts::new(picture(|_, _| {}));
+    (facts.required.rgmanager, facts.services) = (true, Err(api::Unknown::NoReply));
+    let what = "the files of the group web need attention".to_owned();
+    let (kind, severity) = (health::Kind::Waiting, Severity::Warning);
+    let (names, [why, remedy]) = (Vec::new(), [const { String::new() }; 2]);
+    facts.files = vec![Problem { kind, severity, names, what, why, remedy, since: None }];
+    let _ = state.update_facts(NOW, facts.clone(), true);
+    assert_eq!(Judgement::of(&state, NOW).problems, facts.assess(NOW).problems);
+    let page = shown(&state);
+    for part in ["the state of the services is unknown", "rgmanager does not answer", "group web"] {
+        assert!(page.contains(part), "{part}: {page}");
+    }
+    assert!(!page.contains(" started<"), "the old state is not shown: {page}");
+    let _ = state.update_services(NOW, Some(services(false)));
+    assert!(shown(&state).contains(" started<"));
+}
+
+#[test]
+fn a_clone_has_one_tile_and_questions_name_the_other_services() {
+    use crate::action::Action;
+    use crate::task::Task;
+    let state = crate::state::tests::scenes::with_clone();
+    let now = Timestamp::now().as_second();
+    let page = render(&state, now, &TimeZone::UTC, Layout::Desk, &Permission::Visitor);
+    let [_, tiles, nodes] = parts(&page);
+    assert_eq!(tiles.matches("<bdi>clone:cache").count(), 1, "{tiles}");
+    assert!(tiles.contains("2 of 3 run") && tiles.find(">www<") < tiles.find(">clone:cache<"));
+    assert!(nodes.contains("in standby") && nodes.matches("<bdi>clone:cache<").count() == 2);
+
+    let name = |text: &str| text.to_owned();
+    let stop = |service| Task::Stop { service: name(service) };
+    for (task, expected) in [
+        (Action::Move { service: name("service:www"), to: None }.into(), "vm:build moves from"),
+        (stop("service:www"), "vm:build would stop, because it needs service:www"),
+        (stop("clone:cache"), "clone:cache@iscsi2 stops on iscsi2"),
+        (Task::Unstandby { node: name("iscsi3") }, "clone:cache@iscsi3 starts on iscsi3"),
+        (Task::Maintenance { on: true }, "none is restarted"),
+    ] {
+        let fields = task.fields().into_iter().map(|(key, value)| (key.to_owned(), value));
+        assert_eq!(Task::from_fields(&fields.collect()).as_ref(), Some(&task));
+        let question = forms::question_of(&state, &task);
+        assert!(task.is_offered(&state) && question.contains(expected), "{question}");
+    }
+    assert!(!Task::Maintenance { on: false }.is_offered(&state));
+
+    let details = |name| details::render(&state, name, &[], &Permission::Off, now);
+    let page = details("vm:build").unwrap();
+    for part in ["Runs with <a href=\"service?name=service%3Awww\">", "has it now", "Prefers"] {
+        assert!(page.contains(part), "{part}: {page}");
+    }
+    assert!(details("clone:cache").unwrap().contains("clone:cache@iscsi3"));
+    assert_eq!(details("service:none"), None);
 }

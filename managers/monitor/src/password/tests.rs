@@ -15,9 +15,8 @@ fn only_the_same_password_matches() {
 
 #[test]
 fn the_file_is_private_and_has_no_password() {
-    let dir = std::env::temp_dir().join(format!("monitor-password-{}", std::process::id()));
-    fs::create_dir_all(&dir).expect("the temporary directory is writable");
-    let file = dir.join("password");
+    let dir = tempfile::tempdir().expect("the temporary directory is writable");
+    let file = dir.path().join("password");
     let missing = HashedPassword::read(&file).expect_err("there is none");
     assert!(missing.contains("set one: cluster-monitor password"), "{missing}");
     for password in ["correct horse", "another one"] {
@@ -35,5 +34,4 @@ fn the_file_is_private_and_has_no_password() {
         fs::write(&file, damaged).expect("it is ours");
         assert!(HashedPassword::read(&file).expect_err(damaged).contains("damaged"));
     }
-    fs::remove_dir_all(dir).expect("it is ours");
 }

@@ -9,6 +9,7 @@ use fence::tools::HostPaths;
 use lexopt::prelude::*;
 
 use super::{clones, full_name};
+use crate::forecast::{Change, forecast};
 use crate::machine::{Code, Wish};
 use crate::shell::control::{Answer, Ask, Asker, View};
 
@@ -215,6 +216,10 @@ fn execute(
         return Ok(0);
     };
     let instances = clones::recipients(&view.services, service, wish);
+    let names = if instances.is_empty() { std::slice::from_ref(service) } else { &instances[..] };
+    if !options.quiet {
+        warn(&view, names, wish, err)?;
+    }
     if !instances.is_empty() {
         return request_clone(&instances, wish, paths, out, err);
     }
@@ -237,6 +242,15 @@ fn execute(
     // Read the state again, since it has changed with the failure.
     explain(&look(&mut manager)?, service, code, err)?;
     Ok(number.cast_unsigned())
+}
+
+/// Warns of services that the request stops although they should run. `cluster` refuses such a
+/// request, but scripts expect this command to make it.
+fn warn(view: &View, names: &[String], operation: Wish, err: &mut dyn Write) -> io::Result<()> {
+    let changes = names.iter().map(|name| Change::Operate(name.clone(), operation));
+    let predicted = forecast(view, &changes.collect::<Vec<_>>());
+    let mut stranded = predicted.stranded().filter(|_| view.acting);
+    stranded.try_for_each(|effect| writeln!(err, "\nclusvcadm: warning: {effect}"))
 }
 
 /// Sends a request to the instances of a clone, one after the other, and returns the exit status. A

@@ -153,7 +153,7 @@ fn the_cluster_command_sets_up_extends_repairs_and_checks_a_cluster() {
     let _ = hosts.fine(1, open.lines().next().unwrap_or_default());
 
     let output = hosts.fine(0, setup);
-    assert!(output.contains("\n2 nodes checked, 0 problems, 1 warnings"), "{output}");
+    assert!(output.contains("2 nodes checked, 0 problems, 1 warnings"), "{output}");
     assert!(output.contains("NO FENCING"), "{output}");
     let votes = hosts.fine(1, "cman_tool status | grep -e ^Nodes -e votes:");
     assert!(votes.contains("Nodes: 2") && votes.contains("Total votes: 3"), "{votes}");
@@ -206,7 +206,7 @@ fn the_cluster_command_sets_up_extends_repairs_and_checks_a_cluster() {
 
     // A node can be removed while it runs. This reduces the expected votes.
     let output = hosts.fine(0, "cluster remove node3");
-    assert!(output.contains("\n2 nodes checked, 0 problems"), "{output}");
+    assert!(output.contains("2 nodes checked, 0 problems"), "{output}");
     let _ = hosts.fine(2, "! pidof clusterd && ls /etc/cluster | grep -qx cluster.conf.removed");
     let _ = hosts.fine(2, "! test -e /etc/cluster/cluster.conf && ! test -e /etc/cluster/new");
     let votes = hosts.fine(1, "cman_tool status | grep -e ^Nodes -e votes:");

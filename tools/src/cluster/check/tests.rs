@@ -1,9 +1,11 @@
 use super::*;
 use crate::cluster::finding::Level;
 use crate::cluster::host_report::{Daemon, HostReport};
+use crate::cluster::remote::RemoteError;
 
-fn unreachable(node: &str, why: &str) -> Finding {
-    Finding::problem([node], format!("ssh failed: {why}"), "fix this error")
+fn unreachable(node: &str, why: &str) -> Unreached {
+    let why = RemoteError::Unreachable(why.to_owned());
+    Unreached { finding: why.finding(node, "ssh failed"), is_denied: why.is_denied() }
 }
 
 #[test]
@@ -25,6 +27,7 @@ fn host_without_ssh_access_reports_the_view_of_its_daemon() {
         unreachable("a", key),
         unreachable("c", "connect to host c port 22: No route to host"),
     ];
-    assert_eq!(unreachable_findings(Some(&here), off.clone()), off);
-    assert_eq!(unreachable_findings(None, off.clone()), off);
+    let findings: Vec<Finding> = off.iter().map(|it| it.finding.clone()).collect();
+    assert_eq!(unreachable_findings(Some(&here), off.clone()), findings);
+    assert_eq!(unreachable_findings(None, off), findings);
 }

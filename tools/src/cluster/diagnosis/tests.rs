@@ -431,6 +431,7 @@ fn failed_fence_device_is_reported_once() {
             device: "strip".to_owned(),
             works: false,
             finding: finding.to_owned(),
+            ..FenceCheck::default()
         };
         host.report.fencing =
             NODES.iter().filter(|node| **node != host.name).map(checked).collect();

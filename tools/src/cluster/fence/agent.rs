@@ -6,9 +6,9 @@ use confdb::spelling::nearest;
 use confdb::{Handle, Tree};
 
 use crate::cluster::edit::value;
+use crate::cluster::finding::Finding;
 use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::{Remote, RemoteError};
-use crate::cluster::service::resource::Mistake;
 
 /// Seconds. Some devices need half a minute for a login.
 const TIMEOUT: u32 = 60;
@@ -52,12 +52,12 @@ pub(super) enum Status {
 
 impl Agent {
     /// Reads the metadata of an agent on this host.
-    pub(super) fn read(remote: &Remote, here: &str, name: &str) -> Result<Self, Mistake> {
+    pub(super) fn read(remote: &Remote, here: &str, name: &str) -> Result<Self, Finding> {
         let line = format!("{} -o metadata", shell_quote(name));
         match remote.run(here, &line, &[], TIMEOUT) {
             Ok(text) => Self::parse(name, &text).ok_or_else(|| {
                 let what = format!("the metadata of {name} cannot be read");
-                (what, format!("{name} -o metadata must print XML"))
+                Finding::new(what, format!("{name} -o metadata must print XML"))
             }),
             Err(RemoteError::Failed(NOT_FOUND, _)) => {
                 let listed = "ls /usr/sbin | grep ^fence_";
@@ -67,12 +67,12 @@ impl Agent {
                     Some(meant) => format!("did you mean {meant}?"),
                     None => "on all nodes: apt install fence-agents".to_owned(),
                 };
-                Err((format!("there is no fence agent {name}"), remedy))
+                Err(Finding::new(format!("there is no fence agent {name}"), remedy))
             }
-            Err(RemoteError::Unreachable(output) | RemoteError::Failed(_, output)) => {
-                let last = output.lines().last().unwrap_or_default();
-                Err((format!("{name} does not work: {last}"), format!("try {name} -o metadata")))
-            }
+            Err(why) => Err(Finding::new(
+                format!("{name} does not work: {}", why.cause()),
+                format!("try {name} -o metadata"),
+            )),
         }
     }
 
@@ -117,7 +117,7 @@ impl Agent {
     }
 
     /// Refuses arguments that the agent does not have. An agent without parameters accepts any.
-    pub(super) fn check_names(&self, arguments: &[(String, String)]) -> Result<(), Mistake> {
+    pub(super) fn check_names(&self, arguments: &[(String, String)]) -> Result<(), Finding> {
         let is_unknown =
             |name: &String| self.parameter(name).is_none() && !GENERAL.contains(&name.as_str());
         let mut unknown = arguments.iter().map(|(name, _)| name).filter(|it| is_unknown(it));
@@ -128,7 +128,7 @@ impl Agent {
             Some(meant) => format!("did you mean {meant}?"),
             None => format!("{} -h lists its arguments", self.name),
         };
-        Err((format!("{} has no argument {name}", self.name), remedy))
+        Err(Finding::new(format!("{} has no argument {name}", self.name), remedy))
     }
 
     /// Names of the parameters that the agent needs in addition to these arguments, and its message

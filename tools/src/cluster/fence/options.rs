@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use crate::cluster::gate::config::EditOptions;
-use crate::cluster::operation::{AbsenceOptions, StepOptions};
+use crate::cluster::flags::EditOptions;
+use crate::cluster::flags::{AbsenceOptions, StepOptions};
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(in crate::cluster) enum FenceCommand {

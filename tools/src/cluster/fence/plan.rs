@@ -4,8 +4,7 @@ use confdb::spelling::nearest;
 use confdb::{Handle, Tree};
 
 use crate::cluster::edit::{Editor, value};
-use crate::cluster::finding::list;
-use crate::cluster::service::resource::Mistake;
+use crate::cluster::finding::{Finding, list};
 
 const DEVICES: &str = "cluster.fencedevices";
 const NODES: &str = "cluster.clusternodes.clusternode";
@@ -21,7 +20,7 @@ pub(super) struct Target {
 }
 
 /// Finds the nodes for `NODE[:PORT]`.
-pub(super) fn targets(editor: &Editor, texts: &[String]) -> Result<Vec<Target>, Mistake> {
+pub(super) fn targets(editor: &Editor, texts: &[String]) -> Result<Vec<Target>, Finding> {
     let nodes: Vec<String> = nodes(editor).into_iter().map(|(name, _)| name).collect();
     let target = |text: &String| {
         if nodes.contains(text) {
@@ -35,7 +34,7 @@ pub(super) fn targets(editor: &Editor, texts: &[String]) -> Result<Vec<Target>, 
             Some(meant) => format!("did you mean {meant}?"),
             None => format!("the nodes are {}", list(&nodes)),
         };
-        Err((format!("there is no node {node}"), remedy))
+        Err(Finding::new(format!("there is no node {node}"), remedy))
     };
     texts.iter().map(target).collect()
 }
@@ -47,7 +46,7 @@ fn nodes(editor: &Editor) -> Vec<(String, Handle)> {
 }
 
 /// The element of a fence device, or the reason why there is none.
-pub(super) fn require(editor: &Editor, name: &str) -> Result<Handle, Mistake> {
+pub(super) fn require(editor: &Editor, name: &str) -> Result<Handle, Finding> {
     let all = devices(editor.tree());
     let found = all.iter().find(|it| value(editor.tree(), **it, "name") == name);
     found.copied().ok_or_else(|| {
@@ -57,7 +56,7 @@ pub(super) fn require(editor: &Editor, name: &str) -> Result<Handle, Mistake> {
             None if names.is_empty() => "cluster fence add adds one".to_owned(),
             None => format!("the devices are {}", list(&names)),
         };
-        (format!("there is no fence device {name}"), remedy)
+        Finding::new(format!("there is no fence device {name}"), remedy)
     })
 }
 

@@ -20,10 +20,10 @@ impl Terminal {
     }
 
     pub(super) fn ask(&mut self, question: &str, is_secret: bool) -> io::Result<String> {
-        write!(self.0, "{question}: ")?;
         if is_secret {
-            return self.hidden();
+            return self.hidden(question);
         }
+        write!(self.0, "{question}: ")?;
         let mut line = String::new();
         BufReader::new(&self.0).read_line(&mut line)?;
         Ok(line.trim().to_owned())
@@ -31,12 +31,13 @@ impl Terminal {
 
     /// Reads a line without showing it. Ctrl-C is read like other keys, so that the terminal is
     /// restored before the command ends.
-    fn hidden(&mut self) -> io::Result<String> {
+    fn hidden(&mut self, question: &str) -> io::Result<String> {
         let before = tcgetattr(&self.0)?;
         let mut quiet = before.clone();
         quiet.local_modes -= LocalModes::ECHO | LocalModes::ICANON | LocalModes::ISIG;
         tcsetattr(&self.0, OptionalActions::Flush, &quiet)?;
-        let line = read_keys(&mut &self.0);
+        // Keys that were typed until now are discarded, so the question comes last.
+        let line = write!(self.0, "{question}: ").and_then(|()| read_keys(&mut &self.0));
         tcsetattr(&self.0, OptionalActions::Flush, &before)?;
         writeln!(self.0)?;
         line

@@ -1,10 +1,7 @@
 //! `cluster fence node`, `confirm`, `check` and `history`.
 
-use std::os::unix::process::CommandExt;
-use std::process::Command;
-
 use api::forecast::Change;
-use api::{Facts, FenceView};
+use api::{Facts, FenceRecord, FenceView};
 use client::picture::is_there;
 use health::Remedy;
 use serde_json::json;
@@ -14,8 +11,7 @@ use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
 use crate::cluster::finding::Finding;
 use crate::cluster::plan::shell_quote;
-use crate::cluster::{Session, gate, live, log};
-use crate::cman::{Environment, find_program};
+use crate::cluster::{EXIT_PROBLEM, NAME, Session, gate, live, log};
 
 /// Switches a node off with its fence devices, and waits until its services run elsewhere.
 pub(in crate::cluster) fn fence(
@@ -80,20 +76,17 @@ impl Session<'_, '_, '_> {
     pub(super) fn fence_history(&mut self) -> Status {
         let (_, facts) = self.connect()?;
         let view = domain(&facts)?;
-        if self.options.json {
-            let records = view.domain.history().iter().map(api::FenceRecord::with_reason);
-            writeln!(self.streams.out, "{}", json!({ "history": records.collect::<Vec<_>>() }))?;
-        } else {
-            log::print(&log::fencings(view), "no node was fenced", self.streams.out)?;
-        }
-        Ok(0)
+        let records: Vec<_> = view.domain.history().iter().map(FenceRecord::with_reason).collect();
+        let lines = log::lines(&log::fencings(view), "no node was fenced");
+        self.show(&json!({ "history": records }), lines)
     }
 
-    /// Replaces this process with the program that calls the fence agents.
-    pub(super) fn check_devices(&self) -> Status {
-        let program = find_program(Environment::from_env().program_dir.as_deref(), "fence_tool");
-        let why =
-            Command::new(program).arg("check").args(self.options.json.then_some("--json")).exec();
-        Err(std::io::Error::other(format!("cannot start the tool of fenced: {why}")).into())
+    pub(super) fn check_devices(&mut self) -> Status {
+        let devices = api::questions::fence_devices(NAME)?;
+        let broken = devices.iter().filter(|it| !it.works).count();
+        let result = format!("{} devices checked, {broken} problems", devices.len());
+        let lines = devices.iter().map(ToString::to_string).chain([result]).collect();
+        self.show(&json!({ "works": broken == 0, "devices": devices }), lines)?;
+        Ok(if broken == 0 { 0 } else { EXIT_PROBLEM })
     }
 }

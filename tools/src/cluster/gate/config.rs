@@ -4,44 +4,26 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
+use std::path::Path;
 
-use api::forecast::{Change, policy};
-use api::{Goal, Operation};
-use clap::Args;
-use client::NodeState;
+use api::forecast::{Change, Effect, policy};
+use api::{Facts, Goal, Operation};
+use client::{Connection, NodeState};
 use confdb::diff::restart_needed;
+use confdb::load::normalize::normalize;
 use confdb::load::{Configuration, configuration};
 use confdb::{Handle, Problem, Tree};
 
+use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
-use crate::cluster::edit::{Draft, descendants, finding_of, findings, value};
+use crate::cluster::draft::Draft;
+use crate::cluster::edit::{descendants, finding_of, findings, value};
 use crate::cluster::finding::{Finding, Level, any_problem};
-use crate::cluster::operation::StepOptions;
+use crate::cluster::flags::EditOptions;
 use crate::cluster::report::secrets::HIDDEN;
 use crate::cluster::service::hosts::{self, Definition, definitions};
-use crate::cluster::service::resource::Mistake;
 use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, live};
-
-/// Options of commands that change the configuration.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Args)]
-pub(in crate::cluster) struct EditOptions {
-    /// Print the change of cluster.conf without making it.
-    #[arg(long)]
-    pub(in crate::cluster) dry_run: bool,
-    /// Accept services that stop, or that some nodes could not start.
-    #[arg(short, long)]
-    pub(in crate::cluster) force: bool,
-    /// Time out if the services take longer than this many seconds to start.
-    #[arg(short = 't', long = "timeout", value_name = "SECONDS", default_value_t = 180)]
-    pub(in crate::cluster) seconds: u32,
-}
-
-impl EditOptions {
-    pub(in crate::cluster) const fn steps(self) -> StepOptions {
-        StepOptions { dry_run: self.dry_run, seconds: self.seconds }
-    }
-}
 
 pub(in crate::cluster) struct Rules<'a> {
     pub(in crate::cluster) force: bool,
@@ -57,14 +39,10 @@ impl Session<'_, '_, '_> {
         plan: impl FnOnce(&mut Draft, bool) -> Checked<Plan>,
     ) -> Status {
         let mut draft = self.draft()?;
-        let plan = plan(&mut draft, options.force)?;
+        let plan = plan(&mut draft, options.force).map_err(|problems| {
+            problems.into_iter().map(|it| it.at(&draft.here.name)).collect::<Vec<_>>()
+        })?;
         self.carry_out(&draft.cluster, options.steps(), plan)
-    }
-}
-
-impl Draft {
-    pub(in crate::cluster) fn mistake(&self, (what, remedy): Mistake) -> Finding {
-        Finding::problem([&self.here.name], what, remedy)
     }
 }
 
@@ -94,30 +72,75 @@ pub(in crate::cluster) fn check(draft: &Draft, rules: &Rules<'_>) -> Checked<Pla
         return Err(plan.findings);
     }
     plan.steps.push(Step::Activate(Box::new(editor.clone())));
-    let (before, after) = (definitions(&old.tree), definitions(&new.tree));
-    let mut same = policy(&old);
-    same.version = new.cluster.config_version.into();
-    // Fence devices have no effect on running services.
-    let fenced = policy(&new).nodes;
-    same.nodes
-        .iter_mut()
-        .for_each(|(id, it)| it.fenced = fenced.get(id).is_some_and(|it| it.fenced));
-    if before == after && same == policy(&new) {
+    let proposal = Proposal::new(&old, &new, text);
+    if !proposal.affects_services {
         return Ok(plan);
     }
-    let unable = hosts::check(&cluster.remote, &here.members(), &before, &text);
-    let level =
-        |it: Finding| if rules.force { Finding { level: Level::Warning, ..it } } else { it };
-    plan.findings.extend(unable.into_iter().map(level));
-    match super::check(cluster, facts, &[Change::configure(&new)], rules.force) {
-        Ok(effects) => plan.effects = effects,
-        Err(objections) => plan.findings.extend(objections),
-    }
+    let (effects, objections) = proposal.predict(cluster, facts, &here.members(), rules.force);
+    plan.effects = effects;
+    plan.findings.extend(objections);
     if any_problem(&plan.findings) {
         return Err(plan.findings);
     }
-    plan.steps.extend(await_services(draft, &plan, &before, &after));
+    plan.steps.extend(await_services(draft, &plan, &proposal.before, &proposal.after));
     Ok(plan)
+}
+
+/// The objections to a version that `cman_tool` is about to activate, one line each. That tool uses
+/// no `ssh`, so only this node tests the services.
+pub(crate) fn objections(socket: &Path, daemon: &mut Connection, text: &[u8]) -> Vec<String> {
+    let old = daemon.running().ok().and_then(|it| configuration(CONF, &it.text).ok());
+    let Some((old, new)) = old.zip(configuration(CONF, text).ok()) else { return Vec::new() };
+    let mut findings = Vec::new();
+    lost_fencing(&old.tree, &new.tree, &mut findings);
+    let proposal = Proposal::new(&old, &new, String::from_utf8_lossy(&normalize(text)).into());
+    let mut cluster = RealCluster::at(socket);
+    // Without a daemon, the activation fails, too.
+    if let Some(Ok(facts)) = proposal.affects_services.then(|| cluster.facts()) {
+        cluster.remote = cluster.remote.with_own(facts.here());
+        let here = Vec::from_iter(facts.services.is_ok().then(|| facts.here().to_owned()));
+        findings.extend(proposal.predict(&cluster, &facts, &here, false).1);
+    }
+    findings.iter().map(|it| format!("{}: {}", it.nodes.join(" "), it.what)).collect()
+}
+
+/// A new version, as far as it concerns the services.
+struct Proposal {
+    text: String,
+    change: Change,
+    before: BTreeMap<String, Definition>,
+    after: BTreeMap<String, Definition>,
+    affects_services: bool,
+}
+
+impl Proposal {
+    fn new(old: &Configuration, new: &Configuration, text: String) -> Self {
+        let (before, after) = (definitions(&old.tree), definitions(&new.tree));
+        let (mut same, next) = (policy(old), policy(new));
+        same.version = next.version;
+        // Fence devices have no effect on running services.
+        for (id, node) in &mut same.nodes {
+            node.fenced = next.nodes.get(id).is_some_and(|it| it.fenced);
+        }
+        let affects_services = before != after || same != next;
+        Self { text, change: Change::Configure(Box::new(next)), before, after, affects_services }
+    }
+
+    /// Lets the `testers` check new and changed services. Returns the effects and the objections.
+    fn predict(
+        &self,
+        cluster: &RealCluster,
+        facts: &Facts,
+        testers: &[String],
+        force: bool,
+    ) -> (Vec<Effect>, Vec<Finding>) {
+        let unable = hosts::check(&cluster.remote, testers, &self.before, &self.text).into_iter();
+        let unable = unable.map(|it| if force { it.into_warning() } else { it });
+        match super::check(cluster, facts, std::slice::from_ref(&self.change), force) {
+            Ok(effects) => (effects, unable.collect()),
+            Err(objections) => (Vec::new(), unable.chain(objections).collect()),
+        }
+    }
 }
 
 /// Waits until new and changed services run, and those that the change moves or starts.

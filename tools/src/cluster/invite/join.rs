@@ -11,12 +11,15 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::link::{Hello, Kind, Link, Message, Verdict};
 use super::listener::Timed;
 use super::options::{JoinOptions, PORT};
 use crate::channel::{self, Token};
+use crate::cluster::backend::hostname;
+use crate::cluster::command::Status;
 use crate::cluster::finding::Finding;
-use crate::cluster::remote::{Remote, RemoteError};
+use crate::cluster::flags::ChangeOptions;
+use crate::cluster::remote::Remote;
+use crate::cluster::remote::link::{Hello, Kind, Link, Message, Verdict};
 use crate::cluster::{EXIT_PROBLEM, NAME, Session};
 
 /// A host that does not reply within this time is down, or a firewall drops the packets.
@@ -31,31 +34,18 @@ const MESSAGE_TIMEOUT: Duration = Duration::from_secs(900);
 /// Exit status of the shell for a command that cannot be started.
 const CANNOT_START: u32 = 126;
 
-/// A problem with its remedy.
-type Problem = (String, String);
-
 impl Session<'_, '_, '_> {
-    pub(super) fn join(&mut self, options: &JoinOptions) -> io::Result<u8> {
-        let name = nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned();
-        let connected = if rustix::process::geteuid().is_root() {
-            let token = match &options.token {
-                Some(token) => token.clone(),
-                None => self.read_token()?,
-            };
-            let hello = Hello {
-                name: name.clone(),
-                overwrite: options.change_options.overwrite,
-                dry_run: options.change_options.dry_run,
-                json: self.options.json,
-            };
-            connect(&options.address).and_then(|stream| handshake(&stream, &token, &hello))
-        } else {
-            Err(("not running as root".to_owned(), "run this as root, or with sudo".to_owned()))
-        };
-        match connected {
-            Ok(link) => self.serve(&Arc::new(link), &name),
-            Err((what, remedy)) => self.refuse(&[Finding::problem([name], what, remedy)]),
+    pub(super) fn join(&mut self, options: &JoinOptions) -> Status {
+        if !rustix::process::geteuid().is_root() {
+            return Err(
+                Finding::new("not running as root", "run this as root, or with sudo").into()
+            );
         }
+        let token = options.token.clone().map_or_else(|| self.read_token(), Ok)?;
+        let (name, ChangeOptions { overwrite, dry_run }) = (hostname(), options.change_options);
+        let hello = Hello { name: name.clone(), overwrite, dry_run, json: self.options.json };
+        let link = handshake(&connect(&options.address)?, &token, &hello)?;
+        Ok(self.serve(&Arc::new(link), &name)?)
     }
 
     fn read_token(&mut self) -> io::Result<Token> {
@@ -80,8 +70,8 @@ impl Session<'_, '_, '_> {
                     let line = String::from_utf8_lossy(&content);
                     input = match remote.start(name, &line, number) {
                         Ok(child) => forward_output(child, link),
-                        Err(RemoteError::Unreachable(why) | RemoteError::Failed(_, why)) => {
-                            let _ = link.send_bytes(Kind::Errors, why.as_bytes());
+                        Err(why) => {
+                            let _ = link.send_bytes(Kind::Errors, why.output().as_bytes());
                             let _ = link.send(Kind::Exit, CANNOT_START, &[]);
                             None
                         }
@@ -150,10 +140,10 @@ fn show(out: &mut dyn Write, text: &[u8]) -> io::Result<()> {
 }
 
 /// Connects to `HOST:PORT` or `HOST`.
-fn connect(address: &str) -> Result<TcpStream, Problem> {
+fn connect(address: &str) -> Result<TcpStream, Finding> {
     let found = resolve(address).map_err(|why| {
         let remedy = "copy the address as cluster invite has printed it";
-        (format!("cannot resolve {address}: {why}"), remedy.to_owned())
+        Finding::new(format!("cannot resolve {address}: {why}"), remedy)
     })?;
     let mut last = None;
     for address in found {
@@ -163,9 +153,9 @@ fn connect(address: &str) -> Result<TcpStream, Problem> {
         }
     }
     let Some((address, why)) = last else {
-        return Err((
+        return Err(Finding::new(
             format!("{address} has no address"),
-            "use the address of a member".to_owned(),
+            "use the address of a member",
         ));
     };
     let port = address.port();
@@ -173,10 +163,10 @@ fn connect(address: &str) -> Result<TcpStream, Problem> {
     Err(if why.kind() == ErrorKind::ConnectionRefused {
         let what = format!("no invitation is open at {address}: it was used, has expired or ended");
         let remedy = "on the member, run cluster invite again; if it is still waiting, open its";
-        (what, format!("{remedy} firewall: {open}"))
+        Finding::new(what, format!("{remedy} firewall: {open}"))
     } else {
         let what = format!("cannot connect to {address}: {why}; a firewall may block the port");
-        (what, format!("on the member: {open}"))
+        Finding::new(what, format!("on the member: {open}"))
     })
 }
 
@@ -191,8 +181,7 @@ fn resolve(address: &str) -> io::Result<Vec<SocketAddr>> {
 }
 
 /// Exchanges keys, and proves that this host has the token.
-fn handshake(stream: &TcpStream, token: &Token, hello: &Hello) -> Result<Link, Problem> {
-    let problem = |what: &str, remedy: &str| (what.to_owned(), remedy.to_owned());
+fn handshake(stream: &TcpStream, token: &Token, hello: &Hello) -> Result<Link, Finding> {
     let talk = || -> io::Result<(Option<Verdict>, Link)> {
         let mut timed = Timed { stream, end: Instant::now() + HANDSHAKE_TIMEOUT };
         let mut keys = channel::connect(&mut timed, token)?;
@@ -204,11 +193,11 @@ fn handshake(stream: &TcpStream, token: &Token, hello: &Hello) -> Result<Link, P
     };
     match talk() {
         Ok((Some(Verdict::Welcome), link)) => Ok(link),
-        Ok((Some(Verdict::WrongToken), _)) => Err(problem(
+        Ok((Some(Verdict::WrongToken), _)) => Err(Finding::new(
             "the token is wrong, or belongs to an earlier invitation",
             "copy the command that cluster invite has printed last on the member",
         )),
-        Ok((Some(Verdict::Busy), _)) => Err(problem(
+        Ok((Some(Verdict::Busy), _)) => Err(Finding::new(
             "another host is joining with this invitation",
             "wait until it has joined, then run cluster invite again on the member",
         )),
@@ -216,15 +205,15 @@ fn handshake(stream: &TcpStream, token: &Token, hello: &Hello) -> Result<Link, P
         Err(why) if why.kind() == ErrorKind::Unsupported => Err(other_release()),
         Err(why) => {
             let what = format!("the member does not answer as expected: {why}");
-            Err((what, "check the port, then run this command again".to_owned()))
+            Err(Finding::new(what, "check the port, then run this command again"))
         }
     }
 }
 
-fn other_release() -> Problem {
+fn other_release() -> Finding {
     let what = "another program or another release of cluster invite uses this port";
     let remedy = format!("install release {} on the member too", env!("CARGO_PKG_VERSION"));
-    (what.to_owned(), remedy)
+    Finding::new(what, remedy)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 
 use crate::channel::Token;
-use crate::cluster::options::ChangeOptions;
+use crate::cluster::flags::ChangeOptions;
 
 /// TCP port of invitations. On RHEL 6, `ricci` used it for the same task, so firewalls may have it
 /// open already.

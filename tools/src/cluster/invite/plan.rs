@@ -5,11 +5,12 @@ use std::net::IpAddr;
 use confdb::load::Configuration;
 
 use crate::cluster::Session;
+use crate::cluster::backend::hostname;
 use crate::cluster::diagnosis;
-use crate::cluster::engine::uses_directory;
 use crate::cluster::finding::{Finding, any_problem};
 use crate::cluster::host_report::{Host, HostReport, QdeviceState};
-use crate::cluster::plan::{PlanResult, change, witness};
+use crate::cluster::plan::{PlanResult, change};
+use crate::cluster::source::uses_directory;
 use crate::loader::Environment;
 
 /// Stands for the unknown name of the new node.
@@ -22,16 +23,11 @@ impl Session<'_, '_, '_> {
         &self,
         node: Option<&String>,
     ) -> Result<(IpAddr, Configuration), Vec<Finding>> {
-        let directory = uses_directory(&Environment::from_env());
-        let names: Vec<String> = node.into_iter().cloned().collect();
-        let host = self.local_host(&names);
-        if directory {
-            let hostname = nix::unistd::gethostname().unwrap_or_default();
-            let name =
-                host.map_or_else(|_| hostname.to_string_lossy().into(), |(here, _)| here.name);
-            return Err(vec![in_directory(&name)]);
+        let host = self.local_host(&Vec::from_iter(node.cloned()));
+        if uses_directory(&Environment::from_env()) {
+            return Err(in_directory(&host.map_or_else(|_| hostname(), |it| it.0.name)).into());
         }
-        let (here, conf) = host.map_err(|finding| vec![finding])?;
+        let (here, conf) = host?;
         Ok((invitation_address(&here, &conf, node)?, conf))
     }
 }
@@ -93,11 +89,11 @@ pub(super) fn already_member(name: &str) -> Finding {
 pub(super) fn stages(
     here: &Host,
     hosts: &[Host],
-    witness: Option<&str>,
+    has_witness: bool,
     overwrite: bool,
 ) -> PlanResult {
     let stages = change::add(here, hosts, overwrite)?;
-    let (Some(witness), Some(new)) = (witness, hosts.first()) else { return Ok(stages) };
+    let Some(new) = hosts.first().filter(|_| has_witness) else { return Ok(stages) };
     if here.report.device != QdeviceState::Certified && new.report.device != QdeviceState::Certified
     {
         let what = "it has no certificate of the witness that the new node could use";
@@ -105,7 +101,7 @@ pub(super) fn stages(
             format!("invite on another member, or use ssh: cluster add {}", text::quote(&new.name));
         return Err(vec![Finding::problem([&here.name], what, remedy)]);
     }
-    Ok(witness::from_member(stages, witness, &here.name))
+    Ok(stages)
 }
 
 #[cfg(test)]

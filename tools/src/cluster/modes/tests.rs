@@ -1,4 +1,5 @@
 use super::*;
+use crate::cluster::edit::Editor;
 
 const TEXT: &str = "<cluster name=\"c\" config_version=\"3\"><clusternodes><clusternode name=\"a\" \
                     nodeid=\"9\"/><clusternode name=\"b\" nodeid=\"2\" standby=\"yes\"/>\

@@ -1,5 +1,5 @@
 use crate::cluster::run;
-use crate::ldif::Streams;
+use crate::terminal::Streams;
 
 /// Runs `cluster` with these words, and returns the exit status and its text.
 fn text_of(words: &str) -> (u8, String) {

@@ -116,12 +116,13 @@ pub(in crate::cluster) fn stages(
     let mut stages = vec![files];
     if let Some((witness, cluster)) = admission.witness {
         let certified = from.report.device == QdeviceState::Certified;
-        stages.extend(witness::stages(
-            hosts,
-            witness,
-            cluster,
-            certified.then_some(from.name.as_str()),
-        ));
+        let known = certified.then_some(from.name.as_str());
+        let mut certificates = witness::stages(hosts, witness, cluster, known);
+        if certified {
+            // This node may have no access to the witness.
+            certificates = witness::from_member(certificates, witness, &from.name);
+        }
+        stages.extend(certificates);
     }
     if admission.restarts {
         stages.push(restart(hosts, from));

@@ -16,19 +16,18 @@ use super::machine::{self, Machine, Phase};
 use super::packages::Packages;
 use super::{ReplaceOptions, copies, host_keys};
 use crate::cluster::backend::RealCluster;
-use crate::cluster::command::{Detail, Step};
+use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
 use crate::cluster::drain::await_return;
 use crate::cluster::execute::FailedStep;
 use crate::cluster::finding::{Finding, Level};
-use crate::cluster::modes::{Mode, ModeChange};
-use crate::cluster::operation::StepOptions;
+use crate::cluster::flags::StepOptions;
+use crate::cluster::mode::{Mode, ModeChange};
 use crate::cluster::options::Options;
-use crate::cluster::plan::Stages;
-use crate::cluster::remote::Remote;
+use crate::cluster::remote::{KEEP_HOST_KEYS, Remote};
 use crate::cluster::steps::{StepResult, Steps};
-use crate::cluster::{EXIT_PROBLEM, Planned, Session, live};
-use crate::ldif::Streams;
+use crate::cluster::{EXIT_PROBLEM, Session, live};
+use crate::terminal::Streams;
 
 /// A replacement that can begin or continue.
 struct Adoption<'a> {
@@ -46,15 +45,12 @@ struct Adoption<'a> {
 }
 
 impl Session<'_, '_, '_> {
-    pub(super) fn replace_and_adopt(&mut self, options: &ReplaceOptions) -> io::Result<u8> {
-        let ssh = format!("{} {}", self.options.ssh, host_keys::KEEP_KEYS);
+    pub(super) fn replace_and_adopt(&mut self, options: &ReplaceOptions) -> Status {
+        let ssh = format!("{} {KEEP_HOST_KEYS}", self.options.ssh);
         let global = Options { ssh, ..self.options.clone() };
         let mut silent = Streams { out: &mut io::sink(), err: &mut io::sink() };
         let planner = Session { options: &global, streams: &mut silent, guest: None };
-        let adoption = match Adoption::prepare(options, &planner) {
-            Ok(adoption) => adoption,
-            Err(findings) => return self.refuse(&findings),
-        };
+        let adoption = Adoption::prepare(options, &planner)?;
         let node = &options.node;
         let cluster = RealCluster::new(adoption.remote.clone());
         let way_out = format!(
@@ -66,23 +62,18 @@ impl Session<'_, '_, '_> {
         let mut session = Session { options: &global, streams: self.streams, guest: None };
         let mut all_run = true;
         let status = session.in_steps(&cluster, step_options, &way_out, |steps| {
-            steps.detail = Detail::Steps;
             adoption.run(steps)?;
             all_run = steps.dry_run || adoption.print_services(steps)?;
             Ok(format!("{node} is replaced"))
         })?;
-        self.warn_of_old_host(node, status)?;
         Ok(if all_run { status } else { EXIT_PROBLEM })
     }
 }
 
 impl<'a> Adoption<'a> {
     /// Checks everything that can be checked before the first change.
-    fn prepare(
-        options: &'a ReplaceOptions,
-        planner: &'a Session<'a, 'a, 'a>,
-    ) -> Result<Self, Vec<Finding>> {
-        let adoption = Self::inspect(options, planner).map_err(|finding| vec![finding])?;
+    fn prepare(options: &'a ReplaceOptions, planner: &'a Session<'a, 'a, 'a>) -> Checked<Self> {
+        let adoption = Self::inspect(options, planner)?;
         if adoption.machine.phase() == Phase::Blank && adoption.machine.has("clusterd") {
             adoption.plan_join()?;
         }
@@ -135,16 +126,15 @@ impl<'a> Adoption<'a> {
     }
 
     /// The steps of `cluster replace`, or the problems that prevent them.
-    fn plan_join(&self) -> Result<Stages, Vec<Finding>> {
+    fn plan_join(&self) -> Checked<Vec<Step>> {
         let new = std::slice::from_ref(&self.options.node);
-        let change = self.planner.plan_change(new, |here, hosts| self.options.plan(here, hosts));
-        let Planned { stages, mut findings } = change.map_err(|finding| vec![finding])?.planned;
+        let (change, _) =
+            self.planner.plan_join(new, |here, hosts| self.options.plan(here, hosts))?;
+        let Plan { mut steps, mut findings, .. } = change.plan;
+        // The adoption is about to install what the warnings are about.
+        steps.retain(|step| !matches!(step, Step::Warn(_)));
         findings.retain(|finding| finding.level == Level::Problem);
-        match stages {
-            Ok(stages) if findings.is_empty() => Ok(stages),
-            Ok(_) => Err(findings),
-            Err(objections) => Err([objections, findings].concat()),
-        }
+        if findings.is_empty() { Ok(steps) } else { Err(findings) }
     }
 
     fn run(&self, steps: &mut Steps<'_>) -> StepResult {
@@ -167,8 +157,11 @@ impl<'a> Adoption<'a> {
         steps.run(host, "systemctl start --no-block cman.target")?;
         let manages = steps.ask(node, "systemctl is-enabled rgmanager || :")?.trim() == "enabled";
         steps.all(await_return(&self.facts, node, manages))?;
-        let here = self.planner.local_host(&[]).ok();
-        steps.run_all(here.and_then(|(here, _)| self.planner.lock_out(&here)).as_slice())?;
+        // Only now the machine has its final host keys.
+        if let Ok((here, conf)) = self.planner.local_host(&[]) {
+            steps.step(self.planner.replace_keys(&self.remote, &here, &conf, [node, node]))?;
+            steps.all(self.planner.lock_out(&here, &conf, node))?;
+        }
         if !self.was_standby {
             steps.step(Step::Set(standby(node, false)))?;
         }
@@ -193,8 +186,7 @@ impl<'a> Adoption<'a> {
             steps.print(format_args!("{node}: get the key and the configuration, and join"));
             return Ok(());
         }
-        let stages = self.plan_join().map_err(|why| FailedStep::refused(node, "joining", &why))?;
-        steps.run_plan(&stages)
+        steps.all(self.plan_join().map_err(|why| FailedStep::refused(node, "joining", &why))?)
     }
 
     fn adopt(&self, steps: &mut Steps<'_>) -> StepResult {

@@ -12,9 +12,6 @@ use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::Remote;
 use crate::cluster::steps::{StepResult, Steps};
 
-/// Options of `ssh`. Without them, it removes the keys that the machine does not have yet.
-pub(super) const KEEP_KEYS: &str = "-o UpdateHostKeys=no";
-
 /// Where `ssh` looks up the keys of a host.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct KnownHosts {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use crate::cluster::CONF;
 use crate::cluster::finding::Finding;
 use crate::cluster::plan::shell_quote;
-use crate::cluster::remote::{Remote, RemoteError, remedy};
+use crate::cluster::remote::Remote;
 use crate::cluster::upgrade::PACKAGES;
 
 /// Directory with the progress, which exists until the replacement is complete. The file `standby`
@@ -47,13 +47,8 @@ impl Machine {
              for name in standby adopted; do echo $name $(cat {PROGRESS}/$name); done; \
              dpkg-query -W -f '${{db:Status-Status}} ${{Package}}\\n' {PACKAGES}; :"
         );
-        match remote.run(node, &script, &[], INSPECTION_TIMEOUT) {
-            Ok(output) => Ok(Self::parse(&String::from_utf8_lossy(&output))),
-            Err(RemoteError::Unreachable(output) | RemoteError::Failed(_, output)) => {
-                let what = format!("ssh failed: {}", output.lines().last().unwrap_or_default());
-                Err(Finding::problem([node], what, remedy(node, &output)))
-            }
-        }
+        let output = remote.run_idempotent(node, &script, INSPECTION_TIMEOUT);
+        Ok(Self::parse(&output.map_err(|why| why.finding(node, "ssh failed"))?))
     }
 
     pub(super) fn parse(text: &str) -> Self {

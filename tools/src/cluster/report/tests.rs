@@ -14,15 +14,16 @@ fn times_are_local_or_relative() {
 /// No node can be reached, and the archive says so.
 #[test]
 fn missing_nodes_are_named_in_the_archive_and_on_the_terminal() {
-    let scratch = Scratch::new().expect("the temporary directory is writable");
-    let file = scratch.0.join("report.tar.gz");
+    let scratch = tempfile::tempdir().expect("the temporary directory is writable");
+    let file = scratch.path().join("report.tar.gz");
     let nodes = ["a.invalid".to_owned(), "b.invalid".to_owned()];
-    let remote = Remote::new("false", false, []);
-    let request =
-        Report { cluster: "alpha", nodes: &nodes, from: None, to: None, file: Some(&file) };
+    let options = &clap::Parser::parse_from(["cluster", "--ssh", "false", "report"]);
+    let request = ReportOptions { from: None, to: None, file: Some(file.clone()) };
     let (mut out, mut err) = (Vec::new(), Vec::new());
-    let code = run(&request, &remote, false, &mut Streams { out: &mut out, err: &mut err });
-    assert_eq!(code.expect("the archive is written"), EXIT_PROBLEM);
+    let streams = &mut crate::terminal::Streams { out: &mut out, err: &mut err };
+    let mut session = Session { options, streams, guest: None };
+    let [first, again] = [(); 2].map(|()| session.archive_of("alpha", &nodes, &request).ok());
+    assert_eq!((first, again), (Some(EXIT_PROBLEM), None), "an existing file is not overwritten");
     let err = String::from_utf8(err).expect("it is text");
     assert!(err.contains("b.invalid is missing in the report: "), "{err}");
     assert!(String::from_utf8_lossy(&out).contains("0 of 2 nodes"), "{out:?}");
@@ -30,6 +31,4 @@ fn missing_nodes_are_named_in_the_archive_and_on_the_terminal() {
     let text = String::from_utf8_lossy(&shown.stdout).into_owned();
     assert!(text.contains("a.invalid: MISSING: "), "{text}");
     assert_eq!(fs::metadata(&file).expect("it is there").permissions().mode() & 0o777, 0o600);
-    let again = run(&request, &remote, false, &mut Streams { out: &mut out, err: &mut Vec::new() });
-    assert!(again.is_err(), "an existing file is not overwritten");
 }

@@ -13,10 +13,10 @@ use health::Program;
 use super::plan::{self, Service};
 use super::resource::parse_address;
 use crate::cluster::edit::{descendants, value};
-use crate::cluster::finding::{Finding, Level};
+use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
 use crate::cluster::plan::shell_quote;
-use crate::cluster::remote::{Remote, RemoteError, in_parallel, remedy};
+use crate::cluster::remote::{Remote, RemoteError, in_parallel};
 
 /// Seconds for each call. `rg_test` gives every agent 20 seconds.
 const TIMEOUT: u32 = 120;
@@ -139,7 +139,7 @@ pub(in crate::cluster) fn unable(
             |it: &&Definition| report.rgmanager_installed == Some(true) && it.allows(name);
         start_obstacles(remote, name, &all.values().filter(is_checked).collect::<Vec<_>>(), text)
     });
-    found.concat().into_iter().map(|it| Finding { level: Level::Warning, ..it }).collect()
+    found.concat().into_iter().map(Finding::into_warning).collect()
 }
 
 fn subnets(remote: &Remote, node: &String, addresses: &[Wanted]) -> Vec<Finding> {
@@ -148,7 +148,7 @@ fn subnets(remote: &Remote, node: &String, addresses: &[Wanted]) -> Vec<Finding>
     }
     match remote.run_idempotent(node, "ip -o addr show", TIMEOUT) {
         Ok(shown) => addresses.iter().filter_map(|it| subnet(node, it, &shown)).collect(),
-        Err(why) => vec![unchecked(node, why)],
+        Err(why) => vec![unchecked(node, &why)],
     }
 }
 
@@ -174,7 +174,7 @@ fn start_obstacles(
                 let what = "rgmanager, which runs the services, is not installed";
                 return vec![Finding::problem([node], what, Program::Rgmanager.installation())];
             }
-            Err(why) => return [findings, vec![unchecked(node, why)]].concat(),
+            Err(why) => return [findings, vec![unchecked(node, &why)]].concat(),
         };
         for (id, output) in output.split(SEPARATOR).filter_map(|part| part.split_once('\n')) {
             let lines = output.lines().filter(|line| !NOTES.iter().any(|it| line.starts_with(it)));
@@ -189,11 +189,8 @@ fn start_obstacles(
     findings
 }
 
-fn unchecked(node: &String, why: RemoteError) -> Finding {
-    let (RemoteError::Unreachable(output) | RemoteError::Failed(_, output)) = why;
-    let last = output.lines().last().unwrap_or_default();
-    let what = format!("not checked whether the service can start here: {last}");
-    Finding::warning([node], what, remedy(node, &output))
+fn unchecked(node: &str, why: &RemoteError) -> Finding {
+    why.finding(node, "not checked whether the service can start here").into_warning()
 }
 
 /// Checks that the node is in the subnet of an address, and does not use it itself.

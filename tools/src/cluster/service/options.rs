@@ -2,8 +2,8 @@
 
 use clap::{Args, Subcommand};
 
-use crate::cluster::gate::config::EditOptions;
-use crate::cluster::operation::AbsenceOptions;
+use crate::cluster::flags::AbsenceOptions;
+use crate::cluster::flags::EditOptions;
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(in crate::cluster) enum ServiceCommand {

@@ -9,9 +9,9 @@ use confdb::{Handle, Tree};
 use text::quote;
 
 use super::options::Parts;
-use super::resource::{self, Mistake, Resource, assignment};
+use super::resource::{self, Resource, assignment};
 use crate::cluster::edit::{Editor, descendants, value};
-use crate::cluster::finding::list;
+use crate::cluster::finding::{Finding, list};
 
 const RM: &str = "cluster.rm";
 const DOMAINS: &str = "cluster.rm.failoverdomains";
@@ -67,7 +67,7 @@ impl Service {
     }
 
     /// The element, or the reason why there is none.
-    pub(super) fn require(&self, tree: &Tree) -> Result<Handle, Mistake> {
+    pub(super) fn require(&self, tree: &Tree) -> Result<Handle, Finding> {
         self.find(tree).ok_or_else(|| {
             let names: Vec<String> =
                 all(tree).into_iter().map(|it| value(tree, it, "name")).collect();
@@ -76,7 +76,7 @@ impl Service {
                 None if names.is_empty() => "cluster service add adds one".to_owned(),
                 None => format!("the services are {}", list(&names)),
             };
-            (format!("there is no service {}", self.name), remedy)
+            Finding::new(format!("there is no service {}", self.name), remedy)
         })
     }
 }
@@ -102,27 +102,27 @@ pub(super) fn identity(tree: &Tree, object: Handle) -> String {
 }
 
 /// Adds a service.
-pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Service, Mistake> {
+pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Service, Finding> {
     let mut service = Service::parse(name);
     let mut resources = resource::read(parts)?;
     let mut attributes = vec![("name".to_owned(), service.name.clone())];
     if let Some(machine) = resources.iter().position(|it| it.kind == "vm") {
         if service.is_clone() {
-            let remedy = "add it without --clone and --promotable".to_owned();
-            return Err(("a vm runs on one node".to_owned(), remedy));
+            let remedy = "add it without --clone and --promotable";
+            return Err(Finding::new("a vm runs on one node", remedy));
         }
         service.kind = "vm";
         attributes.extend(resources.remove(machine).attributes);
         if !resources.is_empty() {
             let remedy = "add them to a service of their own";
-            return Err(("a vm has no other resources".to_owned(), remedy.to_owned()));
+            return Err(Finding::new("a vm has no other resources", remedy));
         }
     } else if resources.is_empty() {
         let remedy = "name at least one: --ip, --fs, --systemd, --script or --resource";
-        return Err((format!("{name} has no resources"), remedy.to_owned()));
+        return Err(Finding::new(format!("{name} has no resources"), remedy));
     }
     if service.name.trim().is_empty() {
-        return Err(("the name is empty".to_owned(), "choose another name".to_owned()));
+        return Err(Finding::new("the name is empty", "choose another name"));
     }
     // A clone and a service cannot have the same name.
     let named = if service.is_clone() { format!("service:{}", service.name) } else { service.id() };
@@ -131,7 +131,7 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
             "choose another name, or change it: cluster service change {}",
             quote(&service.name)
         );
-        return Err((format!("there is already a service {}", service.name), remedy));
+        return Err(Finding::new(format!("there is already a service {}", service.name), remedy));
     }
     attributes.extend(policies(parts)?);
     let colocation = colocation(editor.tree(), parts)?;
@@ -151,7 +151,7 @@ pub(super) fn add_clone(
     name: &str,
     parts: &Parts,
     promotable: bool,
-) -> Result<Service, Mistake> {
+) -> Result<Service, Finding> {
     let mut parts = parts.clone();
     parts.attributes.extend(promotable.then(|| "promotable=1".to_owned()));
     add(editor, &Service { kind: "clone", ..Service::parse(name) }.id(), &parts)
@@ -164,9 +164,9 @@ pub(super) fn change(
     parts: &Parts,
     also: bool,
     without: &[String],
-) -> Result<Service, Mistake> {
+) -> Result<Service, Finding> {
     let service = Service::resolve(editor.tree(), name);
-    let path = |editor: &Editor| -> Result<String, Mistake> {
+    let path = |editor: &Editor| -> Result<String, Finding> {
         let object = service.require(editor.tree())?;
         Ok(editor.tree().path(object).to_string())
     };
@@ -203,12 +203,12 @@ pub(super) fn change(
 }
 
 /// Removes a service, and the failover domain that was made for it.
-pub(super) fn remove(editor: &mut Editor, service: &Service) -> Result<(), Mistake> {
+pub(super) fn remove(editor: &mut Editor, service: &Service) -> Result<(), Finding> {
     let tree = editor.tree();
     let object = service.require(tree)?;
     let mut named = service.primary(tree).into_iter().chain([service.clone()]);
-    if let Some(mistake) = named.find_map(|it| constraint_on(tree, &it)) {
-        return Err(mistake);
+    if let Some(problem) = named.find_map(|it| constraint_on(tree, &it)) {
+        return Err(problem);
     }
     editor.delete(object).map_err(invalid)?;
     if let Some(domain) = own_domain(editor.tree(), service) {
@@ -218,23 +218,23 @@ pub(super) fn remove(editor: &mut Editor, service: &Service) -> Result<(), Mista
 }
 
 /// The first service with a constraint that names this one, and how to remove the constraint.
-fn constraint_on(tree: &Tree, service: &Service) -> Option<Mistake> {
+fn constraint_on(tree: &Tree, service: &Service) -> Option<Finding> {
     let id = service.id();
     all(tree).into_iter().find_map(|other| {
         let listed = |key| service_names(&value(tree, other, key)).collect::<Vec<String>>();
         let name = value(tree, other, "name");
         let change = format!("remove that first: cluster service change {}", quote(&name));
         if listed("depend").contains(&id) {
-            Some((format!("{name} depends on {id}"), format!("{change} depend=")))
+            Some(Finding::new(format!("{name} depends on {id}"), format!("{change} depend=")))
         } else if listed("with").contains(&id) {
-            Some((format!("{name} runs with {id}"), format!("{change} --with \"\"")))
+            Some(Finding::new(format!("{name} runs with {id}"), format!("{change} --with \"\"")))
         } else if listed("apart_from").contains(&id) {
             let mut others = listed("apart_from");
             others.retain(|it| *it != id);
             let others = others.join(",");
             let others = if others.is_empty() { "\"\"".into() } else { quote(&others) };
             let what = format!("{name} runs apart from {id}");
-            Some((what, format!("{change} --apart-from {others}")))
+            Some(Finding::new(what, format!("{change} --apart-from {others}")))
         } else {
             None
         }
@@ -242,7 +242,7 @@ fn constraint_on(tree: &Tree, service: &Service) -> Option<Mistake> {
 }
 
 /// The attributes for `--with` and `--apart-from`. An empty value removes one.
-fn colocation(tree: &Tree, parts: &Parts) -> Result<Vec<(String, String)>, Mistake> {
+fn colocation(tree: &Tree, parts: &Parts) -> Result<Vec<(String, String)>, Finding> {
     let id = |text: &String| {
         let service = Service::resolve(tree, text);
         if let Some(primary) = service.primary(tree).filter(|_| *text != service.id()) {
@@ -254,9 +254,9 @@ fn colocation(tree: &Tree, parts: &Parts) -> Result<Vec<(String, String)>, Mista
         }
         service.require(tree).map(|_| service.id())
     };
-    let ids = |names: &[String]| -> Result<String, Mistake> {
+    let ids = |names: &[String]| -> Result<String, Finding> {
         let names = names.iter().filter(|name| !name.is_empty());
-        Ok(names.map(id).collect::<Result<Vec<_>, Mistake>>()?.join(","))
+        Ok(names.map(id).collect::<Result<Vec<_>, Finding>>()?.join(","))
     };
     let mut attributes = Vec::new();
     if let Some(with) = &parts.with {
@@ -268,20 +268,20 @@ fn colocation(tree: &Tree, parts: &Parts) -> Result<Vec<(String, String)>, Mista
     Ok(attributes)
 }
 
-fn invalid(why: String) -> Mistake {
-    (why, "correct this value".to_owned())
+fn invalid(why: String) -> Finding {
+    Finding::new(why, "correct this value")
 }
 
 /// The attributes of the service itself.
-fn policies(parts: &Parts) -> Result<Vec<(String, String)>, Mistake> {
+fn policies(parts: &Parts) -> Result<Vec<(String, String)>, Finding> {
     let option = |name: &str, value: &Option<String>| Some((name.to_owned(), value.clone()?));
     let options = [option("domain", &parts.domain), option("recovery", &parts.recovery)];
     let mut all: Vec<(String, String)> = options.into_iter().flatten().collect();
     for text in &parts.attributes {
         let (name, value) = assignment(text)?;
         if name == "name" {
-            let what = "the name of a service cannot change".to_owned();
-            return Err((what, "remove the service, and add it with the other name".to_owned()));
+            let what = "the name of a service cannot change";
+            return Err(Finding::new(what, "remove the service, and add it with the other name"));
         }
         all.push((name, value));
     }
@@ -294,7 +294,7 @@ fn domain(
     editor: &mut Editor,
     service: &Service,
     parts: &Parts,
-) -> Result<Option<String>, Mistake> {
+) -> Result<Option<String>, Finding> {
     let nodes = if parts.only.is_empty() { &parts.prefer } else { &parts.only };
     if nodes.is_empty() {
         return Ok(None);
@@ -310,7 +310,7 @@ fn domain(
         .map(|node| value(editor.tree(), node, "name"))
         .collect();
     if let Some(unknown) = nodes.iter().find(|node| !known.contains(node)) {
-        return Err((
+        return Err(Finding::new(
             format!("there is no node {unknown}"),
             format!("the nodes are {}", list(&known)),
         ));
@@ -381,7 +381,7 @@ fn add_resource(
     service_path: &str,
     service: &Service,
     resource: &Resource,
-) -> Result<(), Mistake> {
+) -> Result<(), Finding> {
     let mut attributes = resource.attributes.clone();
     let (primary, tree) = (resource.primary(), editor.tree());
     if resource.get("ref").is_none() {
@@ -398,7 +398,7 @@ fn add_resource(
 }
 
 /// Refuses a resource that is already used elsewhere than in `own`, such as an address.
-fn unique(tree: &Tree, resource: &Resource, own: Option<Handle>) -> Result<(), Mistake> {
+fn unique(tree: &Tree, resource: &Resource, own: Option<Handle>) -> Result<(), Finding> {
     let Some(kind) = confdb::resources::find(&resource.kind) else { return Ok(()) };
     for attribute in kind.attributes.iter().filter(|it| it.is_unique()) {
         let Some(wanted) = resource.get(attribute.name) else { continue };
@@ -421,7 +421,7 @@ fn unique(tree: &Tree, resource: &Resource, own: Option<Handle>) -> Result<(), M
                 let owner = format!("{}:{}", tree.name(parent), identity(tree, parent));
                 (format!("is already used by {owner}"), "choose another one".to_owned())
             };
-            return Err((format!("{} {wanted} {what}", resource.kind), remedy));
+            return Err(Finding::new(format!("{} {wanted} {what}", resource.kind), remedy));
         }
     }
     Ok(())
@@ -461,7 +461,7 @@ fn of_kind(tree: &Tree, service: Handle, kind: &str) -> Vec<Handle> {
 }
 
 /// Finds the resource that `--without TYPE[:NAME]` selects.
-fn named(tree: &Tree, service: Handle, text: &str) -> Result<Handle, Mistake> {
+fn named(tree: &Tree, service: Handle, text: &str) -> Result<Handle, Finding> {
     let (kind, name) = text.split_once(':').unwrap_or((text, ""));
     let mut found = of_kind(tree, service, kind);
     let ids: Vec<String> =
@@ -472,22 +472,22 @@ fn named(tree: &Tree, service: Handle, text: &str) -> Result<Handle, Mistake> {
     let &[one] = found.as_slice() else {
         if ids.is_empty() {
             let what = format!("the service has no resource of type {kind}");
-            return Err((what, "cluster service list shows its resources".to_owned()));
+            return Err(Finding::new(what, "cluster service list shows its resources"));
         }
         let what = format!("the service has {} resources that match {text}", found.len());
-        return Err((what, format!("name one of them: {}", list(&ids))));
+        return Err(Finding::new(what, format!("name one of them: {}", list(&ids))));
     };
     if let Some(inner) = tree.children(one).iter().find(|it| tree.name(**it) != "action") {
         let inner = format!("{}:{}", tree.name(*inner), identity(tree, *inner));
         let remedy = format!("remove that first: --without {}", quote(&inner));
-        return Err((format!("{text} contains {inner}"), remedy));
+        return Err(Finding::new(format!("{text} contains {inner}"), remedy));
     }
     Ok(one)
 }
 
 /// The resource of a service that an option changes: the one with the same name, or else the only
 /// one of that type.
-fn same(tree: &Tree, service: Handle, wanted: &Resource) -> Result<Option<Handle>, Mistake> {
+fn same(tree: &Tree, service: Handle, wanted: &Resource) -> Result<Option<Handle>, Finding> {
     let found = of_kind(tree, service, &wanted.kind);
     let name = wanted.get(wanted.primary()).map(|name| comparable(&wanted.kind, name));
     let is_named = |it: &&Handle| name == Some(comparable(&wanted.kind, &identity(tree, **it)));
@@ -503,20 +503,20 @@ fn same(tree: &Tree, service: Handle, wanted: &Resource) -> Result<Option<Handle
                 .map(|it| format!("{}:{}", wanted.kind, identity(tree, *it)))
                 .collect();
             let remedy = "replace one of them with --without, or add another one with --also";
-            Err((format!("the service has {}", list(&ids)), remedy.to_owned()))
+            Err(Finding::new(format!("the service has {}", list(&ids)), remedy))
         }
     }
 }
 
 /// Sets the attributes of an existing resource.
-fn update(editor: &mut Editor, object: Handle, wanted: &Resource) -> Result<(), Mistake> {
+fn update(editor: &mut Editor, object: Handle, wanted: &Resource) -> Result<(), Finding> {
     let tree = editor.tree();
     let reference = value(tree, object, "ref");
     if !reference.is_empty() {
         let kind = &wanted.kind;
         let what = format!("{kind}:{reference} is defined in <resources>, for all services");
         let remedy = format!("replace it by a resource of this service: add --without {kind}");
-        return Err((what, remedy));
+        return Err(Finding::new(what, remedy));
     }
     let primary = wanted.primary();
     let is_other = wanted.get(primary).is_some_and(|name| {

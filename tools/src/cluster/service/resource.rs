@@ -6,6 +6,7 @@ use confdb::resources::{self, Backend, find};
 use confdb::spelling::nearest;
 
 use super::options::Parts;
+use crate::cluster::finding::Finding;
 
 /// Type for agents that only Pacemaker supports otherwise; it is not in the table of types.
 const OCF: &str = "ocf";
@@ -19,9 +20,6 @@ pub(super) struct Resource {
     pub(super) kind: String,
     pub(super) attributes: Vec<(String, String)>,
 }
-
-/// An invalid argument: the cause, and the remedy.
-pub(in crate::cluster) type Mistake = (String, String);
 
 impl Resource {
     fn new(kind: &str, attributes: &[(&str, &str)]) -> Self {
@@ -41,7 +39,7 @@ impl Resource {
 }
 
 /// All resources of the command line, in the start order of a service.
-pub(super) fn read(parts: &Parts) -> Result<Vec<Resource>, Mistake> {
+pub(super) fn read(parts: &Parts) -> Result<Vec<Resource>, Finding> {
     let mut all = Vec::new();
     for text in &parts.fs {
         all.push(file_system(text)?);
@@ -68,20 +66,20 @@ pub(super) fn parse_address(text: &str) -> Option<(IpAddr, Option<u8>)> {
     prefix.is_none_or(|prefix| prefix <= max).then_some((address, prefix))
 }
 
-fn address(text: &str) -> Result<Resource, Mistake> {
+fn address(text: &str) -> Result<Resource, Finding> {
     if parse_address(text).is_none() {
         let what = format!("{text} is not an address");
-        return Err((what, "use the form 192.168.10.100/24".to_owned()));
+        return Err(Finding::new(what, "use the form 192.168.10.100/24"));
     }
     Ok(Resource::new("ip", &[("address", text)]))
 }
 
 /// `DEVICE:MOUNTPOINT[:TYPE]`. The device can contain colons too.
-fn file_system(text: &str) -> Result<Resource, Mistake> {
+fn file_system(text: &str) -> Result<Resource, Finding> {
     let parts = text.rsplit_once(":/").filter(|(device, _)| !device.is_empty());
     let Some((device, rest)) = parts else {
         let what = format!("{text} does not name a device and a mount point");
-        return Err((what, "use the form /dev/vdb1:/srv:ext4".to_owned()));
+        return Err(Finding::new(what, "use the form /dev/vdb1:/srv:ext4"));
     };
     let (path, kind) = rest.split_once(':').unwrap_or((rest, ""));
     let mount_point = format!("/{path}");
@@ -89,7 +87,7 @@ fn file_system(text: &str) -> Result<Resource, Mistake> {
 }
 
 /// `TYPE:ATTRIBUTE=VALUE,...`
-fn any(text: &str) -> Result<Resource, Mistake> {
+fn any(text: &str) -> Result<Resource, Finding> {
     let (kind, rest) = text.split_once(':').unwrap_or((text, ""));
     let names = || resources::types().map(|kind| kind.name).filter(|name| !GROUPS.contains(name));
     if kind != OCF {
@@ -98,10 +96,10 @@ fn any(text: &str) -> Result<Resource, Mistake> {
                 Some(meant) => format!("did you mean {meant}?"),
                 None => format!("use one of {}", names().collect::<Vec<_>>().join(", ")),
             };
-            return Err((format!("there is no resource type {kind}"), remedy));
+            return Err(Finding::new(format!("there is no resource type {kind}"), remedy));
         };
         if let Backend::Unsupported(why) = known.backend {
-            return Err((format!("{kind} is not supported"), why.to_owned()));
+            return Err(Finding::new(format!("{kind} is not supported"), why));
         }
     }
     let mut attributes: Vec<(String, String)> = Vec::new();
@@ -114,7 +112,10 @@ fn any(text: &str) -> Result<Resource, Mistake> {
             (None, Some((_, value))) => *value = format!("{value},{part}"),
             (Some(_), _) | (None, None) => {
                 let what = format!("{part:?} is not ATTRIBUTE=VALUE");
-                return Err((what, format!("use the form {kind}:name=value,other=value")));
+                return Err(Finding::new(
+                    what,
+                    format!("use the form {kind}:name=value,other=value"),
+                ));
             }
         }
     }
@@ -137,13 +138,13 @@ fn split(text: &str) -> Vec<String> {
 }
 
 /// Splits `ATTRIBUTE=VALUE`.
-pub(in crate::cluster) fn assignment(text: &str) -> Result<(String, String), Mistake> {
+pub(in crate::cluster) fn assignment(text: &str) -> Result<(String, String), Finding> {
     match text.split_once('=').filter(|(name, _)| !name.is_empty()) {
         Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
-        None => {
-            let remedy = "attributes have the form name=value".to_owned();
-            Err((format!("{text:?} has no value"), remedy))
-        }
+        None => Err(Finding::new(
+            format!("{text:?} has no value"),
+            "attributes have the form name=value",
+        )),
     }
 }
 

@@ -3,21 +3,18 @@
 //! A request that `rgmanager` would refuse is refused before any change. The closing line shows the
 //! service, and all others that the request has affected.
 
-use std::io::{self, Write};
-
 use api::forecast::Change;
 use api::{Facts, Goal, Operation, Phase, ServiceRecord};
 use health::duration;
 use jiff::Timestamp;
 use serde_json::json;
-use text::printable;
 
 use crate::cluster::backend::{Inspect, Source};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
 use crate::cluster::finding::Finding;
 use crate::cluster::live::{self, parts, whole};
-use crate::cluster::modes::{Mode, ModeChange};
+use crate::cluster::mode::{Mode, ModeChange};
 use crate::cluster::{Session, gate};
 
 /// An operation on a running cluster.
@@ -152,38 +149,27 @@ impl Session<'_, '_, '_> {
         services.retain(|it| {
             name.as_ref().is_none_or(|name| [&it.name, whole(&it.name)].contains(&&**name))
         });
-        let (out, mut objects) = (&mut *self.streams.out, Vec::new());
+        let (mut objects, mut lines) = (Vec::new(), Vec::new());
         for service in &services {
-            let nodes = view.explain(&service.name).nodes;
-            if self.options.json {
-                let nodes = nodes.iter().map(|(node, why)| json!({ "name": node, "refuses": why }));
-                let mut object = json!(service);
-                object["nodes"] = nodes.collect();
-                objects.push(object);
-            } else {
-                let lasts = duration(now - service.since(&assessment.times));
-                print(service, &lasts, &nodes, out)?;
-            }
+            let (nodes, mut object) = (view.explain(&service.name).nodes, json!(service));
+            object["nodes"] =
+                nodes.iter().map(|(node, why)| json!({ "name": node, "refuses": why })).collect();
+            objects.push(object);
+            lines.extend(describe(
+                service,
+                &duration(now - service.since(&assessment.times)),
+                &nodes,
+            ));
         }
-        if self.options.json {
-            writeln!(out, "{}", json!({ "services": objects }))?;
-        } else if services.is_empty() {
-            writeln!(out, "no service is configured")?;
-        }
-        Ok(0)
+        lines.extend(services.is_empty().then(|| "no service is configured".to_owned()));
+        self.show(&json!({ "services": objects }), lines)
     }
 }
 
-fn print(
-    service: &health::Service,
-    lasts: &str,
-    nodes: &[(String, String)],
-    out: &mut dyn Write,
-) -> io::Result<()> {
+fn describe(service: &health::Service, lasts: &str, nodes: &[(String, String)]) -> Vec<String> {
     let place = service.owner.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
     let frozen = if service.frozen { ", frozen" } else { "" };
     let head = format!("{}: {}{place}{frozen}, for {lasts}", service.name, service.state);
-    writeln!(out, "{}", printable(&head))?;
     let able = nodes.iter().filter(|(_, why)| why.is_empty()).map(|(node, _)| node.as_str());
     let reason = if service.is_running() { String::new() } else { service.reason.clone() };
     let mut rows = vec![
@@ -196,7 +182,7 @@ fn print(
     rows.extend(unable.map(|(node, why)| ("not on", format!("{node}: {why}"))));
     rows.push(("to do", service.next.clone()));
     rows.retain(|(_, text)| !text.is_empty());
-    rows.iter().try_for_each(|(title, text)| {
-        writeln!(out, "  {title:<11} {}", printable(&text.replace('\n', "; ")))
-    })
+    let rows =
+        rows.iter().map(|(title, text)| format!("  {title:<11} {}", text.replace('\n', "; ")));
+    std::iter::once(head).chain(rows).collect()
 }

@@ -6,8 +6,8 @@ use health::Severity;
 
 use super::*;
 use crate::cluster::command::{Checked, Plan};
+use crate::cluster::flags::StepOptions;
 use crate::cluster::host_report::{Daemon, Host, HostReport};
-use crate::cluster::operation::StepOptions;
 use crate::cluster::options::Options;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::remote::Remote;

@@ -5,7 +5,6 @@ use std::collections::VecDeque;
 use std::io::{Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
@@ -232,14 +231,13 @@ pub(crate) fn node(id: u32, name: &str, member: Option<(u64, i64)>) -> proto::No
 pub(crate) struct FakeDaemon {
     socket: PathBuf,
     world: Arc<Mutex<FakeCluster>>,
+    _dir: tempfile::TempDir,
 }
 
 impl FakeDaemon {
     pub(crate) fn start(world: FakeCluster) -> Self {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("cman-tool-{}-{number}.sock", std::process::id());
-        let socket = std::env::temp_dir().join(name);
+        let dir = tempfile::tempdir().unwrap();
+        let socket = dir.path().join("clusterd.sock");
         let listener = UnixListener::bind(&socket).unwrap();
         let world = Arc::new(Mutex::new(world));
         let shown = Arc::clone(&world);
@@ -250,7 +248,7 @@ impl FakeDaemon {
                 }
             }
         });
-        Self { socket, world }
+        Self { socket, world, _dir: dir }
     }
 
     pub(crate) fn socket(&self) -> &Path {
@@ -259,12 +257,6 @@ impl FakeDaemon {
 
     pub(crate) fn world(&self) -> MutexGuard<'_, FakeCluster> {
         self.world.lock().unwrap()
-    }
-}
-
-impl Drop for FakeDaemon {
-    fn drop(&mut self) {
-        std::fs::remove_file(&self.socket).unwrap();
     }
 }
 

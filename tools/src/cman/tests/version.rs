@@ -45,31 +45,12 @@ fn version_r_passes_the_version_and_dry_run_prints_the_difference() {
 }
 
 #[test]
-fn dry_run_prints_the_output_of_rg_test() {
-    let dir = std::env::temp_dir().join(format!("cman-tool-beside-{}", std::process::id()));
-    std::fs::create_dir_all(&dir).unwrap();
-    let program = dir.join("rg_test");
-    // A shell writes the script. If this process had it open, a child of another test could inherit
-    // the descriptor, and the script could not be executed.
-    let script = "#!/bin/sh\necho \"$1: $(cat $2) becomes $(cat $3)\"\n";
-    let line = "printf %s \"$1\" >\"$0\" && chmod 755 \"$0\"";
-    let mut shell = std::process::Command::new("sh");
-    assert!(shell.args(["-c", line]).arg(&program).arg(script).status().unwrap().success());
-    let text = "new".into();
-    let reloaded = proto::Reloaded { version: 6, text, ..proto::Reloaded::default() };
-    let world =
-        FakeCluster { text: Some("old".to_owned()), ..answering(reply::What::Reloaded(reloaded)) };
-    let daemon = FakeDaemon::start(world);
-    let environment = Environment {
-        socket: Some(daemon.socket().to_owned()),
-        program_dir: Some(dir.clone()),
-        ..Environment::default()
-    };
-    let words = ["version", "-r", "--dry-run"].map(str::to_owned);
-    let mut out = Vec::new();
-    assert_eq!(run(&words, &environment, &mut out, &mut Vec::new()), 0);
-    assert_eq!(String::from_utf8(out).unwrap(), "changes: old becomes new\n");
-    std::fs::remove_dir_all(&dir).unwrap();
+fn dry_run_prints_the_changes_of_services() {
+    let with = |name: &str| format!("<cluster><rm><service name=\"{name}\"/></rm></cluster>");
+    let reloaded = proto::Reloaded { version: 6, text: with("b").into(), ..Default::default() };
+    let world = FakeCluster { text: Some(with("a")), ..answering(reply::What::Reloaded(reloaded)) };
+    let changes = "service:a is gone: it stops\nservice:b is new\n";
+    assert_eq!(run_with(world, "version -r --dry-run"), Output::ok(changes));
 }
 
 #[test]

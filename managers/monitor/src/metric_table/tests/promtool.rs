@@ -83,10 +83,10 @@ fn alerts_fire_and_panels_have_data() {
     let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/dist/alerts.yml");
     let tests: Vec<Value> = tests.collect();
     let file = json!({ "rule_files": [rules], "evaluation_interval": "1m", "tests": tests });
-    let path = std::env::temp_dir().join(format!("cluster-alerts-{}.json", std::process::id()));
+    let dir = tempfile::tempdir().expect("the temporary directory is writable");
+    let path = dir.path().join("alerts.json");
     fs::write(&path, file.to_string()).expect("the temporary directory is writable");
     let ran = Command::new("promtool").args(["test", "rules"]).arg(&path).output();
-    let _ = fs::remove_file(&path);
     let ran = ran.expect("it is a program");
     let text = [ran.stdout, ran.stderr].concat();
     assert!(ran.status.success(), "{}", String::from_utf8_lossy(&text));

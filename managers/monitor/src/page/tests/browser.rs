@@ -78,12 +78,12 @@ struct Browser {
     at: SocketAddr,
     session: String,
     /// Removed at the end.
-    profile: PathBuf,
+    _profile: tempfile::TempDir,
 }
 
 impl Browser {
     fn start(driver: &Path, chromium: &Path) -> Self {
-        let profile = std::env::temp_dir().join(format!("monitor-page-{}", std::process::id()));
+        let profile = tempfile::tempdir().expect("the temporary directory is writable");
         let mut driver = Command::new(driver)
             .arg("--port=0")
             .stdout(Stdio::piped())
@@ -107,7 +107,7 @@ impl Browser {
             "--disable-component-update".to_owned(),
             "--disable-sync".to_owned(),
             "--hide-scrollbars".to_owned(),
-            format!("--user-data-dir={}", profile.display()),
+            format!("--user-data-dir={}", profile.path().display()),
         ];
         if std::fs::metadata("/proc/self")
             .is_ok_and(|it| std::os::unix::fs::MetadataExt::uid(&it) == 0)
@@ -121,7 +121,8 @@ impl Browser {
                 "goog:chromeOptions": options, "goog:loggingPrefs": { "browser": "ALL" }
             } }
         });
-        let mut browser = Self { driver, _output: output, at, session: String::new(), profile };
+        let mut browser =
+            Self { driver, _output: output, at, session: String::new(), _profile: profile };
         let session = browser.ask("POST", "", &wanted);
         browser.session = format!("/{}", session["sessionId"].as_str().expect("it has an id"));
         browser
@@ -226,12 +227,14 @@ impl Browser {
         self.devtools("Emulation.setEmulatedMedia", &json!({ "features": features }));
     }
 
-    /// Keeps a picture in light and in dark colors, and as color-blind people see them.
+    /// Keeps a picture. That of a dead service is also kept in dark colors, and as color-blind
+    /// people see it.
     fn keep_picture(&self, name: &str) {
         let Some(dir) = std::env::var_os("SCREENSHOTS") else { return };
-        for scheme in ["light", "dark"] {
+        let variants = if name.starts_with("dead-service") { usize::MAX } else { 1 };
+        for scheme in ["light", "dark"].into_iter().take(variants) {
             self.select_colors(scheme);
-            for sight in ["none", "deuteranopia", "protanopia"] {
+            for sight in ["none", "deuteranopia", "protanopia"].into_iter().take(variants) {
                 let sight_params = json!({ "type": sight });
                 self.devtools("Emulation.setEmulatedVisionDeficiency", &sight_params);
                 let picture = self.ask("GET", "/screenshot", &Value::Null);
@@ -254,7 +257,6 @@ impl Drop for Browser {
         let group = i32::try_from(self.driver.id()).ok().and_then(Pid::from_raw);
         let _ = group.map(|group| kill_process_group(group, Signal::KILL));
         let _ = self.driver.wait();
-        let _ = std::fs::remove_dir_all(&self.profile);
     }
 }
 
@@ -264,8 +266,8 @@ const QUESTIONS: &str = "
     return Object.fromEntries(all.map((it) => [new URL(it).searchParams.get('do'), it]));";
 
 /// Logs in, looks at the questions of all actions, confirms that the lost node is off, and logs
-/// out. `address` is the page of a lost node, and `other` that of a dead service.
-fn operate(browser: &Browser, address: &str, other: &str) {
+/// out. `address` is the page of a lost node, `dead` that of a dead service, and `clone` has one.
+fn operate(browser: &Browser, [address, dead, clone]: [&str; 3]) {
     let look = |name: &str| {
         for (width, height) in SCREENS {
             browser.resize(width, height);
@@ -276,7 +278,9 @@ fn operate(browser: &Browser, address: &str, other: &str) {
         }
     };
     let mut questions = Map::new();
-    for (name, address) in [("operator-dead-service", other), ("operator", address)] {
+    for (name, address) in
+        [("operator-dead-service", dead), ("operator-clone", clone), ("operator", address)]
+    {
         browser.resize(SCREENS[0].0, SCREENS[0].1);
         browser.go(address);
         browser.click("#access a");
@@ -287,18 +291,26 @@ fn operate(browser: &Browser, address: &str, other: &str) {
         look(name);
         questions.extend(browser.run(QUESTIONS).as_object().cloned().expect("it is an object"));
     }
+    for (name, service) in [("service", "vm:build"), ("clone", "clone:cache")] {
+        browser.go(&format!("{clone}service?name={service}"));
+        browser.wait_for("Rules");
+        look(&format!("details-{name}"));
+    }
     for (action, address) in &questions {
         browser.go(address.as_str().expect("it is an address"));
         look(&format!("question-{action}"));
     }
     let mut actions: Vec<&String> = questions.keys().collect();
     actions.sort();
-    assert_eq!(actions, ["confirm", "move", "restart", "standby", "start"]);
+    assert_eq!(
+        actions,
+        ["confirm", "maintenance", "move", "restart", "standby", "start", "stop", "unstandby"]
+    );
     browser.go(address);
     browser.click("#operator a");
     browser.click("input[name=sure]");
     browser.click("form button");
-    browser.wait_for("<confirm><--><iscsi3>");
+    browser.wait_for("<fence><confirm><--><iscsi3>");
     look("result");
     browser.click("#access button");
     browser.wait_for("Log in");
@@ -313,7 +325,7 @@ async fn the_most_serious_problem_is_seen_first() {
         let _ = writeln!(std::io::stderr(), "{text}");
         return;
     };
-    let service = TestService::start("browser").await;
+    let service = TestService::start().await;
     let mut pages = Vec::new();
     for mut scene in scenes() {
         let at = start(std::mem::take(&mut scene.state), &service.dir).await;
@@ -350,7 +362,7 @@ async fn the_most_serious_problem_is_seen_first() {
             let page = pages.iter().find(|(_, scene)| scene.name == name);
             page.expect("it is a scene").0.as_str()
         };
-        operate(&browser, page("failed-fencing"), page("dead-service"));
+        operate(&browser, ["failed-fencing", "dead-service", "clone"].map(page));
         assert_eq!(browser.errors(), Vec::<String>::new());
     };
     tokio::task::spawn_blocking(check).await.expect("all pages are fine");

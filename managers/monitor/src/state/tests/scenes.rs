@@ -1,6 +1,7 @@
 //! States of a cluster for the tests of the page and of the alert rules, with the names and the
 //! number of services of a small company.
 
+use api::forecast::{Change, forecast};
 use client::HistoryEvent;
 use client::proto::{self, Departure};
 use health::Severity;
@@ -150,6 +151,24 @@ fn cluster(broken: Option<&str>, lost: Loss) -> ClusterState {
     state
 }
 
+/// The healthy cluster with a clone, two services that run together, and a node in standby.
+pub(crate) fn with_clone() -> ClusterState {
+    let mut state = cluster(None, Loss::None);
+    let view = state.services().expect("there are services");
+    let mut policy = view.services.policies().clone();
+    policy.version += 1;
+    policy.clones.insert("clone:cache".to_owned(), Default::default());
+    policy
+        .services
+        .entry("vm:build".to_owned())
+        .and_modify(|it| it.with = Some("service:www".to_owned()));
+    let mut view = view.clone();
+    view.services.on_rules(2);
+    let changes = [Change::Configure(Box::new(policy)), Change::Standby(3, true)];
+    let _ = state.update_services(0, Some(forecast(&view, &changes).after));
+    state
+}
+
 /// Two other clusters, and one that does not answer.
 fn add_clusters(state: &mut ClusterState) {
     let now = Timestamp::now().as_second();
@@ -210,6 +229,7 @@ pub(crate) fn scenes() -> Vec<Scene> {
     let lost = "nfs-home";
     vec![
         scene("healthy", healthy(), good, "mail", "iscsi1"),
+        scene("clone", with_clone(), "OK: 8 of 9 services run", "mail", "iscsi1"),
         scene("dead-service", dead, "PROBLEM: service:www is not", "www", "iscsi1"),
         scene(
             "dead-node",

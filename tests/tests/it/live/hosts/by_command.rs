@@ -184,7 +184,7 @@ fn alerts(hosts: &mut Hosts) {
     }
     // A new node joins without the program. The check at the end finds problems, because `fenced`
     // does not run there.
-    let output = hosts.run(0, "cluster add node3 2>&1").output;
+    let output = hosts.run(0, "cluster add node3 --verbose 2>&1").output;
     let warning = output.find("WARNING node3: there is no program /etc/notify");
     assert!(warning.is_some_and(|at| Some(at) < output.find("corosync-objctl")), "{output}");
     let _ = hosts.run(0, "cluster remove node3");
@@ -315,7 +315,8 @@ fn together_and_apart(hosts: &Hosts) {
     assert!(!ran.fine() && ran.contains("it runs only with service:db"), "{}", ran.output);
     let _ = hosts.fine(0, "cluster standby node2");
     run_on(0, 0);
-    let _ = hosts.fine(0, "cluster unstandby node2 && clusvcadm -d db");
+    let output = hosts.fine(0, "cluster unstandby node2 && clusvcadm -d db");
+    assert!(output.contains("clusvcadm: warning: service:www would stop, because"), "{output}");
     hosts.until(0, "! test -e /run/web");
     let output = hosts.fine(0, "clustat -l -s service:www || true");
     assert!(output.contains("Waits For       : service:db, which it needs"), "{output}");

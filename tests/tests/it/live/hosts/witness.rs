@@ -14,14 +14,16 @@ fn a_witness_is_added_and_removed() {
     assert!(refused.code == Some(3) && refused.contains(why), "{}", refused.output);
 
     let output = hosts.fine(0, "cluster witness add witness");
-    assert!(output.contains("\n2 nodes checked, 0 problems"), "{output}");
+    assert!(output.ends_with("\nwitness is the witness of cluster san\n"), "{output}");
+    assert!(!output.contains("objctl"), "steps are printed on request: {output}");
+    assert!(output.contains("2 nodes checked, 0 problems"), "{output}");
     let seen = votes(1);
     assert!(seen.contains("Total votes: 3") && !seen.contains("2node"), "{seen}");
     let again = hosts.fine(0, "cluster witness add witness --dry-run");
     assert!(!again.contains("write") && !again.contains("objctl"), "all is done: {again}");
 
     let output = hosts.fine(1, "cluster witness remove");
-    assert!(output.contains("\n2 nodes checked, 0 problems"), "{output}");
+    assert!(output.contains("2 nodes checked, 0 problems"), "{output}");
     let seen = votes(0);
     assert!(seen.contains("Total votes: 2") && seen.contains("2node"), "{seen}");
 }

@@ -1,4 +1,4 @@
-//! The five actions on the web page, on two hosts that boot systemd: root enables them as the
+//! The actions on the web page, on two hosts that boot systemd: root enables them as the
 //! program says, and an operator logs in.
 
 use std::path::Path;
@@ -63,12 +63,23 @@ fn an_operator_runs_all_actions_in_the_browser() {
     let form = format!("do=move&service=service:www&to={target}");
     act(&hosts, &form, &format!("Move service:www to {target}"));
     hosts.until(0, &owner(1 - first));
-    let _ = hosts.run_ok(0, "clusvcadm -d www");
+    act(&hosts, "do=stop&service=service:www", "Stop service:www");
+    hosts.until(0, "clustat | grep disabled");
     act(&hosts, "do=start&service=service:www", "Start service:www");
     hosts.until(0, "clustat | grep started");
     act(&hosts, "do=standby&node=iscsi1", "Put iscsi1 in standby");
     hosts.until(0, &owner(1));
-    let _ = hosts.run_ok(0, "cluster unstandby iscsi1");
+    act(&hosts, "do=unstandby&node=iscsi1", "End the standby of iscsi1");
+    for (on, mode) in [(true, "on"), (false, "off")] {
+        act(&hosts, &format!("do=maintenance&on={on}"), &format!("Turn maintenance mode {mode}"));
+    }
+    hosts.until(0, "browse GET '/service?name=service:www' | grep -F '<bdi>systemd:page'");
+
+    let signal = |name: &str| hosts.run_ok(0, &format!("kill -{name} $(pidof rgmanager)"));
+    let _ = signal("STOP");
+    hosts.until(0, "browse GET /status.json | grep 'the state of the services is unknown'");
+    let _ = signal("CONT");
+    hosts.until(0, "browse GET / | grep ' started<'");
 
     // The second host is lost, and then really off.
     hosts.cut(1);

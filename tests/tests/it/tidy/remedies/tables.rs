@@ -133,7 +133,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         "cman_tool_version_activates_the_version_in_the_directory",
         &[
             ("api/objects.rs", "comes from a directory"),
-            ("edit.rs", "change it there and raise rhcsConfig-version"),
+            ("draft.rs", "change it there and raise rhcsConfig-version"),
             ("cluster/modes.rs", "of the directory, raise rhcsConfig-version"),
             ("invite/plan.rs", "add an rhcsClusternode there"),
         ],

@@ -77,7 +77,7 @@ fn messages_of_the_agent_name_the_argument() {
 fn unknown_arguments_are_refused() {
     let agent = agent();
     agent.check_names(&pairs("passwd=x snmp_version=1 action=off")).expect("all exist");
-    let (what, remedy) = agent.check_names(&pairs("pasword=x")).expect_err("a typo");
+    let Finding { what, remedy, .. } = agent.check_names(&pairs("pasword=x")).expect_err("a typo");
     assert_eq!(what, "fence_apc_snmp has no argument pasword");
     assert_eq!(remedy, "did you mean password?");
     assert!(agent.is_same("passwd", "password") && !agent.is_same("ip", "plug"));

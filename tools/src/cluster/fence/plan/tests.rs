@@ -61,9 +61,9 @@ fn removing_a_device_removes_its_methods() {
 #[test]
 fn unknown_names_are_refused_with_the_known_ones() {
     let editor = with_strip();
-    let (what, remedy) = targets(&editor, &words("c:1")).expect_err("unknown");
+    let Finding { what, remedy, .. } = targets(&editor, &words("c:1")).expect_err("unknown");
     assert_eq!((what.as_str(), remedy.as_str()), ("there is no node c", "the nodes are a and b"));
-    let (what, remedy) = require(&editor, "stirp").expect_err("a typo");
+    let Finding { what, remedy, .. } = require(&editor, "stirp").expect_err("a typo");
     assert_eq!(what, "there is no fence device stirp");
     assert_eq!(remedy, "did you mean strip?");
 }

@@ -4,10 +4,10 @@ use clap::Parser;
 use rustix::net::{AddressFamily, SocketType, bind, getsockname, socket};
 
 use super::*;
-use crate::cluster::invite::guest::Guest;
 use crate::cluster::invite::listener::{Event, OpenInvitation};
 use crate::cluster::options::Options;
-use crate::ldif::Streams;
+use crate::cluster::remote::guest::Guest;
+use crate::terminal::Streams;
 
 /// A member with an open invitation, and the address to join.
 fn member() -> (OpenInvitation, String, Token) {
@@ -17,7 +17,7 @@ fn member() -> (OpenInvitation, String, Token) {
     (OpenInvitation::open(listener, token.clone()), address, token)
 }
 
-fn join(address: &str, token: &Token) -> Result<Link, Problem> {
+fn join(address: &str, token: &Token) -> Result<Link, Finding> {
     connect(address).and_then(|stream| handshake(&stream, token, &Hello::default()))
 }
 
@@ -63,17 +63,18 @@ fn commands_of_the_member_run_here_with_input_and_output() {
 fn failed_attempts_have_a_reason_and_a_remedy() {
     let (_door, address, token) = member();
     let wrong = join(&address, &Token::random().expect("random numbers"));
-    let (what, remedy) = wrong.expect_err("the token is wrong");
+    let Finding { what, remedy, .. } = wrong.expect_err("the token is wrong");
     assert!(what.contains("the token is wrong") && remedy.contains("cluster invite"), "{what}");
     let _first = join(&address, &token).expect("the token is right");
-    let (what, _) = join(&address, &token).expect_err("it is used");
+    let Finding { what, .. } = join(&address, &token).expect_err("it is used");
     assert!(what.contains("another host is joining"), "{what}");
 
     // A socket that has the port and does not listen.
     let closed = socket(AddressFamily::INET, SocketType::STREAM, None).expect("a socket");
     bind(&closed, &SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).expect("there is a free port");
     let address = SocketAddr::try_from(getsockname(&closed).expect("it is bound")).expect("IPv4");
-    let (what, remedy) = join(&address.to_string(), &token).expect_err("nobody waits");
+    let Finding { what, remedy, .. } =
+        join(&address.to_string(), &token).expect_err("nobody waits");
     assert!(what.contains("no invitation is open") && remedy.contains("run cluster invite again"));
 }
 

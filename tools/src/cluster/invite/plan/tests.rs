@@ -96,12 +96,13 @@ fn certificates_come_from_this_host() {
         let report = HostReport { root: true, device, ..HostReport::default() };
         [Host { name: "node3".to_owned(), clock_offset: 0, report }]
     };
-    let planned = |here: &Host, device| stages(here, &blank(device), Some("witness"), false);
+    let planned = |here: &Host, device| stages(here, &blank(device), true, false);
     let steps = planned(&here, QdeviceState::NoCa).expect("nothing speaks against it");
     let steps: Vec<String> = steps.iter().flat_map(|stage| lines(stage)).collect();
-    assert!(steps[0].starts_with("node1: test -e /etc/corosync/qdevice/net/qnetd-cacert.crt"));
+    let place = |text: &str| steps.iter().position(|it| it.contains(text)).expect(text);
+    let export = place("node1: test -e /etc/corosync/qdevice/net/qnetd-cacert.crt");
+    assert!(export < place("qnetd-cacert.crt, mode 644, as on node1"));
     assert!(steps.iter().all(|step| !step.contains("witness:") && !step.contains("on witness")));
-    assert!(steps.iter().any(|step| step.contains("qnetd-cacert.crt, mode 644, as on node1")));
 
     let findings = planned(&here, QdeviceState::NotInstalled).expect_err("a program is missing");
     assert_eq!(findings[0].remedy, "apt install corosync-qdevice");

@@ -79,9 +79,11 @@ fn change_updates_adds_and_removes_resources() {
     edit(&mut editor, ip("10.0.0.2/24"), false, "").expect("valid");
     assert_eq!(editor.text(), with("</cluster>", &ADDED.replace("0.1/", "0.2/")));
     edit(&mut editor, ip("10.0.0.3/24"), true, "").expect("valid");
-    let (what, _) = edit(&mut editor, ip("10.0.0.4"), false, "").expect_err("which one?");
+    let Finding { what, .. } =
+        edit(&mut editor, ip("10.0.0.4"), false, "").expect_err("which one?");
     assert_eq!(what, "the service has ip:10.0.0.2/24 and ip:10.0.0.3/24");
-    let (what, _) = edit(&mut editor, Parts::default(), false, "ip").expect_err("which one?");
+    let Finding { what, .. } =
+        edit(&mut editor, Parts::default(), false, "ip").expect_err("which one?");
     assert_eq!(what, "the service has 2 resources that match ip");
     edit(&mut editor, ip("10.0.0.1/24"), false, "ip:10.0.0.2").expect("valid");
     edit(&mut editor, Parts::default(), false, "ip:10.0.0.3 systemd").expect("valid");
@@ -126,15 +128,18 @@ fn mistakes_are_refused_with_cause_and_remedy() {
         ("x", unit(), "systemd nginx.service is already used by service:www", "another"),
         ("x", nowhere(), "there is no node c", "the nodes are a and b"),
     ] {
-        let (cause, hint) = add(&mut with_service(), name, &parts).expect_err(what);
+        let Finding { what: cause, remedy: hint, .. } =
+            add(&mut with_service(), name, &parts).expect_err(what);
         assert!(cause == what && hint.contains(remedy), "{cause}: {hint}");
     }
-    let (cause, hint) = change(&mut with_service(), "wwww", &none(), false, &[]).expect_err("typo");
+    let Finding { what: cause, remedy: hint, .. } =
+        change(&mut with_service(), "wwww", &none(), false, &[]).expect_err("typo");
     assert_eq!((cause.as_str(), hint.as_str()), ("there is no service wwww", "did you mean www?"));
     let mut editor = with_service();
     let depends = Parts { attributes: words("depend=service:www"), script: words("/x"), ..none() };
     add(&mut editor, "app", &depends).expect("valid");
-    let (cause, hint) = remove(&mut editor, &Service::parse("www")).expect_err("it is needed");
+    let Finding { what: cause, remedy: hint, .. } =
+        remove(&mut editor, &Service::parse("www")).expect_err("it is needed");
     assert_eq!(cause, "app depends on service:www");
     assert!(hint.contains("cluster service change app depend="), "{hint}");
     let again = Parts { attributes: words("depend="), ..none() };
@@ -160,13 +165,15 @@ fn services_run_together_or_apart_until_an_empty_name_is_given() {
     assert!(text.contains("<service name=\"app\" with=\"service:www\">"), "{text}");
     assert!(text.contains("apart_from=\"service:www,service:app\""), "{text}");
     assert_eq!(editor.new_problems().iter().find(|it| it.path.contains("rm")), None);
-    let (cause, hint) = change(&mut editor, "app", &with("wwww"), false, &[]).expect_err("typo");
+    let Finding { what: cause, remedy: hint, .. } =
+        change(&mut editor, "app", &with("wwww"), false, &[]).expect_err("typo");
     assert_eq!((cause.as_str(), hint.as_str()), ("there is no service wwww", "did you mean www?"));
     for (cause, remedy, parts) in [
         ("app runs with service:www", "app --with \"\"", with("")),
         ("test runs apart from service:www", "test --apart-from service:app", apart("service:app")),
     ] {
-        let (what, hint) = remove(&mut editor, &Service::parse("www")).expect_err(cause);
+        let Finding { what, remedy: hint, .. } =
+            remove(&mut editor, &Service::parse("www")).expect_err(cause);
         assert!(what == cause && hint.ends_with(remedy), "{what}: {hint}");
         let name = cause.split(' ').next().expect("it has words");
         change(&mut editor, name, &parts, false, &[]).expect("as the remedy says");
@@ -188,7 +195,7 @@ fn a_clone_is_changed_named_and_removed_by_its_name() {
         let with = Parts { with: Some(name.to_owned()), ..Parts::default() };
         change(&mut editor, "www", &with, false, &[]).expect("valid");
         let refused = remove(&mut editor, &clone).expect_err("it is needed");
-        assert_eq!(refused.0, format!("www runs with {id}"));
+        assert_eq!(refused.what, format!("www runs with {id}"));
     }
 }
 

@@ -1,6 +1,6 @@
 use super::*;
 
-fn one(parts: &Parts) -> Result<String, Mistake> {
+fn one(parts: &Parts) -> Result<String, Finding> {
     let all = read(parts)?;
     let shown = |it: &Resource| {
         let attributes: Vec<String> =
@@ -39,7 +39,8 @@ fn every_type_of_the_table_is_accepted() {
 
 #[test]
 fn invalid_resources_are_refused_with_a_remedy() {
-    let refused = |parts: Parts| one(&parts).expect_err("invalid");
+    let refused =
+        |parts: Parts| one(&parts).map_err(|it| (it.what, it.remedy)).expect_err("invalid");
     for (text, what, remedy) in [
         ("scritp:file=/x", "there is no resource type scritp", "did you mean script?"),
         ("ip:100", "\"100\" is not ATTRIBUTE=VALUE", "use the form ip:name=value,other=value"),

@@ -9,10 +9,13 @@ use std::fmt;
 
 use confdb::load::Configuration;
 use resources::{Plan, Types};
-use services::machine::{Command, Done, Job, LocalState, Outcome, Request, Services, Ticket};
-use services::policy::ClusterPolicy;
 
-use crate::{Code, Goal, Operation, Phase, ServiceView};
+use crate::machine::{
+    Code, Command, Done, Goal, Job, LocalState, Outcome, Phase, Request, Services, Ticket,
+    Wish as Operation,
+};
+use crate::policy::ClusterPolicy;
+use crate::shell::control::View as ServiceView;
 
 /// Limit of the rounds of jobs for each service. A move needs two, and each round advances at least
 /// one service.
@@ -34,20 +37,12 @@ pub enum Change {
     Operate(String, Operation),
 }
 
-impl Change {
-    /// The activation of a configuration.
-    #[must_use]
-    pub fn configure(conf: &Configuration) -> Self {
-        Self::Configure(Box::new(policy(conf)))
-    }
-}
-
 /// The policy that the resource managers derive from a configuration.
 #[must_use]
 pub fn policy(conf: &Configuration) -> ClusterPolicy {
     let Configuration { tree, cluster, .. } = conf;
     let nodes: Vec<_> = cluster.nodes.iter().map(|it| (it.id.get(), it.name.clone())).collect();
-    let policy = services::shell::cluster_policy(tree, &Plan::read(tree, &Types::new()), &nodes);
+    let policy = crate::shell::cluster_policy(tree, &Plan::read(tree, &Types::new()), &nodes);
     let version = cluster.config_version.into();
     ClusterPolicy { version, contest: cluster.voting.two_node, ..policy }
 }
@@ -99,6 +94,13 @@ pub struct Forecast {
     pub refusal: Option<(String, Code)>,
     /// The state afterwards.
     pub after: ServiceView,
+}
+
+impl Forecast {
+    /// The effects that stop a service although it should run.
+    pub fn stranded(&self) -> impl Iterator<Item = &Effect> {
+        self.effects.iter().filter(|it| matches!(it.kind, EffectKind::Stranded(_)))
+    }
 }
 
 /// Predicts the effects of changes that are made one after the other.

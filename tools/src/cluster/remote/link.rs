@@ -24,17 +24,17 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// ignored.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Hello {
+pub(in crate::cluster) struct Hello {
     /// Name of the joining host.
-    pub(super) name: String,
-    pub(super) overwrite: bool,
-    pub(super) dry_run: bool,
-    pub(super) json: bool,
+    pub(in crate::cluster) name: String,
+    pub(in crate::cluster) overwrite: bool,
+    pub(in crate::cluster) dry_run: bool,
+    pub(in crate::cluster) json: bool,
 }
 
 /// Reply of the member to the first message: one byte, which is not encrypted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Verdict {
+pub(in crate::cluster) enum Verdict {
     Welcome,
     WrongToken,
     /// Another host is joining with the same token.
@@ -42,9 +42,9 @@ pub(super) enum Verdict {
 }
 
 impl Verdict {
-    pub(super) const ALL: [Self; 3] = [Self::Welcome, Self::WrongToken, Self::Busy];
+    pub(in crate::cluster) const ALL: [Self; 3] = [Self::Welcome, Self::WrongToken, Self::Busy];
 
-    pub(super) const fn code(self) -> u8 {
+    pub(in crate::cluster) const fn code(self) -> u8 {
         match self {
             Self::Welcome => 0,
             Self::WrongToken => 1,
@@ -55,7 +55,7 @@ impl Verdict {
 
 /// Kinds of messages. Their numbers are part of the protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Kind {
+pub(in crate::cluster) enum Kind {
     /// Run this shell command. The number is its timeout in seconds.
     Run,
     /// Input of the command.
@@ -90,10 +90,10 @@ impl Kind {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Message {
-    pub(super) kind: Kind,
-    pub(super) number: u32,
-    pub(super) content: Vec<u8>,
+pub(in crate::cluster) struct Message {
+    pub(in crate::cluster) kind: Kind,
+    pub(in crate::cluster) number: u32,
+    pub(in crate::cluster) content: Vec<u8>,
 }
 
 /// Bytes before the content: kind and number.
@@ -116,7 +116,7 @@ impl Message {
 
 /// The connection after the exchange of keys.
 #[derive(Debug)]
-pub(super) struct Link {
+pub(in crate::cluster) struct Link {
     sending: Mutex<Half>,
     receiving: Mutex<Half>,
 }
@@ -128,7 +128,7 @@ struct Half {
 }
 
 impl Link {
-    pub(super) fn new(stream: &TcpStream, keys: Keys) -> io::Result<Self> {
+    pub(in crate::cluster) fn new(stream: &TcpStream, keys: Keys) -> io::Result<Self> {
         stream.set_nodelay(true)?;
         stream.set_write_timeout(Some(SEND_TIMEOUT))?;
         sockopt::set_socket_keepalive(stream, true)?;
@@ -141,19 +141,24 @@ impl Link {
         Ok(Self { sending: half(keys.sending)?, receiving: half(keys.receiving)? })
     }
 
-    pub(super) fn send(&self, kind: Kind, number: u32, content: &[u8]) -> io::Result<()> {
+    pub(in crate::cluster) fn send(
+        &self,
+        kind: Kind,
+        number: u32,
+        content: &[u8],
+    ) -> io::Result<()> {
         let mut half = lock(&self.sending);
         let Half { stream, direction } = &mut *half;
         direction.send(stream, &Message::encode(kind, number, content))
     }
 
     /// Sends a stream of bytes in as many messages as it needs.
-    pub(super) fn send_bytes(&self, kind: Kind, bytes: &[u8]) -> io::Result<()> {
+    pub(in crate::cluster) fn send_bytes(&self, kind: Kind, bytes: &[u8]) -> io::Result<()> {
         bytes.chunks(MAX_MESSAGE - HEADER).try_for_each(|part| self.send(kind, 0, part))
     }
 
     /// Waits for the next message.
-    pub(super) fn receive(&self, timeout: Duration) -> io::Result<Message> {
+    pub(in crate::cluster) fn receive(&self, timeout: Duration) -> io::Result<Message> {
         let mut half = lock(&self.receiving);
         let Half { stream, direction } = &mut *half;
         stream.set_read_timeout(Some(timeout))?;

@@ -6,8 +6,8 @@ use std::process::{ExitStatus, Output};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::conversation::Conversation;
 use super::link::{Kind, Link, Message};
-use crate::cluster::remote::Conversation;
 
 /// Time that a reply may take beyond the timeout of its command.
 const GRACE_TIME: Duration = Duration::from_secs(10);
@@ -19,7 +19,7 @@ const MAX_OUTPUT: usize = 16 << 20;
 pub(in crate::cluster) struct Guest {
     /// Name of the new node.
     pub(in crate::cluster) name: String,
-    pub(super) link: Arc<Link>,
+    pub(in crate::cluster) link: Arc<Link>,
 }
 
 impl Guest {
@@ -135,11 +135,11 @@ impl Drop for Replies {
 }
 
 /// Writes to this host and to the joining one, so that both operators see the progress.
-pub(super) struct Mirror<'a> {
-    pub(super) own: &'a mut dyn Write,
-    pub(super) link: &'a Link,
+pub(in crate::cluster) struct Mirror<'a> {
+    pub(in crate::cluster) own: &'a mut dyn Write,
+    pub(in crate::cluster) link: &'a Link,
     /// [`Kind::Show`] or [`Kind::ShowError`].
-    pub(super) kind: Kind,
+    pub(in crate::cluster) kind: Kind,
 }
 
 impl Write for Mirror<'_> {
