@@ -244,7 +244,10 @@ impl World {
             self.forced.extend((request.force || request.source != node).then(|| id.clone()));
         }
         let (mut files, mut arrived) = (BTreeMap::new(), BTreeSet::new());
-        for path in entries.iter().flat_map(|it| result.links_to(&it.path).chain([&it.path[..]])) {
+        // A named file that is unchanged does not concern its further names.
+        let changed = entries.iter().filter(|it| !base.version(&it.path).is_same(it));
+        let links = changed.flat_map(|it| result.links_to(&it.path));
+        for path in links.chain(entries.iter().map(|it| &it.path[..])) {
             let (entry, name) = (result.inode(path), name_of(path));
             let content = content_of(&entry);
             let source = &users.hosts[index(request.source)];
