@@ -315,9 +315,9 @@ impl<C: Cipher> Opener<C> {
     }
 
     /// Starts with the cheap checks. A packet from a host without the key costs at most one key
-    /// derivation and one authentication, and creates no state.
+    /// derivation and one authentication for each key, and creates no state.
     fn try_open(&mut self, mut packet: BytesMut, arrival: Arrival) -> Result<Opened, SealError> {
-        let header = Header::decode(&packet)?;
+        let mut header = Header::decode(&packet)?;
         if header.cluster != self.cluster {
             return Err(SealError::ForeignCluster(header.cluster));
         }
@@ -328,7 +328,8 @@ impl<C: Cipher> Opener<C> {
             return Err(self.open_own_id(&header, &mut packet, &arrival));
         }
         let unknown = SealError::UnknownKey { sender: header.sender, key: header.key };
-        let key = self.keys.find(header.key).ok_or(unknown)?;
+        let key = find_key::<C>(&self.keys, &header, from, &packet).ok_or(unknown)?;
+        header.key = key.id();
         let derive = || key.cipher(self.cluster, from, header.boot);
         let mut known = self.senders.get_mut(&from);
         if let Some(known) = known.as_mut().filter(|known| known.boot == header.boot) {
@@ -386,7 +387,7 @@ impl<C: Cipher> Opener<C> {
         if self.own.has(header.boot) || here {
             return SealError::Loopback;
         }
-        let Some(key) = self.keys.find(header.key) else {
+        let Some(key) = find_key::<C>(&self.keys, header, self.me, packet) else {
             return SealError::UnknownKey { sender: header.sender, key: header.key };
         };
         let cipher: C = key.cipher(self.cluster, self.me, header.boot);
@@ -409,6 +410,19 @@ impl<C: Cipher> Opener<C> {
         self.senders.insert(from, Box::new(sender));
         Ok(())
     }
+}
+
+/// The key that a packet was encrypted with, if it is authentic.
+fn find_key<'k, C: Cipher>(
+    keys: &'k Keyring,
+    header: &Header,
+    from: NodeId,
+    packet: &[u8],
+) -> Option<&'k ClusterKey> {
+    keys.find(header.key, |key| {
+        let cipher: C = key.cipher(header.cluster, from, header.boot);
+        decrypt(&cipher, header, &mut packet.to_vec()).is_ok()
+    })
 }
 
 /// Whether a packet is authentic and was encrypted with the next key, regardless of its age.

@@ -135,7 +135,9 @@ impl<C: Cipher> Seal<C> {
         let header = Header::decode(packet).ok().filter(|it| it.cluster != opener.cluster)?;
         let from = NodeId::new(header.sender).filter(|from| *from != opener.me)?;
         let key = opener.keys.current();
-        if key.id() != header.key || !opener.id_owners.is_expected_address(from, source) {
+        if key.id().number != header.key.number
+            || !opener.id_owners.is_expected_address(from, source)
+        {
             return None;
         }
         let cipher: C = key.cipher(header.cluster, from, header.boot);

@@ -29,7 +29,7 @@ impl Header {
         let mut rest = bytes.as_mut_slice();
         rest.put_u16(MAGIC);
         rest.put_u8(VERSION);
-        rest.put_u8(self.key.0);
+        rest.put_u8(self.key.number);
         rest.put_u32(self.cluster);
         rest.put_u32(self.sender);
         rest.put_u64(self.boot);
@@ -47,7 +47,7 @@ impl Header {
             return Err(SealError::NotOurs { magic, version });
         }
         Ok(Self {
-            key: KeyId(key),
+            key: KeyId::new(key),
             cluster: packet.get_u32(),
             sender: packet.get_u32(),
             boot: packet.get_u64(),

@@ -21,14 +21,24 @@ pub struct ClusterKey {
     id: KeyId,
 }
 
-/// Number of a key in packets. It is derived from the key and has only 256 values, so the two keys
-/// of a [`Keyring`] must have different numbers.
+/// Identifies a key of a [`Keyring`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct KeyId(pub(super) u8);
+pub struct KeyId {
+    /// The number in packets. It is derived from the key, so two keys may have the same one.
+    pub(super) number: u8,
+    /// Distinguishes two such keys on this node.
+    is_twin: bool,
+}
+
+impl KeyId {
+    pub(super) const fn new(number: u8) -> Self {
+        Self { number, is_twin: false }
+    }
+}
 
 impl fmt::Display for KeyId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:02x}", self.0)
+        write!(f, "{:02x}", self.number)
     }
 }
 
@@ -46,7 +56,7 @@ impl ClusterKey {
         extracted.as_mut_slice().zeroize();
         let mut id = [0];
         expand(&secret, &[b"totem key id"], &mut id);
-        Some(Self { secret, id: KeyId(id[0]) })
+        Some(Self { secret, id: KeyId::new(id[0]) })
     }
 
     /// Number of the key in packets.
@@ -127,7 +137,7 @@ pub enum KeyError {
     /// The key is already in use.
     #[error("it is the key in use")]
     InUse,
-    /// The key has the same number as the current one.
+    /// The key has the same number as the current one. Only releases before 0.4.0 refuse it.
     #[error("its number {0} is that of the key in use, by chance; make another key")]
     SameId(KeyId),
     /// The previous change of the key is not complete.
@@ -190,9 +200,6 @@ impl Keyring {
         if *next == self.current {
             return Err(KeyError::InUse);
         }
-        if next.id == self.current.id {
-            return Err(KeyError::SameId(next.id));
-        }
         if self.old().is_some_and(|old| old != next) { Err(KeyError::Changing) } else { Ok(()) }
     }
 
@@ -226,8 +233,9 @@ impl Keyring {
     ///
     /// # Errors
     /// As for [`Keyring::accepts`]. Nothing was changed.
-    pub(super) fn learn(&mut self, next: ClusterKey) -> Result<(), KeyError> {
+    pub(super) fn learn(&mut self, mut next: ClusterKey) -> Result<(), KeyError> {
         self.accepts(&next)?;
+        next.id.is_twin = next.id.number == self.current.id.number && !self.current.id.is_twin;
         self.second = Some((Role::Next, next));
         Ok(())
     }
@@ -252,9 +260,16 @@ impl Keyring {
         self.second = None;
     }
 
-    /// Finds a key by its number.
-    pub(super) fn find(&self, id: KeyId) -> Option<&ClusterKey> {
-        let second = self.second.iter().map(|(_, key)| key);
-        core::iter::once(&self.current).chain(second).find(|key| key.id == id)
+    /// Finds the key of a packet by its number. If both keys have that number, `decrypts` is asked
+    /// about the second one.
+    pub(super) fn find(
+        &self,
+        id: KeyId,
+        decrypts: impl FnOnce(&ClusterKey) -> bool,
+    ) -> Option<&ClusterKey> {
+        let fits = |key: &&ClusterKey| key.id.number == id.number;
+        let current = Some(&self.current).filter(fits);
+        let second = self.second.as_ref().map(|(_, key)| key).filter(fits);
+        second.filter(|key| current.is_none() || decrypts(key)).or(current)
     }
 }

@@ -111,7 +111,7 @@ fn rejected_packets_are_counted_by_reason() {
     let unknown = SealError::UnknownKey { sender: 2, key: other.id() };
     assert_eq!(opener.open(packet.clone()), Err(unknown));
     let mut packet = packet;
-    packet[3] = key("secret").id().0;
+    packet[3] = key("secret").id().number;
     assert_eq!(opener.open(packet), Err(SealError::Forged { sender: 2 }));
     let mut packet = seal(&mut sealer(2, 5), b"x");
     packet[2] = 2;
@@ -209,7 +209,7 @@ fn the_number_of_senders_is_limited_and_forged_ones_do_not_count() {
     for id in 2..=last {
         let mut foreign =
             seal(&mut Sealer::new(&key("other"), CLUSTER, node(10_000 + id), 5), b"x");
-        foreign[3] = key("secret").id().0;
+        foreign[3] = key("secret").id().number;
         assert_eq!(opener.open(foreign), Err(SealError::Forged { sender: 10_000 + id }));
         opener.open(seal(&mut sealer(id, 5), b"x")).expect("room for this one");
     }

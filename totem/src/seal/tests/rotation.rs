@@ -78,9 +78,9 @@ fn a_forged_key_number_creates_no_state() {
         let mut packet = good.clone();
         packet[3] = number;
         let refused = match number {
-            own if own == first.id().0 => continue,
-            next if next == second.id().0 => SealError::Forged { sender: 2 },
-            unknown => SealError::UnknownKey { sender: 2, key: KeyId(unknown) },
+            own if own == first.id().number => continue,
+            next if next == second.id().number => SealError::Forged { sender: 2 },
+            unknown => SealError::UnknownKey { sender: 2, key: KeyId::new(unknown) },
         };
         assert_eq!(opener.open(packet), Err(refused));
     }
@@ -90,15 +90,44 @@ fn a_forged_key_number_creates_no_state() {
 }
 
 #[test]
-fn an_ambiguous_or_early_key_is_refused() {
+fn keys_with_the_same_number_follow_each_other() {
+    let first = key("first");
+    let all = (0..100_000_u32).map(|n| key(&format!("{n}")));
+    let twins = all.filter(|other| other.id() == first.id()).take(3);
+    let seal_of = |id, key: &ClusterKey, boot| Seal::new(key.clone(), CLUSTER, node(id), boot);
+    let send = |from: &mut Seal, to: &mut Seal| {
+        let mut packet = BytesMut::new();
+        from.seal(b"x", &mut packet).expect("small");
+        to.open(packet).map(drop)
+    };
+    let (mut one, mut two) = (seal_of(1, &first, 5), seal_of(2, &first, 5));
+    let members = NodeSet::from([node(1), node(2)]);
+    for (twin, boot) in twins.zip(6..) {
+        let mut outdated = seal_of(3, one.keys().current(), boot);
+        for seal in [&mut one, &mut two] {
+            seal.learn(twin.clone()).expect("another key");
+        }
+        assert_eq!(send(&mut one, &mut two), Ok(()));
+        assert_ne!(two.keys().current(), &twin);
+        assert!(one.activate());
+        assert_eq!(send(&mut two, &mut one), Ok(()));
+        assert!(!one.retire(&members));
+        assert_eq!(send(&mut one, &mut two), Ok(()));
+        assert_eq!(two.keys().current(), &twin);
+        assert_eq!(send(&mut two, &mut one), Ok(()));
+        assert!(one.retire(&members) && two.retire(&members));
+        assert_eq!(send(&mut outdated, &mut one), Err(SealError::Forged { sender: 3 }));
+        // A node that starts now has only the new key.
+        let mut started = seal_of(4, &twin, boot);
+        assert_eq!([send(&mut started, &mut one), send(&mut one, &mut started)], [Ok(()); 2]);
+    }
+}
+
+#[test]
+fn the_key_in_use_or_an_early_key_is_refused() {
     let [first, second, third] = three();
     let mut opener = first_opener();
     assert_eq!(opener.learn(first.clone()), Err(KeyError::InUse));
-    let twin = (0..100_000_u32)
-        .map(|n| key(&format!("{n}")))
-        .find(|other| other.id() == first.id())
-        .expect("one of 256 has the number");
-    assert_eq!(opener.learn(twin), Err(KeyError::SameId(first.id())));
     opener.learn(second.clone()).expect("another key");
     opener.learn(third.clone()).expect("the next key can be replaced");
     assert_eq!(opener.keys().next(), Some(&third));
