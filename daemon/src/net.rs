@@ -22,6 +22,7 @@ mod broadcast;
 pub mod cipher;
 mod epoll;
 pub mod errors;
+mod former_links;
 pub(crate) mod host_addresses;
 pub(crate) mod identity;
 mod interfaces;
@@ -130,8 +131,11 @@ struct Ports {
 /// Network interface of one node.
 #[derive(Debug)]
 pub struct Net {
-    /// Indexed by link number. There is always a first link.
+    /// The configured links, followed by the open former ones. There is always a first link.
     links: Vec<Link>,
+    configured_links: usize,
+    /// The links of release 0.3.0, whether open or not.
+    former: Vec<LinkConfig>,
     choice: Links,
     /// Sockets of all links except the first.
     bundle: Option<LinkPoller>,
@@ -193,6 +197,8 @@ impl Net {
         paths.set_nodes(&addresses.nodes());
         let mut net = Self {
             links: vec![first],
+            configured_links: 1,
+            former: Vec::new(),
             choice: Links::new(paths),
             bundle: None,
             turn: false,

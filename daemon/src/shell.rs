@@ -13,6 +13,7 @@ pub(crate) mod directory;
 mod directory_updates;
 pub mod disk;
 pub mod event;
+mod former_links;
 mod heap;
 pub mod logging;
 mod lookup;
@@ -37,6 +38,7 @@ use self::clock::Clock;
 use self::corosync::Corosync;
 use self::directory::follower::Follower;
 use self::event::LoopEvent;
+use self::former_links::FormerLinks;
 use self::logging::Logging;
 use self::ready::Readiness;
 use self::report::{Line, Reporter};
@@ -90,6 +92,7 @@ pub struct Shell {
     errors: Limiter,
     rotation: Rotation,
     corosync: Corosync,
+    former_links: FormerLinks,
     wall: Duration,
     end: Option<End>,
     stopping: Option<Instant>,

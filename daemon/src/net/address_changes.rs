@@ -26,12 +26,14 @@ impl Net {
         let away = self.links.iter().enumerate().filter(|(_, link)| link.away);
         let own = away.map(|(at, _)| (at, me));
         let silent = self.rows_by_position().filter(|row| !row.way.answers && !row.way.inbound);
-        silent.map(|row| (row.link, row.way.node)).chain(own).collect()
+        let all = silent.map(|row| (row.link, row.way.node)).chain(own);
+        all.filter(|(at, _)| !self.is_former(*at)).collect()
     }
 
     /// Addresses of this node that no interface has any more, with their link numbers.
     pub fn lost(&self) -> impl Iterator<Item = (usize, IpAddr)> {
-        let lost = self.links.iter().enumerate().filter(|(_, link)| link.away);
+        let configured = self.links.iter().take(self.configured_links);
+        let lost = configured.enumerate().filter(|(_, link)| link.away);
         lost.map(|(at, link)| (at, link.config.addresses.own()))
     }
 

@@ -133,10 +133,12 @@ impl Net {
             }
         }
         self.confirm_warnings(now);
-        self.judged |= self.choice.tick(now);
+        let has_round_ended = self.choice.tick(now);
+        self.judged |= has_round_ended;
         while let Some(next) = self.choice.poll() {
             match next {
                 Action::Path(link, action) => self.act(link, action),
+                Action::Report { link, node, .. } if self.answers_on_twin(link, node) => {}
                 Action::Report { link, node, up } => {
                     let Some(config) = self.links.get(link).map(|link| &link.config) else {
                         continue;
@@ -148,6 +150,9 @@ impl Net {
                 Action::Forward(neighbour, packet) => self.send_to_neighbour(neighbour, &packet),
                 Action::Detour { node, via } => self.report(PathEvent::Detour { node, via }),
             }
+        }
+        if has_round_ended {
+            self.update_former_links();
         }
         self.flush();
         self.choice.due()
@@ -168,6 +173,7 @@ impl Net {
                 }
             }
             paths::Action::Moved(node, to) => self.moved(link, node, to),
+            paths::Action::Report(node, _) if self.answers_on_twin(link, node) => {}
             paths::Action::Report(node, news) => {
                 let Some(config) = self.links.get(link).map(|link| &link.config) else { return };
                 let unicast = config.transport == Transport::Unicast;
@@ -200,18 +206,28 @@ impl Net {
 
     /// State of the paths on the first link. The MTU is that of whole IP packets in bytes.
     pub fn path_states(&self) -> impl Iterator<Item = PathStatus> {
-        let headers = self.first().config.headers();
-        self.choice.status(0).map(move |way| PathStatus { mtu: way.mtu + headers, ..way })
+        let first = self.number(0);
+        self.rows().take_while(move |row| row.link == first).map(|row| row.way)
     }
 
-    /// State of the paths on all links.
+    /// State of the paths on all links. A former link stands in for a path that does not work.
     pub fn rows(&self) -> impl Iterator<Item = Row> {
-        self.rows_by_position().map(|row| Row { link: self.number(row.link), ..row })
+        self.rows_by_position().filter(|row| !self.is_former(row.link)).map(|row| {
+            let twin = self.twin(row.link).into_iter().flat_map(|twin| self.rows_at(twin));
+            let twin = twin.into_iter().find(|it| it.way.node == row.way.node && it.way.answers);
+            let carries = row.carries || twin.is_some_and(|twin| twin.carries);
+            let shown = twin.filter(|_| !row.way.answers).unwrap_or(row);
+            Row { link: self.number(row.link), carries, ..shown }
+        })
     }
 
     /// Like [`Net::rows`], with the positions of the links instead of their numbers.
     pub(super) fn rows_by_position(&self) -> impl Iterator<Item = Row> {
-        self.links.iter().enumerate().flat_map(move |(link, it)| {
+        (0..self.links.len()).flat_map(|at| self.rows_at(at))
+    }
+
+    fn rows_at(&self, link: usize) -> impl Iterator<Item = Row> {
+        self.links.get(link).into_iter().flat_map(move |it| {
             let (addresses, headers) = (&it.config.addresses, it.config.headers());
             self.choice.status(link).map(move |way| Row {
                 link,

@@ -77,12 +77,13 @@ impl Shell {
 
     /// Adds links whose names have been resolved.
     pub(super) fn widen(&mut self, evaluation: Evaluation) {
-        let Evaluation { settings, further, names, .. } = evaluation;
         // Another version has become active in the meantime.
         let used = number(self.stack.edition().version);
-        if used != u64::from(settings.cluster.config_version) {
+        if used != u64::from(evaluation.settings.cluster.config_version) {
             return;
         }
+        self.sources.net.set_former_links(self.former_links.follow(&evaluation));
+        let Evaluation { settings, further, names, .. } = evaluation;
         self.stack.locate(&settings.nodes);
         let net = &mut self.sources.net;
         let staying = net.addresses().nodes();

@@ -42,6 +42,7 @@ use super::corosync::Corosync;
 use super::directory::Directory;
 use super::directory::follower::Follower;
 use super::disk::{Disk, DiskError, Store};
+use super::former_links::FormerLinks;
 use super::logging::{self, Logging, Plan, SYSLOG};
 use super::lookup::Lookup;
 use super::ready::Readiness;
@@ -150,6 +151,7 @@ struct Prepared {
     settings: Settings,
     addresses: Addresses,
     further: Vec<LinkConfig>,
+    former: (FormerLinks, Vec<LinkConfig>),
     keys: Keys,
     boot: u64,
     last: RingSeq,
@@ -310,6 +312,8 @@ fn prepare_in_time(
 fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared, StartError> {
     let (Found { source: _, text, copy, fresh }, evaluation) = missing::read(options)?;
     let origins = evaluation.origins();
+    let mut former_links = FormerLinks::default();
+    let former = former_links.follow(&evaluation);
     let Evaluation { settings, addresses, further, keys, warnings, local, names, .. } = evaluation;
     super::disk::make_dir(&options.run_dir)?;
     let lock = Lock::take(&options.run_dir)?;
@@ -352,6 +356,7 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
         settings,
         addresses,
         further,
+        former: (former_links, former),
         keys,
         boot,
         last,
@@ -448,6 +453,8 @@ fn open(
     let seal = keys.seal(settings.cluster.id.into(), me, boot)?;
     let mut net = Net::open(addresses, settings.network.transport, seal, settings.limits.packet)?;
     net.set_cluster(&settings.cluster.name, settings.cluster.id, options.no_config);
+    let (former_links, former) = prepared.former;
+    net.set_former_links(former);
     net.follow(further, &NodeSet::new());
     net.set_priorities(settings.link_priorities);
     let mut clock = Clock::new();
@@ -490,6 +497,7 @@ fn open(
         errors: Limiter::default(),
         rotation: Rotation::default(),
         corosync,
+        former_links,
         end: None,
         stopping: None,
         outgrown: false,

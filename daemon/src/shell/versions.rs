@@ -62,7 +62,10 @@ impl Shell {
     fn separation(&self, new: &Evaluation) -> Option<String> {
         let net = &self.sources.net;
         let lost = match new.first_link() {
-            Some(first) => net.separated_by_links(&[vec![first], new.further.clone()].concat()),
+            Some(first) => {
+                let links = [vec![first], new.further.clone(), self.former_links.of(new)];
+                net.separated_by_links(&links.concat())
+            }
             None => net.separated_by(&new.further),
         };
         let members = self.stack.ring_members();
@@ -102,6 +105,7 @@ impl Shell {
         let evaluation = self.sources.reload.activate(ticket, from);
         let Some(evaluation) = evaluation.filter(|_| !is_deferred) else { return };
         let first = evaluation.first_link();
+        self.sources.net.set_former_links(self.former_links.follow(&evaluation));
         self.sources.ipc.set_origins(evaluation.origins());
         let Evaluation { settings, keys, further, names, postponed, details, .. } = *evaluation;
         for what in postponed {

@@ -23,6 +23,8 @@ pub struct Details {
     pub consensus: Duration,
     /// The quorum rules as release 0.3.0 reads them.
     pub former_rules: Rules,
+    /// The port of each link as release 0.3.0 reads it, in the order of `link_numbers`.
+    pub former_ports: Vec<u16>,
 }
 
 /// Selects among the addresses of a host name (`ip_version`).
@@ -49,15 +51,15 @@ impl IpVersion {
         }
     }
 
-    /// Removes the addresses of an excluded family, and moves the preferred ones to the front.
+    /// Removes the addresses of an excluded family, and moves the preferred ones to the front. A
+    /// name without an address of the required family keeps the others, as with release 0.3.0.
     pub fn select(self, addresses: &mut Vec<IpAddr>) {
         let wants_v4 = matches!(self, Self::V4 | Self::PreferV4);
-        match self {
-            Self::V4 | Self::V6 => addresses.retain(|address| address.is_ipv4() == wants_v4),
-            Self::PreferV4 | Self::PreferV6 => {
-                addresses.sort_by_key(|address| address.is_ipv4() != wants_v4);
-            }
+        let is_wanted = |address: &IpAddr| address.is_ipv4() == wants_v4;
+        if matches!(self, Self::V4 | Self::V6) && addresses.iter().any(is_wanted) {
+            addresses.retain(is_wanted);
         }
+        addresses.sort_by_key(|address| !is_wanted(address));
     }
 }
 
@@ -83,9 +85,10 @@ impl Details {
                 Some(TieBreaker::List(ids))
             }
         });
-        let numbers = text("link_numbers")?;
+        let (numbers, ports) = (text("link_numbers")?, text("former_ports")?);
         Some(Self {
             link_numbers: numbers.split(' ').filter_map(|it| it.parse().ok()).collect(),
+            former_ports: ports.split(' ').filter_map(|it| it.parse().ok()).collect(),
             ip_version: IpVersion::parse(&text("ip_version")?)?,
             dscp: text("dscp").and_then(|dscp| dscp.parse().ok()).unwrap_or(0),
             consensus: Duration::from_millis(text("corosync_consensus")?.parse().ok()?),

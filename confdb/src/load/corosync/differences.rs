@@ -4,10 +4,13 @@
 //! generated from [`ALL`], and `cluster adopt --check` prints [`applying`].
 
 use core::fmt;
+use core::net::Ipv4Addr;
 
 use super::Details;
 use super::ring::MAX_DEFAULT_GRACE;
+use super::translation::is_true;
 use crate::Configuration;
+use crate::cluster::nodes::ClusterNode;
 use crate::cluster::ring::Key;
 use crate::tree::Handle;
 
@@ -130,6 +133,21 @@ pub const ALL: &[Difference] = &[
         }),
     },
     Difference {
+        name: "high-bit-on",
+        subject: "`clear_node_high_bit: on` or `1`, and no `nodeid`",
+        corosync: "ignores the key, so ids can be above 2^31",
+        clusterd: "clears the bit, as with `yes`",
+        reason: "the file asks for ids that the lock manager can use",
+        scope: Scope::Files(|it| {
+            let word = written(it, &["totem"], "clear_node_high_bit");
+            let is_derived = |node: &ClusterNode| {
+                let address = node.host().parse::<Ipv4Addr>();
+                address.is_ok_and(|address| address.to_bits() ^ node.id.get() == 1 << 31)
+            };
+            word.is_some_and(|word| word != "yes") && it.cluster.nodes.iter().any(is_derived)
+        }),
+    },
+    Difference {
         name: "measured-tuning",
         subject: "`join`, `hold`, `max_messages`, `netmtu`, `link_mode`, `knet_transport` and \
                   others",
@@ -174,6 +192,14 @@ pub const ALL: &[Difference] = &[
         corosync: "ignores the options until a restart, and refuses the addresses",
         clusterd: "applies both on all members at once",
         reason: "a node that restarts has the same settings as the others",
+        scope: Scope::All,
+    },
+    Difference {
+        name: "former-links",
+        subject: "a node does not answer, and release 0.3 used another port or address",
+        corosync: "uses one port and address for each link",
+        clusterd: "also uses those of release 0.3",
+        reason: "an upgrade does not split the cluster",
         scope: Scope::All,
     },
     Difference {
@@ -253,11 +279,7 @@ fn written(configuration: &Configuration, sections: &[&str], key: &str) -> Optio
 
 /// Whether an option of `quorum` is on in the file.
 fn is_on(configuration: &Configuration, key: &str) -> bool {
-    let value = written(configuration, &["quorum"], key);
-    value.is_some_and(|value| match value.parse::<u8>() {
-        Ok(number) => number > 0,
-        Err(_) => crate::boolean::parse_bool(&value) == Some(true),
-    })
+    written(configuration, &["quorum"], key).is_some_and(|value| is_true(&value))
 }
 
 fn has_shorter_pause(Configuration { tree, cluster, .. }: &Configuration) -> bool {

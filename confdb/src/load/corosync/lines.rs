@@ -4,7 +4,7 @@
 //! ignores other lines; here they cause a warning. The last value of a duplicate key is used.
 //! Sections with the same name are merged, except those in [`REPEATED`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::keys::SECTIONS;
 use crate::error::{Fault, Location, Problems, Severity, TreeError, quoted};
@@ -57,6 +57,12 @@ pub(super) fn read(source: &str, text: &str, problems: &mut Problems) -> (Tree, 
 /// Trimmed lines, without empty ones and comments.
 pub(super) fn significant(text: &str) -> impl Iterator<Item = &str> {
     split(text).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
+}
+
+/// Numbers of the lines that open a section with a dot in its name.
+pub(super) fn dotted(text: &str) -> BTreeSet<u32> {
+    let is_dotted = |line: &str| line.trim_end().ends_with('{') && line.contains('.');
+    (1..).zip(split(text)).filter(|(_, line)| is_dotted(line)).map(|(number, _)| number).collect()
 }
 
 /// Index of all sections and keys by line and column.

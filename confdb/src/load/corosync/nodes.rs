@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::keys::NODE;
 use super::ring::{PORT, link_number};
-use super::translation::{Translation, Written};
+use super::translation::{Translation, Written, is_true};
 use crate::cluster::nodes::{MAX_COROSYNC_VOTES, is_node_name};
 use crate::error::quoted;
 use crate::tree::{Handle, Position};
@@ -92,7 +92,8 @@ impl Cluster {
             let list: Vec<String> = links.iter().map(of).collect();
             it.put(it.cman, "link_priorities", list.join(" "), None);
         }
-        let clears_high_bit = it.is(totem, "clear_node_high_bit", "yes");
+        let clears_high_bit =
+            it.text(totem, "clear_node_high_bit").is_some_and(|it| is_true(&it.0));
         Self { links, has_derived_ids: !is_knet, clears_high_bit }
     }
 

@@ -169,6 +169,12 @@ fn device(it: &mut Translation<'_>, quorum: Option<Handle>, rules: &Rules, nodes
     }
     let element = it.create(it.cluster, "quorum", quorum);
     let copy = it.create(element, "device", Some(device));
+    for key in ["votes", "timeout", "sync_timeout"] {
+        // Corosync accepts a sign.
+        if let Some((number, position)) = it.text(Some(device), key) {
+            it.put(copy, key, number.strip_prefix('+').unwrap_or(&number), position);
+        }
+    }
     it.copy_all(device, copy);
     if !has_votes && nodes == 1 {
         it.put(copy, "votes", "0", None);

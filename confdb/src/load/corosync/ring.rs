@@ -55,10 +55,14 @@ fn measured(it: &mut Translation<'_>, totem: Option<Handle>) {
 }
 
 fn times(it: &mut Translation<'_>, totem: Option<Handle>) {
-    // Corosync counts the nodes of link 0, so there is no coefficient without that link.
-    let nodes = it.sections(it.section("nodelist"), "node");
-    let nodes = nodes.iter().filter(|node| it.text(Some(**node), "ring0_addr").is_some()).count();
-    let nodes = u32::try_from(nodes).unwrap_or(u32::MAX);
+    // Corosync counts the nodes of link 0, so there is no coefficient without that link. It counts
+    // a node twice if that address is its only key.
+    let weight = |node: &Handle| match it.text(Some(*node), "ring0_addr") {
+        Some(_) if it.written.keys(*node).len() == 1 => 2,
+        Some(_) => 1,
+        None => 0,
+    };
+    let nodes: u32 = it.sections(it.section("nodelist"), "node").iter().map(weight).sum();
     let (token, consensus) = (it.positive(totem, "token"), it.positive(totem, "consensus"));
     let each = it.number(totem, "token_coefficient", 0..=u32::MAX);
     let is_default = token.is_none() && consensus.is_none() && each.is_none();
@@ -146,7 +150,10 @@ fn selection(it: &mut Translation<'_>, totem: Option<Handle>, is_knet: bool) {
         );
         it.warning(totem, Some("link_mode"), what);
     }
-    let default = if it.is(totem, "transport", "udp") { "ipv4" } else { "ipv6-4" };
+    let group = |interface: &Handle| it.text(Some(*interface), "mcastaddr");
+    let has_v6_group =
+        it.sections(totem, "interface").iter().filter_map(group).any(|(it, _)| it.contains(':'));
+    let default = if it.is(totem, "transport", "udp") && !has_v6_group { "ipv4" } else { "ipv6-4" };
     let (version, position) = it.text(totem, "ip_version").unwrap_or((default.to_owned(), None));
     if IpVersion::parse(&version).is_none() {
         let what = format!("{} is none of ipv4, ipv6, ipv4-6 and ipv6-4", quoted(&version));

@@ -361,6 +361,32 @@ fn timeouts_of_the_file_give_the_full_tolerance_for_pauses() {
 }
 
 #[test]
+fn the_ports_of_release_0_3_are_known() {
+    let ports = |totem: &str, links: &[u8]| {
+        let address = |link: &u8| format!("ring{link}_addr: 192.0.2.{}\n", link + 1);
+        let node: String = links.iter().map(address).collect();
+        let text = format!("totem {{\n{totem}\n}}\nnodelist {{\nnode {{\nnodeid: 1\n{node}}}\n}}");
+        let read = crate::load::configuration("corosync.conf", text.as_bytes()).expect("valid");
+        Details::of(&read.tree, &read.cluster).expect("a corosync.conf").former_ports
+    };
+    let ring = "interface {\nringnumber: 1\nmcastport: 7001\n}";
+    assert_eq!(ports("", &[0, 5]), [5405, 5410]);
+    assert_eq!(ports("", &[2, 3]), [5405, 5408]);
+    assert_eq!(ports(ring, &[0, 1]), [5405, 7001]);
+    assert_eq!(ports("transport: udpu\ninterface {\nmcastport: 6001\n}", &[0, 1]), [6001; 2]);
+}
+
+#[test]
+fn numbers_of_a_device_may_have_a_sign() {
+    let device = "quorum {\ndevice {\nmodel: net\nvotes: +1\nsync_timeout: +30000\n}";
+    let text = with(PCS_THREE, "quorum {", device);
+    let read = crate::load::configuration("corosync.conf", text.as_bytes()).expect("valid");
+    let voting = read.cluster.voting;
+    assert_eq!(voting.device_votes, Some(1));
+    assert_eq!(voting.sync_timeout, Some(Duration::from_secs(30)));
+}
+
+#[test]
 fn code_points_have_names_and_numbers() {
     for (text, dscp) in [("ef", 46), ("cs5", 40), ("AF41", 34), ("af13", 14), ("63", 63)] {
         let text = with_totem(&format!("ip_dscp: {text}"));

@@ -13,6 +13,11 @@ use crate::{boolean, spelling};
 /// A value and its position in the file.
 pub(super) type Written = (String, Option<Position>);
 
+/// Whether a text is a positive number or a word for true.
+pub(super) fn is_true(text: &str) -> bool {
+    text.parse::<u8>().map_or_else(|_| boolean::parse_bool(text) == Some(true), |number| number > 0)
+}
+
 /// The original sections, and the tree that results from them.
 pub(super) struct Translation<'w> {
     pub(super) written: &'w Tree,

@@ -30,6 +30,7 @@ use crate::net::identity;
 use crate::options::{Before, Loader, Measure, Options};
 use crate::settings::{KeySource, Settings};
 use crate::shell::disk::{Store, make_dir};
+use crate::shell::former_links::FormerLinks;
 use crate::shell::ready::Readiness;
 use crate::shell::reload::Reload;
 use crate::shell::reload::memory::SOURCE;
@@ -169,6 +170,7 @@ fn prepare(setup: &Setup) -> Result<Prepared, StartError> {
         settings,
         addresses,
         further,
+        former: (FormerLinks::default(), Vec::new()),
         keys,
         boot,
         last,

@@ -47,6 +47,8 @@ pub struct Evaluation {
     pub(super) start: Vec<Origin>,
     /// Addresses of the names in the configuration.
     pub(in crate::shell) names: Answers,
+    /// The same before `ip_version` has selected among those of new names.
+    pub(in crate::shell) all_addresses: Answers,
     /// Only for a `corosync.conf`, whose changes are postponed if they need a restart.
     pub(in crate::shell) details: Option<Details>,
     /// Postponed changes, one line each.
@@ -82,6 +84,7 @@ pub(in crate::shell) fn understand_with_key(
     }
     let details = Details::of(&tree, &cluster);
     let mut resolved = names::resolve(&cluster, known);
+    let all_addresses = resolved.clone();
     if let Some(details) = &details {
         names::select_family(&mut resolved, details.ip_version, known);
     }
@@ -116,6 +119,7 @@ pub(in crate::shell) fn understand_with_key(
         local,
         start,
         names,
+        all_addresses,
         details,
         postponed: Vec::new(),
     })

@@ -41,13 +41,11 @@ pub(super) fn resolve(cluster: &Cluster, known: Option<&Known>) -> Answers {
 
 /// Applies `ip_version` to the names that were just resolved. Names in use keep their addresses.
 pub(super) fn select_family(resolved: &mut Answers, version: IpVersion, known: Option<&Known>) {
-    resolved.retain(|name, addresses| {
-        let is_in_use = known.is_some_and(|known| known.names.contains_key(name));
-        if !is_in_use && name.parse::<IpAddr>().is_err() {
+    for (name, addresses) in resolved {
+        if !known.is_some_and(|known| known.names.contains_key(name)) {
             version.select(addresses);
         }
-        !addresses.is_empty()
-    });
+    }
 }
 
 /// Warning for a name with both IPv4 and IPv6 addresses. If one host has no IPv6, or if the names

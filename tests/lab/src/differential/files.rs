@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use confdb::load::corosync::differences;
+use confdb::Configuration;
+use confdb::load::corosync::{Details, differences};
 
 use super::site::{POLL_INTERVAL, Site, let_pass};
 use super::view::View;
@@ -16,9 +17,10 @@ const VOTES: &[&str] =
     &["Expected votes", "Highest expected", "Quorum", "Quorate", "Flags", "status"];
 
 /// Intended differences, and the values that they may change.
-const EFFECTS: [(&str, &[&str]); 5] = [
+const EFFECTS: [(&str, &[&str]); 6] = [
     ("device-votes-expected", VOTES),
     ("expected-votes-tracking", VOTES),
+    ("high-bit-on", &[]),
     ("large-quorum", VOTES),
     ("last-man-votes", &["Flags"]),
     ("no-provider", &[]),
@@ -80,13 +82,17 @@ impl<'e> Bench<'e> {
         let mut differing = theirs.differing(&ours);
         // Without a second node, knet opens no socket, so there are no links to compare.
         let read = confdb::load::configuration("corosync.conf", file.as_bytes());
-        if theirs.get("sockets").is_empty() && read.is_ok_and(|it| it.cluster.nodes.len() == 1) {
+        let read = read.map_err(|problems| format!("{problems:?}"))?;
+        if theirs.get("sockets").is_empty() && read.cluster.nodes.len() == 1 {
             differing.retain(|it| !["links", "sockets"].contains(it));
         }
         let mut intended = BTreeSet::new();
+        if adds_former_links(&read, &theirs, &ours) && differing.remove("sockets") {
+            intended.insert("former-links");
+        }
         for (name, values) in EFFECTS.iter().filter(|(name, _)| applies(name, file.as_bytes())) {
             let before = differing.len();
-            // Without a provider, Corosync shows no votes at all.
+            // An empty list stands for all ids and votes.
             let is_about_votes = |value: &str| {
                 value.starts_with(char::is_uppercase)
                     || ["status", "members"].contains(&value)
@@ -102,6 +108,17 @@ impl<'e> Bench<'e> {
             (true, false) => Ok(Verdict::Intended(intended)),
         }
     }
+}
+
+/// Whether `clusterd` has all sockets of Corosync, and further ones only with the ports of release
+/// 0.3.0.
+fn adds_former_links(read: &Configuration, theirs: &View, ours: &View) -> bool {
+    let ports =
+        Details::of(&read.tree, &read.cluster).map(|it| it.former_ports).unwrap_or_default();
+    let [theirs, ours]: [BTreeSet<&str>; 2] =
+        [theirs, ours].map(|view| view.get("sockets").split(' ').collect());
+    let is_former = |socket: &&str| ports.iter().any(|port| socket.ends_with(&format!(":{port}")));
+    ours.is_superset(&theirs) && ours.difference(&theirs).all(is_former)
 }
 
 /// Starts the engine with a file. Returns `None` if it does not run.

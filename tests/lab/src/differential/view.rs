@@ -78,10 +78,12 @@ impl View {
             }
         }
         // `clusterd` also uses the port below that of a link, if a firewall lets it.
-        let is_main = |(address, port): &&(&str, i16)| !sockets.contains(&(*address, port + 1));
-        let main =
-            sockets.iter().filter(is_main).map(|(address, port)| format!("{address}:{port}"));
-        self.set("sockets", main.collect::<Vec<_>>().join(" "));
+        let mut main = Vec::new();
+        while let Some((address, port)) = sockets.pop_last() {
+            sockets.remove(&(address, port - 1));
+            main.push(format!("{address}:{port}"));
+        }
+        self.set("sockets", main.join(" "));
         self.set("links", links.join(" "));
         Ok(())
     }

@@ -22,12 +22,13 @@ fn file(totem: &str, quorum: &str, nodes: usize, lines: &str) -> String {
     )
 }
 
-/// Checks that the engines behave alike, without any intended difference.
+/// Checks that the engines behave alike, except for the ports of release 0.3.0.
 fn assert_same_files(texts: &[String]) {
     let Some(engines) = engines() else { return };
     let mut bench = files::Bench::new(&engines).expect("the hosts can be created");
     let verdicts: Vec<Verdict> = texts.iter().map(|text| bench.compare(text)).collect();
-    assert!(verdicts.iter().all(|it| *it == Verdict::Same), "{verdicts:#?}");
+    let accepted = [Verdict::Same, Verdict::Intended(["former-links"].into())];
+    assert!(verdicts.iter().all(|it| accepted.contains(it)), "{verdicts:#?}");
 }
 
 /// Runs a history. The engines must agree after each step.

@@ -3,6 +3,7 @@
 //! Nodes are replaced one at a time while the others work. Nodes of both releases serve programs
 //! that were built for either one, and services fail over between them.
 
+mod corosync_conf;
 mod releases;
 mod services;
 mod votes;

@@ -1,0 +1,183 @@
+//! Rolling upgrades with a `corosync.conf` that release 0.3.0 reads differently from Corosync.
+
+use std::fs::OpenOptions;
+use std::io::Write as _;
+
+use lab::old_release::{LAST, built};
+use lab::{Lab, Setup, programs};
+
+const LINK0: &str = "ring0_addr: 192.168.10.1@";
+
+/// A file with lines for `totem` and `quorum`. In the lines of a node, `@` stands for its number.
+fn file(totem: &str, quorum: &str, nodes: usize, lines: &str) -> String {
+    let id = if totem.contains("clear_node_high_bit") { "" } else { "nodeid: @" };
+    let node = |n: usize| {
+        format!("node {{\nname: iscsi@\n{id}\n{lines}\n}}\n").replace('@', &n.to_string())
+    };
+    let nodes: String = (1..=nodes).map(node).collect();
+    format!(
+        "totem {{\nversion: 2\ncluster_name: demo\n{totem}\n}}\n\
+         quorum {{\nprovider: corosync_votequorum\n{quorum}\n}}\nnodelist {{\n{nodes}}}\n"
+    )
+}
+
+/// Starts a cluster of release 0.3.0. The names `both1` and so on have both address families.
+fn start(text: &str) -> Option<Lab> {
+    programs()?;
+    let old = built(LAST)?;
+    let mut lab =
+        Lab::new(&Setup { networks: 2, ..Setup::new(text, text.matches("name: i").count()) })?;
+    let mut hosts =
+        OpenOptions::new().append(true).open(lab.scratch().join("hosts")).expect("ours");
+    for (host, n) in (0..lab.len()).zip(1..) {
+        writeln!(hosts, "192.168.10.1{n} both{n}\nfd00::{n} both{n}").expect("the file is ours");
+        let added = lab.run(host, &format!("ip address add fd00::{n}/64 dev eth0 nodad"));
+        assert_eq!(added.code, Some(0), "{added:?}");
+        lab.install(host, &old.programs);
+    }
+    (0..lab.len()).for_each(|host| lab.start(host, &[]));
+    await_all(&lab);
+    Some(lab)
+}
+
+/// Waits until all nodes are members, and returns the votes that all of them count.
+fn await_all(lab: &Lab) -> String {
+    let all: Vec<usize> = (0..lab.len()).collect();
+    lab.shows(&all, "all nodes", |it| it.synchronized && it.ring_members.len() == all.len());
+    let votes = |host: &usize| {
+        let status = lab.connect(*host).and_then(|mut it| it.status()).expect("the daemon runs");
+        let client::Verdict { quorate, present, needed, .. } = status.quorum;
+        format!("{:?}: {present} of {needed}, quorate: {quorate}", status.ring_members)
+    };
+    let shown: Vec<String> = all.iter().map(votes).collect();
+    assert!(shown.iter().all(|it| *it == shown[0]), "{shown:?}");
+    shown[0].clone()
+}
+
+fn restart(lab: &mut Lab, host: usize, programs: &std::path::Path) -> String {
+    lab.terminate(host);
+    assert!(lab.ended(host).success(), "{}", lab.log(host));
+    lab.install(host, programs);
+    lab.start(host, &[]);
+    await_all(lab)
+}
+
+/// Upgrades one node after the other. Ids and votes stay while a node runs the old release.
+fn upgrade(lab: &mut Lab) {
+    let (before, new) = (await_all(lab), programs().expect("live tests are on"));
+    for host in 0..lab.len() {
+        let votes = restart(lab, host, &new);
+        let is_last = host + 1 == lab.len();
+        assert!(votes == before || is_last && votes.ends_with("true"), "{votes}, was {before}");
+    }
+}
+
+/// The sockets of the first host.
+fn sockets(lab: &Lab) -> String {
+    lab.run(0, "ss -Hlun | awk '{ print $4 }' | LC_ALL=C sort | xargs").stdout.trim().to_owned()
+}
+
+/// Upgrades a cluster that has the sockets `old` before, and `new` in the end.
+fn assert_moves(text: &str, old: &str, new: &str) -> Option<Lab> {
+    let mut lab = start(text)?;
+    assert_eq!(sockets(&lab), old);
+    upgrade(&mut lab);
+    let wait = format!(
+        "until [ \"$(ss -Hlun | awk '{{ print $4 }}' | LC_ALL=C sort | xargs)\" = '{new}' ]; do \
+         sleep 0.1; done"
+    );
+    assert_eq!(lab.run(0, &wait).code, Some(0), "{}\n{}", sockets(&lab), lab.log(0));
+    Some(lab)
+}
+
+#[test]
+fn a_cluster_without_link_0_moves_to_the_ports_of_corosync_and_admits_a_downgraded_node() {
+    let text = file("", "", 3, "ring2_addr: 192.168.10.1@");
+    let [old, new] = [5404, 5406].map(|it| format!("192.168.10.11:{it} 192.168.10.11:{}", it + 1));
+    let Some(mut lab) = assert_moves(&text, &old, &new) else { return };
+    restart(&mut lab, 2, &built(LAST).expect("it was built").programs);
+    lab.shows(&[0, 1], "one working link to each node", |status| {
+        status.links.len() == 2 && status.links.iter().all(|it| it.number == 2 && it.way.answers)
+    });
+}
+
+#[test]
+fn names_with_both_families_move_to_the_family_of_ip_version() {
+    let text = file("ip_version: ipv4", "", 2, "ring0_addr: both@");
+    assert_moves(&text, "[fd00::1]:5404 [fd00::1]:5405", "192.168.10.11:5404 192.168.10.11:5405");
+}
+
+/// The further cases, which `tests/hosts` runs.
+mod variants {
+    use super::{LINK0, assert_moves, file, sockets, start, upgrade};
+
+    fn interface(lines: &str) -> String {
+        format!("interface {{\n{lines}\n}}\n")
+    }
+
+    #[test]
+    fn ringnumber_selects_no_link_any_more() {
+        let totem = interface("ringnumber: 0\nmcastport: 6001")
+            + &interface("ringnumber: 1\nmcastport: 7001");
+        let text = file(&totem, "", 3, &format!("{LINK0}\nring1_addr: 192.168.11.1@"));
+        let old = "192.168.10.11:6000 192.168.10.11:6001 192.168.11.11:7000 192.168.11.11:7001";
+        let new = "192.168.10.11:7000 192.168.10.11:7001 192.168.11.11:5405 192.168.11.11:5406";
+        assert_moves(&text, old, new);
+    }
+
+    #[test]
+    fn a_firewall_that_admits_only_the_old_ports_does_not_split_the_cluster() {
+        for lines in ["ring1_addr: 192.168.10.1@", "ring3_addr: 192.168.10.1@"] {
+            let Some(mut lab) = start(&file("", "", 3, lines)) else { return };
+            let rules = "nft 'add table ip t; add chain ip t in { type filter hook input priority \
+                         0; }; add rule ip t in udp dport != 5404-5405 drop'";
+            (0..3).for_each(|host| assert_eq!(lab.run(host, rules).code, Some(0)));
+            upgrade(&mut lab);
+            assert!(sockets(&lab).contains(":5405"));
+        }
+    }
+
+    #[test]
+    fn other_ports_groups_and_ids_do_not_split_the_cluster() {
+        let udp = |lines: &str| format!("transport: udp\n{lines}");
+        let rings = interface("ringnumber: 0\nmcastaddr: 239.255.1.1\nmcastport: 5405")
+            + &interface("ringnumber: 1\nmcastaddr: 239.255.2.1\nmcastport: 5407");
+        let two = format!("{LINK0}\nring1_addr: 192.168.11.1@");
+        for text in [
+            file("", "", 3, "ring1_addr: 192.168.10.1@"),
+            file("", "", 3, &format!("{LINK0}\nring5_addr: 192.168.11.1@")),
+            file(&udp(&rings), "", 3, &two),
+            file(&udp(&interface("broadcast: on")), "", 3, LINK0),
+            file(&udp(""), "", 3, "ring0_addr: both@"),
+            file(&udp(&interface("mcastaddr: ff15::1")), "", 3, "ring0_addr: both@"),
+            file("ip_version: ipv6", "", 3, "ring0_addr: iscsi@"),
+            file("transport: udpu\nclear_node_high_bit: on", "", 3, LINK0),
+            file("", "", 3, LINK0) + "totem.interface {\nmcastport: 6001\n}\n",
+        ] {
+            eprintln!("{text}");
+            start(&text).iter_mut().for_each(upgrade);
+        }
+    }
+
+    #[test]
+    fn members_of_both_releases_count_the_same_votes() {
+        let device = "device {\nmodel: net\nnet {\nhost: 192.168.10.19\nalgorithm: lms\n}\n}";
+        for text in [
+            file("", "two_node: 1", 3, LINK0),
+            file("", "two_node: 1\nexpected_votes: 1", 2, LINK0),
+            file("", "two_node: 1\nexpected_votes: 3", 2, LINK0),
+            file("", "two_node: 1", 2, &format!("{LINK0}\nquorum_votes: @")),
+            file("", "two_node: 1\nauto_tie_breaker: 1", 2, LINK0),
+            file("", "auto_tie_breaker: 1", 3, LINK0),
+            file("", "auto_tie_breaker: 1\nauto_tie_breaker_node: 2,1", 4, LINK0),
+            file("", "last_man_standing: 1", 3, LINK0),
+            file("", "allow_downscale: 1", 3, LINK0),
+            file("", "expected_votes: 2", 3, LINK0),
+            file("", device, 3, LINK0),
+            file("", device, 3, LINK0).replace("provider: corosync_votequorum", ""),
+        ] {
+            eprintln!("{text}");
+            start(&text).iter_mut().for_each(upgrade);
+        }
+    }
+}
