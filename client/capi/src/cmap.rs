@@ -21,6 +21,7 @@ use crate::instance::{self, Base};
 use crate::pointer::{put, text};
 use crate::session::Session;
 
+mod blackbox;
 mod get;
 mod iterate;
 mod set;

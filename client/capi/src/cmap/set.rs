@@ -24,7 +24,9 @@ unsafe fn set(handle: u64, key: *const c_char, value: Value) -> Result<(), Cs> {
         // The original library returns this error for every invalid name.
         return Err(Cs::NameTooLong);
     }
-    cmap.base.session.ask(|daemon| daemon.map_set(cmap.map, key, value))
+    let session = &cmap.base.session;
+    let set = || session.ask(|daemon| daemon.map_set(cmap.map, key, value));
+    super::blackbox::request(session, key).unwrap_or_else(set)
 }
 
 /// Adds to an integer.

@@ -1,6 +1,8 @@
 //! Clusters with a `corosync.conf` of `pcs`, `crm`, `pvecm` and others. The tests use the tools of
 //! Debian's package `corosync`.
 
+mod effects;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
