@@ -2,6 +2,8 @@
 //! status `dc`, so exactly one member must have it.
 
 use client::picture::{Picture, is_there};
+use std::collections::BTreeSet;
+
 use client::{Link, Node, NodeState, Way};
 use services::machine::{Phase, Services};
 use services::shell::control::View;
@@ -32,9 +34,9 @@ pub(super) fn corosync(values: &mut Values, picture: &Picture) {
     let is_member = |id: u32| picture.nodes.iter().filter(there).any(|node| node.id == id);
     // Daemons of release 0.1.0 have one link and do not report links.
     let detour = |path: &Way| is_member(path.node) && (path.copies || path.unheard);
-    let is_well = |number: usize| {
-        let links = status.links.iter().filter(|link| usize::try_from(link.number) == Ok(number));
-        let mut first = status.ways.iter().filter(|_| number == 0);
+    let is_well = |at: usize, number: u32| {
+        let links = status.links.iter().filter(|link| link.number == number);
+        let mut first = status.ways.iter().filter(|_| at == 0);
         let down = |link: &Link| is_member(link.way.node) && link.dead;
         status.synchronized
             && !first.any(detour)
@@ -44,8 +46,12 @@ pub(super) fn corosync(values: &mut Values, picture: &Picture) {
     let ring = format!("{first}.{:x}", status.generation);
     let id = status.me.id.to_string();
     let mut errors = 0;
-    for (number, address) in status.me.addresses.iter().enumerate() {
-        let well = is_well(number);
+    // A corosync.conf may leave out link numbers.
+    let numbers: BTreeSet<u32> = status.links.iter().map(|link| link.number).collect();
+    let next = numbers.last().map_or(0, |last| last.saturating_add(1));
+    let numbers = numbers.into_iter().chain(next..u32::MAX);
+    for (at, (address, number)) in status.me.addresses.iter().zip(numbers).enumerate() {
+        let well = is_well(at, number);
         errors += usize::from(!well);
         let labels = [&ring, &id, &number.to_string(), &address.to_string()];
         values.flag("ha_cluster_corosync_rings", &labels.map(String::as_str), well);

@@ -56,6 +56,19 @@ fn metrics_do_not_contradict_pacemaker() {
 }
 
 #[test]
+fn rings_have_the_numbers_of_their_links() {
+    let mut state = ClusterState::default();
+    let renumbered = picture(|status, _| {
+        two_links(status, true);
+        status.links.iter_mut().for_each(|link| link.number = 2 * link.number + 1);
+    });
+    let _ = state.update(1, renumbered, true);
+    let text = rendered(&state);
+    assert!(text.contains(",number=\"1\",address=\"192.0.2.1\"} 1"), "{text}");
+    assert!(text.contains(",number=\"3\",address=\"192.0.3.1\"} 0"), "{text}");
+}
+
+#[test]
 fn failed_link_counts_as_ring_error() {
     let state = |dead: bool| {
         let mut state = ClusterState::default();
