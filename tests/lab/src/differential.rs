@@ -55,7 +55,7 @@ impl Engines {
 pub enum Verdict {
     /// Both engines behave alike.
     Same,
-    /// Corosync does not run the file, so there is nothing to compare. Has its last messages.
+    /// Corosync does not run the file or the history. Has its last messages.
     NotRun(String),
     /// The engines differ only as these entries of the table say. A history ends there.
     Intended(BTreeSet<&'static str>),

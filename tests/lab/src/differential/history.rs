@@ -24,16 +24,43 @@ const WITNESS_DELAY: Duration = Duration::from_millis(2500);
 /// The view of each active host.
 type Views = BTreeMap<usize, View>;
 
-/// Runs a plan, and repeats it once if the engines differ.
+/// Why a history has ended early.
+struct Failure {
+    /// Corosync has crashed or has not reached its members, so there is nothing to compare.
+    is_of_corosync: bool,
+    what: String,
+}
+
+impl Failure {
+    fn of_corosync(what: String) -> Self {
+        Self { is_of_corosync: true, what }
+    }
+
+    fn at(self, place: &str) -> Self {
+        Self { what: format!("{place}:\n{}", self.what), ..self }
+    }
+}
+
+impl From<String> for Failure {
+    fn from(what: String) -> Self {
+        Self { is_of_corosync: false, what }
+    }
+}
+
+/// Runs a plan, and repeats it once if it fails.
 #[must_use]
 pub fn compare(engines: &Engines, plan: &Plan) -> Verdict {
-    run(engines, plan).unwrap_or_else(|first| match run(engines, plan) {
-        Ok(_) => Verdict::NotRepeated(format!("{plan:?}\n{first}")),
-        Err(second) => Verdict::Different(format!("{plan:?}\n{second}")),
+    let text = |failure: Failure| format!("{plan:?}\n{}", failure.what);
+    run(engines, plan).unwrap_or_else(|first| match (first.is_of_corosync, run(engines, plan)) {
+        (true, Ok(verdict)) => verdict,
+        (true, Err(second)) if second.is_of_corosync => Verdict::NotRun(text(second)),
+        (false, Ok(_)) => Verdict::NotRepeated(text(first)),
+        (false, Err(second)) if second.is_of_corosync => Verdict::Different(text(first)),
+        (_, Err(second)) => Verdict::Different(text(second)),
     })
 }
 
-fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, String> {
+fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, Failure> {
     let hosts = plan.hosts();
     let mut clusters = Site::pair(engines, hosts)?.map(|site| Cluster { site, hosts });
     let mut now = Situation::new(plan);
@@ -42,13 +69,13 @@ fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, String> {
     let mut steps = plan.steps.iter().enumerate();
     let mut last: Option<(usize, &Step)> = None;
     loop {
-        let place = |what: String| format!("after step {last:?}:\n{what}");
+        let place = |failure: Failure| failure.at(&format!("after step {last:?}"));
         let [theirs, ours] = settle(&clusters, &now).map_err(place)?;
         if theirs != ours || outcomes[0] != outcomes[1] {
             let step = last.map(|(_, step)| step);
             return match intended(step, &now, [&theirs, &ours], &outcomes) {
                 Some(name) => Ok(Verdict::Intended([name].into())),
-                None => Err(place(describe(&clusters, [&theirs, &ours], &outcomes))),
+                None => Err(place(describe(&clusters, [&theirs, &ours], &outcomes).into())),
             };
         }
         last = steps.next();
@@ -56,7 +83,7 @@ fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, String> {
         let before = now.conf.clone();
         now.apply(step);
         let done = both(&mut clusters, |cluster| cluster.act(step, &now));
-        outcomes = done.map_err(|why| format!("in step {last:?}: {why}"))?;
+        outcomes = done.map_err(|why| why.at(&format!("in step {last:?}")))?;
         // After a refused reload, the operator restores the file.
         if matches!(step, Step::Reload(..)) && outcomes.iter().all(|it| it.get("exit") != "Some(0)")
         {
@@ -70,17 +97,17 @@ fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, String> {
 fn both<T: Send>(
     [corosync, clusterd]: &mut [Cluster<'_>; 2],
     work: impl Fn(&mut Cluster<'_>) -> Result<T, String> + Sync,
-) -> Result<[T; 2], String> {
+) -> Result<[T; 2], Failure> {
     std::thread::scope(|scope| {
         let theirs = scope.spawn(|| work(corosync));
         let ours = work(clusterd).map_err(|why| format!("clusterd: {why}"));
-        let theirs = theirs.join().map_err(|_| "the thread has panicked")?;
-        Ok([theirs.map_err(|why| format!("Corosync: {why}"))?, ours?])
+        let theirs = theirs.join().map_err(|_| "the thread has panicked".to_owned())?;
+        Ok([theirs.map_err(Failure::of_corosync)?, ours?])
     })
 }
 
 /// Waits until both clusters agree, or have stopped changing. Returns their views.
-fn settle(clusters: &[Cluster<'_>; 2], now: &Situation) -> Result<[Views; 2], String> {
+fn settle(clusters: &[Cluster<'_>; 2], now: &Situation) -> Result<[Views; 2], Failure> {
     let calm = match (now.conf.witness, now.conf.options.contains("last_man_standing")) {
         (Some(_), _) => WITNESS_DELAY,
         (None, true) => Duration::from_millis(2 * LAST_MAN_WINDOW),
@@ -89,7 +116,7 @@ fn settle(clusters: &[Cluster<'_>; 2], now: &Situation) -> Result<[Views; 2], St
     let (mut last, mut since) = ([Views::new(), Views::new()], Instant::now());
     let deadline = since + 2 * MEMBERSHIP_TIMEOUT;
     loop {
-        let theirs = clusters[0].views(now).map_err(|why| format!("Corosync: {why}"))?;
+        let theirs = clusters[0].views(now).map_err(Failure::of_corosync)?;
         let views = [theirs, clusters[1].views(now).map_err(|why| format!("clusterd: {why}"))?];
         if views != last {
             (last, since) = (views, Instant::now());

@@ -139,7 +139,11 @@ impl Conf {
             }
             nodes += "}\n";
         }
-        format!("totem {{\nversion: 2\n{totem}}}\nquorum {{\n{quorum}}}\nnodelist {{\n{nodes}}}\n")
+        // Shared memory for each run of a tool would double the processor time of Corosync.
+        format!(
+            "totem {{\nversion: 2\n{totem}}}\nquorum {{\n{quorum}}}\nnodelist {{\n{nodes}}}\n\
+             system {{\nqb_ipc_type: socket\n}}\n"
+        )
     }
 
     fn change(&mut self, change: &Change) {
