@@ -38,9 +38,11 @@ fn set_up(hosts: &mut Machines) {
     let node = |n: usize| format!("iscsi{n} addr=192.168.10.1{n} addr=192.168.20.1{n} ");
     let nodes: String = (1..=HOSTS).map(node).collect();
     run(hosts, 0, &format!("pcs cluster setup example {nodes}"));
-    run(hosts, 0, "pcs quorum device add model net host=iscsi4 algorithm=lms");
+    // sbd does not start unless its timeout is longer than sync_timeout.
+    let device = "timeout=6000 sync_timeout=12000 model net host=iscsi4 algorithm=lms";
+    run(hosts, 0, &format!("pcs quorum device add {device}"));
+    (0..HOSTS).for_each(|host| run(hosts, host, INSTALL));
     for host in 0..HOSTS {
-        run(hosts, host, INSTALL);
         run(hosts, host, "systemctl enable sbd corosync-qdevice");
         run(hosts, host, "systemctl start --no-block corosync-qdevice pacemaker");
     }
@@ -76,6 +78,8 @@ fn a_cluster_with_sbd_and_a_witness_keeps_its_quorum_from_adoption_to_the_way_ba
     hosts.cut(2);
     let _ = hosts.run(2, "systemctl reboot --force --force");
     await_votes(&hosts, 4);
+    // Pacemaker would end on a node that returns before its fencing is complete.
+    run(&hosts, 0, "until crm_mon -1 | grep 'OFFLINE: . iscsi3 '; do sleep 1; done");
     hosts.heal(2);
     hosts.boot_again(2);
     add_address(&hosts, 2);
