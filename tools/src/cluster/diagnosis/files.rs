@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use confdb::Severity;
 use confdb::cluster::ring::Key;
 use confdb::load::configuration;
-use confdb::load::corosync::is_corosync;
-use confdb::replica::Digest;
+use confdb::load::corosync::{common_digest, is_corosync};
 
 use super::{group_by, has_known_cause, names_of, short_list, usual_and_others};
 use crate::cluster::finding::{Finding, Level};
@@ -104,7 +103,8 @@ pub(super) fn has_corosync_conf(host: &Host) -> bool {
     host.report.conf.as_ref().is_some_and(|text| is_corosync("", text.as_bytes()))
 }
 
-/// Compares the `corosync.conf` of all nodes. Differences in comments are ignored.
+/// Compares the `corosync.conf` of all nodes. Differences in comments and in `bindnetaddr` are
+/// ignored.
 fn corosync_files(hosts: &[Host]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let none = names_of(hosts, |host| host.report.conf.is_none());
@@ -114,7 +114,7 @@ fn corosync_files(hosts: &[Host]) -> Vec<Finding> {
     }
     let texts = group_by(hosts, |host| host.report.conf.clone());
     findings.extend(texts.iter().filter_map(|(text, nodes)| unusable(text, nodes)));
-    let digest = |host: &Host| Some(Digest::of(host.report.conf.as_ref()?.as_bytes()));
+    let digest = |host: &Host| Some(common_digest(host.report.conf.as_ref()?.as_bytes()));
     let contents = group_by(hosts, |host| digest(host).map(|digest| format!("{digest:?}")));
     let Some((usual, others)) = usual_and_others(hosts, &contents) else { return findings };
     let has_usual = |host: &&Host| contents.get(usual).is_some_and(|it| it.contains(&host.name));
