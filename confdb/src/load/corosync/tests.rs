@@ -366,7 +366,7 @@ fn the_ports_of_release_0_3_are_known() {
         let address = |link: &u8| format!("ring{link}_addr: 192.0.2.{}\n", link + 1);
         let node: String = links.iter().map(address).collect();
         let text = format!("totem {{\n{totem}\n}}\nnodelist {{\nnode {{\nnodeid: 1\n{node}}}\n}}");
-        let read = crate::load::configuration("corosync.conf", text.as_bytes()).expect("valid");
+        let read = configuration("corosync.conf", text.as_bytes()).expect("valid");
         Details::of(&read.tree, &read.cluster).expect("a corosync.conf").former_ports
     };
     let ring = "interface {\nringnumber: 1\nmcastport: 7001\n}";
@@ -380,7 +380,7 @@ fn the_ports_of_release_0_3_are_known() {
 fn numbers_of_a_device_may_have_a_sign() {
     let device = "quorum {\ndevice {\nmodel: net\nvotes: +1\nsync_timeout: +30000\n}";
     let text = with(PCS_THREE, "quorum {", device);
-    let read = crate::load::configuration("corosync.conf", text.as_bytes()).expect("valid");
+    let read = configuration("corosync.conf", text.as_bytes()).expect("valid");
     let voting = read.cluster.voting;
     assert_eq!(voting.device_votes, Some(1));
     assert_eq!(voting.sync_timeout, Some(Duration::from_secs(30)));

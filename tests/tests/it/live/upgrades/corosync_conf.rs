@@ -2,9 +2,10 @@
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
+use std::time::{Duration, Instant};
 
 use lab::old_release::{LAST, built};
-use lab::{Lab, Setup, programs};
+use lab::{Lab, Setup, TIMEOUT, programs};
 
 const LINK0: &str = "ring0_addr: 192.168.10.1@";
 
@@ -96,9 +97,16 @@ fn a_cluster_without_link_0_moves_to_the_ports_of_corosync_and_admits_a_downgrad
     let [old, new] = [5404, 5406].map(|it| format!("192.168.10.11:{it} 192.168.10.11:{}", it + 1));
     let Some(mut lab) = assert_moves(&text, &old, &new) else { return };
     restart(&mut lab, 2, &built(LAST).expect("it was built").programs);
-    lab.shows(&[0, 1], "one working link to each node", |status| {
-        status.links.len() == 2 && status.links.iter().all(|it| it.number == 2 && it.way.answers)
-    });
+    // The daemon sends no notice when a link begins to work.
+    let (mut watch, deadline) = (lab.watch(0), Instant::now() + TIMEOUT);
+    loop {
+        let links = lab.connect(0).and_then(|mut it| it.status()).expect("the daemon runs").links;
+        if links.len() == 2 && links.iter().all(|link| link.number == 2 && link.way.answers) {
+            break;
+        }
+        assert!(Instant::now() < deadline, "not one working link to each node: {links:?}");
+        watch.is_quiet(Duration::from_millis(100));
+    }
 }
 
 #[test]
