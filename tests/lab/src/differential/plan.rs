@@ -139,11 +139,7 @@ impl Conf {
             }
             nodes += "}\n";
         }
-        // Shared memory for each run of a tool would double the processor time of Corosync.
-        format!(
-            "totem {{\nversion: 2\n{totem}}}\nquorum {{\n{quorum}}}\nnodelist {{\n{nodes}}}\n\
-             system {{\nqb_ipc_type: socket\n}}\n"
-        )
+        format!("totem {{\nversion: 2\n{totem}}}\nquorum {{\n{quorum}}}\nnodelist {{\n{nodes}}}\n")
     }
 
     fn change(&mut self, change: &Change) {
