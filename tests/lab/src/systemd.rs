@@ -60,6 +60,9 @@ pub struct Image {
     /// Whether the managers are installed, and `nginx` and `memcached` can be installed without a
     /// network, from the repository `/srv/repository`.
     pub repository: bool,
+    /// Whether the managers and the Debian packages of `docs/first-cluster.md` are installed, and
+    /// the hosts may change their addresses.
+    pub tutorial: bool,
     /// Whether each host has a file system of its own, which can be frozen.
     pub disks: bool,
     /// Path below `/`, content and permissions of each file.
@@ -119,6 +122,8 @@ pub struct Machines {
     _remover: Remover,
     scratch: Scratch,
     layers: String,
+    /// Whether the hosts may change their addresses.
+    addresses: bool,
     _alone: Option<MutexGuard<'static, ()>>,
 }
 
@@ -188,6 +193,7 @@ impl Machines {
             _remover: remover,
             scratch,
             layers,
+            addresses: image.tutorial,
             _alone: None,
         })
     }
@@ -236,6 +242,7 @@ impl Machines {
         command
             .arg(format!("{name}-{}", std::process::id()))
             .args([dir.as_os_str(), self.layers.as_ref()])
+            .args(self.addresses.then_some("--capability=CAP_NET_ADMIN"))
             .args(words)
             .stdin(Stdio::null())
             .stdout(console.try_clone()?)

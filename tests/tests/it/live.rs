@@ -58,6 +58,7 @@ mod status_advice;
 mod systemd;
 mod takeovers;
 mod transcripts;
+mod tutorial;
 mod units;
 mod upgrades;
 mod versions;

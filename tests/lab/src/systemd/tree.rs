@@ -26,6 +26,9 @@ const ADMINISTRATION: &str = "pcs crmsh csync2 corosync-qnetd";
 /// Packages that install and check RPM packages.
 const RPM: &str = "rpm dnf secilc";
 
+/// Packages that the tutorial installs, and a web client.
+const TUTORIAL: &str = "corosync-qnetd fence-agents ipmitool iputils-arping nginx curl";
+
 /// Script that builds a tree, or an additional layer on top of one.
 const MAKE: &str = include_str!("make.sh");
 
@@ -68,12 +71,17 @@ impl Trees {
         let plain = dir.join(&release);
         whole(&plain, |part| make(part, Path::new(""), PLAIN))?;
         let mut layers = vec![plain.join("own")];
-        let &Image { managers, administration, repository, sbd, rpm, .. } = image;
+        let &Image { managers, administration, repository, sbd, rpm, tutorial, .. } = image;
         let more = [
-            (managers || administration || repository || sbd || rpm, "corosync", MANAGERS),
+            (
+                managers || administration || repository || sbd || rpm || tutorial,
+                "corosync",
+                MANAGERS,
+            ),
             (administration || sbd, "pcs", ADMINISTRATION),
             (sbd, "sbd", "sbd"),
             (rpm, "rpm", RPM),
+            (tutorial, "tutorial", TUTORIAL),
         ];
         for (_, name, packages) in more.into_iter().filter(|(is_wanted, ..)| *is_wanted) {
             let layer = dir.join(format!("{release}-{name}"));

@@ -77,7 +77,7 @@ fn an_operator_runs_all_actions_in_the_browser() {
 
     let signal = |name: &str| hosts.run_ok(0, &format!("kill -{name} $(pidof rgmanager)"));
     let _ = signal("STOP");
-    hosts.until(0, "browse GET /status.json | grep 'the state of the services is unknown'");
+    hosts.until(0, "browse GET / | grep 'state of the services is unknown'");
     let _ = signal("CONT");
     hosts.until(0, "browse GET / | grep ' started<'");
 

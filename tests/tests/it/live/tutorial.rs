@@ -1,0 +1,180 @@
+//! Runs `docs/first-cluster.md` from its text, and then a week of operation, on hosts with systemd
+//! and the real packages. Only `node1` gets access to other hosts by hand, as in the tutorial.
+//!
+//! The real `fence_ipmilan` calls a script in place of `ipmitool`, which resets the hosts.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use lab::systemd::{Image, Machines};
+use testbed::scratch::Scratch;
+
+use super::packages::{SOURCE, with_all_packages};
+
+/// The hosts, in the order of their addresses.
+const HOSTS: [&str; 4] = ["node1", "node2", "witness", "node3"];
+
+/// Time for one command. Some of them wait for several hosts.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Stands for any number of lines of output.
+const OMISSION: &str = "…";
+
+const PROMPT: &str = "password:";
+
+/// Lets a host end without a shutdown when its BMC is told to switch it off.
+const RESET: [(&str, &str); 2] = [
+    ("path", "[Path]\nPathExists=/shared/reset-%H\n[Install]\nWantedBy=paths.target\n"),
+    ("service", "[Service]\nExecStart=/bin/sh -c 'rm /shared/reset-%H; systemctl -ff reboot'\n"),
+];
+
+/// Gives a host its own host key.
+const START_SSH: &str = "rm /etc/ssh/ssh_host_* && \
+                         ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key && \
+                         systemctl enable --now ssh";
+
+struct Command<'t> {
+    hosts: Vec<usize>,
+    line: &'t str,
+    /// Empty if the text does not show the output.
+    output: Vec<&'t str>,
+}
+
+/// The content of the fenced blocks of one kind.
+fn blocks<'t>(page: &'t str, kind: &'t str) -> impl Iterator<Item = &'t str> {
+    page.split("```").skip(1).step_by(2).filter_map(move |block| block.strip_prefix(kind))
+}
+
+fn commands(page: &str) -> Vec<Command<'_>> {
+    let mut commands: Vec<Command<'_>> = Vec::new();
+    for line in blocks(page, "console\n").flat_map(str::lines) {
+        let Some((names, line)) = line.strip_prefix('[').and_then(|it| it.split_once("]# ")) else {
+            commands.last_mut().expect("output follows a command").output.push(line);
+            continue;
+        };
+        let index = |name| HOSTS.iter().position(|it| *it == name).expect("it is a host");
+        let line = line.split("  #").next().unwrap_or(line).trim_end();
+        commands.push(Command {
+            hosts: names.split(", ").map(index).collect(),
+            line,
+            output: Vec::new(),
+        });
+    }
+    commands
+}
+
+/// Whether the output has exactly the expected lines, apart from tokens, dates and times.
+fn matches(output: &[&str], expected: &[&str]) -> bool {
+    let words = |line: &str| {
+        let varies = |word: &&str| {
+            word.len() > 7
+                && word
+                    .trim_end_matches('.')
+                    .chars()
+                    .all(|it| it.is_ascii_hexdigit() || "-:".contains(it))
+        };
+        line.split_whitespace().filter(|word| !varies(word)).collect::<Vec<_>>().join(" ")
+    };
+    match (output, expected) {
+        (_, [OMISSION, rest @ ..]) => (0..=output.len()).any(|at| matches(&output[at..], rest)),
+        ([line, output @ ..], [wanted, rest @ ..]) => {
+            words(line) == words(wanted) && matches(output, rest)
+        }
+        (_, _) => output.is_empty() && expected.is_empty(),
+    }
+}
+
+/// The shell command that does what an operator does with a command of the text.
+fn typed(Command { line, output, .. }: &Command<'_>) -> String {
+    if line.starts_with("cluster invite ") {
+        format!(
+            "invite --as {line} 2>/dev/null && \
+             until grep -q ^waiting /run/invitation; do sleep 0.1; done; cat /run/invitation"
+        )
+    } else if line.starts_with("cluster join ") {
+        "sh /shared/join".to_owned()
+    } else if output.contains(&PROMPT) {
+        format!(
+            ": >/run/screen; \
+             {{ timeout 100 sh -c 'until grep -q {PROMPT} /run/screen; do sleep 0.1; done'; \
+             echo secret; }} | script -qfec '{line}' /dev/null >/run/screen; \
+             s=$?; cat /run/screen; exit $s"
+        )
+    } else {
+        (*line).to_owned()
+    }
+}
+
+fn play(hosts: &mut Machines, page: &str) {
+    for command in commands(page) {
+        for host in &command.hosts {
+            let Command { line, output, .. } = &command;
+            println!("[{}]# {line}", HOSTS[*host]);
+            let script = format!("cd /root/1; ({}) 2>&1", typed(&command));
+            let ran = hosts.run_within(*host, &script, COMMAND_TIMEOUT);
+            let lines: Vec<&str> = ran.stdout.lines().collect();
+            assert!(
+                ran.code == Some(0) && (output.is_empty() || matches(&lines, output)),
+                "{line}: {:?}\n{}\n{}",
+                ran.code,
+                ran.stdout,
+                hosts.run(*host, "journalctl --no-pager -n 40").stdout
+            );
+        }
+        if let Some(name) = command.line.strip_prefix("cluster fence node ") {
+            let host = HOSTS.iter().position(|it| *it == name).expect("it is a host");
+            hosts.until(0, "cluster status --full | grep 'an operator has fenced it'");
+            hosts.boot_again(host);
+            hosts.until(host, "systemctl is-active fenced && systemctl is-active rgmanager");
+        }
+    }
+}
+
+/// The hosts as the section "Before" describes them.
+fn prepared(page: &str, scratch: &Path) -> Option<Machines> {
+    let tests = Path::new(SOURCE).join("tests/tests/it/live");
+    let mut image = with_all_packages(Image::default(), scratch)?
+        .copy(&tests.join("remedies/bin"), "/usr/bin")
+        .with("/usr/bin/ipmitool", include_str!("tutorial/ipmitool.sh"), 0o755)
+        .with(
+            "/etc/apt/apt.conf.d/plain",
+            "APT::Install-Recommends no; APT::Get::Assume-Yes yes;\n",
+            0o644,
+        )
+        .with("/etc/dpkg/dpkg.cfg.d/fast", "force-unsafe-io\n", 0o644);
+    for (kind, unit) in RESET {
+        image = image.with(&format!("/etc/systemd/system/reset.{kind}"), unit, 0o644);
+    }
+    image = image.enable(&["reset.path"]);
+    image.tutorial = true;
+    let mut hosts = Machines::new(&image, HOSTS.len())?;
+    let names = blocks(page, "text\n").next().expect("the page shows /etc/hosts");
+    for (host, name) in HOSTS.iter().enumerate() {
+        hosts.write(host, "/etc/hostname", name);
+        hosts.write(host, "/etc/hosts", &format!("127.0.0.1 localhost\n{names}"));
+        hosts.boot(host, &[]);
+        let _ = hosts.run_ok(host, START_SSH);
+    }
+    let keygen = "ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519";
+    let _ = hosts.run_ok(0, &format!("{keygen} && cp /root/.ssh/id_ed25519.pub /shared/key"));
+    for host in [1, 2] {
+        let _ = hosts.run_ok(host, "install -D -m 600 /shared/key /root/.ssh/authorized_keys");
+        let _ = hosts.run_ok(0, &format!("answer-yes ssh {} true", HOSTS[host]));
+    }
+    Some(hosts)
+}
+
+#[test]
+fn the_tutorial_and_a_week_of_operation_work_as_written() {
+    let page = fs::read_to_string(Path::new(SOURCE).join("docs/first-cluster.md"));
+    let page = page.expect("it is checked in");
+    let scratch = Scratch::new("cluster-tutorial").expect("the temporary directory is writable");
+    let Some(mut hosts) = prepared(&page, scratch.path()) else { return };
+    for Command { line, .. } in commands(&page) {
+        let programs = ["cluster ", "apt install ", "curl "];
+        assert!(programs.iter().any(|it| line.starts_with(it)), "another program: {line}");
+    }
+    play(&mut hosts, &page);
+    play(&mut hosts, include_str!("tutorial/week.txt"));
+}
