@@ -130,6 +130,13 @@ impl Browser {
 
     /// Sends a WebDriver command and returns its value.
     fn ask(&self, method: &str, command: &str, body: &Value) -> Value {
+        let value = self.try_ask(method, command, body);
+        assert!(value["error"].is_null(), "{command}: {value}");
+        value
+    }
+
+    /// The reply may be an error.
+    fn try_ask(&self, method: &str, command: &str, body: &Value) -> Value {
         let mut stream = TcpStream::connect(self.at).expect("the driver listens");
         stream.set_read_timeout(Some(TIMEOUT)).expect("it is not zero");
         let body = if method == "POST" { body.to_string() } else { String::new() };
@@ -155,9 +162,7 @@ impl Browser {
         let mut body = vec![0; length];
         answer.read_exact(&mut body).expect("the reply is complete");
         let mut reply: Value = serde_json::from_slice(&body).expect("it is JSON");
-        let value = reply["value"].take();
-        assert!(value["error"].is_null(), "{command}: {value}");
-        value
+        reply["value"].take()
     }
 
     /// Opens the page on a screen of this size.
@@ -193,7 +198,11 @@ impl Browser {
 
     /// Clicks like a user, and waits for the next page.
     fn click(&self, selector: &str) {
-        let _ = self.ask("POST", &format!("{}/click", self.element(selector)), &json!({}));
+        // An update of the page may replace the element between the search and the click.
+        let click =
+            |_| self.try_ask("POST", &format!("{}/click", self.element(selector)), &json!({}));
+        let reply = (0..10).map(click).find(|it| it["error"] != "stale element reference");
+        assert!(reply.as_ref().is_some_and(|it| it["error"].is_null()), "{selector}: {reply:?}");
     }
 
     fn enter(&self, selector: &str, text: &str) {
