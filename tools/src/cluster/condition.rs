@@ -148,7 +148,10 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     let down = all.filter(|(name, it)| is_due(view, name, it) && !is_running(view, name, it));
     let down: Vec<(&String, &ServiceRecord)> = down.collect();
     if down.is_empty() {
-        return Ok(());
+        // Other instances of a clone may still stop.
+        let instances = names.iter().flat_map(|name| view.services.instances(name));
+        let instances: Vec<String> = instances.map(|(name, _)| name.clone()).collect();
+        return if instances.is_empty() { Ok(()) } else { settled(view, &instances) };
     }
     let is_busy = is_busy(facts, view);
     let may_start = |(_, it): &(&String, &ServiceRecord)| match it.phase {
