@@ -26,7 +26,11 @@ pub fn no_key_warning() -> String {
 /// The problem of a cluster without a key. It is a note, so that it neither hides the state of the
 /// services in the headline nor changes the exit status that monitoring scripts check.
 pub(crate) fn no_key(picture: &Picture) -> Option<Problem> {
-    has_no_key(&picture.status).then(|| Problem {
+    has_no_key(&picture.status).then(missing_key)
+}
+
+fn missing_key() -> Problem {
+    Problem {
         kind: Kind::Waiting,
         severity: Severity::Note,
         names: Vec::new(),
@@ -34,13 +38,13 @@ pub(crate) fn no_key(picture: &Picture) -> Option<Problem> {
         why: String::new(),
         remedy: REMEDY.to_owned(),
         since: None,
-    })
+    }
 }
 
 /// Whether this is the problem of a cluster without a key.
 #[must_use]
 pub fn is_no_key(problem: &Problem) -> bool {
-    (problem.kind, problem.severity) == (Kind::Waiting, Severity::Note)
+    *problem == missing_key()
 }
 
 /// Ids of the hosts in the ring that are not in the node table. They receive all

@@ -180,7 +180,8 @@ fn activate(editor: &mut Editor, file: &str) -> Result<(), String> {
 fn wait_until_used(file: &str) -> String {
     let attribute = format!(" keyfile=\"{}\"", escaped(file).unwrap_or_default());
     format!(
-        "until ccs_config_dump | grep -qF {} && ! cman_tool status --ring | grep -q '^Old key'; \
+        "ccs_config_dump --help >/dev/null || exit; \
+         until ccs_config_dump | grep -qF {} && ! cman_tool status --ring | grep -q '^Old key'; \
          do sleep 0.2; done",
         shell_quote(&attribute)
     )
