@@ -1,9 +1,11 @@
 //! Prints the differences between the files of two nodes, with `diff`.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStrExt;
 use std::process::{Command, Stdio};
 
 use base64::Engine;
@@ -12,6 +14,7 @@ use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::show::problem;
 use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session};
+use crate::entry::parse;
 use crate::requests::{Described, Reply, Request, Selector};
 
 /// Maximum number of lines of the difference that a refused push prints.
@@ -57,7 +60,11 @@ impl Session<'_> {
             }
         }
         notes.iter().try_for_each(|note| writeln!(self.out, "{}", text::printable(note)))?;
-        if status == 0 {
+        let is_missing = std::fs::symlink_metadata(OsStr::from_bytes(&parse(file))).is_err();
+        if status == 0 && versions.is_empty() && is_missing {
+            writeln!(self.out, "{file} does not exist on any node.")?;
+            return Ok(EXIT_REFUSED);
+        } else if status == 0 {
             let same = if versions.is_empty() { "is identical" } else { "has the same content" };
             writeln!(self.out, "{file} {same}.")?;
         }

@@ -1,7 +1,9 @@
 //! Requests a push, and prints its progress and its result.
 
+use std::ffi::OsStr;
 use std::io;
-use std::path::PathBuf;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
 
 use nix::unistd::{Uid, User};
 use text::{printable, printable_lines, quote};
@@ -11,7 +13,9 @@ use super::{
 };
 use crate::control;
 use crate::entry::{argument, parse};
+use crate::place::parents;
 use crate::requests::{Push, Pushed, Reply, Request};
+use crate::rules::is_below;
 
 impl Session<'_> {
     /// The files are those of this node, of the node `from`, or of the version `revert`.
@@ -76,8 +80,11 @@ impl Session<'_> {
             .as_ref()
             .map_or("push --force".to_owned(), |it| format!("accept --force {}", quote(it)));
         writeln!(self.out, "Compare:               cluster files diff {file} {other}")?;
-        writeln!(self.out, "Use this version:      cluster files {own} {file}")?;
-        writeln!(self.out, "Use that of {node}: cluster files accept {other} {file}")
+        let removals = if push.allow_removals { " --allow-removals" } else { "" };
+        let change = argument(&own_change(&parse(first), push));
+        writeln!(self.out, "Use this version:      cluster files {own}{removals} {change}")?;
+        let label = format!("Use that of {node}:");
+        writeln!(self.out, "{label:<22} cluster files accept {other} {file}")
     }
 
     fn print_pushed(&mut self, pushed: &Pushed, push: &Push) -> io::Result<u8> {
@@ -138,6 +145,17 @@ impl Session<'_> {
         }
         Ok(if pushed.problems.is_empty() && pushed.stopped.is_none() { 0 } else { EXIT_DIFFERENT })
     }
+}
+
+/// The path whose change conflicts with an edit of `file` on another node: the file, or a directory
+/// above it that was removed or replaced here. The file itself may exist on that node only.
+fn own_change(file: &[u8], push: &Push) -> Vec<u8> {
+    let named = &push.base.files;
+    let is_pushed =
+        |path: &[u8]| named.is_empty() || named.iter().any(|it| is_below(path, &parse(it)));
+    let is_gone = |path: &&[u8]| !Path::new(OsStr::from_bytes(path)).is_dir() && is_pushed(path);
+    let gone = parents(file).filter(is_gone).filter(|_| push.base.from.is_none());
+    gone.min_by_key(|it| it.len()).unwrap_or(file).to_vec()
 }
 
 /// The user who has logged in, also after `sudo` or `su`.

@@ -62,6 +62,12 @@ impl Session<'_> {
             backups.restore(file, generation)?;
         }
         restore_missing(&backups, file, &missing)?;
+        if !missing.is_empty() {
+            writeln!(self.out, "Only these files had a backup, which may be old:")?;
+        }
+        for path in missing.iter().filter(|it| !is_missing(it)) {
+            writeln!(self.out, "  {}", display(path.as_os_str().as_encoded_bytes()))?;
+        }
         writeln!(
             self.out,
             "Restored {name}. cluster files push distributes it to the other nodes."

@@ -351,8 +351,9 @@ impl Member {
                 let protected = scope.protected.reason(file).map(str::to_owned);
                 let pending =
                     store.base().kept.get(&common).map(|_| "is not installed here yet".to_owned());
-                plan.unmatched
-                    .insert(display(file), unknown.or(protected).or(pending).unwrap_or_default());
+                let absent = scope.includes(file).then(|| "does not exist".to_owned());
+                let why = unknown.or(protected).or(pending).or(absent);
+                plan.unmatched.insert(display(file), why.unwrap_or_default());
             }
         }
         let unknown =

@@ -109,7 +109,7 @@ impl Store {
         match (comparison.failure, comparison.conflicts.first()) {
             (Some(why), _) => Err(why.into()),
             (None, Some(first)) => {
-                let why = format!("{} was changed on this node", self.display(first));
+                let why = format!("{} was changed there", self.display(first));
                 Err(Refusal::conflicts(why, comparison.conflicts))
             }
             (None, None) => Ok(Compared { steps, held: comparison.held }),

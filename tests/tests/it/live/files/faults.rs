@@ -318,3 +318,22 @@ fn each_rule_for_conflicts_lets_only_the_winner_push() {
         assert_eq!(hosts.contents(&name)[1 - winner], contents[1 - winner], "{rule}");
     }
 }
+
+#[test]
+fn the_remedy_for_a_new_file_in_a_removed_directory_works_and_typos_fail() {
+    let Some(hosts) = Hosts::start() else { return };
+    let etc = hosts.path(0, "");
+    hosts.ok(0, &format!("cd {etc} && mkdir tree && touch other tree/a && cluster-files push"));
+    hosts.write(1, "tree/new", "1\n");
+    hosts.ok(1, "! cluster-files status");
+    let shown = hosts.expect(0, "cluster status --full", 0, "undistributed").stdout;
+    assert_eq!(shown.matches("has no key").count(), 1, "{shown}");
+    let refused = hosts.expect(0, &format!("rm -r {etc}/tree && cluster-files push"), 3, "new");
+    let remedy = refused.stdout.lines().find(|line| line.starts_with("Use this version:"));
+    let (_, remedy) = remedy.and_then(|it| it.split_once("cluster files")).expect("it has one");
+    hosts.ok(0, &format!("cluster-files{remedy} && cluster-files status"));
+    assert!(!hosts.file(1, "tree").exists());
+    for command in ["push", "diff"] {
+        hosts.expect(0, &format!("cluster-files {command} {etc}/typo"), 3, "does not exist");
+    }
+}
