@@ -18,7 +18,8 @@ use lab::managers::place::{self, Condition};
 use lab::managers::{self, Setup};
 use testbed::scratch::Scratch;
 
-/// Configuration of the `ssh` client of the tests, followed by that of `sshd`.
+/// Configuration of the `ssh` client of the tests, followed by that of `sshd`. With another `HOME`,
+/// a login does not run the `.bashrc` of this machine.
 const CLIENT: &str = "\
 User root
 IdentityFile DIR/id
@@ -33,7 +34,7 @@ StrictModes no
 UsePAM no
 PermitRootLogin yes
 PidFile none
-SetEnv PATH=PROGRAMS:/usr/sbin:/usr/bin:/sbin:/bin
+SetEnv HOME=DIR PATH=PROGRAMS:/usr/sbin:/usr/bin:/sbin:/bin
 ";
 
 /// Script that changes the key of a cluster of `node1` and `node2`, in the two steps of the manual.

@@ -185,7 +185,10 @@ impl Browser {
         let script = "const [text, done] = arguments; const shown = () => \
                       document.body.innerText.includes(text); const look = () => \
                       shown() ? done() : setTimeout(look, 50); look()";
-        let _ = self.ask("POST", "/execute/async", &json!({ "script": script, "args": [text] }));
+        let request = json!({ "script": script, "args": [text] });
+        // The script ends with an error if the browser loads the next page in the meantime.
+        let is_shown = |_| self.try_ask("POST", "/execute/async", &request)["error"].is_null();
+        assert!((0..4).any(is_shown), "{text}: {}", self.run("return document.body.innerText"));
     }
 
     /// Path of the commands for the first element that matches.

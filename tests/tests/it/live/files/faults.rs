@@ -42,7 +42,10 @@ impl Hosts {
     /// Starts `cluster-files`. Its standard error goes to the returned file.
     pub(super) fn begin(&self, host: usize, command: &str) -> (Process, PathBuf) {
         let path = self.files.path().join(format!("{command}{host}.err"));
-        let mut program = Command::new(programs().expect("they are there").join("cluster-files"));
+        // A test in the background of a shell ignores Ctrl-C, and programs would inherit that.
+        let mut program = Command::new("env");
+        program.arg("--default-signal=INT");
+        program.arg(programs().expect("they are there").join("cluster-files"));
         self.lab.home(host).settle(&mut program);
         let errors = fs::File::create(&path).expect("the directory is ours");
         (self.lab.spawn(host, program.arg(command).stdout(Stdio::null()).stderr(errors)), path)
