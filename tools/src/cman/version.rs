@@ -4,10 +4,10 @@
 //! differences instead. The daemon reads the file, so it applies its own path and permissions.
 //! Problems of the new version are printed to stderr. Misspelled attributes would have no effect,
 //! so they are refused without `-Dwarn`; a node only warns of them when it starts. The objections
-//! of the gate of `cluster` are printed as warnings, because scripts expect no refusal for them.
+//! of the gate of `cluster` are warnings on a terminal: scripts expect neither them nor a refusal.
 //! `--json` also prints the release of the daemon, which the line of CMAN lacks.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 
 use api::questions::resource_changes;
 use client::proto::Reason;
@@ -40,8 +40,10 @@ pub(super) fn run(
         && let Ok((_, text)) = daemon.preview(least.into())
     {
         refuse_typos(&text, context)?;
-        for objection in objections(&context.socket, &mut daemon, &text) {
-            writeln!(err, "{NAME}: warning: {}", text::printable(&objection))?;
+        if io::stderr().is_terminal() {
+            for objection in objections(&context.socket, &mut daemon, &text) {
+                writeln!(err, "{NAME}: warning: {}", text::printable(&objection))?;
+            }
         }
     }
     match options.reload {

@@ -1,7 +1,7 @@
 //! `clusvcadm`: command line tool that enables, disables, relocates and freezes services.
 
 use std::ffi::OsString;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use common::terminal::Printable;
@@ -217,7 +217,7 @@ fn execute(
     };
     let instances = clones::recipients(&view.services, service, wish);
     let names = if instances.is_empty() { std::slice::from_ref(service) } else { &instances[..] };
-    if !options.quiet {
+    if !options.quiet && io::stderr().is_terminal() {
         warn(&view, names, wish, err)?;
     }
     if !instances.is_empty() {

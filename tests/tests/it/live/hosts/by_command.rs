@@ -315,7 +315,8 @@ fn together_and_apart(hosts: &Hosts) {
     assert!(!ran.fine() && ran.contains("it runs only with service:db"), "{}", ran.output);
     let _ = hosts.fine(0, "cluster standby node2");
     run_on(0, 0);
-    let output = hosts.fine(0, "cluster unstandby node2 && clusvcadm -d db");
+    let output =
+        hosts.fine(0, "cluster unstandby node2 && script -qec 'clusvcadm -d db' /dev/null");
     assert!(output.contains("clusvcadm: warning: service:www would stop, because"), "{output}");
     hosts.until(0, "! test -e /run/web");
     let output = hosts.fine(0, "clustat -l -s service:www || true");

@@ -40,7 +40,7 @@ ends 3 'nothing was changed' cluster config restore /run/typo --dry-run
 ends 3 'nothing was changed' cluster apply /run/typo
 cp /etc/cluster/cluster.conf /run/used
 sed 's/config_version="/&9/' /run/typo >/etc/cluster/cluster.conf
-cman_tool version -r --dry-run 2>&1 | grep '^cman_tool: warning: node1: service:www: the service could not start'
+script -qec 'cman_tool version -r --dry-run' /dev/null | grep '^cman_tool: warning: node1: service:www: the service could not start'
 cp /run/used /etc/cluster/cluster.conf
 ends 3 'nothing was changed' env EDITOR='cp /run/typo' TMPDIR=/run cluster config edit
 remedy=$(sed -n 's/^ *correct it, then: //p' /run/output)
