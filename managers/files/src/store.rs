@@ -130,6 +130,8 @@ pub struct Store {
     /// Beginning of the names of the temporary files of this store.
     tag: String,
     scope: Arc<Scope>,
+    /// The rules of the scope. A `const fn` cannot read them through the `Arc`.
+    rules: Rules,
     backups: Backups,
     options: Options,
     state: State,
@@ -207,7 +209,8 @@ impl Store {
         let mut store = Self {
             directory: directory.to_owned(),
             tag: format!("{TEMPORARY}{tag}"),
-            scope: Arc::new(Scope::new(rules, options.protected.clone())),
+            scope: Arc::new(Scope::new(rules.clone(), options.protected.clone())),
+            rules,
             backups,
             state: State::load(directory).map_err(damaged)?,
             history: Arc::new(History::open(directory.join("history"), options.history_size)),
@@ -230,7 +233,8 @@ impl Store {
     }
 
     pub(crate) fn configure(&mut self, rules: Rules, backups: Backups, options: Options) {
-        self.scope = Arc::new(Scope::new(rules, options.protected.clone()));
+        self.scope = Arc::new(Scope::new(rules.clone(), options.protected.clone()));
+        self.rules = rules;
         self.history.set_limit(options.history_size);
         (self.backups, self.options, self.scan_time) = (backups, options, None);
     }
@@ -308,8 +312,8 @@ impl Store {
     }
 
     #[must_use]
-    pub fn rules(&self) -> &Rules {
-        &self.scope.rules
+    pub const fn rules(&self) -> &Rules {
+        &self.rules
     }
 
     pub(crate) const fn scope(&self) -> &Arc<Scope> {
