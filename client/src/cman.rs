@@ -11,6 +11,8 @@ use crate::error::Error;
 use crate::ports::port;
 use crate::proto::{self, reply, request};
 use crate::quorum::Verdict;
+#[doc(hidden)]
+pub use crate::renamed::cman::*;
 
 /// Status of this node and of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -60,7 +62,7 @@ pub struct Status {
     /// Conditions that this node is waiting for, besides other nodes, as text for people.
     pub waits: Vec<String>,
     /// Paths to the other nodes, by ascending id. Empty from daemons before 0.2.0.
-    pub ways: Vec<Way>,
+    pub ways: Vec<PeerPath>,
     /// Paths to the other nodes on each network, by ascending link and node id.
     pub links: Vec<Link>,
     /// Description of each counter. Empty from daemons before 0.2.0.
@@ -71,7 +73,7 @@ pub struct Status {
 
 /// State of the network path between this node and another one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Way {
+pub struct PeerPath {
     /// Id of the other node.
     pub node: u32,
     /// The node answered the last probe.
@@ -92,7 +94,7 @@ pub struct Link {
     /// Link number: 0 is the network of the node names, 1 that of the first `altname`, and so on.
     pub number: u32,
     /// State of the path on this network.
-    pub way: Way,
+    pub way: PeerPath,
     /// Address of this node on this network.
     pub here: Option<IpAddr>,
     /// Address of the other node on this network, if available.
@@ -325,7 +327,7 @@ impl TryFrom<proto::Status> for Status {
             counters: status.counters.into_iter().map(|c| (c.name, c.value)).collect(),
             origins: status.origins.into_iter().map(Origin::from).collect(),
             waits: status.waits,
-            ways: status.ways.into_iter().map(Way::from).collect(),
+            ways: status.ways.into_iter().map(PeerPath::from).collect(),
             links: status.links.into_iter().map(Link::from).collect(),
         })
     }
@@ -355,7 +357,7 @@ impl From<proto::Link> for Link {
         } = link;
         Self {
             number,
-            way: Way::from(way.unwrap_or_default()),
+            way: PeerPath::from(way.unwrap_or_default()),
             here: here.parse().ok(),
             there: there.parse().ok(),
             carries,
@@ -369,9 +371,9 @@ impl From<proto::Link> for Link {
     }
 }
 
-impl From<proto::Way> for Way {
-    fn from(way: proto::Way) -> Self {
-        let proto::Way { node, answers, copies, unheard, fits, hears } = way;
+impl From<proto::Way> for PeerPath {
+    fn from(path: proto::Way) -> Self {
+        let proto::Way { node, answers, copies, unheard, fits, hears } = path;
         Self { node, answers, copies, unheard, fits, hears }
     }
 }

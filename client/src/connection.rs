@@ -141,8 +141,8 @@ impl Connection {
     }
 
     /// Older name of [`Connection::set_reply_timeout`].
-    pub fn set_patience(&mut self, patience: Option<Duration>) {
-        self.set_reply_timeout(patience);
+    pub fn set_patience(&mut self, timeout: Option<Duration>) {
+        self.set_reply_timeout(timeout);
     }
 
     /// Older name of [`Connection::reply_timeout`].
@@ -281,8 +281,8 @@ impl Connection {
             let text = format!("daemon speaks version {}, program {VERSION}", welcome.version);
             return Err(Error::Protocol(text));
         }
-        let most = usize::try_from(welcome.max_reply).unwrap_or(MAX_REPLY_FRAME);
-        self.decoder.set_most(most.clamp(frame::MAX_FRAME, MAX_REPLY_FRAME));
+        let limit = usize::try_from(welcome.max_reply).unwrap_or(MAX_REPLY_FRAME);
+        self.decoder.set_limit(limit.clamp(frame::MAX_FRAME, MAX_REPLY_FRAME));
         self.welcome = welcome;
         Ok(())
     }
@@ -368,8 +368,8 @@ impl Connection {
     }
 
     fn send(&mut self, request: &proto::Request, deadline: Option<Instant>) -> Result<(), Error> {
-        let most = usize::try_from(self.welcome.max_frame).unwrap_or(usize::MAX);
-        let frame = frame::encode(request, most).map_err(too_large)?;
+        let limit = usize::try_from(self.welcome.max_frame).unwrap_or(usize::MAX);
+        let frame = frame::encode(request, limit).map_err(too_large)?;
         self.write(&mut [IoSlice::new(&frame)], || deadline, false)
     }
 
@@ -391,10 +391,10 @@ impl Connection {
         deadline: impl Fn() -> Option<Instant>,
     ) -> Result<(), Error> {
         let size = payload.iter().map(|part| part.len()).sum();
-        let most = usize::try_from(self.welcome.max_frame).unwrap_or(usize::MAX);
+        let limit = usize::try_from(self.welcome.max_frame).unwrap_or(usize::MAX);
         let frame = Tailed { path: &[kind], what, last, tail: size };
         let mut head = BytesMut::with_capacity(HEADER_CAPACITY);
-        frame.append_head(most, &mut head).map_err(too_large)?;
+        frame.append_head(limit, &mut head).map_err(too_large)?;
         if let [part] = payload {
             return self.write(&mut [IoSlice::new(&head), *part], deadline, true);
         }
@@ -418,8 +418,8 @@ impl Connection {
         let flags = SendFlags::NOSIGNAL | SendFlags::DONTWAIT;
         IoSlice::advance_slices(&mut parts, 0);
         while !parts.is_empty() {
-            let most = parts.len().min(MAX_IO_SLICES);
-            let some = parts.get(..most).unwrap_or_default();
+            let limit = parts.len().min(MAX_IO_SLICES);
+            let some = parts.get(..limit).unwrap_or_default();
             if multicast && !begun {
                 self.check_notice_backlog()?;
             }

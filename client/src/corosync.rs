@@ -15,7 +15,7 @@ use std::net::IpAddr;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use crate::cman::{Link, Node, NodeState, Status, Way};
+use crate::cman::{Link, Node, NodeState, PeerPath, Status};
 use crate::links::NodeLinks;
 use crate::picture::Picture;
 use crate::quorum::Verdict;
@@ -82,12 +82,12 @@ impl CorosyncState {
         let nodes = nodes(&map, &count);
         let own = nodes.iter().find(|node| node.id == me)?.clone();
         let links = links(&map, &stats, &nodes, &own);
-        let way = |node: &Node| {
+        let path = |node: &Node| {
             let mut own = links.iter().filter(|link| link.way.node == node.id);
             let first = own.next()?;
-            Some(own.fold(first.way, |way, link| if way.answers { way } else { link.way }))
+            Some(own.fold(first.way, |path, link| if path.answers { path } else { link.way }))
         };
-        let ways = nodes.iter().filter_map(way).collect();
+        let paths = nodes.iter().filter_map(path).collect();
         let members: Vec<u32> = present(&nodes).map(|node| node.id).collect();
         let release = output.version.split('\'').nth(1).unwrap_or_default();
         let release = format!("{RELEASE}{release}").trim_end().to_owned();
@@ -114,7 +114,7 @@ impl CorosyncState {
             counters: counters(&stats),
             origins: Vec::new(),
             waits: waits(&map),
-            ways,
+            ways: paths,
             links: links.clone(),
             meanings: BTreeMap::new(),
             releases: BTreeMap::from([(me, release.clone())]),
@@ -254,11 +254,17 @@ fn links(map: &Keys<'_>, stats: &Keys<'_>, nodes: &[Node], own: &Node) -> Vec<Li
             let up = count("connected")? == 1;
             let trip = count("latency_ave").filter(|micros| up && *micros > 0);
             let fits = count("mtu").filter(|_| up).unwrap_or_default();
-            let way =
-                Way { node: node.id, answers: up, copies: false, unheard: false, fits, hears: up };
+            let path = PeerPath {
+                node: node.id,
+                answers: up,
+                copies: false,
+                unheard: false,
+                fits,
+                hears: up,
+            };
             Some(Link {
                 number,
-                way,
+                way: path,
                 here: address(own, number),
                 there: address(node, number),
                 carries: up && !is_passive,

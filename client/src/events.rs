@@ -42,9 +42,9 @@ impl Events {
     ) -> Result<Self, Error> {
         let deadline = reply_timeout.map(|timeout| Instant::now() + timeout);
         let stream = UnixStream::connect(socket).map_err(|why| cannot_connect(socket, why))?;
-        let most = usize::try_from(connection.welcome().max_reply).unwrap_or(MAX_REPLY_FRAME);
-        let most = most.clamp(frame::MAX_FRAME, MAX_REPLY_FRAME);
-        let events = Self(Arc::new(Inbox::new(stream, most)));
+        let limit = usize::try_from(connection.welcome().max_reply).unwrap_or(MAX_REPLY_FRAME);
+        let limit = limit.clamp(frame::MAX_FRAME, MAX_REPLY_FRAME);
+        let events = Self(Arc::new(Inbox::new(stream, limit)));
         let hello = proto::Hello { version: VERSION, name: name.to_owned() };
         let listen = proto::Listen { key: connection.welcome().key.clone() };
         events.request(1, request::What::Hello(hello), deadline)?;

@@ -45,10 +45,10 @@ pub enum FrameError {
 /// Encodes a message as one frame.
 ///
 /// # Errors
-/// [`FrameError::TooLong`] when the message takes more than `most` bytes.
-pub fn encode(message: &impl Message, most: usize) -> Result<Bytes, FrameError> {
-    let mut frame = BytesMut::with_capacity(size(message, most)?);
-    append(message, most, &mut frame)?;
+/// [`FrameError::TooLong`] when the message takes more than `limit` bytes.
+pub fn encode(message: &impl Message, limit: usize) -> Result<Bytes, FrameError> {
+    let mut frame = BytesMut::with_capacity(size(message, limit)?);
+    append(message, limit, &mut frame)?;
     Ok(frame.freeze())
 }
 
@@ -56,16 +56,16 @@ pub fn encode(message: &impl Message, most: usize) -> Result<Bytes, FrameError> 
 ///
 /// # Errors
 /// As [`encode`].
-pub fn size(message: &impl Message, most: usize) -> Result<usize, FrameError> {
-    checked(message.encoded_len(), most)
+pub fn size(message: &impl Message, limit: usize) -> Result<usize, FrameError> {
+    checked(message.encoded_len(), limit)
 }
 
 /// Appends a message as one frame.
 ///
 /// # Errors
 /// As [`encode`]. Nothing is appended then.
-pub fn append(message: &impl Message, most: usize, to: &mut BytesMut) -> Result<(), FrameError> {
-    to.put_u32(length(message.encoded_len(), most)?);
+pub fn append(message: &impl Message, limit: usize, to: &mut BytesMut) -> Result<(), FrameError> {
+    to.put_u32(length(message.encoded_len(), limit)?);
     message.encode_raw(to);
     Ok(())
 }
@@ -96,16 +96,16 @@ impl<M: Message> Tailed<'_, M> {
     ///
     /// # Errors
     /// As [`encode`].
-    pub fn size(&self, most: usize) -> Result<usize, FrameError> {
-        checked(self.content(0), most)
+    pub fn size(&self, limit: usize) -> Result<usize, FrameError> {
+        checked(self.content(0), limit)
     }
 
     /// Appends the frame up to the content of its last field, which the caller must append.
     ///
     /// # Errors
     /// As [`encode`]. Nothing is appended then.
-    pub fn append_head(&self, most: usize, to: &mut BytesMut) -> Result<(), FrameError> {
-        to.put_u32(length(self.content(0), most)?);
+    pub fn append_head(&self, limit: usize, to: &mut BytesMut) -> Result<(), FrameError> {
+        to.put_u32(length(self.content(0), limit)?);
         for (depth, &key) in self.path.iter().enumerate() {
             encode_key(key, WireType::LengthDelimited, to);
             encode_varint(wide(self.content(depth + 1)), to);
@@ -121,13 +121,16 @@ fn wide(number: usize) -> u64 {
     u64::try_from(number).unwrap_or(u64::MAX)
 }
 
-/// Checks the size of a message against `most`, and converts it to a length prefix.
-fn length(size: usize, most: usize) -> Result<u32, FrameError> {
-    u32::try_from(size).ok().filter(|_| size <= most).ok_or(FrameError::TooLong { size, most })
+/// Checks the size of a message against `limit`, and converts it to a length prefix.
+fn length(size: usize, limit: usize) -> Result<u32, FrameError> {
+    u32::try_from(size)
+        .ok()
+        .filter(|_| size <= limit)
+        .ok_or(FrameError::TooLong { size, most: limit })
 }
 
-fn checked(size: usize, most: usize) -> Result<usize, FrameError> {
-    length(size, most).map(|_| PREFIX + size)
+fn checked(size: usize, limit: usize) -> Result<usize, FrameError> {
+    length(size, limit).map(|_| PREFIX + size)
 }
 
 /// Decodes the content of one frame.
@@ -161,26 +164,31 @@ pub fn unknown_field(mut content: Bytes, known: &[u32]) -> Option<u32> {
 #[derive(Debug)]
 pub struct Decoder {
     buffer: BytesMut,
-    most: usize,
+    limit: usize,
 }
 
 impl Decoder {
-    /// Creates a decoder for frames of at most `most` bytes.
+    /// Creates a decoder for frames of at most `limit` bytes.
     #[must_use]
-    pub fn new(most: usize) -> Self {
-        Self { buffer: BytesMut::new(), most }
+    pub fn new(limit: usize) -> Self {
+        Self { buffer: BytesMut::new(), limit }
     }
 
     /// Changes the limit of the frame size.
-    pub fn set_most(&mut self, most: usize) {
-        self.most = most;
+    pub fn set_limit(&mut self, limit: usize) {
+        self.limit = limit;
+    }
+
+    /// Older name of [`Decoder::set_limit`].
+    pub fn set_most(&mut self, limit: usize) {
+        self.set_limit(limit);
     }
 
     /// Adds received bytes.
     pub fn push(&mut self, bytes: &[u8]) {
         let front = if self.buffer.is_empty() { bytes } else { &self.buffer };
         // Allocate the whole frame at once, to avoid copying it when the buffer grows.
-        let whole = begun(front).filter(|&size| size <= self.most).map_or(0, |size| PREFIX + size);
+        let whole = begun(front).filter(|&size| size <= self.limit).map_or(0, |size| PREFIX + size);
         self.buffer.reserve(bytes.len().max(whole.saturating_sub(self.buffer.len())));
         self.buffer.extend_from_slice(bytes);
     }
@@ -197,7 +205,7 @@ impl Decoder {
     pub fn wants(&self) -> usize {
         match self.length() {
             None => PREFIX - self.buffer.len(),
-            Some(size) if size > self.most => 0,
+            Some(size) if size > self.limit => 0,
             Some(size) => (PREFIX + size).saturating_sub(self.buffer.len()),
         }
     }
@@ -208,8 +216,8 @@ impl Decoder {
     /// [`FrameError::TooLong`], also on every later call.
     pub fn take(&mut self) -> Result<Option<Bytes>, FrameError> {
         let Some(size) = self.length() else { return Ok(None) };
-        if size > self.most {
-            return Err(FrameError::TooLong { size, most: self.most });
+        if size > self.limit {
+            return Err(FrameError::TooLong { size, most: self.limit });
         }
         if self.buffer.len() < PREFIX + size {
             return Ok(None);

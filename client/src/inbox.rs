@@ -64,10 +64,10 @@ struct Reading {
 }
 
 impl Inbox {
-    /// Creates a buffer for frames of at most `most` bytes from `stream`.
-    pub(crate) fn new(stream: UnixStream, most: usize) -> Self {
+    /// Creates a buffer for frames of at most `limit` bytes from `stream`.
+    pub(crate) fn new(stream: UnixStream, limit: usize) -> Self {
         let reading = Reading {
-            decoder: Decoder::new(most),
+            decoder: Decoder::new(limit),
             chunk: vec![0; MAX_READ].into_boxed_slice(),
             held: VecDeque::new(),
             held_bytes: 0,
@@ -93,8 +93,8 @@ impl Inbox {
             // Read everything if it is no more than the rest of the frame; otherwise leave the last
             // byte, to keep the socket readable.
             let here = self.readable_bytes()?;
-            let most = if here > reading.decoder.wants() { here - 1 } else { here.max(1) };
-            if !self.read(&mut reading, most)? {
+            let limit = if here > reading.decoder.wants() { here - 1 } else { here.max(1) };
+            if !self.read(&mut reading, limit)? {
                 if reading.decoder.is_empty() {
                     return Ok(None);
                 }
@@ -210,10 +210,10 @@ impl Inbox {
         Ok(usize::try_from(here).unwrap_or(usize::MAX))
     }
 
-    /// Reads at most `most` bytes. Returns false if the socket is empty.
-    fn read(&self, reading: &mut Reading, most: usize) -> Result<bool, Error> {
-        let most = most.min(reading.chunk.len());
-        let room = reading.chunk.get_mut(..most).unwrap_or_default();
+    /// Reads at most `limit` bytes. Returns false if the socket is empty.
+    fn read(&self, reading: &mut Reading, limit: usize) -> Result<bool, Error> {
+        let limit = limit.min(reading.chunk.len());
+        let room = reading.chunk.get_mut(..limit).unwrap_or_default();
         match recv(&self.stream, room, RecvFlags::DONTWAIT) {
             Ok((_, 0)) => Err(Error::Lost),
             Ok((_, size)) => {

@@ -88,13 +88,18 @@ pub mod ports;
 #[cfg(feature = "connection")]
 pub mod quorum;
 #[cfg(feature = "connection")]
+mod renamed;
+#[cfg(feature = "connection")]
 pub mod strict;
 #[cfg(feature = "tokio")]
 pub mod tasks;
 
 #[cfg(feature = "connection")]
+#[doc(hidden)]
+pub use self::renamed::cman::*;
+#[cfg(feature = "connection")]
 pub use self::{
-    cman::{Link, Node, NodeState, Origin, Shutdown, StateChange, Status, Way},
+    cman::{Link, Node, NodeState, Origin, PeerPath, Shutdown, StateChange, Status},
     configuration::{Difference, Reloaded, Running},
     connection::Connection,
     error::Error,

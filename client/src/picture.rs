@@ -9,7 +9,7 @@ mod condition;
 
 pub use self::changes::{Kind, News, several};
 pub use self::condition::Condition;
-use crate::cman::{Node, NodeState, Status, Way};
+use crate::cman::{Node, NodeState, PeerPath, Status};
 use crate::connection::Connection;
 use crate::error::Error;
 
@@ -57,8 +57,8 @@ impl Picture {
 
     /// State of the path to a node, if the daemon reports it.
     #[must_use]
-    pub fn way(&self, node: u32) -> Option<&Way> {
-        self.status.ways.iter().find(|way| way.node == node)
+    pub fn way(&self, node: u32) -> Option<&PeerPath> {
+        self.status.ways.iter().find(|path| path.node == node)
     }
 
     /// Value of a counter of the ring, if the daemon has it.

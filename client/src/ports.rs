@@ -162,8 +162,8 @@ impl Connection {
         let what = match change {
             BarrierChange::Nodes(nodes) => barrier::What::Nodes(nodes),
             BarrierChange::Once(once) => barrier::What::Once(once),
-            BarrierChange::Patience(patience) => {
-                let span = patience.unwrap_or_default().as_millis();
+            BarrierChange::Patience(timeout) => {
+                let span = timeout.unwrap_or_default().as_millis();
                 barrier::What::PatienceMs(u64::try_from(span).unwrap_or(u64::MAX))
             }
             BarrierChange::Arrive => barrier::What::Arrive(proto::Arrive {}),

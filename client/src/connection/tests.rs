@@ -56,14 +56,14 @@ impl Daemon {
     /// Accepts the client, with this frame limit.
     fn welcome_with(&mut self, max_frame: u32) {
         let hello = self.receive();
-        let most = u32::try_from(frame::MAX_FRAME).unwrap();
+        let limit = u32::try_from(frame::MAX_FRAME).unwrap();
         self.reply(
             hello.id,
             reply::What::Welcome(proto::Welcome {
                 version: VERSION,
                 daemon: "test".to_owned(),
                 max_frame,
-                max_reply: most,
+                max_reply: limit,
                 permitted: true,
                 key: Bytes::from_static(&[7; 16]),
             }),

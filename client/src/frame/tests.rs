@@ -139,12 +139,12 @@ proptest! {
     #[test]
     fn arbitrary_bytes_are_frames_or_errors_and_never_more_than_the_maximum(
         bytes in prop::collection::vec(any::<u8>(), 0..600),
-        most in 0_usize..300,
+        limit in 0_usize..300,
     ) {
-        let mut decoder = Decoder::new(most);
+        let mut decoder = Decoder::new(limit);
         decoder.push(&bytes);
         while let Ok(Some(content)) = decoder.take() {
-            prop_assert!(content.len() <= most);
+            prop_assert!(content.len() <= limit);
             let _ = decode::<Request>(content.clone());
             let _ = unknown_field(content, &[1, 2]);
         }

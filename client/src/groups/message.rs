@@ -132,8 +132,8 @@ impl<'a> Outgoing<'a> {
     }
 }
 
-fn too_large(size: usize, most: usize) -> Error {
-    let text = format!("message of {size} bytes, at most {most} are possible");
+fn too_large(size: usize, limit: usize) -> Error {
+    let text = format!("message of {size} bytes, at most {limit} are possible");
     Error::Refused { reason: Reason::TooLarge, text }
 }
 

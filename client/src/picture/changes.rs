@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::{Picture, is_there};
-use crate::cman::{Link, Node, NodeState, Way};
+use crate::cman::{Link, Node, NodeState, PeerPath};
 use crate::proto::Departure;
 
 /// Maximum number of node names in one line.
@@ -94,7 +94,7 @@ pub struct News {
 
 pub(super) fn between(before: &Picture, now: &Picture) -> Vec<News> {
     let mut news = members(before, now);
-    news.extend(ways(before, now));
+    news.extend(paths(before, now));
     news.extend(links(before, now));
     news.extend(quorum(before, now));
     let (old, new) = (&before.status, &now.status);
@@ -191,39 +191,45 @@ const fn departure_text(why: Option<Departure>, back: bool) -> (Kind, &'static s
     }
 }
 
-fn ways(before: &Picture, now: &Picture) -> Vec<News> {
+fn paths(before: &Picture, now: &Picture) -> Vec<News> {
     let mut grouped = NewsByText::default();
-    let unprobed =
-        |node| Way { node, answers: false, copies: false, unheard: false, fits: 0, hears: false };
+    let unprobed = |node| PeerPath {
+        node,
+        answers: false,
+        copies: false,
+        unheard: false,
+        fits: 0,
+        hears: false,
+    };
     for node in now.nodes.iter().filter(|node| is_there(node)) {
-        let Some(way) = now.way(node.id) else { continue };
+        let Some(path) = now.way(node.id) else { continue };
         let old = before.way(node.id).copied().unwrap_or_else(|| unprobed(node.id));
-        if way.copies != old.copies {
+        if path.copies != old.copies {
             grouped.add(
                 node,
-                network_kind(way.copies),
-                match way.copies {
+                network_kind(path.copies),
+                match path.copies {
                     true => "multicast of this node does not reach {}: it sends unicast copies",
                     false => "multicast of this node reaches {} again",
                 },
             );
         }
-        if way.unheard != old.unheard {
+        if path.unheard != old.unheard {
             grouped.add(
                 node,
-                network_kind(way.unheard),
-                match way.unheard {
+                network_kind(path.unheard),
+                match path.unheard {
                     true => "multicast of {} does not arrive here, unicast copies do",
                     false => "multicast of {} arrives here again",
                 },
             );
         }
-        if old.fits > 0 && way.fits < old.fits {
-            let words = format!("packets of more than {} bytes do not reach {{}}", way.fits);
+        if old.fits > 0 && path.fits < old.fits {
+            let words = format!("packets of more than {} bytes do not reach {{}}", path.fits);
             grouped.add(node, Kind::NetworkDegraded, &words);
         }
-        if old.fits > 0 && way.fits > old.fits {
-            let words = format!("packets of up to {} bytes reach {{}} again", way.fits);
+        if old.fits > 0 && path.fits > old.fits {
+            let words = format!("packets of up to {} bytes reach {{}} again", path.fits);
             grouped.add(node, Kind::NetworkRestored, &words);
         }
     }

@@ -118,7 +118,7 @@ fn isolated(status: &Status, node: &Node) -> Option<String> {
             "{name} to be restarted: it rejoined with state; stop the side whose data may be lost"
         ));
     }
-    let is_heard = status.ways.iter().any(|way| way.node == node.id && way.hears);
+    let is_heard = status.ways.iter().any(|path| path.node == node.id && path.hears);
     if node.state != NodeState::Dead || !is_heard {
         return None;
     }

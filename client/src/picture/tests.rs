@@ -13,14 +13,14 @@ fn picture(change: impl FnOnce(&mut proto::Status, &mut [proto::Node])) -> Pictu
     let mut nodes = [node(1, "a"), node(2, "b"), node(3, "{}")];
     let quorum =
         proto::Quorum { quorate: true, present: 3, needed: 2, expected: 3, ..Default::default() };
-    let way = |node| proto::Way { node, answers: true, fits: 1500, ..proto::Way::default() };
+    let path = |node| proto::Way { node, answers: true, fits: 1500, ..proto::Way::default() };
     let mut status = proto::Status {
         me: Some(nodes[0].clone()),
         quorum: Some(quorum),
         phase: "operational".to_owned(),
         synchronized: true,
         ring_members: vec![1, 2, 3],
-        ways: vec![way(2), way(3)],
+        ways: vec![path(2), path(3)],
         ..proto::Status::default()
     };
     change(&mut status, &mut nodes);
@@ -131,9 +131,10 @@ fn events_of_many_nodes_share_one_line() {
 fn a_failed_link_is_reported_once_for_all_nodes() {
     let links = |dead: &[(u32, u32)]| {
         let link = |number, node| {
-            let way = Some(proto::Way { node, answers: true, fits: 1500, ..proto::Way::default() });
+            let path =
+                Some(proto::Way { node, answers: true, fits: 1500, ..proto::Way::default() });
             let dead = dead.contains(&(number, node));
-            proto::Link { number, way, dead, ..proto::Link::default() }
+            proto::Link { number, way: path, dead, ..proto::Link::default() }
         };
         let links = [link(0, 2), link(0, 3), link(1, 2), link(1, 3)];
         picture(|status, _| status.links = links.into())

@@ -17,12 +17,14 @@ pub mod managers;
 pub mod questions;
 
 pub use fence::domain::{Proof, Record as FenceRecord};
-pub use fence::shell::control::{Answer as FenceReply, Ask as FenceRequest, View as FenceView};
+pub use fence::shell::control::{
+    Answer as FenceReply, ControlRequest as FenceRequest, View as FenceView,
+};
 pub use fence::tools::domain::{list as print_fence_domain, object as fence_domain_object};
 pub use services::forecast;
-pub use services::machine::{Code, Goal, Phase, Service as ServiceRecord, Wish as Operation};
+pub use services::machine::{Code, Goal, Operation, Phase, Service as ServiceRecord};
 pub use services::shell::control::{
-    Answer as ServiceReply, Ask as ServiceRequest, View as ServiceView,
+    Answer as ServiceReply, ControlRequest as ServiceRequest, View as ServiceView,
 };
 
 pub use self::facts::{Assessment, Facts, Sources};

@@ -237,7 +237,7 @@ impl<Q: Question> Asker<Q> {
     /// # Errors
     /// The connection was closed, or the timeout expired. The connection cannot be used after that.
     pub fn look(&mut self, ask: &Q) -> io::Result<Q::Answer> {
-        self.set_patience(Some(REPLY_TIMEOUT))?;
+        self.set_reply_timeout(Some(REPLY_TIMEOUT))?;
         let overdue = [io::ErrorKind::WouldBlock, io::ErrorKind::TimedOut];
         let answer = self.ask(ask).map_err(|why| {
             if !overdue.contains(&why.kind()) {
@@ -246,14 +246,14 @@ impl<Q: Question> Asker<Q> {
             let text = format!("{} has not answered for {REPLY_TIMEOUT:?}", Q::DAEMON);
             io::Error::new(io::ErrorKind::TimedOut, text)
         })?;
-        self.set_patience(None)?;
+        self.set_reply_timeout(None)?;
         Ok(answer)
     }
 
     /// Blocks until the next reply of a subscription arrives.
     ///
     /// # Errors
-    /// The connection was closed, or the timeout of [`Asker::set_patience`] expired (`WouldBlock`
+    /// The connection was closed, or the timeout of [`Asker::set_reply_timeout`] expired (`WouldBlock`
     /// or `TimedOut`).
     pub fn next_answer(&mut self) -> io::Result<Q::Answer> {
         use std::io::BufRead;
@@ -268,8 +268,16 @@ impl<Q: Question> Asker<Q> {
     ///
     /// # Errors
     /// The timeout is zero.
-    pub fn set_patience(&self, patience: Option<Duration>) -> io::Result<()> {
-        self.stream.get_ref().set_read_timeout(patience)
+    pub fn set_reply_timeout(&self, timeout: Option<Duration>) -> io::Result<()> {
+        self.stream.get_ref().set_read_timeout(timeout)
+    }
+
+    /// Older name of [`Asker::set_reply_timeout`].
+    ///
+    /// # Errors
+    /// The timeout is zero.
+    pub fn set_patience(&self, timeout: Option<Duration>) -> io::Result<()> {
+        self.set_reply_timeout(timeout)
     }
 }
 

@@ -15,7 +15,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use client::tasks::Daemon;
-use fence::shell::control::{Answer, Ask, Asker};
+use fence::shell::control::{Answer, Asker, ControlRequest};
 use testbed::home::ready;
 use testbed::scratch::Scratch;
 use tokio::signal::unix::{SignalKind, signal};
@@ -216,7 +216,7 @@ async fn wait_for_ring(
 /// Joins the fence domain on the host with this directory.
 fn join(dir: &Path) -> io::Result<()> {
     let mut fenced = Asker::open_until(dir, Some(Instant::now() + STEP_TIMEOUT))?;
-    match fenced.ask(&Ask::Join)? {
+    match fenced.ask(&ControlRequest::Join)? {
         Answer::Refused(why) => Err(io::Error::other(why)),
         Answer::Done
         | Answer::Domain(_)
@@ -229,7 +229,7 @@ fn join(dir: &Path) -> io::Result<()> {
 /// Waits until `fenced` has proof that a node is off.
 fn wait_until_fenced(dir: &Path, node: u32) -> io::Result<()> {
     let mut fenced = Asker::open(dir)?;
-    let mut answer = fenced.ask(&Ask::Follow)?;
+    let mut answer = fenced.ask(&ControlRequest::Follow)?;
     while let Answer::Domain(view) = answer {
         if view.domain.nodes().get(&node).is_some_and(fence::domain::Node::is_safe) {
             return Ok(());

@@ -23,11 +23,13 @@ use serde::{Deserialize, Serialize};
 use common::planted;
 use health::FencedNode;
 
-pub use self::command::{Call, Command, Host, Report, Seen, Shooting, Verdict};
+pub use self::command::{Call, Command, FenceAttempt, Host, Report, Seen, Verdict};
 pub use self::evidence::{Ended, Evidence};
 pub use self::guard::STILL_MEMBER;
 pub use self::table::{FENCE_NODE, FenceReason, How, Node, Proof, Record, Safe, Victim, Work};
 pub use self::tasks::{Duty, Order, Wait};
+#[doc(hidden)]
+pub use crate::renamed::domain::*;
 
 /// Maximum number of fencing records in the history.
 pub const HISTORY: usize = 100;
@@ -142,7 +144,7 @@ impl Domain {
     /// Number of the last agent call that node `by` began for this fencing attempt, if it is still
     /// in progress.
     #[must_use]
-    pub fn work(&self, by: u32, shooting: Shooting) -> Option<u32> {
+    pub fn work(&self, by: u32, shooting: FenceAttempt) -> Option<u32> {
         let work = self.nodes.get(&shooting.victim)?.work?;
         ((work.by, work.shooting) == (by, shooting)).then_some(work.call)
     }
@@ -341,7 +343,7 @@ impl Domain {
 
     fn end(&mut self, from: u32, completed: Completed) {
         let Completed { shooting, verdict, at, millis } = completed;
-        let Shooting { victim, attempt, incarnation } = shooting;
+        let FenceAttempt { victim, attempt, incarnation } = shooting;
         let new = self.is_new();
         let Some(node) = self.nodes.get_mut(&victim) else { return };
         // After a partition, the number may be from a state that was replaced.
@@ -447,7 +449,7 @@ impl Domain {
 
 /// Round of fence methods that a node has completed.
 struct Completed {
-    shooting: Shooting,
+    shooting: FenceAttempt,
     verdict: Verdict,
     /// Unix time in seconds.
     at: u64,

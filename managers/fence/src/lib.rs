@@ -22,6 +22,7 @@ pub mod fencing_sequence;
 pub mod locks;
 pub mod node_agent;
 pub mod plan;
+mod renamed;
 pub mod shell;
 pub mod tools;
 pub mod watchdog;

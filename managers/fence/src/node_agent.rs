@@ -20,9 +20,9 @@ use common::planted;
 use self::claims::Claims;
 pub use self::claims::{Claim, Claimed};
 pub use self::manual::{ManualRuns, Outcome};
-use self::round::{Ask, Round};
+use self::round::{AgentCall, Round};
 use crate::domain::{
-    Call, Command, Domain, Duty, Host, Node, Order, Record, Report, Shooting, Verdict, Wait,
+    Call, Command, Domain, Duty, FenceAttempt, Host, Node, Order, Record, Report, Verdict, Wait,
     shorten,
 };
 use crate::plan::{Agents, Device, Plan};
@@ -63,7 +63,7 @@ pub enum Input {
     /// A fence agent has finished.
     Answered {
         /// The fencing attempt that the agent was called for.
-        shooting: Shooting,
+        shooting: FenceAttempt,
         /// Whether the agent succeeded.
         worked: bool,
         /// Output of the agent.
@@ -79,7 +79,7 @@ pub enum Action {
     /// Call a fence agent, and return its result as `Input::Answered`.
     Call {
         /// The fencing attempt that the call belongs to.
-        shooting: Shooting,
+        shooting: FenceAttempt,
         /// Indexes of the method and of its device, from 0.
         at: (usize, usize),
         device: Device,
@@ -87,7 +87,7 @@ pub enum Action {
         action: Option<String>,
     },
     /// Terminate the agent that was called for this fencing attempt.
-    Abort(Shooting),
+    Abort(FenceAttempt),
     /// Result of a report that a node was stopped: see [`NodeAgent::claim`].
     Claimed(u32, Claimed),
     /// The other nodes have proof that this node was stopped, but it still runs. It must leave the
@@ -126,7 +126,7 @@ pub struct NodeAgent {
     /// Fencing records that the other nodes do not have.
     recalled: Vec<Record>,
     seen: Option<Report>,
-    tasks: BTreeMap<Shooting, Task>,
+    tasks: BTreeMap<FenceAttempt, Task>,
     outbox: Outbox<Command>,
 }
 
@@ -335,7 +335,7 @@ impl NodeAgent {
     fn attend(&mut self, now: Duration, domain: &Domain) {
         let Duty { orders, checks, .. } = domain.duty(self.me);
         self.troubles.retain(|node, _| checks.contains(node));
-        let ordered = |shooting: &Shooting| orders.iter().any(|it| it.shooting == *shooting);
+        let ordered = |shooting: &FenceAttempt| orders.iter().any(|it| it.shooting == *shooting);
         self.tasks.retain(|shooting, task| match task {
             Task::Waiting { .. } => ordered(shooting),
             // The other nodes must be informed that no agent is running any more.
@@ -354,7 +354,7 @@ impl NodeAgent {
             return;
         }
         for Order { shooting, wait } in orders {
-            let busy = |(other, task): (&Shooting, &Task)| {
+            let busy = |(other, task): (&FenceAttempt, &Task)| {
                 other.victim == shooting.victim && !matches!(task, Task::Waiting { .. })
             };
             if self.tasks.iter().any(busy) || self.manual.covers(shooting) {
@@ -388,7 +388,7 @@ impl NodeAgent {
         }
     }
 
-    fn round(&self, now: Duration, shooting: Shooting, call: u32) -> Task {
+    fn round(&self, now: Duration, shooting: FenceAttempt, call: u32) -> Task {
         let node = self.plan.by_id(shooting.victim);
         let methods = node.map_or(&[][..], |node| &node.methods);
         let reboots = |device: &Device| self.agents.reboots(&device.agent);
@@ -399,7 +399,7 @@ impl NodeAgent {
     fn call(&mut self, now: Duration, domain: &Domain, actions: &mut Vec<Action>) {
         for (&shooting, task) in &mut self.tasks {
             let Task::Calling(round) = task else { continue };
-            if let Some(Ask { at, device, action }) = round.ask(self.me, shooting, domain) {
+            if let Some(AgentCall { at, device, action }) = round.ask(self.me, shooting, domain) {
                 actions.push(Action::Call { shooting, at, device, action });
             }
             if let Some((verdict, took)) = round.end(now) {
@@ -408,7 +408,7 @@ impl NodeAgent {
         }
     }
 
-    fn pause(&self, wait: Wait, Shooting { victim, attempt, .. }: Shooting) -> Duration {
+    fn pause(&self, wait: Wait, FenceAttempt { victim, attempt, .. }: FenceAttempt) -> Duration {
         let Delays { post_fail, post_join, retry, contest, agents } = self.delays;
         match wait {
             Wait::Failure => post_fail,
@@ -462,7 +462,7 @@ impl NodeAgent {
 
     /// Attempts that this node has begun and will not continue, because the victim has come back in
     /// the meantime. The domain counts them as in progress until their end is reported.
-    fn interrupted(&self, domain: &Domain) -> impl Iterator<Item = Shooting> {
+    fn interrupted(&self, domain: &Domain) -> impl Iterator<Item = FenceAttempt> {
         let works = domain.nodes().values().filter_map(|node| node.work);
         let ours = works.filter(|work| self.is_certain() && work.by == self.me);
         ours.map(|work| work.shooting).filter(move |it| {

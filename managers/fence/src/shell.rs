@@ -39,7 +39,7 @@ use self::overrides::Overrides;
 pub(crate) use self::serve::RESERVE;
 pub use self::serve::serve;
 pub use self::settings::{Options, Settings};
-use crate::domain::{Command, Domain, Report, Seen, Shooting};
+use crate::domain::{Command, Domain, FenceAttempt, Report, Seen};
 use crate::locks::Locks;
 use crate::node_agent::{Action, Input, NodeAgent};
 use crate::plan::Agents;
@@ -71,7 +71,7 @@ pub struct Fenced {
     /// Participation in the domain, while this node is in it.
     part: Option<Part>,
     /// Running fence agents.
-    agents: BTreeMap<Shooting, AbortHandle>,
+    agents: BTreeMap<FenceAttempt, AbortHandle>,
     finished: (mpsc::UnboundedSender<Finished>, mpsc::UnboundedReceiver<Finished>),
     checks: Checks,
     /// Time of the next check of fence devices.
@@ -269,7 +269,7 @@ impl Fenced {
         &mut self,
         requests: &mut mpsc::Receiver<control::PendingRequest>,
         stop: &mut mpsc::Receiver<()>,
-    ) -> Event<Domain, control::Ask, (), Own> {
+    ) -> Event<Domain, control::ControlRequest, (), Own> {
         let until = self.deadline().unwrap_or(Duration::MAX).min(self.check_at);
         let own = async {
             tokio::select! {

@@ -13,7 +13,7 @@ use common::now::unix_time;
 use confdb::tree::{Handle, Tree};
 use fence::plan::{Agents, Device, Plan};
 use fence::shell::agent_metadata;
-use fence::shell::control::{Answer, Ask, Asker};
+use fence::shell::control::{Answer, Asker, ControlRequest};
 use rustix::fs::{FlockOperation, flock};
 
 use crate::contents::{Contents, Needs, find};
@@ -185,7 +185,8 @@ fn heuristics(tree: &Tree) -> BTreeSet<PathBuf> {
 
 /// Whether a node is being fenced. Some devices accept only one connection.
 fn is_fencing(setup: &Setup) -> bool {
-    let asked = Asker::open(&setup.paths.run_dir).and_then(|mut fenced| fenced.look(&Ask::Domain));
+    let asked = Asker::open(&setup.paths.run_dir)
+        .and_then(|mut fenced| fenced.look(&ControlRequest::Domain));
     matches!(asked, Ok(Answer::Domain(view)) if view.domain.victims().next().is_some())
 }
 

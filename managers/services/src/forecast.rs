@@ -11,8 +11,8 @@ use confdb::load::Configuration;
 use resources::{Plan, Types};
 
 use crate::machine::{
-    Code, Command, Done, Goal, Job, LocalState, Outcome, Phase, Request, Services, Ticket,
-    Wish as Operation,
+    Code, Command, Done, Goal, Job, LocalState, Operation, Outcome, Phase, Request, Services,
+    Ticket,
 };
 use crate::policy::ClusterPolicy;
 use crate::shell::control::View as ServiceView;

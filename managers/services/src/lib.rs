@@ -25,5 +25,6 @@ pub mod node_agent;
 pub mod placement;
 pub mod policy;
 pub mod proof;
+mod renamed;
 pub mod shell;
 pub mod tools;

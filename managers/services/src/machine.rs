@@ -29,10 +29,14 @@ use self::index::LazyIndex;
 use self::worklist::Worklist;
 use crate::policy::{ClusterPolicy, Recovery};
 
-pub use self::command::{CheckReport, Code, Command, Done, Outcome, Reply, Request, Ticket, Wish};
+pub use self::command::{
+    CheckReport, Code, Command, Done, Operation, Outcome, Reply, Request, Ticket,
+};
 pub use self::explain::{Condition, Explanation};
 pub use self::record::{Event, Goal, LocalState, Node, Phase, Service, Waiter};
 pub use self::tasks::{Job, Task};
+#[doc(hidden)]
+pub use crate::renamed::machine::*;
 
 /// Maximum number of stored events, and of stored replies.
 pub const REMEMBERED: usize = 200;
@@ -395,15 +399,15 @@ impl Services {
         let expires = policy.restart_expire != 0 && !planted!(RestartsNeverExpire);
         let fresh = |at: &u64| !expires || at + policy.restart_expire > now;
         service.restarts.retain(fresh);
-        let most = usize::try_from(policy.max_restarts).unwrap_or(usize::MAX);
+        let limit = usize::try_from(policy.max_restarts).unwrap_or(usize::MAX);
         let count = service.restarts.len().saturating_sub(usize::from(planted!(OneRestartMore)));
-        let again = most == 0 || count < most;
+        let again = limit == 0 || count < limit;
         service.goal = Goal::Run;
         let mut why = format!("it failed: {words}");
         match policy.recovery {
             Recovery::Disable => service.goal = Goal::Off,
             Recovery::Restart | Recovery::RestartDisable if again => {
-                if most > 0 {
+                if limit > 0 {
                     service.restarts.push(now);
                 }
                 service.count += 1;
@@ -413,7 +417,7 @@ impl Services {
             Recovery::Restart => {
                 service.restarts.clear();
                 service.avoid = owner;
-                why = format!("{why}; it was restarted {most} times before, and moves");
+                why = format!("{why}; it was restarted {limit} times before, and moves");
             }
             Recovery::Relocate if planted!(RelocatesInPlace) => service.target = owner,
             Recovery::Relocate => service.avoid = owner,

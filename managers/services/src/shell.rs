@@ -31,14 +31,14 @@ use resources::runner::Host;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
-use self::control::{Answer, Ask, View};
+use self::control::{Answer, ControlRequest, View};
 use self::jobs::{Jobs, News};
 use self::journal::Journal;
 use self::requests::Requests;
 pub use self::serve::{ClusterDown, serve};
 pub use self::settings::cluster_policy;
 use self::settings::{Settings, Text};
-use crate::machine::{Code, Command, Request, Services, Ticket, Wish};
+use crate::machine::{Code, Command, Operation, Request, Services, Ticket};
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};
 use crate::proof::{lost, proofs, unguarded};
 
@@ -319,7 +319,7 @@ impl Manager {
         deadline: Instant,
         requests: &mut mpsc::Receiver<control::PendingRequest>,
         signals: &mut mpsc::Receiver<Signal>,
-    ) -> Event<Services, Ask, Signal, Own> {
+    ) -> Event<Services, ControlRequest, Signal, Own> {
         let own = async {
             tokio::select! {
                 biased;
@@ -545,20 +545,22 @@ impl Manager {
         let control::PendingRequest { ask, trusted, answer } = request;
         let refuse = |code| Answer::Done { code, node: String::new() };
         let reply = match ask {
-            Ask::Services => Answer::Services(Box::new(self.view())),
-            Ask::Follow => {
+            ControlRequest::Services => Answer::Services(Box::new(self.view())),
+            ControlRequest::Follow => {
                 self.views.send_replace(self.view());
                 Answer::Follow(self.views.subscribe())
             }
-            Ask::Do { .. } if !trusted => refuse(Code::Permission),
-            Ask::Do { .. } if self.standing() != Standing::Acting => refuse(Code::Quorum),
-            Ask::Do { service, wish } => return self.request(service, wish, answer),
+            ControlRequest::Do { .. } if !trusted => refuse(Code::Permission),
+            ControlRequest::Do { .. } if self.standing() != Standing::Acting => {
+                refuse(Code::Quorum)
+            }
+            ControlRequest::Do { service, wish } => return self.request(service, wish, answer),
         };
         // The client may have disconnected.
         let _ = answer.send(reply);
     }
 
-    fn request(&mut self, service: String, wish: Wish, answer: oneshot::Sender<Answer>) {
+    fn request(&mut self, service: String, wish: Operation, answer: oneshot::Sender<Answer>) {
         self.tickets += 1;
         let ticket = Ticket { node: self.me, number: self.tickets };
         self.requests.add(ticket, service.clone(), answer);

@@ -16,8 +16,8 @@ pub(crate) fn policies(
     let node =
         |id: u32| (id, NodePolicy { name: format!("node{id}"), fenced: id != 3, standby: false });
     let exclusive = !free && rng.u32(0..4) == 0;
-    let most = usize::try_from(nodes).expect("they are few").min(NAMES.len());
-    let count = if exclusive { rng.usize(1..=most) } else { rng.usize(1..=NAMES.len()) };
+    let limit = usize::try_from(nodes).expect("they are few").min(NAMES.len());
+    let count = if exclusive { rng.usize(1..=limit) } else { rng.usize(1..=NAMES.len()) };
     let names = &NAMES[..count];
     let domain = |rng: &mut fastrand::Rng| Domain {
         ordered: rng.bool(),

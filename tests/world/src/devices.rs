@@ -1,6 +1,6 @@
 //! Simulated fence devices, and the fence agents that `fenced` and `fence_node` call.
 
-use fence::domain::{Proof, Shooting};
+use fence::domain::{FenceAttempt, Proof};
 use fence::node_agent::{Claim, Input};
 
 use crate::hosts::NEVER;
@@ -49,7 +49,7 @@ enum Act {
 /// The program that called an agent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Caller {
-    Fenced(Shooting),
+    Fenced(FenceAttempt),
     /// `fence_node` for a resource manager.
     Manager,
     /// `fence_node` for an operator.

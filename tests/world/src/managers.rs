@@ -1,7 +1,7 @@
 //! Runs `rgmanager` on each simulated host, with the fencing proofs that it gets from `fenced`.
 
 use common::replica::Standing;
-use services::machine::{Phase, Request, Services, Ticket, Wish};
+use services::machine::{Operation, Phase, Request, Services, Ticket};
 use services::node_agent::{Action, Input, NodeAgent};
 use services::proof::{lost, proofs, unguarded};
 
@@ -195,9 +195,9 @@ impl World {
     }
 
     /// Sends a request of an operator to a manager.
-    pub(crate) fn request(&mut self, id: u32, service: &str, wish: Wish) {
+    pub(crate) fn request(&mut self, id: u32, service: &str, wish: Operation) {
         self.requests += 1;
-        if wish == Wish::Lock {
+        if wish == Operation::Lock {
             self.hosts.get_mut(&id).expect("it exists").locked = self.now;
         }
         self.log(format_args!("host {id} is asked for {service}: {wish:?}"));

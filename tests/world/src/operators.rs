@@ -1,7 +1,7 @@
 //! Simulated operators. They issue commands at random, and follow the advice of the managers.
 
 use fence::node_agent::Claim;
-use services::machine::{Phase, Wish};
+use services::machine::{Operation, Phase};
 
 use crate::devices::Caller;
 use crate::world::World;
@@ -22,18 +22,18 @@ impl World {
         let nodes = u32::try_from(self.hosts.len()).expect("they are few");
         let target = self.rng.bool().then(|| self.rng.u32(1..=nodes));
         let wishes = [
-            Wish::Enable { target, only: self.rng.bool() },
-            Wish::Disable,
-            Wish::Stop,
-            Wish::Restart,
-            Wish::Relocate { target },
-            Wish::Relocate { target: None },
-            Wish::Freeze,
-            Wish::Thaw,
-            Wish::Lock,
-            Wish::Unlock,
-            Wish::Migrate,
-            Wish::Repair,
+            Operation::Enable { target, only: self.rng.bool() },
+            Operation::Disable,
+            Operation::Stop,
+            Operation::Restart,
+            Operation::Relocate { target },
+            Operation::Relocate { target: None },
+            Operation::Freeze,
+            Operation::Thaw,
+            Operation::Lock,
+            Operation::Unlock,
+            Operation::Migrate,
+            Operation::Repair,
         ];
         let wish = *self.rng.choice(&wishes).expect("there are some");
         self.request(id, &name, wish);
@@ -72,10 +72,10 @@ impl World {
                 }
                 ["fence_node", node] => self.fence(id, number(node), Caller::Operator, None),
                 ["clusvcadm", "-e", service] => {
-                    self.request(id, service, Wish::Enable { target: None, only: false });
+                    self.request(id, service, Operation::Enable { target: None, only: false });
                 }
-                ["clusvcadm", "-d", service] => self.request(id, service, Wish::Disable),
-                ["clusvcadm", "-U", service] => self.request(id, service, Wish::Thaw),
+                ["clusvcadm", "-d", service] => self.request(id, service, Operation::Disable),
+                ["clusvcadm", "-U", service] => self.request(id, service, Operation::Thaw),
                 ["cluster", "maintenance", "off"] => self.end_modes(),
                 _ => self.require(false, format_args!("nobody knows the command {command:?}")),
             }
@@ -151,15 +151,15 @@ impl World {
                 self.start_cluster(id);
             }
             self.start_daemons(id);
-            self.request(id, "", Wish::Unlock);
+            self.request(id, "", Operation::Unlock);
         }
         let able = |id: &u32| self.known(*id).is_some();
         let Some(one) = ids.into_iter().find(able) else { return };
         let names: Vec<String> =
             self.known(one).expect("it acts").services().keys().cloned().collect();
         for name in names {
-            self.request(one, &name, Wish::Thaw);
-            self.request(one, &name, Wish::Enable { target: None, only: false });
+            self.request(one, &name, Operation::Thaw);
+            self.request(one, &name, Operation::Enable { target: None, only: false });
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use services::machine::{Job, Phase, Services, Wish};
+use services::machine::{Job, Operation, Phase, Services};
 use services::policy::{ClusterPolicy, Policy, Recovery};
 
 use crate::agents::Running;
@@ -55,11 +55,11 @@ enum Expected {
 
 impl Ledger {
     /// Records an operator request. `runs`: whether the service was running at that time.
-    pub(crate) fn requested(&mut self, service: &str, wish: Wish, runs: bool, now: u64) {
+    pub(crate) fn requested(&mut self, service: &str, wish: Operation, runs: bool, now: u64) {
         let account = self.services.entry(service.to_owned()).or_default();
         (account.requested, account.expects) = (now, None);
         // Relocating a stopped service enables it on another node.
-        if matches!(wish, Wish::Enable { .. } | Wish::Relocate { .. }) {
+        if matches!(wish, Operation::Enable { .. } | Operation::Relocate { .. }) {
             account.cost = 0;
             account.blurred |= !runs;
         }
@@ -114,9 +114,9 @@ impl World {
         let blurs = |at: &u64| expires != 0 && (now - at).abs_diff(expires) < MARGIN;
         account.blurred |= account.restarts.iter().any(blurs);
         account.restarts.retain(|at| expires == 0 || now - at < expires);
-        let most = usize::try_from(policy.max_restarts).expect("they are few");
-        let again = most == 0 || account.restarts.len() < most;
-        if unsure || account.blurred && most > 0 {
+        let limit = usize::try_from(policy.max_restarts).expect("they are few");
+        let again = limit == 0 || account.restarts.len() < limit;
+        if unsure || account.blurred && limit > 0 {
             account.expects = None;
             return;
         }
@@ -124,7 +124,7 @@ impl World {
             Recovery::Disable => Expected::Nowhere,
             Recovery::Relocate => Expected::NotOn(id),
             Recovery::Restart | Recovery::RestartDisable if again => {
-                if most > 0 {
+                if limit > 0 {
                     account.restarts.push(now);
                 }
                 Expected::On(id)

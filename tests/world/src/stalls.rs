@@ -2,7 +2,7 @@
 //! service and is lost again. The manager then acts on the newest state of the services, and still
 //! has the fencing proof of the earlier boot.
 
-use services::machine::{Phase, Services, Wish};
+use services::machine::{Operation, Phase, Services};
 use services::node_agent::Input;
 
 use crate::world::World;
@@ -74,7 +74,7 @@ impl World {
             }
             Stage::Returned => {
                 for name in copy.services().keys().cloned().collect::<Vec<_>>() {
-                    self.request(victim, &name, Wish::Relocate { target: Some(victim) });
+                    self.request(victim, &name, Operation::Relocate { target: Some(victim) });
                 }
                 Stage::Runs
             }

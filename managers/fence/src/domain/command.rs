@@ -23,7 +23,7 @@ pub enum Command {
     /// The sender has finished a fencing attempt.
     End {
         /// The attempt that the sender had begun.
-        shooting: Shooting,
+        shooting: FenceAttempt,
         verdict: Verdict,
         /// Unix time in seconds.
         at: u64,
@@ -142,7 +142,7 @@ pub struct Seen {
 
 /// A fencing attempt: one round through the fence methods of a node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub struct Shooting {
+pub struct FenceAttempt {
     /// The node to fence.
     pub victim: u32,
     /// The lost incarnation of the node.
@@ -155,7 +155,7 @@ pub struct Shooting {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Call {
     /// The fencing attempt that the call belongs to.
-    pub shooting: Shooting,
+    pub shooting: FenceAttempt,
     /// Number of the call in its round, from 0.
     pub number: u32,
     /// The node has come back, and its access is restored (unfencing).

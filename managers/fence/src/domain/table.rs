@@ -6,7 +6,7 @@ use health::FencedNode;
 use serde::{Deserialize, Serialize};
 
 use super::CRASH_GRACE;
-use super::command::Shooting;
+use super::command::FenceAttempt;
 use super::evidence::Ended;
 
 /// Method name of `fence_node` in the history.
@@ -59,7 +59,7 @@ pub struct Work {
     /// The node that calls the agents.
     pub by: u32,
     /// The current fencing attempt.
-    pub shooting: Shooting,
+    pub shooting: FenceAttempt,
     /// Number of the last agent call, from 0.
     pub call: u32,
     pub why: FenceReason,

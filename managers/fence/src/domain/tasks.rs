@@ -2,7 +2,7 @@
 
 use common::planted;
 
-use super::{Domain, FenceReason, Shooting};
+use super::{Domain, FenceAttempt, FenceReason};
 
 /// Current tasks of a node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -19,7 +19,7 @@ pub struct Duty {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Order {
     /// The node, its incarnation, and the number of failed rounds.
-    pub shooting: Shooting,
+    pub shooting: FenceAttempt,
     /// Reason for the delay before fencing begins.
     pub wait: Wait,
 }
@@ -78,7 +78,8 @@ impl Domain {
         let node = self.nodes.get(&victim)?;
         let lost = node.victim.as_ref()?;
         let me = self.shooter(victim)?;
-        let shooting = Shooting { victim, incarnation: node.incarnation, attempt: lost.attempt };
+        let shooting =
+            FenceAttempt { victim, incarnation: node.incarnation, attempt: lost.attempt };
         let predecessor = node.work.map(|work| work.by).filter(|by| *by != me);
         // The loss of the predecessor may not have been reported yet.
         let unsafe_still = |id| self.nodes.get(&id).is_some_and(|node| !node.is_safe());

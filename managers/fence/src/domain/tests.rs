@@ -1,5 +1,6 @@
 use super::{
-    Call, Command, Domain, FenceReason, Host, Order, Proof, Report, Seen, Shooting, Verdict, Wait,
+    Call, Command, Domain, FenceAttempt, FenceReason, Host, Order, Proof, Report, Seen, Verdict,
+    Wait,
 };
 
 const NONE: &[u32] = &[];
@@ -34,11 +35,11 @@ fn shooters(domain: &Domain) -> Vec<(u32, Order)> {
     (1..=3).flat_map(orders).collect()
 }
 
-fn call(shooting: Shooting) -> Call {
+fn call(shooting: FenceAttempt) -> Call {
     Call { shooting, number: 0, gives: false }
 }
 
-fn finish(domain: &mut Domain, by: u32, shooting: Shooting, stopped: bool) {
+fn finish(domain: &mut Domain, by: u32, shooting: FenceAttempt, stopped: bool) {
     let verdict = Verdict { stopped, method: "power".into(), words: "words".into() };
     domain.on_command(by, Command::End { shooting, verdict, at: 100, millis: 700 });
 }

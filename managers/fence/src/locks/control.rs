@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::table::Request;
+#[doc(hidden)]
+pub use crate::renamed::locks::*;
 
 /// Name of the socket in the run directory of the cluster daemon.
 pub(super) const SOCKET: &str = "locks.sock";
@@ -11,7 +13,7 @@ pub(super) const SOCKET: &str = "locks.sock";
 /// A request to `fenced`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Ask {
+pub enum ControlRequest {
     /// Return all holders and waiting requests.
     List,
     /// Request a lock. The replies are [`Answer::State`], now and after every change. The request
@@ -85,12 +87,12 @@ pub struct Line {
 }
 
 /// A request on its way to the lock service.
-pub(super) type PendingRequest = common::control::PendingRequest<Ask>;
+pub(super) type PendingRequest = common::control::PendingRequest<ControlRequest>;
 
 /// Client side of a control connection.
-pub type Asker = common::control::Asker<Ask>;
+pub type Asker = common::control::Asker<ControlRequest>;
 
-impl common::control::Question for Ask {
+impl common::control::Question for ControlRequest {
     type Answer = Answer;
     const DAEMON: &'static str = "fenced";
     const SOCKET: &'static str = SOCKET;

@@ -23,7 +23,7 @@ use self::clients::Client;
 pub(crate) use self::clients::MAX_COMMAND_LEN;
 use self::disk::{Disk, Written};
 use super::agent::{Agent, Cluster, is_stopped};
-use super::control::{Answer, Ask, PendingRequest, SOCKET};
+use super::control::{Answer, ControlRequest, PendingRequest, SOCKET};
 use super::processes::Processes;
 use super::record;
 use super::table::Table;
@@ -379,10 +379,10 @@ impl Service {
     fn handle(&mut self, agent: &mut Agent, domain: &View, request: PendingRequest) {
         let PendingRequest { ask, trusted, answer } = request;
         let reply = match ask {
-            Ask::List => Answer::List(Box::new(self.list(domain, trusted))),
+            ControlRequest::List => Answer::List(Box::new(self.list(domain, trusted))),
             _ if !trusted => Answer::Refused("only root may lock".to_owned()),
-            Ask::Lock(request) => self.lock(agent, request),
-            Ask::Unlock { id } => {
+            ControlRequest::Lock(request) => self.lock(agent, request),
+            ControlRequest::Unlock { id } => {
                 self.detach(&id);
                 self.releasing.push((id, answer));
                 return;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use common::now::Now;
 
 use super::Claim;
-use crate::domain::{Call, Command, Domain, FENCE_NODE, Node, Proof, Shooting, Verdict};
+use crate::domain::{Call, Command, Domain, FENCE_NODE, FenceAttempt, Node, Proof, Verdict};
 
 /// Result of `fence_node`, with the reason of a failure.
 pub type Outcome = Result<(), String>;
@@ -19,7 +19,7 @@ pub type Outcome = Result<(), String>;
 #[derive(Debug)]
 struct Run {
     number: u64,
-    shooting: Shooting,
+    shooting: FenceAttempt,
     since: Duration,
     /// The domain has accepted the attempt.
     accepted: bool,
@@ -46,11 +46,11 @@ impl ManualRuns {
             return None;
         }
         let attempt = known.victim.as_ref().map_or(0, |victim| victim.attempt);
-        Some(self.add(Shooting { victim: node, incarnation: known.incarnation, attempt }, now))
+        Some(self.add(FenceAttempt { victim: node, incarnation: known.incarnation, attempt }, now))
     }
 
     /// Registers a run that the previous daemon on this node had registered.
-    pub fn add(&mut self, shooting: Shooting, since: Duration) -> u64 {
+    pub fn add(&mut self, shooting: FenceAttempt, since: Duration) -> u64 {
         self.last += 1;
         let (number, took) = (self.last, Duration::ZERO);
         let (accepted, outcome, expiry) = (false, None, None);
@@ -91,7 +91,7 @@ impl ManualRuns {
         let mut claims = Vec::new();
         self.runs.retain(|id, run| {
             let Some(node) = domain.nodes().get(id) else { return false };
-            let Shooting { incarnation, .. } = run.shooting;
+            let FenceAttempt { incarnation, .. } = run.shooting;
             if run.expiry.is_some_and(|at| now >= at) && run.is_doubtful(node) {
                 let text = format!("{FENCE_NODE} has ended, and the node was not lost");
                 run.outcome = Some(Err(text));
@@ -111,13 +111,13 @@ impl ManualRuns {
         claims
     }
 
-    pub(super) fn has(&self, shooting: Shooting) -> bool {
+    pub(super) fn has(&self, shooting: FenceAttempt) -> bool {
         self.runs.get(&shooting.victim).is_some_and(|run| run.shooting == shooting)
     }
 
     /// Whether `fence_node` makes this attempt, so that no agents have to be called. After a
     /// failure, the agents of this node continue the attempt instead.
-    pub(super) fn covers(&mut self, shooting: Shooting) -> bool {
+    pub(super) fn covers(&mut self, shooting: FenceAttempt) -> bool {
         let failed = |run: &Run| matches!(run.outcome, Some(Err(_)));
         if self.has(shooting) && self.runs.get(&shooting.victim).is_some_and(failed) {
             self.runs.remove(&shooting.victim);
@@ -162,7 +162,7 @@ impl Run {
     /// Whether the domain may still accept the attempt.
     fn is_possible(&self, node: &Node, domain: &Domain) -> bool {
         let attempt = node.victim.as_ref().map_or(0, |victim| victim.attempt);
-        let Shooting { incarnation, attempt: own, .. } = self.shooting;
+        let FenceAttempt { incarnation, attempt: own, .. } = self.shooting;
         is_free(node, domain) && (node.incarnation, attempt) == (incarnation, own)
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use common::planted;
 
-use crate::domain::{Call, Domain, Shooting, Verdict};
+use crate::domain::{Call, Domain, FenceAttempt, Verdict};
 use crate::fencing_sequence::{FencingSequence, Next};
 use crate::plan::{Device, Method};
 
@@ -27,7 +27,7 @@ pub(super) struct Round {
 
 /// Call of an agent that the shell should make.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Ask {
+pub(super) struct AgentCall {
     pub(super) at: (usize, usize),
     pub(super) device: Device,
     pub(super) action: Option<String>,
@@ -55,13 +55,18 @@ impl Round {
     }
 
     /// Call that needs the permission of the domain next.
-    pub(super) fn wants(&self, shooting: Shooting) -> Option<Call> {
+    pub(super) fn wants(&self, shooting: FenceAttempt) -> Option<Call> {
         let calls = !self.busy && matches!(self.sequence.next(), Next::Ask(_));
         calls.then(|| Call { shooting, number: self.call, gives: self.sequence.is_spared() })
     }
 
     /// Returns the next agent to call if the domain permits it.
-    pub(super) fn ask(&mut self, me: u32, shooting: Shooting, domain: &Domain) -> Option<Ask> {
+    pub(super) fn ask(
+        &mut self,
+        me: u32,
+        shooting: FenceAttempt,
+        domain: &Domain,
+    ) -> Option<AgentCall> {
         let call = self.wants(shooting)?;
         if !domain.allows(me, &call) && !planted!(CallBeforeBegun) {
             return None;
@@ -69,7 +74,7 @@ impl Round {
         let Next::Ask(step) = self.sequence.next() else { return None };
         self.busy = true;
         let device = self.methods.get(step.method)?.devices.get(step.device)?.clone();
-        Some(Ask { at: (step.method, step.device), device, action: step.action })
+        Some(AgentCall { at: (step.method, step.device), device, action: step.action })
     }
 
     pub(super) fn answered(&mut self, worked: bool, words: &str) {

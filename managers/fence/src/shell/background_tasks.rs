@@ -9,7 +9,7 @@ use tokio::task::AbortHandle;
 use super::agent_metadata;
 use super::journal::Target;
 use super::{Fenced, call};
-use crate::domain::{Domain, Shooting};
+use crate::domain::{Domain, FenceAttempt};
 use crate::node_agent::Input;
 use crate::plan::{Agents, Device, Plan};
 use crate::tools::check::{self, Checked};
@@ -22,7 +22,7 @@ pub(super) enum Finished {
     /// A fence agent has finished.
     Answered {
         /// The fencing attempt that the agent was called for.
-        shooting: Shooting,
+        shooting: FenceAttempt,
         /// Whether the agent succeeded.
         worked: bool,
         /// Output of the agent.
@@ -79,7 +79,7 @@ impl Fenced {
     /// Calls a fence agent.
     pub(super) fn call(
         &mut self,
-        shooting: Shooting,
+        shooting: FenceAttempt,
         target: Target,
         device: Device,
         action: Option<String>,

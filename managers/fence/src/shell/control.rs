@@ -4,11 +4,13 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::domain::{Domain, Proof};
+#[doc(hidden)]
+pub use crate::renamed::shell::*;
 
 /// A request.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Ask {
+pub enum ControlRequest {
     /// Return the state of the fence domain.
     Domain,
     /// Return the state now and after every change, until either side closes the connection.
@@ -30,7 +32,7 @@ pub enum Ask {
         node: u32,
         /// Source of the report.
         how: Proof,
-        /// The incarnation that was stopped, as returned by [`Ask::Domain`] before; the present one
+        /// The incarnation that was stopped, as returned by [`ControlRequest::Domain`] before; the present one
         /// if absent.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         incarnation: Option<u64>,
@@ -104,15 +106,15 @@ pub struct View {
 }
 
 /// A request on its way to the main loop.
-pub type PendingRequest = common::control::PendingRequest<Ask>;
+pub type PendingRequest = common::control::PendingRequest<ControlRequest>;
 
 /// Client side of a control connection.
-pub type Asker = common::control::Asker<Ask>;
+pub type Asker = common::control::Asker<ControlRequest>;
 
 /// Name of the socket in the run directory of the cluster daemon.
 pub const SOCKET: &str = "fenced.sock";
 
-impl common::control::Question for Ask {
+impl common::control::Question for ControlRequest {
     type Answer = Answer;
     const DAEMON: &'static str = "fenced";
     const SOCKET: &'static str = SOCKET;

@@ -9,7 +9,7 @@ use tokio::sync::{oneshot, watch};
 use super::Fenced;
 use super::background_tasks::Finished;
 use super::control::{Answer, View};
-use crate::domain::{Command, Domain, Shooting};
+use crate::domain::{Command, Domain, FenceAttempt};
 use crate::node_agent::{Input, Outcome};
 use crate::tools::node::{member, note};
 
@@ -49,10 +49,10 @@ impl Fenced {
         let Some(part) = self.part.as_mut().filter(|_| before.nodes().is_empty()) else { return };
         let own = part.state.shared.nodes().values().filter_map(|node| node.work);
         let noted = |work: &crate::domain::Work| {
-            let Shooting { victim, incarnation, .. } = work.shooting;
+            let FenceAttempt { victim, incarnation, .. } = work.shooting;
             work.by == me && note::is_about(&run_dir, victim, incarnation, MAX_NOTE_AGE)
         };
-        let found: Vec<Shooting> = own.filter(noted).map(|work| work.shooting).collect();
+        let found: Vec<FenceAttempt> = own.filter(noted).map(|work| work.shooting).collect();
         for shooting in found {
             let Some(part) = &mut self.part else { return };
             let number = part.node_agent.manual().add(shooting, now);

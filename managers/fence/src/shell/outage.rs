@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 
 use super::background_tasks::Finished;
-use super::control::{Answer, Ask, PendingRequest, View};
+use super::control::{Answer, ControlRequest, PendingRequest, View};
 use super::{End, Fenced, Setup};
 use crate::domain::CRASH_GRACE;
 use crate::tools::HostPaths;
@@ -115,9 +115,9 @@ async fn has_restarted(
             }
             Some(()) = stop.recv() => return Ok(false),
             Some(PendingRequest { ask, answer, .. }) = requests.recv() => {
-                let reply = if ask == Ask::Domain {
+                let reply = if ask == ControlRequest::Domain {
                     Answer::Domain(Box::default())
-                } else if ask == Ask::Follow {
+                } else if ask == ControlRequest::Follow {
                     Answer::Follow(views.subscribe())
                 } else {
                     Answer::Refused("clusterd is gone, and is expected to restart".to_owned())

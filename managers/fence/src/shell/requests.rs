@@ -10,7 +10,7 @@ use common::now::{Now, unix_time};
 use common::service_marker;
 use tokio::sync::oneshot;
 
-use super::control::{self, Answer, Ask};
+use super::control::{self, Answer, ControlRequest};
 use super::{Fenced, GROUP, Part, Replica, Settings, State};
 use crate::domain::{Command, Host, Proof, STILL_MEMBER};
 use crate::node_agent::{Claim, Claimed, Input, NodeAgent};
@@ -29,16 +29,16 @@ impl Fenced {
         let control::PendingRequest { ask, trusted, answer } = request;
         let refuse = |text: &str| Answer::Refused(text.to_owned());
         let reply = match ask {
-            Ask::Domain => Answer::Domain(Box::new(self.view())),
-            Ask::Follow => {
+            ControlRequest::Domain => Answer::Domain(Box::new(self.view())),
+            ControlRequest::Follow => {
                 self.views.send_replace(self.view());
                 Answer::Follow(self.views.subscribe())
             }
-            Ask::Dump => Answer::Dump(self.journal.dump()),
+            ControlRequest::Dump => Answer::Dump(self.journal.dump()),
             _ if !trusted => refuse("only root may change the fence domain"),
-            Ask::Join if self.part.is_some() => Answer::Done,
-            Ask::Join => return self.begin_join(answer),
-            Ask::Leave => match &mut self.part {
+            ControlRequest::Join if self.part.is_some() => Answer::Done,
+            ControlRequest::Join => return self.begin_join(answer),
+            ControlRequest::Leave => match &mut self.part {
                 None => {
                     self.rejoins = false;
                     Answer::Done
@@ -50,18 +50,24 @@ impl Fenced {
                     return self.locks.leave();
                 }
             },
-            Ask::Restart => return self.announce_restart(answer),
-            Ask::Confirm { node, how, incarnation } => {
+            ControlRequest::Restart => return self.announce_restart(answer),
+            ControlRequest::Confirm { node, how, incarnation } => {
                 return self.confirm(Claim { node, how, incarnation }, answer);
             }
-            Ask::Guard { node, boot } => self.pass_on(Command::Guard { node, boot }),
-            Ask::NeedsReboot { node } => self.pass_on(Command::NeedsReboot { node }),
-            Ask::Fencing { node } => Answer::Follow(self.begin_manual(node)),
-            Ask::Fenced { node, failure: Some(why) } => return self.fail_manual(node, why, answer),
-            Ask::Fenced { node, failure: None } if self.end_manual(node, Ok(())) => Answer::Done,
-            Ask::Fenced { .. } => refuse(NOT_ANNOUNCED),
-            Ask::Checked { node, trouble } => self.pass_on(Command::Checked { node, trouble }),
-            Ask::Weigh { weight } => {
+            ControlRequest::Guard { node, boot } => self.pass_on(Command::Guard { node, boot }),
+            ControlRequest::NeedsReboot { node } => self.pass_on(Command::NeedsReboot { node }),
+            ControlRequest::Fencing { node } => Answer::Follow(self.begin_manual(node)),
+            ControlRequest::Fenced { node, failure: Some(why) } => {
+                return self.fail_manual(node, why, answer);
+            }
+            ControlRequest::Fenced { node, failure: None } if self.end_manual(node, Ok(())) => {
+                Answer::Done
+            }
+            ControlRequest::Fenced { .. } => refuse(NOT_ANNOUNCED),
+            ControlRequest::Checked { node, trouble } => {
+                self.pass_on(Command::Checked { node, trouble })
+            }
+            ControlRequest::Weigh { weight } => {
                 if let Some(part) = &mut self.part {
                     part.node_agent.set_weight(weight);
                 }

@@ -16,7 +16,7 @@ use crate::domain::shorten;
 use crate::plan::{Agents, Device, Method, NodePlan, Plan};
 use crate::shell::agent_metadata;
 use crate::shell::call::call;
-use crate::shell::control::{Answer, Ask, Asker};
+use crate::shell::control::{Answer, Asker, ControlRequest};
 use crate::tools::HostPaths;
 use crate::watchdog::guest;
 
@@ -105,13 +105,13 @@ fn with_device(device: &str, finding: &str) -> String {
 /// cause. Does nothing if `fenced` is not running or the user lacks the permission.
 pub fn report(plan: &Plan, found: &[Checked], paths: &HostPaths) {
     let Ok(mut fenced) = Asker::open(&paths.run_dir) else { return };
-    let Ok(Answer::Domain(view)) = fenced.look(&Ask::Domain) else { return };
+    let Ok(Answer::Domain(view)) = fenced.look(&ControlRequest::Domain) else { return };
     for node in plan.nodes.iter().filter(|node| found.iter().any(|it| it.node == node.name)) {
         let its: Vec<Checked> = found.iter().filter(|it| it.node == node.name).cloned().collect();
         let trouble = trouble(&its);
         let known = view.domain.nodes().get(&node.id).filter(|known| known.joined);
         let news = known.is_some_and(|known| known.trouble != shorten(trouble.clone()));
-        if news && fenced.look(&Ask::Checked { node: node.id, trouble }).is_err() {
+        if news && fenced.look(&ControlRequest::Checked { node: node.id, trouble }).is_err() {
             return;
         }
     }

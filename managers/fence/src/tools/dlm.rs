@@ -15,7 +15,7 @@ use tracing::info;
 
 use super::HostPaths;
 use crate::dlm::{Lost, Membership, Verdict};
-use crate::shell::control::{Answer, Ask, Asker, View};
+use crate::shell::control::{Answer, Asker, ControlRequest, View};
 
 const NAME: &str = "dlm_fenced";
 
@@ -131,9 +131,9 @@ fn note(node: u32, logged: &mut String, why: String) {
 /// Follows the state of the fence domain until it has a proof.
 fn follow(lost: &mut Lost, paths: &HostPaths, logged: &mut String) -> io::Result<String> {
     let mut fenced = Asker::open(&paths.run_dir)?;
-    fenced.set_patience(Some(REPEAT_INTERVAL))?;
+    fenced.set_reply_timeout(Some(REPEAT_INTERVAL))?;
     let mut view = View::default();
-    let mut answer = fenced.ask(&Ask::Follow);
+    let mut answer = fenced.ask(&ControlRequest::Follow);
     let mut requested: Option<Instant> = None;
     loop {
         match answer {
@@ -148,14 +148,15 @@ fn follow(lost: &mut Lost, paths: &HostPaths, logged: &mut String) -> io::Result
             Verdict::Return(why) => {
                 note(lost.node, logged, why);
                 if has_locks(Path::new(LOCK_SPACES), lost.node) && is_due(&mut requested) {
-                    let ask = Ask::NeedsReboot { node: lost.node };
+                    let ask = ControlRequest::NeedsReboot { node: lost.node };
                     Asker::open(&paths.run_dir)?.look(&ask)?;
                 }
             }
             Verdict::Fence { boot, why } => {
                 note(lost.node, logged, why);
                 if is_due(&mut requested) {
-                    Asker::open(&paths.run_dir)?.look(&Ask::Guard { node: lost.node, boot })?;
+                    Asker::open(&paths.run_dir)?
+                        .look(&ControlRequest::Guard { node: lost.node, boot })?;
                 }
             }
         }

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::{HostPaths, check};
 use crate::domain::{Proof, Record};
-use crate::shell::control::{Answer, Ask, Asker, View};
+use crate::shell::control::{Answer, Asker, ControlRequest, View};
 
 const NAME: &str = "fence_tool";
 
@@ -163,14 +163,14 @@ async fn execute(
         }
         "history" => history(&view(&mut fenced()?)?, &options, out),
         "dump" => {
-            let answer = fenced()?.look(&Ask::Dump)?;
+            let answer = fenced()?.look(&ControlRequest::Dump)?;
             let Answer::Dump(text) = answer else { return Err(unexpected(&answer)) };
             Ok(Printable(out).write_all(text.as_bytes())?)
         }
         "join" => {
             let mut fenced = fenced()?;
             hold(&options, paths, err)?;
-            done(&fenced.ask(&Ask::Join)?)?;
+            done(&fenced.ask(&ControlRequest::Join)?)?;
             wait(&options, paths, true, out)
         }
         "leave" => {
@@ -179,8 +179,8 @@ async fn execute(
         }
         "restart" => {
             let mut fenced = fenced()?;
-            fenced.set_patience(Some(RESTART_TIMEOUT))?;
-            done(&fenced.ask(&Ask::Restart)?)
+            fenced.set_reply_timeout(Some(RESTART_TIMEOUT))?;
+            done(&fenced.ask(&ControlRequest::Restart)?)
         }
         "confirm" => {
             let text = "fenced does not run here: systemctl start fenced";
@@ -193,7 +193,7 @@ async fn execute(
 }
 
 fn view(fenced: &mut Asker) -> Result<View, Failure> {
-    let answer = fenced.look(&Ask::Domain)?;
+    let answer = fenced.look(&ControlRequest::Domain)?;
     let Answer::Domain(view) = answer else { return Err(unexpected(&answer)) };
     Ok(*view)
 }
@@ -320,7 +320,7 @@ fn confirm(fenced: &mut Asker, options: &Options, err: &mut impl Write) -> Resul
         // The confirmation of an operator takes precedence over the recorded state.
         Some((&node, _)) => {
             let how = Proof::Acknowledged;
-            done(&fenced.ask(&Ask::Confirm { node, how, incarnation: None })?)?;
+            done(&fenced.ask(&ControlRequest::Confirm { node, how, incarnation: None })?)?;
             let when = if view.acting { "" } else { " as soon as the cluster has quorum" };
             Ok(writeln!(err, "{name} counts as off{when}: others take over what it ran")?)
         }
@@ -371,7 +371,7 @@ fn wait(
     }
     let mut fenced = Asker::open(&paths.run_dir)?;
     let end = until(options.wait);
-    let mut answer = fenced.ask(&Ask::Follow)?;
+    let mut answer = fenced.ask(&ControlRequest::Follow)?;
     loop {
         if let Answer::Domain(view) = &answer {
             let me = view.domain.nodes().get(&view.me);
@@ -384,7 +384,7 @@ fn wait(
         let next = if over {
             Err(io::ErrorKind::TimedOut.into())
         } else {
-            fenced.set_patience(left)?;
+            fenced.set_reply_timeout(left)?;
             fenced.next_answer()
         };
         match next {
@@ -414,12 +414,12 @@ fn leave(mut fenced: Asker, options: &Options, out: &mut impl Write) -> Result<(
         // The other nodes would count this one as stopped. CMAN refuses it with the same text.
         return Err(Failure(format!("{NAME}: cannot leave due to active systems\n")));
     }
-    let patience = match options.wait {
+    let timeout = match options.wait {
         0 => Some(Duration::from_secs(5)),
         seconds => u64::try_from(seconds).ok().map(Duration::from_secs),
     };
-    fenced.set_patience(patience)?;
-    match fenced.ask(&Ask::Leave) {
+    fenced.set_reply_timeout(timeout)?;
+    match fenced.ask(&ControlRequest::Leave) {
         Ok(answer) => done(&answer),
         Err(why) if matches!(why.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) => {
             Ok(writeln!(out, "{NAME}: leave not complete")?)

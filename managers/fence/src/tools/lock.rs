@@ -20,7 +20,7 @@ use self::options::{Call, Options};
 use self::signals::Signals;
 use super::HostPaths;
 use crate::locks::MAX_COMMAND_LEN;
-use crate::locks::control::{Answer, Ask, Asker, Line, State};
+use crate::locks::control::{Answer, Asker, ControlRequest, Line, State};
 use crate::locks::record::Record;
 use crate::locks::table::Request;
 
@@ -168,8 +168,8 @@ fn refusal(options: &Options, paths: &HostPaths) -> Option<Failure> {
 /// Tells the cluster that the command has ended.
 fn release(paths: &HostPaths, id: String) {
     let answer = Asker::open(&paths.run_dir).and_then(|mut fenced| {
-        fenced.set_patience(Some(RELEASE_TIMEOUT))?;
-        fenced.ask(&Ask::Unlock { id })
+        fenced.set_reply_timeout(Some(RELEASE_TIMEOUT))?;
+        fenced.ask(&ControlRequest::Unlock { id })
     });
     // Without an answer, `fenced` finds out by itself.
     if let Ok(Answer::Refused(why)) = answer {

@@ -20,7 +20,7 @@ use crate::fencing_sequence::{FencingSequence, Next};
 use crate::plan::{Agents, Device, NodePlan};
 use crate::shell::agent_metadata;
 use crate::shell::call::call;
-use crate::shell::control::{Answer, Ask, Asker};
+use crate::shell::control::{Answer, Asker, ControlRequest};
 
 const NAME: &str = "fence_node";
 
@@ -212,8 +212,8 @@ async fn stop(
 /// Reports the result to `fenced`. Returns whether the fencing was announced before.
 fn report(paths: &HostPaths, node: u32, failure: Option<&str>) -> bool {
     let failure = failure.map(str::to_owned);
-    let asked =
-        Asker::open(&paths.run_dir).and_then(|mut it| it.look(&Ask::Fenced { node, failure }));
+    let asked = Asker::open(&paths.run_dir)
+        .and_then(|mut it| it.look(&ControlRequest::Fenced { node, failure }));
     matches!(asked, Ok(Answer::Done))
 }
 
@@ -227,7 +227,8 @@ fn confirm(paths: &HostPaths, node: u32, result: Outcome, member: Option<Member>
         && let Ok(mut fenced) = Asker::open(&paths.run_dir)
     {
         // The node was lost before, or `fenced` is of an older release.
-        let _ = fenced.ask(&Ask::Confirm { node, how: Proof::External, incarnation: None });
+        let _ =
+            fenced.ask(&ControlRequest::Confirm { node, how: Proof::External, incarnation: None });
     }
     if member.is_some_and(Member::stays) {
         report(paths, node, Some("success, but it is still a member"));

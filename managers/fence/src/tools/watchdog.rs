@@ -11,7 +11,7 @@ use lexopt::prelude::*;
 
 use super::HostPaths;
 use crate::shell::control as domain;
-use crate::watchdog::control::{Answer, Ask, Asker};
+use crate::watchdog::control::{Answer, Asker, ControlRequest};
 
 const NAME: &str = "fenced_watchdog";
 
@@ -123,7 +123,8 @@ fn request(arguments: Vec<OsString>) -> Result<Option<Request>, lexopt::Error> {
 
 /// Returns the last boot id of a node that the fence domain has seen; empty if there is none.
 fn boot(node: &str, paths: &HostPaths) -> Result<String, String> {
-    let view = domain::Asker::open(&paths.run_dir).and_then(|mut it| it.look(&domain::Ask::Domain));
+    let view = domain::Asker::open(&paths.run_dir)
+        .and_then(|mut it| it.look(&domain::ControlRequest::Domain));
     let view = match view {
         Ok(domain::Answer::Domain(view)) => view,
         Ok(other) => return Err(format!("fenced has sent an unexpected reply: {other:?}")),
@@ -141,9 +142,9 @@ fn carry_out(request: &Request, paths: &HostPaths) -> Result<String, String> {
         "metadata" => return Ok(METADATA.to_owned()),
         "off" | "reboot" => {
             let node = node()?;
-            Ask::Stop { boot: boot(&node, paths)?, node }
+            ControlRequest::Stop { boot: boot(&node, paths)?, node }
         }
-        "status" | "monitor" => Ask::Status { node: node()? },
+        "status" | "monitor" => ControlRequest::Status { node: node()? },
         other => return Err(format!("unknown action {other:?}")),
     };
     let failed = |why: io::Error| {

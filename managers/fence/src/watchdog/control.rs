@@ -1,6 +1,8 @@
 //! Protocol between `fenced` and its fence agent `fenced_watchdog`: JSON lines on a socket of its
 //! own.
 
+#[doc(hidden)]
+pub use crate::renamed::watchdog::*;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -10,7 +12,7 @@ pub(super) const SOCKET: &str = "watchdog.sock";
 /// A request to `fenced`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Ask {
+pub enum ControlRequest {
     /// Reply when the watchdog of this node has reset it. A member is asked to let it expire.
     Stop {
         node: String,
@@ -33,12 +35,12 @@ pub enum Answer {
 }
 
 /// A request on its way to the service.
-pub(super) type PendingRequest = common::control::PendingRequest<Ask>;
+pub(super) type PendingRequest = common::control::PendingRequest<ControlRequest>;
 
 /// Client side of a control connection.
-pub type Asker = common::control::Asker<Ask>;
+pub type Asker = common::control::Asker<ControlRequest>;
 
-impl common::control::Question for Ask {
+impl common::control::Question for ControlRequest {
     type Answer = Answer;
     const DAEMON: &'static str = "fenced";
     const SOCKET: &'static str = SOCKET;

@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tracing::warn;
 
 use super::Settings;
-use super::control::{Answer, Ask, PendingRequest, SOCKET};
+use super::control::{Answer, ControlRequest, PendingRequest, SOCKET};
 use super::feeder::Feeder;
 use super::judge::{Judge, find};
 use super::limit::Timers;
@@ -320,12 +320,12 @@ impl Service {
     fn handle(&mut self, request: PendingRequest) {
         let PendingRequest { ask, trusted, answer } = request;
         let result = match ask {
-            Ask::Status { node } => {
+            ControlRequest::Status { node } => {
                 let until = self.began.elapsed() + REPORT_TIMEOUT;
                 return self.questions.push(Question { node, answer, until });
             }
-            Ask::Stop { .. } if !trusted => Err("only root may stop a node".to_owned()),
-            Ask::Stop { node, boot } => {
+            ControlRequest::Stop { .. } if !trusted => Err("only root may stop a node".to_owned()),
+            ControlRequest::Stop { node, boot } => {
                 self.requests += 1;
                 match self.judge.request(self.requests, &node, &boot, &self.state.shared) {
                     Ok(()) => {

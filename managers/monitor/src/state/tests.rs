@@ -133,9 +133,9 @@ pub(crate) fn failed_fencing() -> View {
 
 /// Fences the lost node 3. `stopped` is the result.
 pub(crate) fn fence(view: &mut View, stopped: bool, at: u64) {
-    use fence::domain::{Call, Shooting, Verdict};
+    use fence::domain::{Call, FenceAttempt, Verdict};
     let incarnation = view.domain.nodes()[&3].incarnation;
-    let shooting = Shooting { victim: 3, attempt: 0, incarnation };
+    let shooting = FenceAttempt { victim: 3, attempt: 0, incarnation };
     let words = if stopped { "" } else { "the device does not answer" }.to_owned();
     let verdict = Verdict { stopped, method: "power".to_owned(), words };
     for from in [1, 2] {

@@ -96,7 +96,7 @@ impl Command {
     /// The only service that the command can change. `None` if it concerns nodes or the policy.
     pub(crate) fn service(&self) -> Option<&str> {
         match self {
-            Self::Ask(Request { wish: Wish::Lock | Wish::Unlock, .. })
+            Self::Ask(Request { wish: Operation::Lock | Operation::Unlock, .. })
             | Self::Arrive { .. }
             | Self::Leave { .. }
             | Self::Configure(..)
@@ -167,14 +167,14 @@ pub struct Request {
     pub ticket: Ticket,
     /// Full name of the service. Empty for requests that concern a node.
     pub service: String,
-    pub wish: Wish,
+    pub wish: Operation,
     pub at: u64,
 }
 
 /// Operation that an operator requests. The comments name the option of `clusvcadm`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Wish {
+pub enum Operation {
     /// Start the service (`-e`).
     Enable {
         /// Preferred node.

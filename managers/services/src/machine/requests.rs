@@ -4,7 +4,7 @@
 //! not stopped for a relocation to a node that could not run it.
 
 use super::{
-    Code, Goal, LocalState, Phase, REMEMBERED, RULES_1, Reply, Request, Services, Waiter, Wish,
+    Code, Goal, LocalState, Operation, Phase, REMEMBERED, RULES_1, Reply, Request, Services, Waiter,
 };
 use crate::placement::Refusal;
 
@@ -17,23 +17,25 @@ impl Services {
         let owner = self.services.get(name).and_then(|service| service.owner);
         let waits = |runs, leaves| Waiter { ticket: request.ticket, runs, leaves };
         let decided = match request.wish {
-            Wish::Lock | Wish::Unlock => {
+            Operation::Lock | Operation::Unlock => {
                 let node = self.nodes.entry(from).or_default();
-                node.locked = request.wish == Wish::Lock;
+                node.locked = request.wish == Operation::Lock;
                 Err(Code::Success)
             }
             _ if !self.services.contains_key(name) => Err(Code::NoService),
-            Wish::Migrate => Err(Code::Invalid),
-            Wish::Freeze | Wish::Thaw => Err(self.freeze(name, request.wish == Wish::Freeze)),
+            Operation::Migrate => Err(Code::Invalid),
+            Operation::Freeze | Operation::Thaw => {
+                Err(self.freeze(name, request.wish == Operation::Freeze))
+            }
             _ if self.is_held(name) => Err(Code::Frozen),
-            Wish::Enable { target, only } => {
+            Operation::Enable { target, only } => {
                 self.enable(name, from, target, only).map(|()| waits(true, None))
             }
-            Wish::Disable => self.rest(name, Goal::Off).map(|()| waits(false, None)),
-            Wish::Stop => self.rest(name, Goal::Rest).map(|()| waits(false, None)),
-            Wish::Repair => self.repair(name).map(|()| waits(true, None)),
-            Wish::Restart => self.restart(name).map(|()| waits(true, None)),
-            Wish::Relocate { target } => self
+            Operation::Disable => self.rest(name, Goal::Off).map(|()| waits(false, None)),
+            Operation::Stop => self.rest(name, Goal::Rest).map(|()| waits(false, None)),
+            Operation::Repair => self.repair(name).map(|()| waits(true, None)),
+            Operation::Restart => self.restart(name).map(|()| waits(true, None)),
+            Operation::Relocate { target } => self
                 .relocate(name, target)
                 .map(|()| waits(true, owner.filter(|_| target.is_none()))),
         };

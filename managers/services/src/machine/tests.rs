@@ -9,7 +9,7 @@ mod release_0_3;
 
 use std::collections::BTreeMap;
 
-use super::{Code, Command, Done, Goal, Job, Outcome, Phase, Request, Services, Ticket, Wish};
+use super::{Code, Command, Done, Goal, Job, Operation, Outcome, Phase, Request, Services, Ticket};
 use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy, Recovery};
 
 const WWW: &str = "service:www";
@@ -59,7 +59,7 @@ fn report(services: &mut Services, id: u32, words: &str, stopped: bool, at: u64)
     services.on_command(id, Command::Unanswered { service, generation, words, stopped, at });
 }
 
-fn ask(services: &mut Services, id: u32, wish: Wish) -> Option<Code> {
+fn ask(services: &mut Services, id: u32, wish: Operation) -> Option<Code> {
     let number = services.replied * 1000 + u64::try_from(services.replies.len()).expect("few");
     let ticket = Ticket { node: id, number };
     let request = Request { ticket, service: WWW.to_owned(), wish, at: 3 };
@@ -156,7 +156,7 @@ fn a_service_can_be_disabled_while_its_check_hangs() {
     let mut services = running();
     arrive(&mut services, 1, "boot");
     assert_eq!(job(&services, 1), Some(Job::Look));
-    assert_eq!(ask(&mut services, 2, Wish::Disable), None);
+    assert_eq!(ask(&mut services, 2, Operation::Disable), None);
     assert_eq!(job(&services, 1), Some(Job::Stop));
     done(&mut services, 1, Outcome::Stopped);
     assert_eq!(services.condition(WWW, &[1, 2], true).state, "disabled");
@@ -221,15 +221,15 @@ fn a_failed_stop_causes_fencing_unless_the_service_was_disabled() {
     assert_eq!(services.services()[WWW].phase, Phase::Stopping);
     // If an operator disables the service, a failed stop causes no fencing.
     let mut services = running();
-    assert_eq!(ask(&mut services, 1, Wish::Disable), None);
+    assert_eq!(ask(&mut services, 1, Operation::Disable), None);
     done(&mut services, 1, Outcome::NotStopped(words()));
     assert_eq!(services.to_fence(2), []);
     assert_eq!(services.services()[WWW].phase, Phase::Failed);
     // By disabling the service after that, an operator confirms that nothing of it is running.
-    assert_eq!(ask(&mut services, 1, Wish::Disable), None);
+    assert_eq!(ask(&mut services, 1, Operation::Disable), None);
     done(&mut services, 1, Outcome::NotStopped(words()));
     assert_eq!(services.services()[WWW].state(), ("disabled", 119));
-    assert_eq!(ask(&mut services, 2, Wish::Enable { target: Some(2), only: false }), None);
+    assert_eq!(ask(&mut services, 2, Operation::Enable { target: Some(2), only: false }), None);
     assert_eq!(job(&services, 2), Some(Job::Start));
 }
 
@@ -287,9 +287,9 @@ fn the_same_stop_failure_fences_only_one_node() {
         again.explain(WWW, &[1, 2]).next,
         "clusvcadm -d service:www && clusvcadm -e service:www"
     );
-    assert_eq!(ask(&mut again, 1, Wish::Disable), None);
+    assert_eq!(ask(&mut again, 1, Operation::Disable), None);
     done(&mut again, 2, Outcome::NotStopped(words()));
-    assert_eq!(ask(&mut again, 1, Wish::Enable { target: Some(1), only: false }), None);
+    assert_eq!(ask(&mut again, 1, Operation::Enable { target: Some(1), only: false }), None);
     assert_eq!(job(&again, 1), Some(Job::Start), "the recommended commands work");
     // Another reason may cause the fencing of another node.
     cannot_stop(&mut services, 2, "the disk is busy");
@@ -345,7 +345,7 @@ fn another_node_takes_over_if_the_fencing_node_fails() {
     services.on_command(2, spared(0));
     assert_eq!(fenced_by(&services), [vec![], vec![], vec![(1, 1), (2, 0)]]);
     // An operator disables the service, so the node no longer has to be fenced.
-    let (ticket, wish) = (Ticket { node: 1, number: 1 }, Wish::Disable);
+    let (ticket, wish) = (Ticket { node: 1, number: 1 }, Operation::Disable);
     let request = Request { ticket, service: "service:a".to_owned(), wish, at: 4 };
     services.on_command(1, Command::Ask(request));
     assert_eq!((services.to_fence(3), services.to_release(3)), (vec![(2, 0)], vec![(1, 1)]));
@@ -356,18 +356,18 @@ fn another_node_takes_over_if_the_fencing_node_fails() {
 #[test]
 fn requests_return_the_codes_of_rgmanager() {
     let mut services = running();
-    let enable = Wish::Enable { target: Some(1), only: false };
+    let enable = Operation::Enable { target: Some(1), only: false };
     assert_eq!(ask(&mut services, 1, enable), Some(Code::Runs));
-    assert_eq!(ask(&mut services, 1, Wish::Migrate), Some(Code::Invalid));
-    assert_eq!(ask(&mut services, 1, Wish::Freeze), Some(Code::Success));
+    assert_eq!(ask(&mut services, 1, Operation::Migrate), Some(Code::Invalid));
+    assert_eq!(ask(&mut services, 1, Operation::Freeze), Some(Code::Success));
     assert_eq!(ask(&mut services, 1, enable), Some(Code::Frozen));
-    assert_eq!(ask(&mut services, 1, Wish::Thaw), Some(Code::Success));
-    assert_eq!(ask(&mut services, 1, Wish::Relocate { target: Some(3) }), Some(Code::Node));
-    assert_eq!(ask(&mut services, 1, Wish::Disable), None);
+    assert_eq!(ask(&mut services, 1, Operation::Thaw), Some(Code::Success));
+    assert_eq!(ask(&mut services, 1, Operation::Relocate { target: Some(3) }), Some(Code::Node));
+    assert_eq!(ask(&mut services, 1, Operation::Disable), None);
     done(&mut services, 1, Outcome::Stopped);
     assert_eq!(services.replies.back().map(|reply| reply.code), Some(Code::Success));
-    assert_eq!(ask(&mut services, 1, Wish::Restart), Some(Code::Invalid));
-    assert_eq!(ask(&mut services, 1, Wish::Lock), Some(Code::Success));
+    assert_eq!(ask(&mut services, 1, Operation::Restart), Some(Code::Invalid));
+    assert_eq!(ask(&mut services, 1, Operation::Lock), Some(Code::Success));
     assert_eq!(ask(&mut services, 1, enable), Some(Code::Again));
 }
 
@@ -375,16 +375,16 @@ fn requests_return_the_codes_of_rgmanager() {
 fn a_relocated_service_starts_without_an_address_check() {
     let mut services = running();
     let ran = |services: &Services| services.services()[WWW].ran;
-    assert_eq!(ask(&mut services, 1, Wish::Relocate { target: None }), None);
+    assert_eq!(ask(&mut services, 1, Operation::Relocate { target: None }), None);
     done(&mut services, 1, Outcome::Stopped);
     assert_eq!((job(&services, 2), ran(&services)), (Some(Job::Start), true));
     done(&mut services, 2, Outcome::NotStarted(words()));
     done(&mut services, 2, Outcome::Stopped);
     assert_eq!((job(&services, 1), ran(&services)), (Some(Job::Start), false));
     done(&mut services, 1, Outcome::Started);
-    assert_eq!(ask(&mut services, 1, Wish::Disable), None);
+    assert_eq!(ask(&mut services, 1, Operation::Disable), None);
     done(&mut services, 1, Outcome::Stopped);
-    assert_eq!(ask(&mut services, 1, Wish::Enable { target: None, only: false }), None);
+    assert_eq!(ask(&mut services, 1, Operation::Enable { target: None, only: false }), None);
     assert_eq!((job(&services, 1), ran(&services)), (Some(Job::Start), false));
 }
 
@@ -421,7 +421,7 @@ fn the_reason_of_a_fencing_is_kept_when_an_operator_stops_the_service() {
     done(&mut services, 1, Outcome::Broken(words()));
     done(&mut services, 1, Outcome::NotStopped(words()));
     assert_eq!(services.to_fence(2), [(1, 0)]);
-    assert_eq!(ask(&mut services, 2, Wish::Stop), None);
+    assert_eq!(ask(&mut services, 2, Operation::Stop), None);
     services.on_view([(2, 20)]);
     let (boot, how) = ("boot".to_owned(), "fenced".to_owned());
     services.on_command(2, Command::Off { node: 1, boot, how, at: 4 });
@@ -443,9 +443,9 @@ fn the_node_that_an_operator_chose_outranks_a_pending_failback() {
     services.on_view([(1, 10), (2, 21)]);
     let boot = "next".to_owned();
     services.on_command(2, Command::Arrive { boot, arrival: 2, first: true, at: 4 });
-    assert_eq!(ask(&mut services, 1, Wish::Disable), None);
+    assert_eq!(ask(&mut services, 1, Operation::Disable), None);
     done(&mut services, 1, Outcome::Stopped);
-    assert_eq!(ask(&mut services, 1, Wish::Enable { target: Some(2), only: false }), None);
+    assert_eq!(ask(&mut services, 1, Operation::Enable { target: Some(2), only: false }), None);
     done(&mut services, 2, Outcome::Absent);
     done(&mut services, 2, Outcome::Started);
     assert_eq!((job(&services, 1), job(&services, 2)), (None, Some(Job::Watch)));
@@ -455,7 +455,7 @@ fn the_node_that_an_operator_chose_outranks_a_pending_failback() {
 #[test]
 fn the_advice_for_a_dependent_service_is_a_command_that_works() {
     let mut services = running();
-    assert_eq!(ask(&mut services, 1, Wish::Disable), None);
+    assert_eq!(ask(&mut services, 1, Operation::Disable), None);
     done(&mut services, 1, Outcome::Stopped);
     let needs = |name: &str, needed: &str| {
         let depend = Some(format!("service:{needed}"));
@@ -480,7 +480,7 @@ fn the_advice_for_a_dependent_service_is_a_command_that_works() {
     }
     let next = |services: &Services, name: &str| services.explain(name, &[1, 2]).next;
     assert_eq!(next(&services, "service:page"), "clusvcadm -e service:www");
-    assert_eq!(ask(&mut services, 1, Wish::Freeze), Some(Code::Success));
+    assert_eq!(ask(&mut services, 1, Operation::Freeze), Some(Code::Success));
     assert_eq!(next(&services, "service:page"), "clusvcadm -U service:www");
     assert_eq!(
         (next(&services, "service:typo"), next(&services, "service:egg")),

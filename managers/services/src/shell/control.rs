@@ -6,12 +6,14 @@ use client::picture::is_there;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use crate::machine::{Code, Condition, Explanation, Services, Wish};
+use crate::machine::{Code, Condition, Explanation, Operation, Services};
+#[doc(hidden)]
+pub use crate::renamed::shell::*;
 
 /// Request to `rgmanager`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Ask {
+pub enum ControlRequest {
     /// Query the state of the services.
     Services,
     /// Subscribe to the state of the services: the current one and all changes, until the
@@ -21,7 +23,7 @@ pub enum Ask {
     Do {
         /// Full name of the service. Empty for requests that concern a node.
         service: String,
-        wish: Wish,
+        wish: Operation,
     },
 }
 
@@ -98,15 +100,15 @@ impl View {
 }
 
 /// Request with its reply channel.
-pub type PendingRequest = common::control::PendingRequest<Ask>;
+pub type PendingRequest = common::control::PendingRequest<ControlRequest>;
 
 /// Client connection to `rgmanager`.
-pub type Asker = common::control::Asker<Ask>;
+pub type Asker = common::control::Asker<ControlRequest>;
 
 /// File name of the socket in the run directory of the cluster daemon.
 pub const SOCKET: &str = "rgmanager.sock";
 
-impl common::control::Question for Ask {
+impl common::control::Question for ControlRequest {
     type Answer = Answer;
     const DAEMON: &'static str = "rgmanager";
     const SOCKET: &'static str = SOCKET;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use fence::shell::control::{Answer, Ask, Asker, View};
+use fence::shell::control::{Answer, Asker, ControlRequest, View};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
@@ -13,7 +13,7 @@ pub(super) fn follow(run_dir: PathBuf) -> std::io::Result<watch::Receiver<View>>
     let (publisher, views) = watch::channel(View::default());
     let listen = move || {
         while let Ok(mut fenced) = Asker::open_until(&run_dir, None) {
-            let mut answer = fenced.ask(&Ask::Follow);
+            let mut answer = fenced.ask(&ControlRequest::Follow);
             while let Ok(Answer::Domain(view)) = answer {
                 if publisher.send(*view).is_err() {
                     return;
@@ -34,14 +34,14 @@ pub(super) fn follow(run_dir: PathBuf) -> std::io::Result<watch::Receiver<View>>
 pub(super) fn weigh(run_dir: &Path, weight: u32) {
     let run_dir = run_dir.to_owned();
     // The caller repeats the report until `fenced` has the value.
-    drop(spawn_blocking(move || Asker::open(&run_dir)?.ask(&Ask::Weigh { weight })));
+    drop(spawn_blocking(move || Asker::open(&run_dir)?.ask(&ControlRequest::Weigh { weight })));
 }
 
 /// Reports that services may run here, before the first one starts. Returns whether `fenced` runs.
 pub(super) async fn announce(run_dir: &Path) -> bool {
     let run_dir = run_dir.to_owned();
     // Without `fenced` the report fails. A later `fenced` reads the marker file when it starts.
-    let ask = move || Asker::open(&run_dir)?.look(&Ask::Weigh { weight: 1 });
+    let ask = move || Asker::open(&run_dir)?.look(&ControlRequest::Weigh { weight: 1 });
     spawn_blocking(ask).await.is_ok_and(|answer| answer.is_ok())
 }
 
@@ -49,7 +49,9 @@ pub(super) async fn announce(run_dir: &Path) -> bool {
 pub(super) fn guard(run_dir: &Path, node: u32, boot: String) {
     let run_dir = run_dir.to_owned();
     // The caller repeats the request until the domain guards the node.
-    drop(spawn_blocking(move || Asker::open(&run_dir)?.look(&Ask::Guard { node, boot })));
+    drop(spawn_blocking(move || {
+        Asker::open(&run_dir)?.look(&ControlRequest::Guard { node, boot })
+    }));
 }
 
 /// Fences a node with all of its methods. Returns the reason of a failure.

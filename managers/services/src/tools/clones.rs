@@ -1,6 +1,6 @@
 //! Names of clones on the command line. A clone stands for all its instances.
 
-use crate::machine::{Phase, Services, Wish};
+use crate::machine::{Operation, Phase, Services};
 
 /// The instances that a name selects: `clone:web`, or `service:web` if there is no such service.
 /// Empty for other names.
@@ -19,7 +19,7 @@ pub(super) fn selects(services: &Services, name: Option<&str>, service: &String)
 
 /// The services that get a request for a whole clone, in their order. Instances with a service that
 /// runs with them are last, so that this service moves at most once.
-pub(super) fn recipients(services: &Services, name: &str, wish: Wish) -> Vec<String> {
+pub(super) fn recipients(services: &Services, name: &str, wish: Operation) -> Vec<String> {
     let mut all: Vec<String> = instances(services, name).into_iter().cloned().collect();
     let policies = services.policies();
     let Some(clone) = all.first().and_then(|it| policies.clone_of(it)).map(str::to_owned) else {
@@ -31,14 +31,14 @@ pub(super) fn recipients(services: &Services, name: &str, wish: Wish) -> Vec<Str
     let policy = &policies.clones[&clone];
     all.sort_by_key(|name| policies.node_of(name).is_some_and(|id| busy.contains(&id)));
     let runs = |name: &String| services.services()[name].phase == Phase::Started;
-    if matches!(wish, Wish::Restart | Wish::Repair) && all.iter().any(runs) {
+    if matches!(wish, Operation::Restart | Operation::Repair) && all.iter().any(runs) {
         all.retain(runs);
     }
     let primary = policy.primary.iter().map(|(name, _)| name.clone());
-    if matches!(wish, Wish::Disable | Wish::Stop) {
+    if matches!(wish, Operation::Disable | Operation::Stop) {
         return primary.chain(all).collect();
     }
-    if matches!(wish, Wish::Enable { .. } | Wish::Freeze | Wish::Thaw) {
+    if matches!(wish, Operation::Enable { .. } | Operation::Freeze | Operation::Thaw) {
         all.extend(primary);
     }
     all

@@ -14,7 +14,7 @@ use lexopt::prelude::*;
 
 use super::clones::selects;
 use super::{full_name, show, xml};
-use crate::shell::control::{Answer, Ask, Asker, View};
+use crate::shell::control::{Answer, Asker, ControlRequest, View};
 
 const USAGE: &str = "\
 usage: clustat <options>
@@ -140,7 +140,8 @@ fn execute(
     };
     let mut manager = Asker::open(&paths.run_dir).ok();
     loop {
-        let answer = manager.as_mut().map(|manager| manager.look(&Ask::Services)).transpose();
+        let answer =
+            manager.as_mut().map(|manager| manager.look(&ControlRequest::Services)).transpose();
         let answer = answer.unwrap_or_else(|why| {
             manager = None;
             // A failure to write the error message cannot be reported.
@@ -172,10 +173,10 @@ fn execute(
 
 /// Sleeps for the interval. Returns early if the manager exits.
 fn rest(manager: &mut Asker, interval: Duration) -> io::Result<()> {
-    manager.set_patience(Some(interval))?;
+    manager.set_reply_timeout(Some(interval))?;
     // No request is pending, so only a timeout or the end of the connection can occur.
     let ended = manager.next_answer().err().map(|why| why.kind());
-    manager.set_patience(None)?;
+    manager.set_reply_timeout(None)?;
     match ended {
         Some(io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) => Ok(()),
         Some(_) | None => Err(io::Error::other("rgmanager has ended")),
@@ -238,7 +239,7 @@ fn code(options: &Options, sight: &ClusterView) -> u8 {
 fn events(paths: &HostPaths, out: &mut dyn Write) -> io::Result<u8> {
     let mut manager = Asker::open(&paths.run_dir)?;
     let mut last = None;
-    let mut answer = manager.ask(&Ask::Follow)?;
+    let mut answer = manager.ask(&ControlRequest::Follow)?;
     while let Answer::Services(view) = answer {
         let newest = view.services.events().back().map_or(0, |event| event.number);
         let seen = *last.get_or_insert(newest);

@@ -10,8 +10,8 @@ use lexopt::prelude::*;
 
 use super::{clones, full_name};
 use crate::forecast::{Change, forecast};
-use crate::machine::{Code, Wish};
-use crate::shell::control::{Answer, Ask, Asker, View};
+use crate::machine::{Code, Operation};
+use crate::shell::control::{Answer, Asker, ControlRequest, View};
 
 /// Interval between checks of a pending request. The reason for the delay is printed whenever it
 /// has changed.
@@ -246,7 +246,12 @@ fn execute(
 
 /// Warns of services that the request stops although they should run. `cluster` refuses such a
 /// request, but scripts expect this command to make it.
-fn warn(view: &View, names: &[String], operation: Wish, err: &mut dyn Write) -> io::Result<()> {
+fn warn(
+    view: &View,
+    names: &[String],
+    operation: Operation,
+    err: &mut dyn Write,
+) -> io::Result<()> {
     let changes = names.iter().map(|name| Change::Operate(name.clone(), operation));
     let predicted = forecast(view, &changes.collect::<Vec<_>>());
     let mut stranded = predicted.stranded().filter(|_| view.acting);
@@ -257,19 +262,22 @@ fn warn(view: &View, names: &[String], operation: Wish, err: &mut dyn Write) -> 
 /// failed restart ends the command, so that the remaining instances keep running.
 fn request_clone(
     instances: &[String],
-    wish: Wish,
+    wish: Operation,
     paths: &HostPaths,
     out: &mut dyn Write,
     err: &mut dyn Write,
 ) -> io::Result<u8> {
-    if matches!(wish, Wish::Relocate { .. } | Wish::Migrate | Wish::Enable { only: true, .. }) {
+    if matches!(
+        wish,
+        Operation::Relocate { .. } | Operation::Migrate | Operation::Enable { only: true, .. }
+    ) {
         let (number, text) = Code::Invalid.describe();
         writeln!(out, "{text}")?;
         writeln!(err, "clusvcadm: a clone has one instance for each node, and none of them moves")?;
         return Ok(number.cast_unsigned());
     }
-    let enables = matches!(wish, Wish::Enable { .. });
-    let wish = if enables { Wish::Enable { target: None, only: false } } else { wish };
+    let enables = matches!(wish, Operation::Enable { .. });
+    let wish = if enables { Operation::Enable { target: None, only: false } } else { wish };
     let mut manager = Asker::open(&paths.run_dir)?;
     let mut failures = Vec::new();
     for name in instances {
@@ -278,7 +286,7 @@ fn request_clone(
         let is_due = enables && look(&mut manager)?.services.is_due_later(name);
         if !matches!(code, Code::Success | Code::Runs) && !is_due {
             failures.push((name, code));
-            if wish == Wish::Restart {
+            if wish == Operation::Restart {
                 break;
             }
         }
@@ -293,7 +301,7 @@ fn request_clone(
 
 /// Reads the state of the services from `rgmanager`.
 fn look(manager: &mut Asker) -> io::Result<View> {
-    match manager.look(&Ask::Services)? {
+    match manager.look(&ControlRequest::Services)? {
         Answer::Services(view) => Ok(*view),
         Answer::Done { .. } | Answer::Refused(_) | Answer::Follow(_) => {
             Err(io::Error::other("rgmanager gave another answer than was asked for"))
@@ -306,17 +314,17 @@ fn look(manager: &mut Asker) -> io::Result<View> {
 fn request(
     manager: &mut Asker,
     service: &str,
-    wish: Wish,
+    wish: Operation,
     paths: &HostPaths,
     err: &mut dyn Write,
 ) -> io::Result<(Code, String)> {
     let mut reason = String::new();
-    manager.set_patience(Some(REPORT_INTERVAL))?;
-    let mut answer = manager.ask(&Ask::Do { service: service.to_owned(), wish });
+    manager.set_reply_timeout(Some(REPORT_INTERVAL))?;
+    let mut answer = manager.ask(&ControlRequest::Do { service: service.to_owned(), wish });
     loop {
         match answer {
             Ok(Answer::Done { code, node }) => {
-                manager.set_patience(None)?;
+                manager.set_reply_timeout(None)?;
                 return Ok((code, node));
             }
             Ok(Answer::Refused(why)) => return Err(io::Error::other(why)),
@@ -355,20 +363,20 @@ fn progress(word: Action, service: &str, member: Option<&str>) -> String {
 
 /// Converts an operation to a request. `named` is the member from the command line, and `here` the
 /// local one. `None` if the operation needs no request.
-const fn wish(word: Action, named: Option<u32>, here: Option<u32>) -> Option<Wish> {
+const fn wish(word: Action, named: Option<u32>, here: Option<u32>) -> Option<Operation> {
     Some(match word {
-        Action::Enable if named.is_some() => Wish::Enable { target: named, only: true },
-        Action::Enable => Wish::Enable { target: here, only: false },
-        Action::Disable => Wish::Disable,
-        Action::Stop => Wish::Stop,
-        Action::Restart => Wish::Restart,
-        Action::Relocate => Wish::Relocate { target: named },
-        Action::Migrate => Wish::Migrate,
-        Action::Repair => Wish::Repair,
-        Action::Freeze => Wish::Freeze,
-        Action::Thaw => Wish::Thaw,
-        Action::Lock => Wish::Lock,
-        Action::Unlock => Wish::Unlock,
+        Action::Enable if named.is_some() => Operation::Enable { target: named, only: true },
+        Action::Enable => Operation::Enable { target: here, only: false },
+        Action::Disable => Operation::Disable,
+        Action::Stop => Operation::Stop,
+        Action::Restart => Operation::Restart,
+        Action::Relocate => Operation::Relocate { target: named },
+        Action::Migrate => Operation::Migrate,
+        Action::Repair => Operation::Repair,
+        Action::Freeze => Operation::Freeze,
+        Action::Thaw => Operation::Thaw,
+        Action::Lock => Operation::Lock,
+        Action::Unlock => Operation::Unlock,
         Action::Show => return None,
     })
 }

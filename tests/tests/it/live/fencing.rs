@@ -15,7 +15,7 @@ mod watchdog;
 use std::time::Instant;
 
 use fence::domain::{Domain, FenceReason, Record};
-use fence::shell::control::{Answer, Ask, Asker};
+use fence::shell::control::{Answer, Asker, ControlRequest};
 use lab::power::Rack;
 use lab::{Lab, Setup, TIMEOUT, id};
 
@@ -74,7 +74,7 @@ fn until(
     };
     let opened = Asker::open_until(lab.home(host).dir(), Some(end));
     let mut fenced = opened.unwrap_or_else(|why| give_up(&why));
-    let mut answer = fenced.ask(&Ask::Follow);
+    let mut answer = fenced.ask(&ControlRequest::Follow);
     loop {
         match answer {
             Ok(Answer::Domain(view)) if wanted(&view.domain) => {
@@ -87,7 +87,7 @@ fn until(
         if left.is_zero() {
             give_up(&"not so in time");
         }
-        fenced.set_patience(Some(left)).expect("there is time left");
+        fenced.set_reply_timeout(Some(left)).expect("there is time left");
         answer = fenced.next_answer();
     }
 }

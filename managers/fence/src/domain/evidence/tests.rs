@@ -1,5 +1,5 @@
 use super::{Domain, Evidence};
-use crate::domain::{Command, Host, Proof, RULES, Report, Seen, Shooting, Verdict};
+use crate::domain::{Command, FenceAttempt, Host, Proof, RULES, Report, Seen, Verdict};
 
 /// Fence domain with two nodes. All daemons support the new rules.
 fn two() -> Domain {
@@ -62,7 +62,7 @@ fn fencing_of_an_earlier_incarnation_is_no_evidence() {
     let mut domain = two();
     report(&mut domain, &[1], false);
     let shooting = domain.duty(1).orders[0].shooting;
-    assert_eq!(shooting, Shooting { victim: 2, incarnation: 1, attempt: 0 });
+    assert_eq!(shooting, FenceAttempt { victim: 2, incarnation: 1, attempt: 0 });
     let verdict = Verdict { stopped: true, method: "power".into(), words: String::new() };
     let call = crate::domain::Call { shooting, number: 0, gives: false };
     domain.on_command(1, Command::Begin(call));

@@ -45,8 +45,8 @@ fn timeouts_follow_from_the_metadata_unless_they_are_configured() {
     assert_eq!(seconds(&azure, &[("power_timeout", "soon")]), 318);
     assert_eq!(seconds(&Agents::default(), &[]), 60);
     assert_eq!(seconds(&Agents::default(), &[("power_timeout", "100")]), 200);
-    let most = [("power_timeout", "18446744073709551615")];
-    assert_eq!(seconds(&azure, &most), MAX_TIMEOUT.as_secs());
+    let limit = [("power_timeout", "18446744073709551615")];
+    assert_eq!(seconds(&azure, &limit), MAX_TIMEOUT.as_secs());
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-use crate::locks::control::{Answer, Ask, Asker, State};
+use crate::locks::control::{Answer, Asker, ControlRequest, State};
 use crate::locks::table::Request;
 
 /// Delay before the next attempt to connect. A daemon that ends may still accept connections.
@@ -53,7 +53,7 @@ fn follow(
     let mut connected = Some(connected);
     loop {
         if let Some(mut fenced) = connected.take() {
-            let mut answer = fenced.ask(&Ask::Lock(request.clone()));
+            let mut answer = fenced.ask(&ControlRequest::Lock(request.clone()));
             while let Ok(Answer::State(state)) = answer {
                 if to.send(News::State(state)).is_err() {
                     return;

@@ -3,11 +3,11 @@
 use jiff::{Timestamp, tz::TimeZone};
 
 use super::{Failure, unavailable};
-use crate::locks::control::{Answer, Ask, Asker, Line, List};
+use crate::locks::control::{Answer, Asker, ControlRequest, Line, List};
 use crate::tools::HostPaths;
 
 pub(super) fn read(paths: &HostPaths) -> Result<List, Failure> {
-    match Asker::open(&paths.run_dir).and_then(|mut fenced| fenced.look(&Ask::List)) {
+    match Asker::open(&paths.run_dir).and_then(|mut fenced| fenced.look(&ControlRequest::List)) {
         Ok(Answer::List(list)) => Ok(*list),
         Ok(Answer::Refused(why)) => Err(unavailable(why)),
         Ok(other) => Err(unavailable(format!("unexpected answer {other:?}"))),

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use super::note::Note;
 use super::{AGENT_OUTPUT, HostPaths};
 use crate::domain::{Record, Work};
-use crate::shell::control::{Answer, Ask, Asker, View};
+use crate::shell::control::{Answer, Asker, ControlRequest, View};
 
 /// Time for the domain to accept the fencing by this process.
 const ACCEPTANCE: Duration = Duration::from_secs(3);
@@ -38,7 +38,7 @@ impl Exclusion {
     /// Announces to the domain that this process is about to fence a node.
     pub(super) fn ask(paths: &HostPaths, node: u32) -> Self {
         let Ok(mut fenced) = Asker::open(&paths.run_dir) else { return Self::Own(None, None) };
-        let Ok(Answer::Domain(before)) = fenced.look(&Ask::Fencing { node }) else {
+        let Ok(Answer::Domain(before)) = fenced.look(&ControlRequest::Fencing { node }) else {
             return Self::Own(None, None);
         };
         let known = before.domain.nodes().get(&node);
@@ -123,7 +123,7 @@ struct Domain {
 impl Domain {
     fn follow(run_dir: &Path, end: Instant) -> Self {
         let mut fenced = Asker::open(run_dir);
-        let answer = fenced.as_mut().ok().map(|fenced| fenced.ask(&Ask::Follow));
+        let answer = fenced.as_mut().ok().map(|fenced| fenced.ask(&ControlRequest::Follow));
         Self { fenced, answer, end }
     }
 
@@ -134,7 +134,7 @@ impl Domain {
             None => {
                 let left = self.end.saturating_duration_since(Instant::now());
                 let fenced = self.fenced.as_mut().ok().filter(|_| !left.is_zero())?;
-                fenced.set_patience(Some(left)).ok()?;
+                fenced.set_reply_timeout(Some(left)).ok()?;
                 fenced.next_answer()
             }
         };

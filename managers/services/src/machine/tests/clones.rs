@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::clones::ClonePolicy;
 use crate::machine::{
-    Command, Done, Job, Outcome, Phase, RULES, Request, Services, Task, Ticket, Wish,
+    Command, Done, Job, Operation, Outcome, Phase, RULES, Request, Services, Task, Ticket,
 };
 use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
 
@@ -85,7 +85,7 @@ impl Cluster {
         self.services.on_command(1, Command::Off { node, boot, how, at: 1 });
     }
 
-    fn ask(&mut self, service: &str, wish: Wish) {
+    fn ask(&mut self, service: &str, wish: Operation) {
         self.count += 1;
         let ticket = Ticket { node: 1, number: self.count };
         let request = Request { ticket, service: service.to_owned(), wish, at: 1 };
@@ -212,7 +212,7 @@ fn instances_follow_the_nodes_and_the_restricted_domain() {
 #[test]
 fn a_disabled_clone_is_the_reason_why_its_primary_waits() {
     let mut cluster = Cluster::started();
-    (1..=3).for_each(|id| cluster.ask(&instance(id), Wish::Disable));
+    (1..=3).for_each(|id| cluster.ask(&instance(id), Operation::Disable));
     cluster.work();
     assert_eq!(cluster.services.explain(PRIMARY, &[1, 2, 3]).next, "clusvcadm -e clone:db");
 }
@@ -263,8 +263,8 @@ fn random_faults_never_cause_two_primaries_and_end_with_one() {
                 1 | 2 if !is_up => cluster.fence(id),
                 3 | 4 if !is_up => cluster.boot(id),
                 5 => cluster.set_standby(id, below(3) == 0),
-                6 => cluster.ask(PRIMARY, Wish::Relocate { target: Some(id) }),
-                7 => cluster.ask(&instance(id), Wish::Restart),
+                6 => cluster.ask(PRIMARY, Operation::Relocate { target: Some(id) }),
+                7 => cluster.ask(&instance(id), Operation::Restart),
                 8 if is_up && runs => {
                     cluster.report(id, &instance(id), Outcome::Broken("x".into()));
                 }

@@ -3,7 +3,7 @@
 use super::modes::{configure, new};
 use super::{WWW, arrive};
 use crate::machine::{
-    Code, Command, Done, Job, Outcome, Phase, RULES, Request, Services, Ticket, Wish,
+    Code, Command, Done, Job, Operation, Outcome, Phase, RULES, Request, Services, Ticket,
 };
 use crate::policy::{Domain, Policy};
 
@@ -45,7 +45,7 @@ fn places(services: &Services) -> [Option<u32>; 2] {
     })
 }
 
-fn ask(services: &mut Services, name: &str, wish: Wish) -> Option<Code> {
+fn ask(services: &mut Services, name: &str, wish: Operation) -> Option<Code> {
     let replies = u64::try_from(services.replies.len()).expect("few");
     let ticket = Ticket { node: 1, number: services.replied * 1000 + replies };
     let request = Request { ticket, service: name.to_owned(), wish, at: 6 };
@@ -73,7 +73,7 @@ fn apart() -> Policy {
 fn a_service_follows_the_one_that_it_runs_with() {
     let mut services = with_app(follower());
     assert_eq!(places(&services), [Some(1), Some(1)], "the other node has fewer services");
-    assert_eq!(ask(&mut services, WWW, Wish::Relocate { target: None }), None);
+    assert_eq!(ask(&mut services, WWW, Operation::Relocate { target: None }), None);
     let jobs = services.duty(1);
     assert_eq!((jobs.get(WWW), jobs[APP].job), (None, Job::Stop), "it stops first");
     assert_eq!(settle(&mut services), [Some(2), Some(2)]);
@@ -94,16 +94,16 @@ fn a_service_follows_the_one_that_it_runs_with() {
 fn a_service_never_moves_or_starts_without_the_one_that_it_runs_with() {
     let mut services = with_app(follower());
     for target in [None, Some(2)] {
-        assert_eq!(ask(&mut services, APP, Wish::Relocate { target }), Some(Code::Depend));
+        assert_eq!(ask(&mut services, APP, Operation::Relocate { target }), Some(Code::Depend));
     }
     assert_eq!(places(&services), [Some(1), Some(1)]);
     let nodes = services.explain(APP, &[1, 2]).nodes;
     assert!(health::services::moves_with_another(&nodes[1].1), "{nodes:?}");
-    assert_eq!(ask(&mut services, WWW, Wish::Disable), None);
+    assert_eq!(ask(&mut services, WWW, Operation::Disable), None);
     assert_eq!(settle(&mut services), [None, None]);
     assert_eq!(services.explain(APP, &[1, 2]).waits, "service:www, which it needs");
     assert_eq!(services.explain(APP, &[1, 2]).next, "clusvcadm -e service:www");
-    let enable = Wish::Enable { target: Some(2), only: false };
+    let enable = Operation::Enable { target: Some(2), only: false };
     assert_eq!(ask(&mut services, APP, enable), Some(Code::Depend));
     assert_eq!(ask(&mut services, WWW, enable), None);
     assert_eq!(settle(&mut services), [Some(2), Some(2)]);
@@ -128,7 +128,7 @@ fn a_new_constraint_moves_running_services_together_or_apart() {
 #[test]
 fn a_soft_follower_moves_once_the_other_service_runs_elsewhere() {
     let mut services = with_app(Policy { depend_hard: false, ..follower() });
-    assert_eq!(ask(&mut services, WWW, Wish::Relocate { target: None }), None);
+    assert_eq!(ask(&mut services, WWW, Operation::Relocate { target: None }), None);
     report(&mut services, 1, WWW, Outcome::Stopped);
     assert_eq!(services.services()[APP].phase, Phase::Started);
     assert_eq!(settle(&mut services), [Some(2), Some(2)]);
@@ -138,7 +138,10 @@ fn a_soft_follower_moves_once_the_other_service_runs_elsewhere() {
 fn services_that_run_apart_wait_for_a_node_of_their_own() {
     let mut services = with_app(apart());
     assert_eq!(places(&services), [Some(1), Some(2)]);
-    assert_eq!(ask(&mut services, APP, Wish::Relocate { target: Some(1) }), Some(Code::Domain));
+    assert_eq!(
+        ask(&mut services, APP, Operation::Relocate { target: Some(1) }),
+        Some(Code::Domain)
+    );
     services.on_view([(2, 20)]);
     let off = Command::Off { node: 1, boot: "boot".into(), how: "fenced".into(), at: 4 };
     services.on_command(2, off);
@@ -153,9 +156,9 @@ fn services_that_run_apart_wait_for_a_node_of_their_own() {
 #[test]
 fn a_service_that_waits_for_another_one_reserves_no_node() {
     let mut services = with_app(follower());
-    assert_eq!(ask(&mut services, WWW, Wish::Disable), None);
+    assert_eq!(ask(&mut services, WWW, Operation::Disable), None);
     settle(&mut services);
-    let enable = Wish::Enable { target: Some(2), only: false };
+    let enable = Operation::Enable { target: Some(2), only: false };
     assert_eq!(ask(&mut services, APP, enable), Some(Code::Depend));
     assert_eq!(services.services()[APP].target, Some(2));
     services.on_view([(2, 20)]);
@@ -173,7 +176,7 @@ fn running_services_that_need_each_other_can_be_stopped() {
     configure(&mut services, |policies| {
         policies.services.get_mut(WWW).expect("it exists").with = Some(APP.to_owned());
     });
-    assert_eq!(ask(&mut services, WWW, Wish::Disable), None);
+    assert_eq!(ask(&mut services, WWW, Operation::Disable), None);
     assert_eq!(settle(&mut services), [None, None]);
 }
 
@@ -187,9 +190,9 @@ fn a_node_for_both_services_is_preferred() {
         policies.services.get_mut(APP).expect("it exists").domain = Some("second".to_owned());
     });
     assert_eq!(places(&services), [Some(1), Some(1)], "it keeps running");
-    assert_eq!(ask(&mut services, WWW, Wish::Disable), None);
+    assert_eq!(ask(&mut services, WWW, Operation::Disable), None);
     assert_eq!(settle(&mut services), [None, None]);
-    let enable = Wish::Enable { target: None, only: false };
+    let enable = Operation::Enable { target: None, only: false };
     assert_eq!(ask(&mut services, WWW, enable), None);
     assert_eq!(settle(&mut services), [Some(2), Some(2)]);
 }

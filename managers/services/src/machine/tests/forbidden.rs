@@ -2,7 +2,7 @@
 
 use super::modes::{configure, maintain, new};
 use super::{WWW, arrive, ask, done, job, running};
-use crate::machine::{Code, Command, Done, Job, LocalState, Outcome, Phase, Services, Wish};
+use crate::machine::{Code, Command, Done, Job, LocalState, Operation, Outcome, Phase, Services};
 use crate::policy::{Domain, Policy};
 
 const DB: &str = "service:db";
@@ -54,7 +54,7 @@ fn a_service_stays_on_a_forbidden_node_while_no_other_can_run_it() {
     );
     assert!(explained.nodes.iter().all(|(_, why)| !why.is_empty()), "{explained:?}");
     // A stop would last until the other node is back.
-    for wish in [Wish::Restart, Wish::Repair] {
+    for wish in [Operation::Restart, Operation::Repair] {
         assert_eq!(ask(&mut services, 1, wish), Some(Code::Domain));
     }
     assert_eq!(job(&services, 1), Some(Job::Watch));
@@ -68,11 +68,11 @@ fn a_service_stays_on_a_forbidden_node_while_no_other_can_run_it() {
 #[test]
 fn held_services_stay_on_a_forbidden_node() {
     let mut services = new();
-    assert_eq!(ask(&mut services, 1, Wish::Freeze), Some(Code::Success));
+    assert_eq!(ask(&mut services, 1, Operation::Freeze), Some(Code::Success));
     restrict(&mut services, &[2]);
     assert_eq!(runs_on(&services, WWW), Some(1));
     maintain(&mut services, true);
-    assert_eq!(ask(&mut services, 1, Wish::Thaw), Some(Code::Success));
+    assert_eq!(ask(&mut services, 1, Operation::Thaw), Some(Code::Success));
     assert_eq!(runs_on(&services, WWW), Some(1));
     maintain(&mut services, false);
     for id in 1..=2 {
@@ -115,7 +115,7 @@ fn a_service_that_becomes_exclusive_leaves_the_others() {
 #[test]
 fn the_others_leave_an_exclusive_service_that_cannot_move() {
     let mut services = crowded(&[]);
-    assert_eq!(ask(&mut services, 1, Wish::Freeze), Some(Code::Success));
+    assert_eq!(ask(&mut services, 1, Operation::Freeze), Some(Code::Success));
     configure(&mut services, |policies| {
         policies.services.get_mut(WWW).expect("it exists").exclusive = true;
     });

@@ -1,7 +1,7 @@
 //! Standby nodes and the maintenance mode.
 
 use super::{WWW, arrive, ask, done, job, report, running, words};
-use crate::machine::{Code, Command, Job, Outcome, Phase, RULES, Services, Wish};
+use crate::machine::{Code, Command, Job, Operation, Outcome, Phase, RULES, Services};
 use crate::policy::ClusterPolicy;
 
 /// Applies a changed policy.
@@ -36,7 +36,7 @@ fn services_leave_a_node_in_standby_and_none_starts_there() {
     done(&mut services, 1, Outcome::Stopped);
     assert_eq!((job(&services, 1), job(&services, 2)), (None, Some(Job::Start)));
     done(&mut services, 2, Outcome::Started);
-    assert_eq!(ask(&mut services, 1, Wish::Relocate { target: Some(1) }), Some(Code::Again));
+    assert_eq!(ask(&mut services, 1, Operation::Relocate { target: Some(1) }), Some(Code::Again));
     let hints = services.hints(&[1, 2], true);
     assert_eq!(hints.len(), 1);
     assert!(hints[0].ends_with("to end it: cluster unstandby iscsi1"), "{hints:?}");
@@ -58,7 +58,7 @@ fn maintenance_mode_only_checks_services() {
     let mut services = new();
     maintain(&mut services, true);
     assert_eq!((job(&services, 1), job(&services, 2)), (Some(Job::Watch), None));
-    assert_eq!(ask(&mut services, 1, Wish::Restart), Some(Code::Frozen));
+    assert_eq!(ask(&mut services, 1, Operation::Restart), Some(Code::Frozen));
     set_standby(&mut services, 1, true);
     done(&mut services, 1, Outcome::Broken(words()));
     assert_eq!((job(&services, 1), job(&services, 2)), (Some(Job::Watch), None));

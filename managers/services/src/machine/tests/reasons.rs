@@ -67,7 +67,7 @@ fn a_running_service_does_not_show_a_condition_that_has_ended() {
     let mut services = current();
     let app = Policy { depend: Some(WWW.to_owned()), ..Policy::default() };
     configure(&mut services, |policies| drop(policies.services.insert(APP.to_owned(), app)));
-    ask(&mut services, 1, Wish::Stop);
+    ask(&mut services, 1, Operation::Stop);
     finish_jobs(&mut services, &Outcome::Started, 3);
     assert_eq!(services.services()[APP].why, "service:www does not run, which it needs");
     services.on_view([(1, 10), (2, 20), (3, 30)]);

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::{Command, Done, Goal, Job, Outcome, Request, Services, Ticket, Wish};
+use super::super::{Command, Done, Goal, Job, Operation, Outcome, Request, Services, Ticket};
 use crate::clones::ClonePolicy;
 use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy, Recovery};
 
@@ -180,9 +180,24 @@ impl History {
         if let Some(generation) = self.services.rests(&service) {
             return self.send(from, Command::Again { service, generation, at: 0 });
         }
-        let (enable, relocate) = (Wish::Enable { target, only }, Wish::Relocate { target });
-        let usual = [enable, enable, relocate, relocate, Wish::Restart, Wish::Thaw, Wish::Unlock];
-        let rare = [Wish::Disable, Wish::Stop, Wish::Repair, Wish::Freeze, Wish::Lock];
+        let (enable, relocate) =
+            (Operation::Enable { target, only }, Operation::Relocate { target });
+        let usual = [
+            enable,
+            enable,
+            relocate,
+            relocate,
+            Operation::Restart,
+            Operation::Thaw,
+            Operation::Unlock,
+        ];
+        let rare = [
+            Operation::Disable,
+            Operation::Stop,
+            Operation::Repair,
+            Operation::Freeze,
+            Operation::Lock,
+        ];
         let wish = if self.one_in(4) { self.pick(&rare) } else { self.pick(&usual) }.unwrap();
         let ticket = Ticket { node: from, number: self.clock };
         self.send(from, Command::Ask(Request { ticket, service, wish, at: 0 }));

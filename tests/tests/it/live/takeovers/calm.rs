@@ -11,7 +11,7 @@ use client::Status;
 use fence::shell::control as fences;
 use lab::id;
 use services::machine::{Goal, Phase, Services};
-use services::shell::control::{Answer, Ask, Asker, View};
+use services::shell::control::{Answer, Asker, ControlRequest, View};
 
 use super::SERVICES;
 use super::story::{Story, is_past};
@@ -105,7 +105,7 @@ impl Story<'_> {
 
     fn domain(&self, host: usize) -> Option<fences::View> {
         let mut fenced = fences::Asker::open(self.lab.home(host).dir()).ok()?;
-        let answer = fenced.look(&fences::Ask::Domain).ok()?;
+        let answer = fenced.look(&fences::ControlRequest::Domain).ok()?;
         let fences::Answer::Domain(view) = answer else { return None };
         (view.joined && view.acting).then_some(*view)
     }
@@ -113,7 +113,9 @@ impl Story<'_> {
     fn view(&self, host: usize) -> Option<View> {
         let nodes = self.lab.connect(host).ok()?.nodes().ok()?;
         let mut manager = Asker::open(self.lab.home(host).dir()).ok()?;
-        let Answer::Services(mut view) = manager.look(&Ask::Services).ok()? else { return None };
+        let Answer::Services(mut view) = manager.look(&ControlRequest::Services).ok()? else {
+            return None;
+        };
         view.see(&nodes);
         let failed =
             |(_, service): &(&String, &services::machine::Service)| service.phase == Phase::Failed;
@@ -191,8 +193,10 @@ impl Story<'_> {
     fn wait(&self) {
         let mut managers = (0..self.hosts).filter_map(|host| {
             let mut manager = Asker::open(self.lab.home(host).dir()).ok()?;
-            manager.set_patience(Some(LOOK_INTERVAL)).ok()?;
-            let Answer::Services(view) = manager.ask(&Ask::Follow).ok()? else { return None };
+            manager.set_reply_timeout(Some(LOOK_INTERVAL)).ok()?;
+            let Answer::Services(view) = manager.ask(&ControlRequest::Follow).ok()? else {
+                return None;
+            };
             view.acting.then_some(manager)
         });
         match managers.next() {
