@@ -14,26 +14,24 @@ use std::time::{Duration, Instant};
 
 use agents::Call;
 use client::Connection;
-use common::control::{self, PendingRequest, Question};
 use common::host_paths::HostPaths;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
-use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
 pub use self::socket::ActionSocket;
-use crate::action::Action;
 use crate::operators::{ActionResult, Entry, Sessions};
 use crate::password::{self, HashedPassword, MAX_LENGTH};
-#[doc(hidden)]
-pub use crate::renamed::action_service::*;
+pub use crate::renamed::{Answer, Ask, SessionView, ask};
 use crate::task::Task;
 use crate::watcher::unix_time;
 
-const SOCKET: &str = "actions.sock";
+pub(crate) const NAME: &str = "cluster-monitor actions";
+
+pub(crate) const SOCKET: &str = "actions.sock";
 
 /// Timeout of a command. `cluster standby` itself waits for up to 10 minutes.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(660);
@@ -56,7 +54,7 @@ const MAX_OUTPUT: usize = 4 << 10;
 /// Request of the web server. `client` is the address of the browser.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Request<A = Task> {
+pub enum Request {
     LogIn {
         password: String,
         client: String,
@@ -72,95 +70,50 @@ pub enum Request<A = Task> {
     Act {
         session: String,
         client: String,
-        action: A,
+        action: Task,
     },
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Reply<A = Task> {
+pub enum Reply {
     /// The token of the new session.
     LoggedIn(String),
     /// There is no such session, or it has ended.
     NoSession,
-    Session(Session<A>),
+    Session(Session),
     Done,
     Refused(String),
 }
 
 /// The session as its operator sees it.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Session<A = Task> {
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Session {
     /// End of the session, Unix time.
     pub ends: i64,
     /// Recent actions of all operators, the newest first.
-    pub records: Vec<Entry<A>>,
+    pub records: Vec<Entry>,
 }
-
-impl<A> Default for Session<A> {
-    fn default() -> Self {
-        Self { ends: 0, records: Vec::new() }
-    }
-}
-
-impl<A> Session<A> {
-    /// Converts the actions, and leaves out those without a counterpart.
-    pub(crate) fn map<B>(self, convert: impl Fn(A) -> Option<B>) -> Session<B> {
-        let entry = |Entry { number, at, client, action, result }| {
-            Some(Entry { number, at, client, action: convert(action)?, result })
-        };
-        Session { ends: self.ends, records: self.records.into_iter().filter_map(entry).collect() }
-    }
-}
-
-/// A type of actions that requests and replies can contain.
-pub trait Wire: Serialize + DeserializeOwned + Send + Sync + 'static {}
-
-impl Wire for Action {}
-impl Wire for Task {}
 
 /// Query for the resources of a service, which only root can read in the configuration. The reply
-/// is a list of texts, and empty without a valid session.
+/// is a list of texts, or `null` without a valid session or a daemon.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ResourceQuery {
     pub(crate) session: String,
     pub(crate) service: String,
 }
 
-impl<A: Wire> Question for Request<A> {
-    type Answer = Reply<A>;
-    const DAEMON: &'static str = "cluster-monitor actions";
-    const SOCKET: &'static str = SOCKET;
-}
-
-impl<A: Wire> control::Answer for Reply<A> {
-    type View = ();
-
-    fn refused(why: String) -> Self {
-        Self::Refused(why)
-    }
-
-    fn view((): ()) -> Self {
-        Self::Done
-    }
-
-    /// There are no subscriptions.
-    fn followed(self) -> Result<watch::Receiver<()>, Self> {
-        Err(self)
-    }
-}
-
 /// Sends a request to the service.
 ///
 /// # Errors
 /// The service does not run, or does not reply in time.
-pub async fn ask<A: Wire>(run_dir: &Path, request: &Request<A>) -> io::Result<Reply<A>> {
+pub async fn send(run_dir: &Path, request: &Request) -> io::Result<Reply> {
     let is_slow = matches!(request, Request::LogIn { .. });
     exchange(run_dir, request, if is_slow { LOG_IN_TIMEOUT } else { REPLY_TIMEOUT }).await
 }
 
-/// The resources of a service; empty if they cannot be read.
-pub(crate) async fn resources(run_dir: &Path, query: &ResourceQuery) -> Vec<String> {
+/// The resources of a service; `None` if they cannot be read.
+pub(crate) async fn resources(run_dir: &Path, query: &ResourceQuery) -> Option<Vec<String>> {
     exchange(run_dir, query, REPLY_TIMEOUT).await.unwrap_or_default()
 }
 
@@ -211,48 +164,8 @@ impl ActionService {
         self.operators.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts to listen in `run_dir`. All callers share one limit of wrong passwords; with an
-    /// [`ActionSocket`], each user has its own.
-    ///
-    /// # Errors
-    /// The service is running already, or the socket cannot be created.
-    pub async fn listen(
-        run_dir: &Path,
-    ) -> io::Result<mpsc::Receiver<PendingRequest<Request<Action>>>> {
-        control::listen(run_dir.join(SOCKET)).await
-    }
-
-    /// Serves requests until the socket fails.
-    pub async fn serve(
-        self: Arc<Self>,
-        mut requests: mpsc::Receiver<PendingRequest<Request<Action>>>,
-    ) {
-        while let Some(PendingRequest { ask, answer, .. }) = requests.recv().await {
-            let service = Arc::clone(&self);
-            tokio::spawn(async move {
-                let request = match ask {
-                    Request::LogIn { password, client } => Request::LogIn { password, client },
-                    Request::LogOut { session } => Request::LogOut { session },
-                    Request::Session { session } => Request::Session { session },
-                    Request::Act { session, client, action } => {
-                        Request::Act { session, client, action: action.into() }
-                    }
-                };
-                let action = |task| if let Task::Action(it) = task { Some(it) } else { None };
-                // The web server may have disconnected.
-                let _ = answer.send(match service.reply(None, request).await {
-                    Reply::LoggedIn(token) => Reply::LoggedIn(token),
-                    Reply::NoSession => Reply::NoSession,
-                    Reply::Session(session) => Reply::Session(session.map(action)),
-                    Reply::Done => Reply::Done,
-                    Reply::Refused(why) => Reply::Refused(why),
-                });
-            });
-        }
-    }
-
     /// `caller` is the user id of the process that has sent the request.
-    async fn reply(self: Arc<Self>, caller: Option<u32>, request: Request) -> Reply {
+    pub(crate) async fn reply(self: Arc<Self>, caller: Option<u32>, request: Request) -> Reply {
         match self.read_password() {
             Ok(password) => match request {
                 Request::LogIn { password: tried, client } => {
@@ -269,11 +182,14 @@ impl ActionService {
         }
     }
 
-    async fn resources(&self, ResourceQuery { session, service }: ResourceQuery) -> Vec<String> {
+    async fn resources(
+        &self,
+        ResourceQuery { session, service }: ResourceQuery,
+    ) -> Option<Vec<String>> {
         if self.read_password().is_err()
             || self.operators().remaining(&session, Instant::now()).is_none()
         {
-            return Vec::new();
+            return None;
         }
         let read = move || {
             let socket = HostPaths::of_process().socket;
@@ -281,7 +197,7 @@ impl ActionService {
             let running = daemon.and_then(|mut daemon| daemon.running()).ok()?;
             Some(api::questions::resources_of(&running.text, &service))
         };
-        tokio::task::spawn_blocking(read).await.ok().flatten().unwrap_or_default()
+        tokio::task::spawn_blocking(read).await.ok().flatten()
     }
 
     /// Reads the password file. A change ends all sessions.
@@ -307,7 +223,7 @@ impl ActionService {
         }
         let shown = client.escape_debug().to_string();
         let _checking = self.checking.lock().await;
-        if let Err(wait) = self.operators().may_try_through(caller, client, Instant::now()) {
+        if let Err(wait) = self.operators().may_try(caller, client, Instant::now()) {
             let seconds = wait.as_secs() + 1;
             return Reply::Refused(format!("too many wrong passwords; try again in {seconds} s"));
         }
@@ -315,7 +231,7 @@ impl ActionService {
             && tokio::task::spawn_blocking(move || password.matches(&tried)).await.unwrap_or(false);
         if !is_right {
             warn!(client = shown, caller, "{shown}: wrong password");
-            self.operators().wrong_password_through(caller, client, Instant::now());
+            self.operators().wrong_password(caller, client, Instant::now());
             return Reply::Refused("wrong password".to_owned());
         }
         let token = match password::random::<32>() {

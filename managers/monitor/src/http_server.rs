@@ -191,7 +191,13 @@ async fn service(server: &Server, visit: &Visit, query: &str) -> Reply {
     let query = ResourceQuery { session: visit.session.clone().unwrap_or_default(), service };
     let resources = action_service::resources(&server.run_dir, &query).await;
     let state = server.watcher.state();
-    match page::details::render(&state, &query.service, &resources, &permission, unix_time()) {
+    match page::details::render(
+        &state,
+        &query.service,
+        resources.as_deref(),
+        &permission,
+        unix_time(),
+    ) {
         Some(page) => respond(StatusCode::OK, "text/html; charset=utf-8", page),
         None => text(StatusCode::NOT_FOUND, "there is no such service, or its state is unknown\n"),
     }

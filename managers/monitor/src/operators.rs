@@ -6,8 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
-pub use crate::renamed::operators::*;
+pub use crate::renamed::{Operators, Record};
 use crate::task::Task;
 
 /// A session ends after this time without an action.
@@ -65,14 +64,14 @@ struct Session {
 
 /// An action and its result.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Entry<A = Task> {
+pub struct Entry {
     /// Set by [`Sessions::begin`].
     pub number: u64,
     /// Begin, Unix time.
     pub at: i64,
     /// Address of the operator.
     pub client: String,
-    pub action: A,
+    pub action: Task,
     /// `None` while it runs.
     pub result: Option<ActionResult>,
 }
@@ -84,33 +83,21 @@ pub struct ActionResult {
     pub text: String,
 }
 
-#[derive(Debug)]
-pub struct Sessions<A = Task> {
+#[derive(Debug, Default)]
+pub struct Sessions {
     sessions: BTreeMap<String, Session>,
     /// Wrong passwords within [`WINDOW`], oldest first.
     failures: VecDeque<(Instant, Source)>,
-    records: VecDeque<Entry<A>>,
+    records: VecDeque<Entry>,
     last_number: u64,
 }
 
-impl<A> Default for Sessions<A> {
-    fn default() -> Self {
-        let (sessions, failures, records) = Default::default();
-        Self { sessions, failures, records, last_number: 0 }
-    }
-}
-
-impl<A: PartialEq> Sessions<A> {
-    /// Checks whether a client may try a password now.
+impl Sessions {
+    /// Checks whether a client may try a password now. Each calling user has separate limits.
     ///
     /// # Errors
     /// The time that it has to wait.
-    pub fn may_try(&mut self, client: &str, now: Instant) -> Result<(), Duration> {
-        self.may_try_through(None, client, now)
-    }
-
-    /// Like [`Self::may_try`], with separate limits for each calling user.
-    pub(crate) fn may_try_through(
+    pub fn may_try(
         &mut self,
         caller: Option<u32>,
         client: &str,
@@ -135,16 +122,7 @@ impl<A: PartialEq> Sessions<A> {
         }
     }
 
-    pub fn wrong_password(&mut self, client: &str, now: Instant) {
-        self.wrong_password_through(None, client, now);
-    }
-
-    pub(crate) fn wrong_password_through(
-        &mut self,
-        caller: Option<u32>,
-        client: &str,
-        now: Instant,
-    ) {
+    pub fn wrong_password(&mut self, caller: Option<u32>, client: &str, now: Instant) {
         self.failures.push_back((now, Source { caller, client: client.to_owned() }));
     }
 
@@ -184,12 +162,7 @@ impl<A: PartialEq> Sessions<A> {
     ///
     /// # Errors
     /// The reason why it cannot begin now.
-    pub fn begin(
-        &mut self,
-        token: &str,
-        mut record: Entry<A>,
-        now: Instant,
-    ) -> Result<u64, String> {
+    pub fn begin(&mut self, token: &str, mut record: Entry, now: Instant) -> Result<u64, String> {
         let running = || self.records.iter().filter(|record| record.result.is_none());
         if running().any(|other| other.action == record.action) {
             return Err("this is running already".to_owned());
@@ -218,7 +191,7 @@ impl<A: PartialEq> Sessions<A> {
     }
 
     /// Recent actions, the newest first.
-    pub fn records(&self) -> impl Iterator<Item = &Entry<A>> {
+    pub fn records(&self) -> impl Iterator<Item = &Entry> {
         self.records.iter()
     }
 }

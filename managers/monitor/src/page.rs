@@ -24,8 +24,7 @@ use maud::{DOCTYPE, Markup, html};
 pub use self::operator::Permission;
 use crate::fence_events;
 use crate::judgement::Judgement;
-#[doc(hidden)]
-pub use crate::renamed::page::*;
+pub use crate::renamed::{Access, page};
 use crate::state::{Away, ClusterState, Event};
 
 pub const STYLE: &str = include_str!("page/page.css");

@@ -9,15 +9,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::control::Question;
 use serde_json::to_vec;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
-use super::{ActionService, LOG_IN_TIMEOUT, Reply, Request, SOCKET};
-use crate::task::Task;
+use super::{ActionService, LOG_IN_TIMEOUT, NAME, Reply, Request, SOCKET};
 
 /// Maximum number of open connections of one user.
 const MAX_CONNECTIONS_PER_USER: usize = 128;
@@ -38,8 +36,8 @@ impl ActionSocket {
     /// # Errors
     /// The service is running already, or the socket cannot be created.
     pub async fn bind(run_dir: &Path) -> io::Result<Self> {
-        if super::ask(run_dir, &Request::<Task>::Session { session: String::new() }).await.is_ok() {
-            return Err(io::Error::other(format!("{} is already running", <Request>::DAEMON)));
+        if super::send(run_dir, &Request::Session { session: String::new() }).await.is_ok() {
+            return Err(io::Error::other(format!("{NAME} is already running")));
         }
         let path = run_dir.join(SOCKET);
         // A socket file without a listener is a leftover. The removal fails if there is none.
@@ -84,7 +82,7 @@ async fn converse(service: Arc<ActionService>, stream: UnixStream, user: u32) ->
         let mut line = match (serde_json::from_slice(&line), serde_json::from_slice(&line)) {
             (Ok(request), _) => to_vec(&Arc::clone(&service).reply(Some(user), request).await)?,
             (_, Ok(query)) => to_vec(&service.resources(query).await)?,
-            (Err(why), _) => to_vec(&Reply::<Task>::Refused(format!("invalid request: {why}")))?,
+            (Err(why), _) => to_vec(&Reply::Refused(format!("invalid request: {why}")))?,
         };
         line.push(b'\n');
         timeout(LOG_IN_TIMEOUT, stream.write_all(&line)).await??;

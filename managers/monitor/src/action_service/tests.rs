@@ -2,6 +2,7 @@ use std::fs;
 use std::num::NonZeroU32;
 
 use super::*;
+use crate::action::Action;
 use crate::state::tests::HOSTILE;
 
 pub(crate) const PASSWORD: &str = "correct horse";
@@ -47,7 +48,7 @@ impl TestService {
     }
 
     async fn ask(&self, request: Request) -> Reply {
-        ask(&self.dir, &request).await.expect("it replies")
+        send(&self.dir, &request).await.expect("it replies")
     }
 
     async fn log_in(&self, password: &str, client: &str) -> Reply {
@@ -102,9 +103,9 @@ async fn wrong_passwords_delay_even_the_right_one() {
     let wrong = Reply::Refused("wrong password".to_owned());
     assert_eq!(test.log_in("wrong", "a").await, wrong);
     let caller = Some(rustix::process::geteuid().as_raw());
-    assert!(test.service.operators().may_try_through(caller, "a", before).is_err());
+    assert!(test.service.operators().may_try(caller, "a", before).is_err());
     for _ in 0..8 {
-        test.service.operators().wrong_password_through(caller, "a", Instant::now());
+        test.service.operators().wrong_password(caller, "a", Instant::now());
     }
     let Reply::Refused(why) = test.log_in(PASSWORD, "a").await else { panic!("no delay") };
     assert!(why.contains("too many wrong passwords; try again in"), "{why}");

@@ -24,7 +24,7 @@ const HTML: &str = "text/html; charset=utf-8";
 pub(super) const PATHS: [&str; 3] = ["/login", "/logout", "/act"];
 
 async fn send(server: &Server, request: &ActionRequest) -> std::io::Result<ActionReply> {
-    action_service::ask(&server.run_dir, request).await
+    action_service::send(&server.run_dir, request).await
 }
 
 /// Looks up the permission of a visitor by the session cookie.

@@ -11,46 +11,46 @@ fn restart(name: &str) -> Entry {
 
 #[test]
 fn each_wrong_password_doubles_the_delay_of_its_client_only() {
-    let (mut operators, now) = (<Sessions>::default(), Instant::now());
+    let (mut operators, now) = (Sessions::default(), Instant::now());
     for seconds in [1, 2, 4, 8] {
-        assert_eq!(operators.may_try("a", now), Ok(()));
-        operators.wrong_password("a", now);
-        assert_eq!(operators.may_try("a", now), Err(seconds * SECOND));
-        assert_eq!(operators.may_try("b", now), Ok(()));
+        assert_eq!(operators.may_try(None, "a", now), Ok(()));
+        operators.wrong_password(None, "a", now);
+        assert_eq!(operators.may_try(None, "a", now), Err(seconds * SECOND));
+        assert_eq!(operators.may_try(None, "b", now), Ok(()));
         // The next attempt is at the same time, so that only the last delay counts.
         operators.failures.iter_mut().for_each(|(at, _)| *at = now - seconds * SECOND);
     }
     operators.log_in("t".to_owned(), "a", now);
-    assert_eq!(operators.may_try("a", now), Ok(()), "a log-in clears its failures");
+    assert_eq!(operators.may_try(None, "a", now), Ok(()), "a log-in clears its failures");
 }
 
 #[test]
 fn wrong_passwords_of_all_clients_are_limited_for_a_while() {
-    let (mut operators, now) = (<Sessions>::default(), Instant::now());
+    let (mut operators, now) = (Sessions::default(), Instant::now());
     for client in 0..MAX_FAILURES {
-        assert_eq!(operators.may_try("b", now), Ok(()));
-        operators.wrong_password(&client.to_string(), now);
+        assert_eq!(operators.may_try(None, "b", now), Ok(()));
+        operators.wrong_password(None, &client.to_string(), now);
     }
-    assert_eq!(operators.may_try("b", now), Err(WINDOW));
-    assert_eq!(operators.may_try("b", now + WINDOW), Ok(()));
+    assert_eq!(operators.may_try(None, "b", now), Err(WINDOW));
+    assert_eq!(operators.may_try(None, "b", now + WINDOW), Ok(()));
     assert!(operators.failures.is_empty());
 }
 
 #[test]
 fn one_client_alone_does_not_lock_out_the_others() {
-    let (mut operators, mut now) = (<Sessions>::default(), Instant::now());
+    let (mut operators, mut now) = (Sessions::default(), Instant::now());
     for _ in 0..100 {
-        match operators.may_try("a", now) {
-            Ok(()) => operators.wrong_password("a", now),
+        match operators.may_try(None, "a", now) {
+            Ok(()) => operators.wrong_password(None, "a", now),
             Err(wait) => now += wait,
         }
-        assert_eq!(operators.may_try("b", now), Ok(()));
+        assert_eq!(operators.may_try(None, "b", now), Ok(()));
     }
 }
 
 #[test]
 fn sessions_end_after_a_time_without_actions_and_are_limited() {
-    let (mut operators, now) = (<Sessions>::default(), Instant::now());
+    let (mut operators, now) = (Sessions::default(), Instant::now());
     operators.log_in("t".to_owned(), "a", now);
     let later = now + SESSION_TIMEOUT - SECOND;
     assert_eq!(operators.remaining("t", later), Some(SECOND));
@@ -69,7 +69,7 @@ fn sessions_end_after_a_time_without_actions_and_are_limited() {
 
 #[test]
 fn an_action_runs_once_at_a_time() {
-    let (mut operators, now) = (<Sessions>::default(), Instant::now());
+    let (mut operators, now) = (Sessions::default(), Instant::now());
     let begin = |operators: &mut Sessions, name: &str| operators.begin("t", restart(name), now);
     assert_eq!(begin(&mut operators, "first"), Ok(1));
     assert!(begin(&mut operators, "first").expect_err("it runs").contains("already"));
@@ -90,18 +90,18 @@ fn an_action_runs_once_at_a_time() {
 
 #[test]
 fn a_local_user_locks_out_only_itself() {
-    let (mut operators, now) = (<Sessions>::default(), Instant::now());
+    let (mut operators, now) = (Sessions::default(), Instant::now());
     let (web_server, attacker) = (Some(900), Some(65534));
     let mut guesses = |caller, user: &dyn Fn(u32) -> Option<u32>| {
         let guess = |number: &u32| {
             let client = client_of_user(&format!("invented {number}"), user(*number));
-            let may = operators.may_try_through(caller, &client, now).is_ok();
-            may.then(|| operators.wrong_password_through(caller, &client, now)).is_some()
+            let may = operators.may_try(caller, &client, now).is_ok();
+            may.then(|| operators.wrong_password(caller, &client, now)).is_some()
         };
         (0..1000).filter(guess).count()
     };
     assert_eq!(guesses(web_server, &|_| attacker), MAX_FAILURES);
     assert_eq!(guesses(attacker, &Some), MAX_CALLER_FAILURES);
     let operator = client_of_user("127.0.0.1", Some(0));
-    assert_eq!(operators.may_try_through(web_server, &operator, now), Ok(()));
+    assert_eq!(operators.may_try(web_server, &operator, now), Ok(()));
 }

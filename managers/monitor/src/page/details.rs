@@ -29,7 +29,7 @@ pub(super) fn link(name: &str) -> Markup {
 pub(crate) fn render(
     state: &ClusterState,
     name: &str,
-    resources: &[String],
+    resources: Option<&[String]>,
     permission: &Permission,
     now: i64,
 ) -> Option<String> {
@@ -47,11 +47,15 @@ pub(crate) fn render(
             (condition(service, &duration(now - service.since(&judgement.times))))
             @if permission.is_operator() { (operator::buttons(&Task::for_service(view, service))) }
         }
-        @if !resources.is_empty() {
-            h2 { "Resources" }
+        h2 { "Resources" }
+        @if let Some(resources) = resources {
             ul #resources { @for resource in resources { li { bdi { (resource) } } } }
         } @else if *permission == Permission::Visitor {
             p { a href="login" { "Log in" } " to see its addresses, units and other resources." }
+        } @else if *permission == Permission::Off {
+            p { "Unknown: only root can read them. On a node: cluster service list" }
+        } @else {
+            p { "Unknown: the configuration cannot be read now." }
         }
         @if let Some(policy) = policy { h2 { "Rules" } (rules(view, policy)) }
         @if clone.is_none() {

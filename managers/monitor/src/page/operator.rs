@@ -18,13 +18,13 @@ const SHOWN_RECORDS: usize = 5;
 
 /// Permission of a visitor to run actions.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub enum Permission<A = Task> {
+pub enum Permission {
     /// Root has not enabled actions.
     #[default]
     Off,
     /// The visitor has not logged in.
     Visitor,
-    Operator(Session<A>),
+    Operator(Session),
 }
 
 impl Permission {

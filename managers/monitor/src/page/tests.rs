@@ -285,11 +285,14 @@ fn a_clone_has_one_tile_and_questions_name_the_other_services() {
     }
     assert!(!Task::Maintenance { on: false }.is_offered(&state));
 
-    let details = |name| details::render(&state, name, &[], &Permission::Off, now);
+    let details = |name| details::render(&state, name, None, &Permission::Off, now);
     let page = details("vm:build").unwrap();
     for part in ["Runs with <a href=\"service?name=service%3Awww\">", "has it now", "Prefers"] {
         assert!(page.contains(part), "{part}: {page}");
     }
     assert!(details("clone:cache").unwrap().contains("clone:cache@iscsi3"));
     assert_eq!(details("service:none"), None);
+    let operator = Permission::Operator(crate::action_service::Session::default());
+    let page = details::render(&state, "vm:build", None, &operator, now).unwrap();
+    assert!(page.contains("Unknown: the configuration cannot be read"), "{page}");
 }
