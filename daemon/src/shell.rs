@@ -379,7 +379,9 @@ impl Shell {
             match self.stack.poll() {
                 Effect::Send { to, packet } => self.sources.net.send(to, &packet),
                 Effect::Store(seq) => self.sources.disk.store(seq),
-                Effect::Reply { to: corosync::PROPOSAL, reply } => self.on_edit_proposed(&reply),
+                Effect::Reply { to: corosync::PROPOSAL, reply } => {
+                    self.on_edit_proposed(now, &reply);
+                }
                 Effect::Reply { to, reply } if to.session == OWN => self.answered(&reply),
                 Effect::Reply { to, reply } => {
                     // `Done` contains no times, and is sent for every message.

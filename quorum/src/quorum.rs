@@ -11,6 +11,7 @@ mod device;
 mod last_man;
 mod merge;
 mod verdict;
+mod wait_for_all;
 pub(crate) mod what_if;
 
 use alloc::collections::{BTreeMap, VecDeque};
@@ -280,9 +281,14 @@ impl Quorum {
         self.electorate.set_losses(self.config.me, self.losses);
         self.electorate.depart(&gone.all);
         self.void_witness_votes(&gone.witness_votes);
+        self.note_recent_quorum();
         self.review_tie();
+        let needed = self.floor;
         self.recount(Lowering::Forbidden);
-        self.start_last_man_window(now);
+        // Corosync starts no window for members that only two-node mode keeps quorate.
+        if !self.follows_corosync() || self.electorate.votes_present() >= needed {
+            self.start_last_man_window(now);
+        }
     }
 
     /// Lowers the expected votes of quorate members. After a leave with `remove`, no absent node is
@@ -366,30 +372,11 @@ impl Quorum {
         self.check_member()?;
         let mut trial = self.electorate.clone();
         trial.force_expected(votes);
-        if !self.only_replaces_expected(votes) {
+        if !self.only_replaces_expected() {
             self.check_votes(&trial)?;
         }
         self.outputs.push_back(Output::Multicast(Message::SetExpected(votes)));
         Ok(())
-    }
-
-    /// Cancels `wait_for_all` on all members as soon as the votes present suffice.
-    pub fn cancel_wait_for_all(&mut self) {
-        self.cancels_wait = true;
-        self.end_wait_for_all();
-    }
-
-    /// Ends `wait_for_all` if an operator cancelled it. Any change of votes by an operator ends it,
-    /// so this sends the present number of expected votes.
-    fn end_wait_for_all(&mut self) {
-        self.cancels_wait &= self.mode.waiting;
-        if self.cancels_wait
-            && self.check_member().is_ok()
-            && self.check_votes(&self.electorate).is_ok()
-        {
-            let expected = self.electorate.expected();
-            self.outputs.push_back(Output::Multicast(Message::SetExpected(expected)));
-        }
     }
 
     /// Whether a new configuration cost the members their quorum, and no member has been lost
@@ -397,12 +384,6 @@ impl Quorum {
     #[must_use]
     pub const fn lost_by_reconfiguration(&self) -> bool {
         self.lost_by_reconfiguration
-    }
-
-    /// Whether this node still waits for all nodes; `None` unless `wait_for_all` is configured.
-    #[must_use]
-    pub fn wait_for_all_status(&self) -> Option<bool> {
-        self.config.rules.wait_for_all.then_some(self.mode.waiting)
     }
 
     /// Asks all members to count this many votes for `node` (`cman_tool votes`).
@@ -488,14 +469,14 @@ impl Quorum {
         Ok(())
     }
 
-    /// Applies a request of an operator, if it is still possible. This also ends `wait_for_all`: an
-    /// operator who sets votes has decided which nodes will not return.
+    /// Applies a request of an operator, if it is still possible. With a `cluster.conf` this also
+    /// ends `wait_for_all`: an operator who sets votes has decided which nodes will not return.
     fn apply_request(&mut self, change: impl Fn(&mut Electorate)) -> Result<(), Refused> {
         let mut trial = self.electorate.clone();
         change(&mut trial);
         self.check_votes(&trial)?;
         self.electorate = trial;
-        self.mode.waiting = false;
+        self.mode.waiting &= self.follows_corosync();
         self.recount(Lowering::Allowed);
         Ok(())
     }

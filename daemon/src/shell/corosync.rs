@@ -5,7 +5,9 @@
 //!
 //! **A file that was edited before a start**, as by Puppet or Ansible. The node joins with the text
 //! of the cluster, keeps its file, and proposes it like a reload. If the cluster has changed its
-//! text since this node shared it, the edit is outdated, unless its `config_version` is higher.
+//! text since this node shared it, the edit is outdated, unless its `config_version` is higher. As in
+//! Corosync, votes that the file adds are expected only when they are present: otherwise the
+//! restart of the next node could cost the quorum.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,6 +15,7 @@ use std::sync::Arc;
 use confdb::load::corosync::{Details, common_digest, is_corosync};
 use confdb::replica::version::number;
 use confdb::replica::{Digest, Ticket};
+use quorum::Votes;
 use totem::Instant;
 use totem::seal::ClusterKey;
 use tracing::{error, info, warn};
@@ -36,6 +39,8 @@ pub(super) struct Corosync {
     /// Name of the cluster at the start.
     name: String,
     edit: Option<Edit>,
+    /// Votes that the members expected when the edited file was proposed.
+    former_expected: Votes,
     /// The proposal whose key this node accepts already.
     new_key: Option<Ticket>,
 }
@@ -76,7 +81,7 @@ impl Corosync {
             details: read.and_then(|read| Details::of(&read.tree, &read.cluster)),
             edit: base.map(|base| Edit { base, own, number, lib_dir, step: Step::Started }),
             name: settings.cluster.name.clone(),
-            new_key: None,
+            ..Self::default()
         }
     }
 }
@@ -175,6 +180,7 @@ impl Shell {
             Step::Started => self.stack.defer_to_cluster(now),
             Step::Deferred if self.stack.is_member() => {
                 edit.step = Step::Proposed;
+                self.corosync.former_expected = self.stack.expected_votes();
                 info!(target: "confdb", "corosync.conf was edited here: proposing it to all nodes");
                 self.stack.command(now, PROPOSAL, Command::Reload(Wanted::default()));
             }
@@ -183,7 +189,10 @@ impl Shell {
     }
 
     /// Handles the result of proposing the edited file.
-    pub(super) fn on_edit_proposed(&mut self, reply: &Reply) {
+    pub(super) fn on_edit_proposed(&mut self, now: Instant, reply: &Reply) {
+        if matches!(reply, Reply::Reload(Ok(_))) {
+            self.stack.restore_expected_votes(now, self.corosync.former_expected);
+        }
         let (Some(edit), Reply::Reload(Err(why))) = (&mut self.corosync.edit, reply) else {
             return;
         };

@@ -134,6 +134,19 @@ impl Stack {
         self.members.is_quorate()
     }
 
+    /// The number of votes that the members expect.
+    #[must_use]
+    pub const fn expected_votes(&self) -> quorum::Votes {
+        self.members.voting.quorum().verdict().expected
+    }
+
+    /// Asks the members to expect no more than `former` votes or those present, after they have
+    /// switched to a `corosync.conf` that this node was restarted with.
+    pub fn restore_expected_votes(&mut self, now: Instant, former: quorum::Votes) {
+        self.members.voting.restore_expected(former, &mut self.outbox);
+        self.settle(now);
+    }
+
     /// Sets whether the key file differs from the key in use. Call this before [`Stack::fetched`].
     pub const fn set_new_key(&mut self, has_new_key: bool) {
         self.members.database.set_new_key(has_new_key);

@@ -371,6 +371,12 @@ impl Voting {
         self.publish(outbox);
     }
 
+    /// See [`Quorum::restore_expected`].
+    pub(crate) fn restore_expected(&mut self, former: Votes, outbox: &mut Outbox) {
+        self.quorum.restore_expected(former);
+        self.publish(outbox);
+    }
+
     /// Handles the disconnect of a client. A quorum device that it controlled no longer counts,
     /// unless its vote has an end time: `qdiskd` may restart until then.
     pub(crate) fn remove_session(&mut self, session: SessionId, outbox: &mut Outbox) {

@@ -3,7 +3,8 @@
 //!
 //! - The expected votes rise to the votes present. Joining nodes adopt those of a quorate
 //!   partition, and have the votes that they announce.
-//! - `wait_for_all` waits for the expected votes, not for the configured nodes.
+//! - `wait_for_all` waits for the expected votes, not for the configured nodes, also after an
+//!   operator has changed votes.
 //! - Two-node mode applies to at most two members, however many nodes are configured.
 //! - The tie-breaker node is selected among the last quorate members. Half of an odd number of
 //!   votes is rounded down.
@@ -17,10 +18,10 @@ use alloc::collections::BTreeMap;
 
 use totem::{NodeId, NodeSet};
 
-use super::{Lowering, Quorum};
+use super::{Lowering, Output, Quorum};
 use crate::electorate::Electorate;
 use crate::error::Refused;
-use crate::message::State;
+use crate::message::{Message, State};
 use crate::rule::majority;
 use crate::rule::tie::is_on_this_side;
 use crate::votes::Votes;
@@ -35,6 +36,8 @@ pub(super) struct Votequorum {
     synced: (NodeSet, u64),
     /// Votes present and expected votes for which this partition may keep its quorum by a tie.
     tie: Option<(u64, u64)>,
+    /// This node was quorate before the membership change that is in progress.
+    was_quorate: bool,
 }
 
 impl Quorum {
@@ -103,14 +106,15 @@ impl Quorum {
             self.mode.two_node = self.config.two_node;
             self.mode.wait_for_all = self.config.rules.wait_for_all;
             self.mode.waiting &= self.mode.wait_for_all;
-            if let Some(leader) = leader {
+            if leader.is_some() {
                 let is_joining =
                     |(node, state): &(&NodeId, &State)| !state.quorate && self.config.has(**node);
                 for (&node, state) in states.iter().filter(is_joining) {
                     self.electorate.set_votes(node, state.votes);
                 }
-                self.electorate.force_expected(leader.highest_expected);
             }
+            let expected = leader.map_or(self.electorate.expected(), |it| it.highest_expected);
+            self.electorate.force_expected(expected);
         } else if self.config.is_corosync() && self.deferred.is_none() {
             self.mode.two_node &= self.configured_two_node();
         }
@@ -120,17 +124,40 @@ impl Quorum {
         self.votequorum.synced = (self.electorate.members(), self.electorate.count().total);
     }
 
+    /// Notes before a loss of members whether this node is quorate. If other members join in the
+    /// same change, as after a pause, Corosync does not wait for all nodes. That is unsafe with a
+    /// rule that lets less than a majority be quorate, so the wait applies then.
+    pub(super) fn note_recent_quorum(&mut self) {
+        let rules = &self.config.rules;
+        let needs_majority = rules.tie_breaker.is_none() && !rules.lowers_expected();
+        self.votequorum.was_quorate |=
+            self.follows_corosync() && self.verdict.quorate && needs_majority;
+    }
+
+    /// Whether this node was quorate before the present membership change. Returns true only once.
+    pub(super) fn take_recent_quorum(&mut self) -> bool {
+        core::mem::take(&mut self.votequorum.was_quorate)
+    }
+
+    /// Asks the members to expect `former` votes again, or those present, if they expect more now.
+    /// Call it when a file has taken effect that this node was restarted with: Corosync expects the
+    /// new votes of such a file only when they are present. Does nothing without Corosync's rules.
+    pub fn restore_expected(&mut self, former: Votes) {
+        let votes = former.max(self.verdict.present);
+        if self.follows_corosync() && self.verdict.quorate && votes < self.verdict.expected {
+            self.outputs.push_back(Output::Multicast(Message::SetExpected(votes)));
+        }
+    }
+
     /// Whether a new number of expected votes only replaces the old one. Corosync accepts a number
-    /// that is too high from members without quorum, and continues to wait for all votes. The
-    /// present number cancels `wait_for_all`.
-    pub(super) fn only_replaces_expected(&self, votes: Votes) -> bool {
-        let cancels = votes == self.electorate.expected() && self.mode.waiting;
-        self.follows_corosync() && !self.verdict.quorate && !cancels
+    /// that is too high from members without quorum, and continues to wait for all votes.
+    pub(super) const fn only_replaces_expected(&self) -> bool {
+        self.follows_corosync() && !self.verdict.quorate
     }
 
     /// Applies a number of expected votes from an operator.
     pub(super) fn on_expected(&mut self, votes: Votes) -> Result<(), Refused> {
-        if !self.only_replaces_expected(votes) {
+        if !self.only_replaces_expected() {
             return self.apply_request(|electorate| electorate.force_expected(votes));
         }
         self.electorate.force_expected(votes);

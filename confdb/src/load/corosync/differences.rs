@@ -69,6 +69,19 @@ pub const ALL: &[Difference] = &[
         scope: Scope::Files(|it| it.cluster.voting.rules.tie_breaker.is_some()),
     },
     Difference {
+        name: "stale-quorum",
+        subject: "`wait_for_all` with `auto_tie_breaker`, `last_man_standing` or \
+                  `allow_downscale`, and a paused node returns",
+        corosync: "the quorum that the node had before its pause ends the wait",
+        clusterd: "the members wait for all votes",
+        reason: "the other nodes may have stayed quorate with fewer votes",
+        scope: Scope::Files(|it| {
+            let rules = &it.cluster.voting.rules;
+            let lowers = rules.last_man_standing.is_some() || rules.allow_downscale;
+            is_on(it, "wait_for_all") && (rules.tie_breaker.is_some() || lowers)
+        }),
+    },
+    Difference {
         name: "last-man-votes",
         subject: "`last_man_standing`, and a node with several votes",
         corosync: "the option ends when that node has joined",
@@ -170,17 +183,25 @@ pub const ALL: &[Difference] = &[
     },
     Difference {
         name: "one-count",
-        subject: "partitions without quorum merge",
+        subject: "partitions with different expected votes merge",
         corosync: "each node keeps its own expected votes",
         clusterd: "all members expect the highest number",
         reason: "the members agree on whether they are quorate",
         scope: Scope::All,
     },
     Difference {
+        name: "restart-lowers-votes",
+        subject: "the nodes restart one after the other with a file that has fewer votes",
+        corosync: "expects the old number until a reload",
+        clusterd: "expects the votes of the file",
+        reason: "votes that no longer exist cannot cost the quorum",
+        scope: Scope::All,
+    },
+    Difference {
         name: "reload-keeps-quorum",
         subject: "a reload that would cost the quorum, split the cluster, or give nodes different \
                   keys",
-        corosync: "applies it, and discards votes that were set at runtime",
+        corosync: "applies it, and discards votes that were set or raised at runtime",
         clusterd: "refuses it, or waits for the new node; keeps those votes unless the file \
                    changes votes",
         reason: "a mistake in the file stops no resources",

@@ -55,6 +55,41 @@ fn two_node_mode_counts_the_members_and_waits_for_the_expected_votes() {
     assert_eq!(quorate_after(&mut three, &[&[0, 0, 0], &[0, 0, 2]]), [&[0][..], &[0, 2]]);
 }
 
+/// Delivers the messages of one node to all nodes of its partition.
+fn deliver(cluster: &mut Cluster, from: usize) {
+    while let Some(output) = cluster.counters[from].poll() {
+        let Output::Multicast(message) = output else { continue };
+        let sender = cluster.configs[from].me;
+        for member in cluster.members(cluster.parts[from]) {
+            assert_eq!(cluster.counters[member].on_message(sender, &message), Ok(()));
+        }
+    }
+}
+
+#[test]
+fn only_a_cancellation_ends_the_wait_for_all() {
+    let mut cluster = started(3, false, None, &Rules { wait_for_all: true, ..Rules::default() });
+    cluster.divide(&[0, 0, 2], &NodeSet::new());
+    assert_eq!(cluster.counters[0].set_expected(Votes::new(3)), Ok(()));
+    assert_eq!(cluster.counters[0].set_votes(node(1), Votes::ONE), Ok(()));
+    deliver(&mut cluster, 0);
+    assert!(cluster.quorate_parts().is_empty());
+    cluster.counters[0].cancel_wait_for_all();
+    deliver(&mut cluster, 0);
+    assert_eq!(cluster.quorate_parts(), [0].into());
+}
+
+#[test]
+fn a_node_that_only_two_node_mode_keeps_quorate_is_not_the_last_man() {
+    let window = Some(core::time::Duration::from_secs(1));
+    let rules = Rules { last_man_standing: window, ..Rules::default() };
+    let mut cluster = started(3, true, None, &rules);
+    quorate_after(&mut cluster, &[&[0, 0, 0], &[0, 0, 2]]);
+    cluster.wait();
+    let expected = cluster.counters.iter().map(|it| it.verdict().expected.to_u64());
+    assert_eq!(expected.collect::<Vec<_>>(), [2, 2, 3]);
+}
+
 proptest! {
     #[test]
     fn a_tie_never_makes_two_partitions_quorate(

@@ -137,29 +137,42 @@ fn intended(
     outcomes: &[View; 2],
 ) -> Option<&'static str> {
     let differing = || theirs.values().zip(ours.values()).filter(|(one, other)| one != other);
-    let expects_less = |(theirs, ours): (&View, &View)| {
-        theirs.number("Highest expected") < ours.number("Highest expected")
+    if !differing().all(|(theirs, ours)| theirs.differs_only_in_votes(ours)) {
+        return None;
+    }
+    let expects_less = |(one, other): (&View, &View)| {
+        let expected =
+            |view: &View| ["Highest expected", "Expected votes"].map(|it| view.number(it));
+        expected(one) < expected(other)
     };
+    let expects_more = |(theirs, ours)| expects_less((ours, theirs));
     let wins_tie = |(theirs, ours): (&View, &View)| {
         let is_tie = theirs.number("Total votes") == theirs.number("Expected votes") / 2;
         is_tie && theirs.is_quorate() && !ours.is_quorate()
     };
+    let waits = |(theirs, ours): (&View, &View)| {
+        theirs.is_quorate() && !ours.is_quorate() && ours.get("Flags").contains("WaitForAll")
+    };
     let loses_quorum = |(theirs, ours): (&View, &View)| ours.is_quorate() && !theirs.is_quorate();
-    let merges = matches!(step, Some(Step::Start(_) | Step::Resume(_) | Step::Restart(_)))
+    let merges = matches!(step, None | Some(Step::Start(_) | Step::Resume(_) | Step::Restart(_)))
         || step == Some(&Step::Partition(Vec::new()));
     let changes_votes = |change: &Change| matches!(change, Change::Votes(..) | Change::AddNode);
     let name = match step {
         Some(Step::Reload(_, change) | Step::Restart(change))
             if changes_votes(change) && differing().any(loses_quorum)
                 || changes_votes(change) && outcomes[1].get("exit") == "Some(7)"
-                || now.has_runtime_votes && outcomes[0] == outcomes[1] =>
+                || now.had_runtime_votes && outcomes[0] == outcomes[1] =>
         {
             "reload-keeps-quorum"
         }
         _ if outcomes[0] != outcomes[1] => return None,
+        Some(Step::Restart(Change::Votes(..))) if differing().all(expects_more) => {
+            "restart-lowers-votes"
+        }
         _ if now.conf.witness.is_some() && differing().all(expects_less) => "device-votes-expected",
         _ if merges && differing().all(wins_tie) => "tie-is-only-kept",
         _ if merges && now.has_runtime_votes && differing().all(expects_less) => "one-count",
+        Some(Step::Resume(_)) if differing().all(waits) => "stale-quorum",
         Some(_) | None => return None,
     };
     applies(name, now.conf.text(0, 0).as_bytes()).then_some(name)
@@ -173,7 +186,9 @@ fn describe(
     let mut text = outcomes[0].describe(&outcomes[1], &outcomes[0].differing(&outcomes[1]));
     let mut logs = String::new();
     for ((host, theirs), ours) in theirs.iter().zip(ours.values()) {
-        text += &format!("node{}:\n{}", host + 1, theirs.describe(ours, &theirs.differing(ours)));
+        let mut shown = theirs.differing(ours);
+        shown.extend(["members", "Quorate"]);
+        text += &format!("node{}:\n{}", host + 1, theirs.describe(ours, &shown));
         logs += &clusters[1].site.log(*host, 6);
     }
     text + &logs

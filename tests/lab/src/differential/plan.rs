@@ -84,8 +84,11 @@ pub(super) struct Situation {
     pub(super) paused: BTreeSet<usize>,
     pub(super) apart: Vec<usize>,
     pub(super) has_witness: bool,
-    /// Votes may differ from those of the file, by a command or by `last_man_standing`.
+    /// Votes may differ from those of the file: by a command, by `last_man_standing`, after a
+    /// restart with other votes, or because more votes are present than the file expects.
     pub(super) has_runtime_votes: bool,
+    /// The same before the last step.
+    pub(super) had_runtime_votes: bool,
 }
 
 impl Conf {
@@ -159,17 +162,22 @@ impl Conf {
 
 impl Situation {
     pub(super) fn new(plan: &Plan) -> Self {
+        let is_set = |option| plan.conf.options.contains(option);
         Self {
             conf: plan.conf.clone(),
             running: plan.started.iter().copied().collect(),
             paused: BTreeSet::new(),
             apart: Vec::new(),
             has_witness: plan.conf.witness.is_some(),
-            has_runtime_votes: plan.conf.options.contains("last_man_standing"),
+            has_runtime_votes: is_set("last_man_standing") || is_set("expected_votes"),
+            had_runtime_votes: false,
         }
     }
 
     pub(super) fn apply(&mut self, step: &Step) {
+        self.had_runtime_votes = self.has_runtime_votes;
+        self.has_runtime_votes |=
+            matches!(step, Step::Restart(Change::Votes(..) | Change::AddNode));
         match step {
             Step::Start(host) => drop(self.running.insert(*host)),
             Step::Stop(host) | Step::Kill(host) => drop(self.running.remove(host)),
@@ -268,6 +276,9 @@ fn draw_step(rng: &mut Rng, now: &Situation) -> Option<Step> {
     // The files of the nodes must not differ, since that is an intended difference.
     let is_whole = now.apart.is_empty() && now.paused.is_empty();
     let is_plain = now.conf.witness.is_none();
+    // If a quorum device connects during a partition, `corosync-qnetd` decides by the order of
+    // the connections, with either engine.
+    let may_connect = is_plain || now.apart.is_empty();
     match rng.u8(..20) {
         0..=3 => rng
             .choice((0..nodes).filter(|it| !now.running.contains(it)).collect::<Vec<_>>())
@@ -275,7 +286,7 @@ fn draw_step(rng: &mut Rng, now: &Situation) -> Option<Step> {
         4 | 5 => spare.map(Step::Stop),
         6 | 7 => spare.map(Step::Kill),
         8 => spare.map(Step::Pause),
-        9 | 10 => now.paused.first().copied().map(Step::Resume),
+        9 | 10 if may_connect => now.paused.first().copied().map(Step::Resume),
         11..=13 if now.apart.is_empty() => {
             let apart: Vec<usize> = (0..nodes).filter(|_| rng.bool()).collect();
             (1..nodes).contains(&apart.len()).then_some(Step::Partition(apart))
@@ -287,7 +298,9 @@ fn draw_step(rng: &mut Rng, now: &Situation) -> Option<Step> {
         18 if is_plain && !now.conf.options.contains("last_man") => {
             Some(Step::Votes(host?, rng.u32(1..=3)))
         }
-        17..=19 if !is_plain => Some(Step::Witness(!now.has_witness)),
+        17..=19 if !is_plain && (now.has_witness || may_connect) => {
+            Some(Step::Witness(!now.has_witness))
+        }
         _ => None,
     }
 }

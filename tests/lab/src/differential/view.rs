@@ -110,6 +110,13 @@ impl View {
         names.filter(|name| self.get(name) != other.get(name)).collect()
     }
 
+    /// Whether the views agree on everything except votes and quorum.
+    pub(super) fn differs_only_in_votes(&self, other: &Self) -> bool {
+        let is_of_votes =
+            |name: &&str| QUORUM.contains(name) || *name == "status" || name.starts_with("votes");
+        self.differing(other).iter().all(is_of_votes)
+    }
+
     /// One line for each of these values, where `self` is the view of Corosync.
     pub(super) fn describe(&self, ours: &Self, names: &BTreeSet<&str>) -> String {
         let line = |name: &&str| {

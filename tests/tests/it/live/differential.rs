@@ -158,6 +158,25 @@ mod histories {
     }
 
     #[test]
+    fn nodes_restart_one_by_one_with_a_file_that_adds_a_node() {
+        let steps = vec![Step::Restart(Change::AddNode), Step::Start(3), Step::Kill(1)];
+        assert_history(Conf::new(3, "wait_for_all: 1"), steps);
+    }
+
+    #[test]
+    fn a_paused_node_returns_while_another_one_is_down() {
+        let steps = vec![Step::Stop(0), Step::Pause(2), Step::Resume(2)];
+        assert_history(Conf::new(3, "wait_for_all: 1"), steps);
+    }
+
+    #[test]
+    fn changed_votes_do_not_end_the_wait_for_all() {
+        let stop = [Step::Stop(2), Step::Stop(1), Step::Start(1)];
+        let change = [Step::Expected(0, 3), Step::Expected(0, 5), Step::Votes(0, 2)];
+        assert_history(Conf::new(3, "wait_for_all: 1"), [stop, change].concat());
+    }
+
+    #[test]
     fn the_last_two_of_four_nodes_stand() {
         let steps = vec![Step::Kill(3), Step::Kill(2), Step::Kill(1)];
         assert_history(Conf::new(4, "last_man_standing: 1"), steps);
