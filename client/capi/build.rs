@@ -28,6 +28,7 @@ fn main() -> io::Result<()> {
     let script = out.join("versions.map");
     let nodes: String = NODES.iter().map(|node| format!("{node} {{ }};\n")).collect();
     fs::write(&script, nodes)?;
+    use_lld()?;
     println!("cargo:rustc-cdylib-link-arg=-Wl,--version-script={}", script.display());
     println!("cargo:rustc-cdylib-link-arg=-Wl,--undefined-version");
     println!("cargo:rustc-cdylib-link-arg=-Wl,-soname,{OBJECT}");
@@ -37,6 +38,17 @@ fn main() -> io::Result<()> {
             filter(soname, &fs::read_to_string(&list)?, &out.join(soname))?;
         }
     }
+    Ok(())
+}
+
+/// Links with LLD: GNU ld refuses a second version script beside that of rustc. A toolchain from
+/// rustup contains LLD, but uses it only for x86-64. Other toolchains need the package `lld`.
+fn use_lld() -> io::Result<()> {
+    let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
+    let libraries = Command::new(rustc).args(["--print", "target-libdir"]).output()?.stdout;
+    let own = Path::new(String::from_utf8_lossy(&libraries).trim()).with_file_name("bin/gcc-ld");
+    println!("cargo:rustc-cdylib-link-arg=-B{}", own.display());
+    println!("cargo:rustc-cdylib-link-arg=-fuse-ld=lld");
     Ok(())
 }
 
