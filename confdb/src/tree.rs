@@ -298,9 +298,9 @@ impl Tree {
         if !is_name(name) {
             return Err(TreeError::BadName(name.to_owned()));
         }
-        let full = |most, what| {
+        let full = |max, what| {
             let path = self.path(parent);
-            Err(TreeError::Full { path, name: name.to_owned(), most, what })
+            Err(TreeError::Full { path, name: name.to_owned(), most: max, what })
         };
         if depth > MAX_DEPTH {
             return full(MAX_DEPTH, "nested objects");

@@ -158,7 +158,7 @@ pub struct Ipc {
     listening: Option<ListeningSocket>,
     policy: watch::Sender<Policy>,
     context: ReplyContext,
-    most: usize,
+    max_frame: usize,
     /// Number of sessions that have ended.
     closed: u64,
     /// Names and meanings of conditions that the node status lists among its counters.
@@ -203,7 +203,7 @@ impl Ipc {
             listening,
             policy,
             context,
-            most: limits.frame,
+            max_frame: limits.frame,
             closed: 0,
             flags: Vec::new(),
         })
@@ -274,11 +274,11 @@ impl Ipc {
         let notice = NoticeFrame::of(notice);
         if let [session] = to {
             let receiver = self.routes.receiver(*session);
-            let most = self.most;
-            self.send(receiver, |queue| queue.notify(&notice, most));
+            let max_frame = self.max_frame;
+            self.send(receiver, |queue| queue.notify(&notice, max_frame));
             return;
         }
-        let frame = notice.frame(self.most);
+        let frame = notice.frame(self.max_frame);
         for &session in to {
             let receiver = self.routes.receiver(session);
             self.send(receiver, |queue| match &frame {
@@ -357,20 +357,20 @@ impl Ipc {
 
     /// Accepts no more programs, lets each session send its queued frames, and ends. Programs that
     /// do not read them within `patience` lose them.
-    pub async fn close(mut self, patience: Duration) {
+    pub async fn close(mut self, timeout: Duration) {
         drop(self.listening.take());
-        self.end(patience).await;
+        self.end(timeout).await;
     }
 
     /// Ends the sessions like `close`, but keeps the socket open. Programs can still connect, and
     /// the next owner of the socket accepts them.
-    pub async fn hand_on(mut self, patience: Duration) -> Option<ListeningSocket> {
+    pub async fn hand_on(mut self, timeout: Duration) -> Option<ListeningSocket> {
         let listening = self.listening.take();
-        self.end(patience).await;
+        self.end(timeout).await;
         listening
     }
 
-    async fn end(&mut self, patience: Duration) {
+    async fn end(&mut self, timeout: Duration) {
         self.listener.abort();
         let mut waiting: usize = self.sessions.len();
         self.sessions.clear();
@@ -389,8 +389,8 @@ impl Ipc {
                 }
             }
         };
-        if tokio::time::timeout(patience, all).await.is_err() {
-            warn!(target: "ipc", "programs did not read their last replies within {patience:?}");
+        if tokio::time::timeout(timeout, all).await.is_err() {
+            warn!(target: "ipc", "programs did not read their last replies within {timeout:?}");
         }
     }
 

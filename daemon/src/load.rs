@@ -181,8 +181,8 @@ impl LoadGenerator {
         let mut given = 0;
         let (mut before, mut last) = (self.delivered, began);
         while began.elapsed() < self.plan.seconds {
-            let (mut sent, most) = (0, self.due(began, given));
-            while sent < most && self.give()? {
+            let (mut sent, max) = (0, self.due(began, given));
+            while sent < max && self.give()? {
                 sent += 1;
             }
             given += sent;

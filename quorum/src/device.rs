@@ -195,8 +195,8 @@ impl Device {
 }
 
 const fn check_name(name: &str) -> Result<(), DeviceRefused> {
-    let (size, most) = (name.len(), MAX_DEVICE_NAME);
-    if size == 0 || size > most { Err(DeviceRefused::Name { size, most }) } else { Ok(()) }
+    let (size, max) = (name.len(), MAX_DEVICE_NAME);
+    if size == 0 || size > max { Err(DeviceRefused::Name { size, most: max }) } else { Ok(()) }
 }
 
 #[cfg(test)]

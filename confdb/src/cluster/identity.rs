@@ -67,14 +67,14 @@ fn low_half(number: u32) -> u16 {
 
 pub(super) fn name(reader: &mut Reader<'_>, cluster: Handle) -> String {
     let is_corosync = reader.tree().original().is_some();
-    let most = if is_corosync { MAX_COROSYNC_NAME_LEN } else { MAX_CLUSTER_NAME_LEN };
-    let expected = format!("1 to {most} bytes");
+    let max = if is_corosync { MAX_COROSYNC_NAME_LEN } else { MAX_CLUSTER_NAME_LEN };
+    let expected = format!("1 to {max} bytes");
     let Some(name) = reader.text(Some(cluster), "name") else {
         let fault = Fault::new("Can't find cluster name in CCS: there is no name");
         reader.error(Some(cluster), Some("name"), fault.expected(expected));
         return String::new();
     };
-    if name.len() > MAX_CLUSTER_NAME_LEN && name.len() <= most {
+    if name.len() > MAX_CLUSTER_NAME_LEN && name.len() <= max {
         return name;
     }
     if let Err(what) = check_cluster_name(&name) {

@@ -296,10 +296,10 @@ fn limits(reader: &mut Reader<'_>, totem: Option<Handle>) -> Limits {
         // Every IPv4 network supports 576 bytes. Above 65,000, there is no room for headers.
         netmtu: reader.number(totem, "netmtu", 576..=65_000).unwrap_or(1500),
     };
-    if let (Some(most), Some(window)) = (limits.max_messages, limits.window_size)
-        && most > window
+    if let (Some(max), Some(window)) = (limits.max_messages, limits.window_size)
+        && max > window
     {
-        let what = format!("\"{most}\" is more than window_size, {window}");
+        let what = format!("\"{max}\" is more than window_size, {window}");
         let fault = Fault::new(what).expected(format!("a number from 1 to {window}"));
         reader.error(totem, Some("max_messages"), fault);
     }

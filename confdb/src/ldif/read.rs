@@ -125,8 +125,8 @@ impl Reader {
 
     fn decode(&mut self, piece: &[u8], last: bool) {
         let Some(decoder) = &mut self.decoder else { return self.bytes(piece) };
-        let most = decoder.max_utf8_buffer_length(piece.len()).unwrap_or(piece.len());
-        let mut text = String::with_capacity(most);
+        let capacity = decoder.max_utf8_buffer_length(piece.len()).unwrap_or(piece.len());
+        let mut text = String::with_capacity(capacity);
         let _ = decoder.decode_to_string(piece, &mut text, last);
         self.bytes(text.as_bytes());
     }

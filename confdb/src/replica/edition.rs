@@ -200,7 +200,7 @@ pub(super) fn target(ring: &BTreeMap<u32, ReplicaState>) -> Option<Edition> {
     let is_highest = |state: &ReplicaState| rank(state.edition.version) == highest;
     for (_, state) in candidates().filter(|(_, state)| is_highest(state)) {
         let held_by = count(state.edition);
-        if best.is_none_or(|(most, _)| held_by > most) {
+        if best.is_none_or(|(max, _)| held_by > max) {
             best = Some((held_by, state.edition));
         }
     }

@@ -13,7 +13,6 @@ use confdb::{Cluster, Handle, Problem, Severity, dump, load};
 use ldap3::asn1::{PL, StructureTag};
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, ResultEntry, Scope};
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
 
 use super::source::Source;
 use super::{DirectoryError, subtrees, tls};
@@ -62,7 +61,7 @@ pub(super) async fn open(
     source: &Source,
     url: &str,
 ) -> Result<(JoinHandle<Result<(), LdapError>>, Ldap), Failure> {
-    let patience = source.patience;
+    let timeout = source.patience;
     let mut settings = LdapConnSettings::new();
     let mut reason = tls::Reason::default();
     if url.starts_with("ldaps://") || source.starttls {
@@ -73,7 +72,7 @@ pub(super) async fn open(
     if url.starts_with("ldap://") && source.starttls {
         settings = settings.set_starttls(true);
     }
-    let opened = within(patience, "connect", LdapConnAsync::with_settings(settings, url)).await;
+    let opened = within(timeout, "connect", LdapConnAsync::with_settings(settings, url)).await;
     let (connection, mut ldap) = opened.map_err(|why| match reason.get() {
         Some(reason) => Failure::Theirs(format!("cannot connect: {reason}")),
         None => why,
@@ -89,10 +88,10 @@ pub(super) async fn open(
 }
 
 async fn log_in(source: &Source, ldap: &mut Ldap) -> Result<(), Failure> {
-    let patience = source.patience;
+    let timeout = source.patience;
     if let Some(bind) = &source.bind {
         let bound = ldap.simple_bind(&bind.dn, &bind.password);
-        let result = within(patience, "log in", bound).await?;
+        let result = within(timeout, "log in", bound).await?;
         if result.rc != 0 {
             return Err(refused(&format!("log in as {}", bind.dn), &result));
         }
@@ -132,11 +131,11 @@ impl Answer {
         from: &Dn,
         scope: Scope,
     ) -> Result<SearchResult, Failure> {
-        let (patience, before) = (source.patience, (self.entries.len(), self.bytes));
+        let (timeout, before) = (source.patience, (self.entries.len(), self.bytes));
         let name = from.to_string();
         let search = ldap.streaming_search(&name, scope, "(objectClass=*)", vec!["*"]);
-        let mut stream = within(patience, "search", search).await?;
-        while let Some(found) = within(patience, "search", stream.next()).await? {
+        let mut stream = within(timeout, "search", search).await?;
+        while let Some(found) = within(timeout, "search", stream.next()).await? {
             if found.is_ref() {
                 let why = format!(
                     "part of {from} is on another server, and referrals are not \
@@ -150,12 +149,12 @@ impl Answer {
             let (entry, size) = entry(found).map_err(Failure::Theirs)?;
             self.bytes += size;
             if self.entries.len() >= MAX_ENTRIES || self.bytes > MAX_BYTES {
-                let most = format!("{MAX_ENTRIES} entries or {MAX_BYTES} bytes");
-                return Err(Failure::Theirs(format!("more than {most} below {from}")));
+                let max = format!("{MAX_ENTRIES} entries or {MAX_BYTES} bytes");
+                return Err(Failure::Theirs(format!("more than {max} below {from}")));
             }
             self.entries.push(entry);
         }
-        let result = within(patience, "search", async { Ok(stream.finish().await) }).await?;
+        let result = within(timeout, "search", async { Ok(stream.finish().await) }).await?;
         match result.rc {
             0 => Ok(SearchResult::Complete),
             NO_SUCH_OBJECT => Err(Failure::Theirs(format!("there is no entry {from}"))),
@@ -171,14 +170,14 @@ impl Answer {
 
 /// Runs one step with a timeout.
 pub(super) async fn within<T>(
-    patience: Duration,
+    timeout: Duration,
     step: &str,
     work: impl Future<Output = Result<T, LdapError>>,
 ) -> Result<T, Failure> {
-    match timeout(patience, work).await {
+    match tokio::time::timeout(timeout, work).await {
         Ok(Ok(done)) => Ok(done),
         Ok(Err(error)) => Err(Failure::Theirs(format!("cannot {step}: {}", root(&error)))),
-        Err(_) => Err(Failure::Theirs(format!("cannot {step}: no answer within {patience:?}"))),
+        Err(_) => Err(Failure::Theirs(format!("cannot {step}: no answer within {timeout:?}"))),
     }
 }
 

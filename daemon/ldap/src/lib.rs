@@ -100,8 +100,8 @@ fn confine() {
     let _ = rustix::process::set_parent_process_death_signal(Some(Signal::KILL));
     // The OOM killer must choose this process, not the daemon, whose protection a child inherits.
     let _ = fs::write("/proc/self/oom_score_adj", "1000");
-    let (_, most) = getrlimit(Resource::RLIMIT_AS).unwrap_or((MEMORY, MEMORY));
-    let _ = setrlimit(Resource::RLIMIT_AS, MEMORY.min(most), most);
+    let (_, max) = getrlimit(Resource::RLIMIT_AS).unwrap_or((MEMORY, MEMORY));
+    let _ = setrlimit(Resource::RLIMIT_AS, MEMORY.min(max), max);
 }
 
 impl DirectoryError {

@@ -28,8 +28,8 @@ pub(super) fn ask(
     for (place, url) in source.urls.iter().enumerate() {
         let servers = u32::try_from(source.urls.len() - place).unwrap_or(u32::MAX);
         let share = end.map(|end| end.saturating_duration_since(Instant::now()) / servers);
-        let patience = share.map_or(longest, |share| share.min(longest));
-        let child = Child::new(program.to_owned(), patience).with_variables(options.variables());
+        let timeout = share.map_or(longest, |share| share.min(longest));
+        let child = Child::new(program.to_owned(), timeout).with_variables(options.variables());
         match child.for_server(url).run() {
             Ok(text) => {
                 let broken = |_| DirectoryError::Content(vec![format!("{url}: no text")]);

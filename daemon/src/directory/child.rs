@@ -27,7 +27,7 @@ const STACK: usize = 128 << 10;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Child {
     program: PathBuf,
-    patience: Duration,
+    timeout: Duration,
     query: Query,
     variables: Vec<(&'static str, OsString)>,
 }
@@ -63,8 +63,8 @@ impl fmt::Display for FetchError {
 
 impl Child {
     /// Calls this program with a timeout. The other settings are in environment variables.
-    pub const fn new(program: PathBuf, patience: Duration) -> Self {
-        Self { program, patience, query: Query::All, variables: Vec::new() }
+    pub const fn new(program: PathBuf, timeout: Duration) -> Self {
+        Self { program, timeout, query: Query::All, variables: Vec::new() }
     }
 
     /// Sets environment variables of the child, in addition to those of this process.
@@ -80,9 +80,9 @@ impl Child {
     }
 
     /// Waits with this timeout until the version is another one than `known`.
-    pub fn for_change(mut self, known: u64, patience: Duration) -> Self {
+    pub fn for_change(mut self, known: u64, timeout: Duration) -> Self {
         self.query = Query::Change(known);
-        self.patience = patience;
+        self.timeout = timeout;
         self
     }
 
@@ -93,7 +93,7 @@ impl Child {
             Query::Server(url) => ["--url".to_owned(), url.clone()],
             Query::Change(known) => ["--known".to_owned(), known.to_string()],
             Query::All => {
-                let within = self.patience - self.patience / 10;
+                let within = self.timeout - self.timeout / 10;
                 ["--within".to_owned(), within.as_millis().to_string()]
             }
         }
@@ -101,7 +101,7 @@ impl Child {
 
     /// Runs the program until it ends or the timeout expires.
     pub fn run(&self) -> Result<Vec<u8>, FetchError> {
-        let end = Instant::now() + self.patience;
+        let end = Instant::now() + self.timeout;
         let cannot = |why: io::Error| FetchError::No(format!("cannot ask the directory: {why}"));
         let mut child = Command::new(&self.program)
             .args(self.words())
@@ -143,18 +143,18 @@ impl Child {
     }
 
     fn late(&self) -> FetchError {
-        FetchError::No(format!("the directory does not answer within {:?}", self.patience))
+        FetchError::No(format!("the directory does not answer within {:?}", self.timeout))
     }
 }
 
 /// Starts a thread that reads up to `most` bytes of a stream and sends them at the end of file.
-fn reader(stream: impl Read + Send + 'static, most: usize) -> Receiver<Vec<u8>> {
+fn reader(stream: impl Read + Send + 'static, max: usize) -> Receiver<Vec<u8>> {
     let (sender, receiver) = mpsc::channel();
-    let most = u64::try_from(most).unwrap_or(u64::MAX);
+    let max = u64::try_from(max).unwrap_or(u64::MAX);
     let read = move || {
         let mut content = Vec::new();
         // After a read error the bytes so far are still used.
-        let _ = stream.take(most).read_to_end(&mut content);
+        let _ = stream.take(max).read_to_end(&mut content);
         // Fails only if the receiver has timed out.
         let _ = sender.send(content);
     };

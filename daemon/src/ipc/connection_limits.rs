@@ -77,11 +77,11 @@ fn raise() -> u64 {
     let wanted = MAX_CONNECTIONS + RESERVED_DESCRIPTORS;
     let (mut soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((0, 0));
     // Only privileged processes may exceed the hard limit.
-    for (new, most) in [(wanted, hard.max(wanted)), (hard.min(wanted), hard)] {
+    for (new, max) in [(wanted, hard.max(wanted)), (hard.min(wanted), hard)] {
         if soft >= new {
             break;
         }
-        match setrlimit(Resource::RLIMIT_NOFILE, new, most) {
+        match setrlimit(Resource::RLIMIT_NOFILE, new, max) {
             Ok(()) => soft = new,
             Err(why) => debug!(target: "ipc", "no {new} descriptors: {why}"),
         }

@@ -44,29 +44,29 @@ impl<'a> NoticeFrame<'a> {
 
     /// Size of the frame in bytes, including the length prefix. Fails if the content exceeds `most`
     /// bytes.
-    pub(super) fn size(&self, most: usize) -> Result<usize, FrameError> {
+    pub(super) fn size(&self, max: usize) -> Result<usize, FrameError> {
         match self {
-            Self::GroupMessage(head, payload) => tailed(head, payload).size(most),
-            Self::Other(message) => frame::size(message, most),
+            Self::GroupMessage(head, payload) => tailed(head, payload).size(max),
+            Self::Other(message) => frame::size(message, max),
         }
     }
 
     /// Appends the frame to a buffer, which remains unchanged if the frame is too large.
-    pub(super) fn append(&self, most: usize, to: &mut BytesMut) -> Result<(), FrameError> {
+    pub(super) fn append(&self, max: usize, to: &mut BytesMut) -> Result<(), FrameError> {
         match self {
             Self::GroupMessage(head, payload) => {
-                tailed(head, payload).append_head(most, to)?;
+                tailed(head, payload).append_head(max, to)?;
                 to.put_slice(payload);
                 Ok(())
             }
-            Self::Other(message) => frame::append(message, most, to),
+            Self::Other(message) => frame::append(message, max, to),
         }
     }
 
     /// Encodes the frame into a new buffer.
-    pub(super) fn frame(&self, most: usize) -> Result<Bytes, FrameError> {
-        let mut frame = BytesMut::with_capacity(self.size(most)?);
-        self.append(most, &mut frame)?;
+    pub(super) fn frame(&self, max: usize) -> Result<Bytes, FrameError> {
+        let mut frame = BytesMut::with_capacity(self.size(max)?);
+        self.append(max, &mut frame)?;
         Ok(frame.freeze())
     }
 }

@@ -171,9 +171,9 @@ impl Session {
         // Fails only if the daemon is shutting down.
         let _ = self.events.send(Event::Gone(session)).await;
         if let End::Cut(Some(why)) = end {
-            let patience = self.properties.limits.last_words;
+            let timeout = self.properties.limits.last_words;
             // The client may never read again.
-            let _ = tokio::time::timeout(patience, self.last_words(why)).await;
+            let _ = tokio::time::timeout(timeout, self.last_words(why)).await;
         }
     }
 

@@ -338,7 +338,7 @@ fn status(status: &Status, around: &ReplyContext, sessions: usize) -> proto::Sta
         copy: around.shell.copy.clone().unwrap_or_default(),
         origins: around.origins.iter().map(tree::origin).collect(),
         waits: around.shell.waits.clone(),
-        ways: around.shell.network.paths.iter().map(ring::way).collect(),
+        ways: around.shell.network.paths.iter().map(ring::path).collect(),
         links: around.shell.network.links.iter().map(|row| ring::link(row, around)).collect(),
         releases: around
             .shell
@@ -458,14 +458,14 @@ fn refused_by_stack(refusal: &Refusal) -> reply::What {
         Refusal::TryAgain => {
             refused(Reason::TryAgain, "no room for the message: try again".to_owned())
         }
-        Refusal::TooLarge { size, most } => refused(
+        Refusal::TooLarge { size, most: max } => refused(
             Reason::TooLarge,
-            format!("message of {size} bytes, at most {most} are possible"),
+            format!("message of {size} bytes, at most {max} are possible"),
         ),
         Refusal::Leaving => refused(Reason::Leaving, "this node is leaving".to_owned()),
         Refusal::AlreadyMember => groups::already_member(),
         Refusal::NotInGroup => groups::not_in_group(),
-        Refusal::TooManyMembers(most) => groups::too_many(*most),
+        Refusal::TooManyMembers(max) => groups::too_many(*max),
         Refusal::NotItsOwn => groups::not_its_own(),
         Refusal::Interrupted => groups::interrupted(),
         Refusal::OtherRing(ring) => refused(Reason::OtherRing, managers::other_ring(ring)),

@@ -134,7 +134,7 @@ fn fail(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> DiskError 
 }
 
 /// Reads a number of at most `most`; `None` if there is no file.
-fn read(path: &Path, most: u64) -> Result<Option<u64>, DiskError> {
+fn read(path: &Path, max: u64) -> Result<Option<u64>, DiskError> {
     let file = match File::open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         result => result.map_err(fail("open", path))?,
@@ -146,7 +146,7 @@ fn read(path: &Path, most: u64) -> Result<Option<u64>, DiskError> {
         .ok()
         .filter(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()))
         .and_then(|digits| digits.parse().ok())
-        .filter(|number| *number <= most);
+        .filter(|number| *number <= max);
     number.map(Some).ok_or_else(|| DiskError::Garbage {
         path: path.to_owned(),
         content: String::from_utf8_lossy(&content).into_owned(),

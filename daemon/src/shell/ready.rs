@@ -72,7 +72,7 @@ impl Readiness {
     /// Interval for [`Readiness::alive`]: half of the watchdog timeout. `None` without a watchdog.
     #[must_use]
     pub fn pulse() -> Option<Duration> {
-        sd_notify::watchdog_enabled().map(|patience| patience / 2)
+        sd_notify::watchdog_enabled().map(|timeout| timeout / 2)
     }
 
     fn send_result(&mut self, text: &str) {

@@ -218,8 +218,8 @@ impl Stack {
             }
             // A node that leaves sends no more messages.
             Err(Refused::Leaving) => true,
-            Err(Refused::TooLarge { size, max: most }) => {
-                unreachable!("{size} bytes of a service, the ring was checked to carry {most}")
+            Err(Refused::TooLarge { size, max }) => {
+                unreachable!("{size} bytes of a service, the ring was checked to carry {max}")
             }
         }
     }

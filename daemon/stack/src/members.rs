@@ -381,7 +381,7 @@ impl Members {
     }
 
     #[cfg(test)]
-    pub(super) const fn patience(&self) -> std::time::Duration {
-        self.shutdown.patience()
+    pub(super) const fn timeout(&self) -> std::time::Duration {
+        self.shutdown.timeout()
     }
 }

@@ -121,8 +121,8 @@ impl RequestContext<'_> {
         match self.ring.multicast(self.now, Lane::Data, guarantee, message) {
             Ok(()) => Ok(()),
             Err(Refused::Full { .. }) => Err(Refusal::TryAgain),
-            Err(Refused::TooLarge { size, max: most }) => {
-                Err(Refusal::TooLarge { size: size - HEADER, most: most.saturating_sub(HEADER) })
+            Err(Refused::TooLarge { size, max }) => {
+                Err(Refusal::TooLarge { size: size - HEADER, most: max.saturating_sub(HEADER) })
             }
             Err(Refused::Leaving) => Err(Refusal::Leaving),
         }

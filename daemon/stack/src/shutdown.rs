@@ -18,7 +18,7 @@ use super::outbox::Outbox;
 #[derive(Debug)]
 pub(crate) struct Shutdown {
     /// Timeout for the answers.
-    patience: Duration,
+    timeout: Duration,
     /// Sessions that must be asked.
     objectors: BTreeSet<SessionId>,
     pending: Option<PendingQuery>,
@@ -39,18 +39,18 @@ struct PendingQuery {
 pub(crate) type Agreed = (RequestId, Leave);
 
 impl Shutdown {
-    pub(crate) const fn new(patience: Duration) -> Self {
-        Self { patience, objectors: BTreeSet::new(), pending: None }
+    pub(crate) const fn new(timeout: Duration) -> Self {
+        Self { timeout, objectors: BTreeSet::new(), pending: None }
     }
 
     /// Sets the timeout for the next question.
-    pub(crate) const fn set_timeout(&mut self, patience: Duration) {
-        self.patience = patience;
+    pub(crate) const fn set_timeout(&mut self, timeout: Duration) {
+        self.timeout = timeout;
     }
 
     #[cfg(test)]
-    pub(crate) const fn patience(&self) -> Duration {
-        self.patience
+    pub(crate) const fn timeout(&self) -> Duration {
+        self.timeout
     }
 
     /// Registers a session that must be asked before this node leaves, or removes it.
@@ -78,7 +78,7 @@ impl Shutdown {
         let mut awaited = self.objectors.clone();
         awaited.remove(&request.session);
         outbox.publish_also(&Notice::TryShutdown(leave), &awaited);
-        self.pending = Some(PendingQuery { request, leave, awaited, until: now + self.patience });
+        self.pending = Some(PendingQuery { request, leave, awaited, until: now + self.timeout });
         self.decide()
     }
 

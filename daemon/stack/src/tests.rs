@@ -512,14 +512,14 @@ fn an_impossible_multicast_is_refused_with_the_reason() {
         let payload = Bytes::from(vec![0; size]);
         Command::Multicast { guarantee: Guarantee::Agreed, payload }
     };
-    let most = Limits::for_packet(1400).message - HEADER;
-    let request = world.ask(1, multicast(most + 1));
-    let refusal = Refusal::TooLarge { size: most + 1, most };
+    let max = Limits::for_packet(1400).message - HEADER;
+    let request = world.ask(1, multicast(max + 1));
+    let refusal = Refusal::TooLarge { size: max + 1, most: max };
     assert_eq!(world.reply(1, request), Some(&Reply::Refused(refusal)));
     // Without a ring, messages are queued until the lane is full.
-    let first = world.ask(1, multicast(most));
+    let first = world.ask(1, multicast(max));
     assert_eq!(world.reply(1, first), Some(&Reply::Done));
-    let full = [(); 3].map(|()| world.ask(1, multicast(most))).last().copied().expect("three");
+    let full = [(); 3].map(|()| world.ask(1, multicast(max))).last().copied().expect("three");
     assert_eq!(world.reply(1, full), Some(&Reply::Refused(Refusal::TryAgain)));
     world.wait_for_ring(&[1]);
     world.ask(1, Command::Leave(Leave::default()));

@@ -290,8 +290,8 @@ pub(crate) fn put_long(message: &mut Vec<u8>, bytes: &[u8]) {
 /// Appends a text with a length prefix of one byte. It is truncated to 255 bytes at a character
 /// boundary. The configuration does not allow names of that length.
 pub(crate) fn put_text(message: &mut Vec<u8>, text: &str) {
-    let most = text.len().min(usize::from(u8::MAX));
-    let end = (0..=most).rev().find(|&end| text.is_char_boundary(end)).unwrap_or(0);
+    let max = text.len().min(usize::from(u8::MAX));
+    let end = (0..=max).rev().find(|&end| text.is_char_boundary(end)).unwrap_or(0);
     put_short(message, &text.as_bytes()[..end]);
 }
 

@@ -24,8 +24,8 @@ pub struct Output {
 impl Output {
     /// Creates a buffer for at most `most` bytes.
     #[must_use]
-    pub const fn new(most: usize) -> Self {
-        Self { head: Vec::new(), tail: VecDeque::new(), half: most / 2, dropped: 0 }
+    pub const fn new(max: usize) -> Self {
+        Self { head: Vec::new(), tail: VecDeque::new(), half: max / 2, dropped: 0 }
     }
 
     /// Appends bytes, and drops older ones from the middle if the buffer is full.

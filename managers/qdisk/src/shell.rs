@@ -193,14 +193,14 @@ impl Qdiskd {
     /// Continues the election of the previous process, or starts one when all heuristics have run.
     fn begin(&mut self, now: Duration, sector: usize) {
         let settings = Settings { sector, ..self.settings.clone() };
-        let (score, most, required) = self.score.numbers();
+        let (score, max, required) = self.score.numbers();
         let mut election = match self.inherited.take() {
             Some(election) => {
                 info!("continuing as the master after a restart");
                 election.resume(now, settings)
             }
             None if self.score.is_complete() => {
-                info!("Initial score {score}/{most} (required={required})");
+                info!("Initial score {score}/{max} (required={required})");
                 Election::new(settings, start::random())
             }
             None => return,
@@ -328,7 +328,7 @@ impl Qdiskd {
             warn!(error = why, "the quorum disk cannot be used: {why}");
             self.problem = Some(why.to_owned());
         }
-        let is_last = self.config.max_error_cycles.is_some_and(|most| self.errors >= most);
+        let is_last = self.config.max_error_cycles.is_some_and(|max| self.errors >= max);
         if is_last {
             Err(format!("too many failed accesses (max_error_cycles): {why}"))
         } else {
@@ -345,13 +345,13 @@ impl Qdiskd {
         let Some(election) = self.election.as_mut().filter(|_| self.score.is_complete()) else {
             return;
         };
-        let (score, most, required) = self.score.numbers();
+        let (score, max, required) = self.score.numbers();
         let is_enough = self.score.is_enough();
         election.on_score(now, clamped(score), is_enough);
         if is_enough && !was_enough {
-            info!("Score sufficient for master operation ({score}/{most}; required={required})");
+            info!("Score sufficient for master operation ({score}/{max}; required={required})");
         } else if was_enough && !is_enough {
-            warn!("Score insufficient for master operation ({score}/{most}; required={required})");
+            warn!("Score insufficient for master operation ({score}/{max}; required={required})");
             if self.config.reboot.on_low_score {
                 reboot::now("the score is too low (reboot)");
             }

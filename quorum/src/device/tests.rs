@@ -22,7 +22,7 @@ fn each_poll_extends_the_deadline_by_one_timeout() {
 #[test]
 fn device_names_have_a_maximum_length() {
     let mut device = Device::default();
-    let most = MAX_DEVICE_NAME;
-    assert_eq!(device.register("", Votes::ONE), Err(DeviceRefused::Name { size: 0, most }));
-    assert!(device.register(&"x".repeat(most), Votes::ONE).is_ok());
+    let max = MAX_DEVICE_NAME;
+    assert_eq!(device.register("", Votes::ONE), Err(DeviceRefused::Name { size: 0, most: max }));
+    assert!(device.register(&"x".repeat(max), Votes::ONE).is_ok());
 }

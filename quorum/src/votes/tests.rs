@@ -2,8 +2,8 @@ use super::*;
 
 #[test]
 fn sums_do_not_wrap() {
-    let most = Votes::new(u32::MAX);
-    assert_eq!(Votes::sum([most, most, Votes::ONE]), 2 * u64::from(u32::MAX) + 1);
+    let max = Votes::new(u32::MAX);
+    assert_eq!(Votes::sum([max, max, Votes::ONE]), 2 * u64::from(u32::MAX) + 1);
     assert_eq!(Votes::sum([]), 0);
 }
 

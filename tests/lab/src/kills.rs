@@ -193,8 +193,8 @@ impl CrashTest {
 
     /// The version that all nodes use when they are members of one quorate ring; `None` after a
     /// timeout.
-    fn one_version(&self, patience: Duration) -> Result<Option<u64>, String> {
-        let deadline = Instant::now() + patience;
+    fn one_version(&self, timeout: Duration) -> Result<Option<u64>, String> {
+        let deadline = Instant::now() + timeout;
         let mut versions = BTreeSet::new();
         for host in 0..HOSTS {
             let mut daemon = self.connect(host)?;

@@ -108,8 +108,8 @@ struct Cluster {
 pub fn run(sizes: &[usize], journal: &mut Journal) -> Result<(), String> {
     for &count in sizes {
         if count > totem::wire::MAX_MEMBERS {
-            let most = totem::wire::MAX_MEMBERS;
-            journal.failures.push(format!("{count} nodes: a ring takes {most}"));
+            let max = totem::wire::MAX_MEMBERS;
+            journal.failures.push(format!("{count} nodes: a ring takes {max}"));
             continue;
         }
         let [form, idle, busy, lose_one, down, back] = PERIODS;

@@ -120,8 +120,8 @@ pub(super) fn status(rows: &[Node], node: u32, me: u32, known: &[Link]) -> Resul
 }
 
 /// Returns the first `most` addresses of a node.
-pub(super) fn addresses(rows: &[Node], node: u32, most: usize) -> Result<Vec<NodeAddress>, Cs> {
-    Ok(row(rows, node)?.addresses.iter().take(most).copied().map(address).collect())
+pub(super) fn addresses(rows: &[Node], node: u32, max: usize) -> Result<Vec<NodeAddress>, Cs> {
+    Ok(row(rows, node)?.addresses.iter().take(max).copied().map(address).collect())
 }
 
 /// Writes addresses to the array of the program.
@@ -294,7 +294,7 @@ mod tests {
         let rows = [node(1, NodeState::Member, &here), node(2, NodeState::Member, &there)];
         // Packets of the other node arrive on both links.
         let link = |number, works| {
-            let way = Way {
+            let status = Way {
                 node: 2,
                 answers: works,
                 copies: false,
@@ -306,7 +306,7 @@ mod tests {
             let (lost, since, outages, dead) = (0, 0, 0, !works);
             Link {
                 number,
-                way,
+                way: status,
                 here,
                 there,
                 carries: works,

@@ -152,8 +152,8 @@ pub unsafe extern "C-unwind" fn cman_barrier_change(
             SET_ENABLED if number > 0 => BarrierChange::Arrive,
             SET_NODES => BarrierChange::Nodes(number),
             SET_TIMEOUT => {
-                let patience = Duration::from_secs(number.into());
-                BarrierChange::Patience((number > 0).then_some(patience))
+                let timeout = Duration::from_secs(number.into());
+                BarrierChange::Patience((number > 0).then_some(timeout))
             }
             _ => return Err(Errno::INVALID),
         };

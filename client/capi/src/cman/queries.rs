@@ -101,7 +101,7 @@ pub unsafe extern "C-unwind" fn cman_get_extra_info(
 ) -> c_int {
     call(handle, |cman| {
         let head = size_of::<ExtraInfo>();
-        let room = usize::try_from(maxlen).ok().and_then(|most| most.checked_sub(head));
+        let room = usize::try_from(maxlen).ok().and_then(|max| max.checked_sub(head));
         // The original struct is larger by one byte and padding.
         let room = room.filter(|room| *room >= 4 && !info.is_null()).ok_or(Errno::INVALID)?;
         let status = cman.ask(Connection::status)?;

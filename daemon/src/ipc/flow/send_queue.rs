@@ -232,9 +232,9 @@ impl SendQueue {
     pub(in crate::ipc) fn notify(
         &mut self,
         what: &NoticeFrame<'_>,
-        most: usize,
+        max: usize,
     ) -> Result<(), Overrun> {
-        let size = what.size(most).map_err(Overrun::Frame)?;
+        let size = what.size(max).map_err(Overrun::Frame)?;
         let mut waiting = self.queue.lock();
         let idle = waiting.is_idle();
         if waiting.admit(size, &self.queue.limits)? {
@@ -244,7 +244,7 @@ impl SendQueue {
                 let room = if waiting.items.is_empty() { size } else { size.max(PIECE) };
                 waiting.open.reserve(room);
             }
-            what.append(most, &mut waiting.open).map_err(Overrun::Frame)?;
+            what.append(max, &mut waiting.open).map_err(Overrun::Frame)?;
             waiting.in_open += 1;
             self.queue.wake_if(idle);
         }

@@ -71,14 +71,14 @@ mod tests {
             outgoing.push(Bytes::copy_from_slice(piece));
         }
         let mut taken = Vec::new();
-        for most in [4, 1, 0, 7, 9] {
+        for max in [4, 1, 0, 7, 9] {
             let written = outgoing.write(|slices| {
                 let all: Vec<u8> = slices.iter().flat_map(|slice| slice.to_vec()).collect();
-                let some = all.get(..most).unwrap_or(&all);
+                let some = all.get(..max).unwrap_or(&all);
                 taken.extend_from_slice(some);
                 Ok(some.len())
             });
-            assert!(written.is_ok_and(|written| written <= most));
+            assert!(written.is_ok_and(|written| written <= max));
         }
         assert_eq!((&taken[..], outgoing.len()), (&b"onethreeseven"[..], 0));
         assert!(outgoing.is_empty());

@@ -150,8 +150,8 @@ pub(super) fn not_in_group() -> reply::What {
     refused(Reason::NotInGroup, "this connection is in no group".to_owned())
 }
 
-pub(super) fn too_many(most: usize) -> reply::What {
-    refused(Reason::TooManyMembers, format!("the group has the maximum of {most} members"))
+pub(super) fn too_many(max: usize) -> reply::What {
+    refused(Reason::TooManyMembers, format!("the group has the maximum of {max} members"))
 }
 
 pub(super) fn not_its_own() -> reply::What {

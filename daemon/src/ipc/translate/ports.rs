@@ -36,8 +36,8 @@ pub(super) fn barrier(asked: proto::Barrier) -> Result<Command, InvalidRequest> 
         Some(barrier::What::Nodes(nodes)) => change(BarrierChange::Nodes(nodes)),
         Some(barrier::What::Once(once)) => change(BarrierChange::Once(once)),
         Some(barrier::What::PatienceMs(millis)) => {
-            let patience = (millis > 0).then(|| Duration::from_millis(millis));
-            change(BarrierChange::Patience(patience))
+            let timeout = (millis > 0).then(|| Duration::from_millis(millis));
+            change(BarrierChange::Patience(timeout))
         }
         Some(barrier::What::Arrive(proto::Arrive {})) => change(BarrierChange::Arrive),
         Some(barrier::What::Wait(proto::Wait {})) => BarrierCommand::Wait,

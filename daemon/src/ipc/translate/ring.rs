@@ -26,8 +26,8 @@ pub(super) fn release(node: NodeId, release: Release) -> proto::Release {
     proto::Release { node: node.get(), release: release.to_string() }
 }
 
-pub(super) fn way(way: &PathStatus) -> proto::Way {
-    let PathStatus { node, answers, inbound, copies, inbound_copies, mtu, .. } = *way;
+pub(super) fn path(status: &PathStatus) -> proto::Way {
+    let PathStatus { node, answers, inbound, copies, inbound_copies, mtu, .. } = *status;
     proto::Way {
         node: node.get(),
         answers,
@@ -43,7 +43,7 @@ pub(super) fn link(row: &Row, around: &ReplyContext) -> proto::Link {
     let Row { link, carries, dead, here, there, way: found, via } = row;
     proto::Link {
         number: narrow(*link),
-        way: Some(way(found)),
+        way: Some(path(found)),
         here: here.to_string(),
         there: text(*there),
         carries: *carries,
@@ -67,13 +67,14 @@ pub(super) fn links(me: NodeId, nodes: &[NodeLinks], around: &ReplyContext) -> r
         rows.find(|row| row.way.node == node)?.there
     };
     let link = |of: NodeId, report: &LinkReport| {
-        let LinkReport { link: number, carries, way, via, earlier } = *report;
-        let (there, here) = (address(number, way.node), address(number, of));
+        let LinkReport { link: number, carries, way: status, via, earlier } = *report;
+        let (there, here) = (address(number, status.node), address(number, of));
         let unspecified = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
         let mut own = around.shell.network.links.iter().filter(|_| of == me);
-        let dead =
-            own.any(|row| row.dead && row.link == usize::from(number) && row.way.node == way.node);
-        let row = Row { link: number.into(), carries, dead, here: unspecified, there, way, via };
+        let dead = own
+            .any(|row| row.dead && row.link == usize::from(number) && row.way.node == status.node);
+        let row =
+            Row { link: number.into(), carries, dead, here: unspecified, there, way: status, via };
         let link = link(&row, around);
         let since = link.since.saturating_sub_unsigned(earlier.as_secs());
         proto::Link { here: text(here), since, ..link }

@@ -149,7 +149,7 @@ fn the_status_reply_contains_fields_of_the_stack_and_the_shell() {
     assert_eq!((told.cluster_id, told.config_version, told.generation), (46516, 5, 8));
     assert_eq!(told.subsystems, 3);
     assert_eq!(told.waits, ["a disk"]);
-    let way = proto::Way {
+    let status = proto::Way {
         node: 2,
         answers: true,
         copies: true,
@@ -157,7 +157,7 @@ fn the_status_reply_contains_fields_of_the_stack_and_the_shell() {
         fits: 1400,
         hears: true,
     };
-    assert_eq!(told.ways, [way]);
+    assert_eq!(told.ways, [status]);
     let [proto::Origin { path, value, from }] = &told.origins[..] else { panic!("{told:?}") };
     assert_eq!([path, value, from], ["cluster.logging.debug", "on", "local.conf:2"]);
     assert_eq!(told.multicast_addresses, ["239.192.181.106", "ff15::1"]);

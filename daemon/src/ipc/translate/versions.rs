@@ -32,8 +32,8 @@ pub(super) fn reloaded(result: &Result<Reloaded, NotReloaded>) -> reply::What {
 /// Drops the parts that do not fit into a frame beside a large configuration: first its text, then
 /// the difference for programs, then the end of the difference for people.
 fn fitted(mut reloaded: proto::Reloaded) -> proto::Reloaded {
-    let most = frame::MAX_FRAME - (4 << 10);
-    let is_too_long = |it: &proto::Reloaded| frame::size(it, most).is_err();
+    let max = frame::MAX_FRAME - (4 << 10);
+    let is_too_long = |it: &proto::Reloaded| frame::size(it, max).is_err();
     if is_too_long(&reloaded) {
         reloaded.text.clear();
     }
@@ -41,7 +41,7 @@ fn fitted(mut reloaded: proto::Reloaded) -> proto::Reloaded {
     if let Some(difference) = reloaded.difference.as_mut().filter(|_| cut) {
         difference.json.clear();
         let fits = |end: &usize| difference.text.is_char_boundary(*end);
-        let end = (0..=difference.text.len().min(most / 2)).rev().find(fits).unwrap_or(0);
+        let end = (0..=difference.text.len().min(max / 2)).rev().find(fits).unwrap_or(0);
         difference.text.truncate(end);
     }
     reloaded

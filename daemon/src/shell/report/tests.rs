@@ -306,8 +306,8 @@ fn reasons_for_waiting_are_listed_until_they_are_resolved() {
 #[test]
 fn a_paused_node_is_logged_with_a_sufficient_pause_grace() {
     let line = |id: u32, seconds: u64| {
-        let (span, patience) = (Duration::from_millis(1000 * seconds + 200), ring_time());
-        let silence = totem::PauseEvent::Paused { node: node(id), span, timeout: patience };
+        let (span, timeout) = (Duration::from_millis(1000 * seconds + 200), ring_time());
+        let silence = totem::PauseEvent::Paused { node: node(id), span, timeout };
         reporter().lines(&Report::Silence(silence)).remove(0).text
     };
     assert_eq!(

@@ -57,7 +57,7 @@ type PeerSurvey = (NodeId, u32);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum FileMessage {
-    Ask { survey: u32 },
+    Query { survey: u32 },
     Answer { survey: u32, asker: NodeId, number: u32 },
     Delegate { survey: u32, node: NodeId },
     Fail { survey: u32, asker: NodeId, why: String },
@@ -152,7 +152,7 @@ impl Database {
         self.files.surveys = self.files.surveys.wrapping_add(1);
         let number = self.files.surveys;
         if !missing.is_empty() {
-            self.send_about_files(&FileMessage::Ask { survey: number }, outbox);
+            self.send_about_files(&FileMessage::Query { survey: number }, outbox);
         }
         self.files.survey = Some(Survey { number, author, wanted, own, missing, best: None });
         self.decide(outbox);
@@ -219,7 +219,7 @@ impl Database {
     pub(super) fn step_files(&mut self, outbox: &mut Outbox) {
         while let Some((from, message)) = self.files.received.pop_front() {
             match message {
-                FileMessage::Ask { survey } if from != self.me && self.is_current(self.me) => {
+                FileMessage::Query { survey } if from != self.me && self.is_current(self.me) => {
                     self.on_ask(from, survey, outbox);
                 }
                 FileMessage::Answer { survey, asker, number } if asker == self.me => {
@@ -240,7 +240,7 @@ impl Database {
                     let Some(pending) = self.take_delegated(from, survey) else { continue };
                     pending.author.reply(self.postponed_reply(why), outbox);
                 }
-                FileMessage::Ask { .. }
+                FileMessage::Query { .. }
                 | FileMessage::Answer { .. }
                 | FileMessage::Delegate { .. }
                 | FileMessage::Fail { .. }
@@ -482,7 +482,7 @@ const fn is_outdated(why: &NotReloaded) -> bool {
 impl FileMessage {
     fn encode(&self) -> Vec<u8> {
         let (kind, survey, node) = match self {
-            Self::Ask { survey } => (1, survey, 0),
+            Self::Query { survey } => (1, survey, 0),
             Self::Answer { survey, asker, .. } => (2, survey, asker.get()),
             Self::Delegate { survey, node } => (3, survey, node.get()),
             Self::Fail { survey, asker, .. } => (4, survey, asker.get()),
@@ -492,7 +492,7 @@ impl FileMessage {
         bytes.extend(survey.to_be_bytes());
         bytes.extend(node.to_be_bytes());
         match self {
-            Self::Ask { .. } | Self::Delegate { .. } => {}
+            Self::Query { .. } | Self::Delegate { .. } => {}
             Self::Answer { number, .. } => bytes.extend(number.to_be_bytes()),
             Self::Fail { why, .. } | Self::Postpone { why, .. } => {
                 bytes.extend(why.bytes().take(MAX_REASON_LEN));
@@ -506,7 +506,7 @@ impl FileMessage {
         let (kind, survey, node) = (reader.u8()?, reader.u32()?, reader.u32()?);
         let id = NodeId::new(node);
         let message = match (kind, id) {
-            (1, None) => Self::Ask { survey },
+            (1, None) => Self::Query { survey },
             (2, Some(asker)) => Self::Answer { survey, asker, number: reader.u32()? },
             (3, Some(node)) => Self::Delegate { survey, node },
             (4 | 5, Some(asker)) => {

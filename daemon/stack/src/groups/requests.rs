@@ -79,10 +79,10 @@ impl Groups {
                 None
             }
             Ok(()) => Some(Reply::Done),
-            Err(Refusal::TooLarge { size, most }) => {
+            Err(Refusal::TooLarge { size, most: max }) => {
                 let size = size.saturating_sub(OVERHEAD);
-                let most = most.saturating_sub(OVERHEAD);
-                Some(Reply::Refused(Refusal::TooLarge { size, most }))
+                let max = max.saturating_sub(OVERHEAD);
+                Some(Reply::Refused(Refusal::TooLarge { size, most: max }))
             }
             Err(refusal) => Some(Reply::Refused(refusal)),
         }

@@ -49,8 +49,8 @@ pub(super) struct Part {
 
 /// Rejects a report with more links than a node can have.
 pub(super) const fn check(links: usize) -> Result<(), MessageError> {
-    let most = MAX_LINKS * MAX_MEMBERS;
-    if links > most { Err(MessageError::TooMany { what: "links", most }) } else { Ok(()) }
+    let max = MAX_LINKS * MAX_MEMBERS;
+    if links > max { Err(MessageError::TooMany { what: "links", most: max }) } else { Ok(()) }
 }
 
 /// Encodes a report as messages with the header of the service.
@@ -58,10 +58,10 @@ pub(super) fn encode(links: &[LinkReport], now: Instant) -> Vec<Vec<u8>> {
     // A node without links sends an empty report.
     let relayed = links.iter().any(|link| link.via.is_some());
     let size = if relayed { LINK_SIZE + RELAY_SIZE } else { LINK_SIZE };
-    let most = (LARGEST - HEADER - 1) / size;
-    let count = links.len().div_ceil(most).max(1);
+    let max = (LARGEST - HEADER - 1) / size;
+    let count = links.len().div_ceil(max).max(1);
     let part = |number: usize| {
-        let these = links.iter().skip(number * most).take(most);
+        let these = links.iter().skip(number * max).take(max);
         let mut message = ServiceId::Links.message(1 + these.len() * size);
         let first = if number == 0 { FIRST } else { 0 };
         message.push(first | if number + 1 == count { LAST } else { 0 });
@@ -72,7 +72,7 @@ pub(super) fn encode(links: &[LinkReport], now: Instant) -> Vec<Vec<u8>> {
 }
 
 fn put(message: &mut Vec<u8>, report: &LinkReport, now: Instant) {
-    let LinkReport { link, carries, way, via, earlier: _ } = *report;
+    let LinkReport { link, carries, way: status, via, earlier: _ } = *report;
     let PathStatus {
         node,
         answers,
@@ -84,7 +84,7 @@ fn put(message: &mut Vec<u8>, report: &LinkReport, now: Instant) {
         loss,
         since,
         outages,
-    } = way;
+    } = status;
     let flags = [answers, inbound, copies, inbound_copies, carries, via.is_some()];
     let bits = flags.iter().rev().fold(0, |bits, &flag| bits << 1 | u8::from(flag));
     let round_trip =
@@ -127,7 +127,7 @@ fn take(reader: &mut Reader, now: Instant) -> Result<LinkReport, MessageError> {
     let (mtu, loss) = (reader.u16()?.into(), reader.u16()?.into());
     let round_trip = Duration::from_nanos(reader.u32()?.into());
     let age = Duration::from_millis(reader.u64()?);
-    let way = PathStatus {
+    let status = PathStatus {
         node,
         answers: has(0),
         inbound: has(1),
@@ -141,5 +141,5 @@ fn take(reader: &mut Reader, now: Instant) -> Result<LinkReport, MessageError> {
     };
     let earlier = age.saturating_sub(now.since(Instant::ORIGIN));
     let via = if has(5) { NodeId::new(reader.u32()?) } else { None };
-    Ok(LinkReport { link, carries: has(4), way, via, earlier })
+    Ok(LinkReport { link, carries: has(4), way: status, via, earlier })
 }

@@ -8,7 +8,7 @@ fn node(id: u32) -> NodeId {
 
 /// A link that has been working since second 10.
 fn link(number: u8, to: u32) -> LinkReport {
-    let way = PathStatus {
+    let status = PathStatus {
         node: node(to),
         answers: true,
         inbound: true,
@@ -20,7 +20,13 @@ fn link(number: u8, to: u32) -> LinkReport {
         since: Instant::from_nanos(10_000_000_000),
         outages: 2,
     };
-    LinkReport { link: number, carries: number == 0, way, via: None, earlier: Duration::ZERO }
+    LinkReport {
+        link: number,
+        carries: number == 0,
+        way: status,
+        via: None,
+        earlier: Duration::ZERO,
+    }
 }
 
 /// Content of a message without the header of the service.
@@ -85,9 +91,11 @@ fn small_changes_of_loss_and_latency_are_not_reported() {
         change(&mut new.way);
         differ(&[link(0, 2)], &[new])
     };
-    assert!(!with(|way| (way.loss, way.round_trip) = (20, Some(Duration::from_micros(900)))));
-    assert!(with(|way| way.loss = 27));
-    assert!(with(|way| way.round_trip = Some(Duration::from_micros(1_200))));
-    assert!(with(|way| way.answers = false));
+    assert!(!with(
+        |status| (status.loss, status.round_trip) = (20, Some(Duration::from_micros(900)))
+    ));
+    assert!(with(|status| status.loss = 27));
+    assert!(with(|status| status.round_trip = Some(Duration::from_micros(1_200))));
+    assert!(with(|status| status.answers = false));
     assert!(differ(&[link(0, 2)], &[]));
 }

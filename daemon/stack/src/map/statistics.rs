@@ -49,17 +49,17 @@ pub(crate) fn keys(stats: &Stats, pace: &Gauges) -> Vec<(String, Value)> {
 /// Statistics of the links of this node, with the names that Corosync uses for knet.
 pub(crate) fn links(links: &[LinkReport]) -> Vec<(String, Value)> {
     let keys = |report: &LinkReport| {
-        let LinkReport { link, way, .. } = *report;
+        let LinkReport { link, way: status, .. } = *report;
         let number = |number: usize| Value::U32(u32::try_from(number).unwrap_or(u32::MAX));
-        let key = |name| format!("stats.knet.node{}.link{link}.{name}", way.node);
-        let trip = way.round_trip.map_or(0, |trip| trip.as_micros());
+        let key = |name| format!("stats.knet.node{}.link{link}.{name}", status.node);
+        let trip = status.round_trip.map_or(0, |trip| trip.as_micros());
         [
-            (key("connected"), Value::flag(way.answers)),
-            (key("down_count"), Value::U32(way.outages)),
+            (key("connected"), Value::flag(status.answers)),
+            (key("down_count"), Value::U32(status.outages)),
             (key("enabled"), Value::flag(true)),
             (key("latency_ave"), Value::U32(u32::try_from(trip).unwrap_or(u32::MAX))),
-            (key("mtu"), number(way.mtu)),
-            (key("up_count"), Value::U32(way.outages.saturating_add(way.answers.into()))),
+            (key("mtu"), number(status.mtu)),
+            (key("up_count"), Value::U32(status.outages.saturating_add(status.answers.into()))),
         ]
     };
     links.iter().flat_map(keys).collect()

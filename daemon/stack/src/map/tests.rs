@@ -106,8 +106,8 @@ fn key_names_have_a_limited_length_and_alphabet() {
         assert!(matches!(why, KeyRefused::Name(_)), "{name:?}: {why}");
         assert!(matches!(bench.ask(get(name)), Err(KeyRefused::Name(_))), "{name:?}");
     }
-    let most = "a".repeat(MAX_NAME);
-    for name in ["abc", "a.b-c/d:e_F9", &most] {
+    let max = "a".repeat(MAX_NAME);
+    for name in ["abc", "a.b-c/d:e_F9", &max] {
         assert_eq!(bench.ask(set(name, Value::U8(1))), Ok(Found::Done), "{name:?}");
     }
 }

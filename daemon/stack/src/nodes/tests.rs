@@ -300,8 +300,8 @@ fn an_unconfigured_node_is_listed_by_its_id() {
 #[test]
 fn the_oldest_departed_unconfigured_nodes_are_forgotten() {
     let mut table = Table::new();
-    let most = u64::try_from(MAX_UNCONFIGURED).expect("small");
-    for seq in 1..=most + 10 {
+    let max = u64::try_from(MAX_UNCONFIGURED).expect("small");
+    for seq in 1..=max + 10 {
         let stranger = 100 + u32::try_from(seq).expect("small");
         table.ring(seq, &[1], &[1, stranger]);
     }

@@ -235,7 +235,7 @@ fn pages_contain_every_object_once_in_document_order() {
 
 #[derive(Clone, Debug)]
 enum Operation {
-    Ask(TreeCommand),
+    Request(TreeCommand),
     Configure(usize),
     Count(u64),
 }
@@ -245,17 +245,17 @@ fn step() -> impl Strategy<Value = Operation> {
     let name = || prop_oneof![9 => "[a-c]", 1 => "cluster", 1 => "[ -~]{0,3}"];
     prop_oneof![
         (object(), name())
-            .prop_map(|(parent, name)| Operation::Ask(TreeCommand::Create { parent, name })),
+            .prop_map(|(parent, name)| Operation::Request(TreeCommand::Create { parent, name })),
         (object(), name(), any::<u16>()).prop_map(|(object, key, number)| {
-            Operation::Ask(TreeCommand::Set { object, key, value: Value::U16(number) })
+            Operation::Request(TreeCommand::Set { object, key, value: Value::U16(number) })
         }),
         (object(), name())
-            .prop_map(|(object, key)| Operation::Ask(TreeCommand::Unset { object, key })),
-        object().prop_map(|object| Operation::Ask(TreeCommand::Delete(object))),
+            .prop_map(|(object, key)| Operation::Request(TreeCommand::Unset { object, key })),
+        object().prop_map(|object| Operation::Request(TreeCommand::Delete(object))),
         (0..4_u64, object(), any::<bool>()).prop_map(|(number, object, subtree)| {
-            Operation::Ask(TreeCommand::Watch { number, object, subtree })
+            Operation::Request(TreeCommand::Watch { number, object, subtree })
         }),
-        (0..4_u64).prop_map(|number| Operation::Ask(TreeCommand::Unwatch(number))),
+        (0..4_u64).prop_map(|number| Operation::Request(TreeCommand::Unwatch(number))),
         (0..4_usize).prop_map(Operation::Configure),
         any::<u64>().prop_map(Operation::Count),
     ]
@@ -269,7 +269,7 @@ proptest! {
         let (mut nodes, mut number) = (2, 1);
         for step in steps {
             match step {
-                Operation::Ask(command) => drop(bench.ask(command)),
+                Operation::Request(command) => drop(bench.ask(command)),
                 Operation::Configure(count) => {
                     nodes = count;
                     bench.configure(&["n"; 4][..count]);

@@ -48,7 +48,7 @@ struct Barrier {
     nodes: u32,
     /// Delete the barrier after it was passed.
     once: bool,
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
     /// Sessions that registered the barrier. It is deleted with the last of them.
     owners: BTreeSet<SessionId>,
     waiters: Vec<RequestId>,
@@ -98,7 +98,7 @@ impl Barriers {
         let barrier = Barrier {
             nodes,
             once,
-            patience: None,
+            timeout: None,
             owners,
             waiters,
             unattended: false,
@@ -125,7 +125,7 @@ impl Barriers {
         match change {
             BarrierChange::Once(once) => barrier.once = once,
             BarrierChange::Nodes(nodes) if away => barrier.nodes = nodes,
-            BarrierChange::Patience(patience) if away => barrier.patience = patience,
+            BarrierChange::Patience(timeout) if away => barrier.timeout = timeout,
             BarrierChange::Nodes(_) | BarrierChange::Patience(_) => {
                 return Err(PortRefused::Arrived);
             }
@@ -210,7 +210,7 @@ impl Barriers {
         if !room {
             return Err(PortRefused::TooManyBarriers);
         }
-        barrier.phase = Phase::Arrived(barrier.patience.map(|patience| now + patience));
+        barrier.phase = Phase::Arrived(barrier.timeout.map(|timeout| now + timeout));
         self.reconcile(name, outbox);
         Ok(())
     }

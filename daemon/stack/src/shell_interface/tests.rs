@@ -76,7 +76,7 @@ fn a_reconfiguration_reaches_all_services() {
     assert_eq!(table(&stack), (6, names(&[1, 3])));
     assert_eq!(stack.tuning, None);
     assert!(stack.members.nodes.keeps_out());
-    assert_eq!(stack.members.patience(), Duration::from_secs(1));
+    assert_eq!(stack.members.timeout(), Duration::from_secs(1));
 }
 
 #[test]

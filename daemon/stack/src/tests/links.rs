@@ -14,7 +14,7 @@ const PROFILE: u64 = 0xa6;
 
 /// A link to a node with a loss rate of `loss` per thousand packets.
 fn link(to: u32, loss: u32) -> LinkReport {
-    let way = PathStatus {
+    let status = PathStatus {
         node: node(to),
         answers: true,
         inbound: true,
@@ -26,7 +26,7 @@ fn link(to: u32, loss: u32) -> LinkReport {
         since: Instant::ORIGIN,
         outages: 0,
     };
-    LinkReport { link: 0, carries: true, way, via: None, earlier: Duration::ZERO }
+    LinkReport { link: 0, carries: true, way: status, via: None, earlier: Duration::ZERO }
 }
 
 impl World {

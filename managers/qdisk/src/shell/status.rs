@@ -38,10 +38,10 @@ pub(super) fn text(election: &Election, now: Duration, score: &Score, me: u32) -
         Role::Master => ("Master", false),
     };
     let mut text = String::new();
-    let (score, most, required) = score.numbers();
+    let (score, max, required) = score.numbers();
     let _ = writeln!(text, "Time Stamp: {}", Zoned::now().strftime("%a %b %e %H:%M:%S %Y"));
     let _ = writeln!(text, "Node ID: {me}");
-    let _ = writeln!(text, "Score: {score}/{most} (Minimum required = {required})");
+    let _ = writeln!(text, "Score: {score}/{max} (Minimum required = {required})");
     let _ = writeln!(text, "Current state: {state}");
     let _ = writeln!(text, "Initializing Set: {}", NodeMask::default());
     let _ = writeln!(text, "Visible Set: {}", election.visible(now));

@@ -44,7 +44,7 @@ struct ParsedElement {
     reconfigurable: Vec<String>,
     means: ResourceBackend,
     actions: Vec<Action>,
-    most: Option<u32>,
+    max_uses: Option<u32>,
 }
 
 impl<'t> Builder<'t> {
@@ -153,11 +153,11 @@ impl<'t> Builder<'t> {
         let root = above.first().map(|root| &root.attributes);
         let service = root.and_then(|root| root.get("name")).unwrap_or_default().to_owned();
         // Two `<ocf>` elements with the same agent need different names.
-        let most = if kind == "ocf" && element == from { Some(1) } else { made.most };
+        let max_uses = if kind == "ocf" && element == from { Some(1) } else { made.max_uses };
         let key = (kind.to_owned(), made.name.clone());
         let (uses, first) = self.uses.entry(key).or_insert((0, service));
         *uses += 1;
-        if most.is_none_or(|most| *uses <= most) || made.name.is_empty() {
+        if max_uses.is_none_or(|max_uses| *uses <= max_uses) || made.name.is_empty() {
             return;
         }
         let what = format!("{kind} {} is part of {first} already", made.name);
@@ -211,7 +211,7 @@ impl<'t> Builder<'t> {
             attributes,
             means,
             actions,
-            most: found.most,
+            max_uses: found.most,
         }
     }
 
@@ -231,7 +231,7 @@ impl<'t> Builder<'t> {
             reconfigurable: Vec::new(),
             means: ResourceBackend::Missing(format!("{what}: write {remedy}")),
             actions: Vec::new(),
-            most: None,
+            max_uses: None,
         }
     }
 
@@ -276,7 +276,14 @@ impl<'t> Builder<'t> {
             |it: &&mut Action| it.name == "status" && it.depth == 0 && it.interval.is_zero();
         actions.iter_mut().filter(unset).for_each(|status| status.interval = OFTEN);
         let name = self.name(element, "ocf");
-        ParsedElement { name, attributes, reconfigurable: Vec::new(), means, actions, most: None }
+        ParsedElement {
+            name,
+            attributes,
+            reconfigurable: Vec::new(),
+            means,
+            actions,
+            max_uses: None,
+        }
     }
 
     /// Returns the attributes of a resource that have a value: configured, inherited from an
@@ -398,10 +405,10 @@ fn stake(attribute: &impl Fn(&'static str) -> Option<String>) -> FailureScope {
 
 fn bound(
     attribute: &impl Fn(&'static str) -> Option<String>,
-    most: &'static str,
+    count: &'static str,
     within: &'static str,
 ) -> RateLimit {
-    let most = attribute(most).and_then(|text| text.parse().ok()).unwrap_or(0);
+    let max = attribute(count).and_then(|text| text.parse().ok()).unwrap_or(0);
     let within = attribute(within).as_deref().and_then(span).unwrap_or_default();
-    RateLimit { most, within }
+    RateLimit { most: max, within }
 }

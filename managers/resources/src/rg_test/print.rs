@@ -19,8 +19,8 @@ pub(super) fn list(out: &mut dyn Write, title: &str, plan: &Plan, types: &Types)
         let Some(uses) = counts.remove(&resource.id()) else { continue };
         writeln!(out, "Resource type: {}", resource.kind)?;
         let kind = types.get(&resource.kind);
-        if let Some(most) = kind.and_then(|kind| kind.most) {
-            writeln!(out, "Instances: {uses}/{most}")?;
+        if let Some(max) = kind.and_then(|kind| kind.most) {
+            writeln!(out, "Instances: {uses}/{max}")?;
         }
         if let Some(agent) = agent(&resource.means) {
             writeln!(out, "Agent: {agent}")?;

@@ -170,10 +170,10 @@ impl Flood {
         }
         let (mut taken, mut acknowledged, mut began) = (0_u64, 0_u64, None);
         let mut buffer = vec![0; 65_536];
-        let patience = Instant::now() + self.length + Duration::from_secs(20);
+        let deadline = Instant::now() + self.length + Duration::from_secs(20);
         loop {
             let since = *began.get_or_insert_with(Instant::now);
-            if taken > 0 && since.elapsed() >= self.length || Instant::now() > patience {
+            if taken > 0 && since.elapsed() >= self.length || Instant::now() > deadline {
                 self.print("total", taken, since.elapsed());
                 return Ok(());
             }

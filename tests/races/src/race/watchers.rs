@@ -114,7 +114,7 @@ impl Watchers {
         members: usize,
         without: Option<usize>,
         since: u64,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<u64, String> {
         let began = Instant::now();
         let members = u64::try_from(members).unwrap_or(u64::MAX);
@@ -127,7 +127,7 @@ impl Watchers {
             if others().all(told) {
                 return Ok(others().map(|word| word.at).max().unwrap_or(0));
             }
-            match self.lines.recv_timeout(patience.saturating_sub(began.elapsed())) {
+            match self.lines.recv_timeout(timeout.saturating_sub(began.elapsed())) {
                 Ok((host, line)) => self.take(host, &line),
                 Err(_) => {
                     let late = others().filter(|word| !told(word)).count();

@@ -97,8 +97,8 @@ fn kept(program: &Path, files: &Path) -> (Process, Vec<OwnedFd>, BufReader<Child
 /// Waits until these processes have ended.
 fn all_end(daemons: &[OwnedFd]) {
     for daemon in daemons {
-        let patience = Timespec::try_from(TIMEOUT).expect("it is short");
-        let ready = poll(&mut [PollFd::new(daemon, PollFlags::IN)], Some(&patience));
+        let timeout = Timespec::try_from(TIMEOUT).expect("it is short");
+        let ready = poll(&mut [PollFd::new(daemon, PollFlags::IN)], Some(&timeout));
         assert_eq!(ready, Ok(1), "a daemon outlives the demonstration");
     }
 }

@@ -437,10 +437,10 @@ fn another_node_polls_if_the_first_cannot_reach_the_directory() {
     let text = conf(3, "ldap_watch=\"yes\" ldap_watch_interval=\"1\"");
     let Some(server) = server("next", &text) else { return };
     let Some(lab) = lab(&server, "", 3) else { return };
-    let way = server.dir.join("way");
-    let open = || symlink(server.dir.join("sock"), &way).expect("it is ours");
+    let link = server.dir.join("way");
+    let open = || symlink(server.dir.join("sock"), &link).expect("it is ours");
     open();
-    let url = format!("ldapi://{}", way.display().to_string().replace('/', "%2F"));
+    let url = format!("ldapi://{}", link.display().to_string().replace('/', "%2F"));
     for (host, variables) in
         [format!("export COROSYNC_LDAP_URL='{url}'; "), String::new(), String::new()]
             .into_iter()
@@ -450,7 +450,7 @@ fn another_node_polls_if_the_first_cannot_reach_the_directory() {
         assert_eq!(ran.code, Some(0), "{ran:?}");
     }
     lab.agree(&[0, 1, 2]);
-    fs::remove_file(&way).expect("it is there");
+    fs::remove_file(&link).expect("it is there");
     in_force(&lab, &[0, 1, 2], 6, || server.set(TOP, "rhcsConfig-version", "6"));
     for host in 0..3 {
         lab.logged(host, "config version 5 -> 6, by node 2");

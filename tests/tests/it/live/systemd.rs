@@ -147,11 +147,11 @@ fn a_crash_is_survived(hosts: &Machines) {
 /// The journal has the name and priority of each message, and only one time stamp.
 fn the_journal_knows(hosts: &Machines) {
     let warned = "[MAIN  ] cannot resolve node 3 (iscsi3) yet: trying until it resolves\n";
-    for way in ["-u clusterd -p warning", "-t clusterd -p warning"] {
-        let lines = hosts.run_ok(0, &format!("journalctl -o cat {way}"));
-        assert!(lines.contains(warned), "{way}: {lines}");
-        assert!(lines.lines().all(|line| line.starts_with('[')), "{way}: {lines}");
-        assert!(!lines.contains("ring "), "{way} shows no more: {lines}");
+    for filter in ["-u clusterd -p warning", "-t clusterd -p warning"] {
+        let lines = hosts.run_ok(0, &format!("journalctl -o cat {filter}"));
+        assert!(lines.contains(warned), "{filter}: {lines}");
+        assert!(lines.lines().all(|line| line.starts_with('[')), "{filter}: {lines}");
+        assert!(!lines.contains("ring "), "{filter} shows no more: {lines}");
     }
 }
 

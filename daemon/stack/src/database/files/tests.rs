@@ -4,7 +4,7 @@ use super::*;
 fn decoding_returns_the_encoded_message() {
     let node = NodeId::new(7).expect("positive");
     let messages = [
-        FileMessage::Ask { survey: 1 },
+        FileMessage::Query { survey: 1 },
         FileMessage::Answer { survey: 2, asker: node, number: 9 },
         FileMessage::Delegate { survey: 3, node },
         FileMessage::Fail { survey: 4, asker: node, why: "it is invalid".to_owned() },

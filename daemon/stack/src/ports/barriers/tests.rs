@@ -265,12 +265,12 @@ fn the_number_of_nodes_is_fixed_by_the_first_registration() {
 fn a_timed_out_node_does_not_count_as_arrived() {
     let mut model = Model::new();
     let now = Instant::ORIGIN;
-    let patience = BarrierChange::Patience(Some(Duration::from_secs(1)));
+    let timeout = BarrierChange::Patience(Some(Duration::from_secs(1)));
     let one = &mut model.nodes[0];
     one.register(2, false).expect("a new barrier");
-    one.barriers.change(now, &name(), patience, &mut one.outbox).expect("not arrived yet");
+    one.barriers.change(now, &name(), timeout, &mut one.outbox).expect("not arrived yet");
     one.wait(now).expect("registered");
-    let arrived = one.barriers.change(now, &name(), patience, &mut one.outbox);
+    let arrived = one.barriers.change(now, &name(), timeout, &mut one.outbox);
     assert_eq!(arrived, Err(PortRefused::Arrived));
     let due = one.barriers.deadline().expect("a timeout");
     assert_eq!(due, now + Duration::from_secs(1));
