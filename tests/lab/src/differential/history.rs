@@ -189,7 +189,7 @@ fn describe(
         let mut shown = theirs.differing(ours);
         shown.extend(["members", "Quorate"]);
         text += &format!("node{}:\n{}", host + 1, theirs.describe(ours, &shown));
-        logs += &clusters[1].site.log(*host, 6);
+        logs += &clusters[1].site.log(*host, 15);
     }
     text + &logs
 }
@@ -296,7 +296,7 @@ impl Cluster<'_> {
                 return Ok(view);
             }
             if Instant::now() > deadline {
-                let log = self.site.log(host, 12);
+                let log: String = now.running.iter().map(|it| self.site.log(*it, 30)).collect();
                 return Err(format!("no members {members}: {view:?}\n{log}"));
             }
             let_pass(2 * POLL_INTERVAL);

@@ -135,7 +135,9 @@ impl<'e> Site<'e> {
     pub(super) fn log(&self, host: usize, lines: usize) -> String {
         let log = fs::read(self.log_file(host)).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
-        let last = log.lines().skip(log.lines().count().saturating_sub(lines));
+        // These repeat the line about the ring.
+        let all = || log.lines().filter(|line| !line.contains("[CLM   ]"));
+        let last = all().skip(all().count().saturating_sub(lines));
         last.map(|line| format!("  node{}: {line}\n", host + 1)).collect()
     }
 
