@@ -182,6 +182,7 @@ impl<'a> Scanner<'a> {
             self.result.manifest = self.known.with_shared(&changes);
         }
         self.check_mounts(is_changing);
+        self.check_links();
         self.reader.finish_all();
     }
 
@@ -367,6 +368,17 @@ impl<'a> Scanner<'a> {
                 self.entries.push(known.map_or_else(|| Arc::new(link), Arc::clone));
             }
             self.entries.push(first);
+        }
+    }
+
+    /// A hard link has the content of its first name, so it is unknown together with that.
+    fn check_links(&mut self) {
+        for link in self.found.linked.iter().filter(|_| !planted!(HiddenLink)) {
+            let Some(link) = self.result.manifest.get(&self.scope.common(link)) else { continue };
+            let why = self.result.reason(&link.content).filter(|_| link.kind() == Kind::Hardlink);
+            if let Some(why) = why.map(str::to_owned) {
+                self.result.unknown.entry(link.path.clone()).or_insert(why);
+            }
         }
     }
 

@@ -249,6 +249,8 @@ impl World {
         let links = changed.flat_map(|it| result.links_to(&it.path));
         for path in links.chain(entries.iter().map(|it| &it.path[..])) {
             let (entry, name) = (result.inode(path), name_of(path));
+            let is_link = result.version(path).kind() == Kind::Hardlink;
+            assert!(!is_link || entry.kind() == Kind::File, "{name} is a hard link to no file");
             let content = content_of(&entry);
             let source = &users.hosts[index(request.source)];
             let hidden =
@@ -282,6 +284,7 @@ impl World {
             result,
             files,
             arrived,
+            inodes: BTreeSet::new(),
             calm: BTreeSet::new(),
         });
         (0..3).for_each(|host| users.sample(host));
@@ -442,12 +445,16 @@ fn variable(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |text| text.parse().unwrap())
 }
 
+/// Seeds with rare sequences of hard links, which every run without `FILES_SEEDS` includes.
+const REGRESSIONS: [u64; 4] = [637, 1863, 2975, 4269];
+
 #[test]
 fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
     let Some(directory) = private_mounts() else { return };
     let (first, count, mut completed) = (variable("FILES_FROM", 0), variable("FILES_SEEDS", 30), 0);
     let mut failed = Vec::new();
-    for seed in first..first + count {
+    let kept = REGRESSIONS.into_iter().filter(|_| std::env::var_os("FILES_SEEDS").is_none());
+    for seed in (first..first + count).chain(kept) {
         match run(seed, directory.path()) {
             Ok(pushes) => completed += pushes,
             Err(trace) if count == 1 => panic!("{trace}"),
@@ -463,12 +470,14 @@ fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
 }
 
 /// Bugs that the simulation must find, with the first seed that does.
-const BUGS: [(&str, u64); 23] = [
+const BUGS: [(&str, u64); 26] = [
+    ("DanglingLink", 1863),
     ("EarlyExit", 422),
     ("EarlyInstallation", 112),
     ("FollowLink", 260),
     ("ForeignOwner", 21),
     ("HalfInstallation", 0),
+    ("HiddenLink", 2975),
     ("LostActions", 385),
     ("NamelessOwner", 12),
     ("NoBackup", 0),
@@ -484,6 +493,7 @@ const BUGS: [(&str, u64); 23] = [
     ("SilentFailure", 2),
     ("StaleLinks", 477),
     ("StuckOnObstacle", 9),
+    ("UncheckedLink", 637),
     ("UncheckedLock", 14),
     ("UncheckedMount", 134),
     ("UnmountedIsRemoved", 38),

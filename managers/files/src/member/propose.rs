@@ -41,6 +41,17 @@ pub(crate) struct Request {
     pub(crate) may_sum: bool,
 }
 
+impl Request {
+    /// The nodes whose edits the change replaces, if the node `me` proposes it.
+    pub(crate) const fn replaces(&self, me: u32) -> Replaces {
+        match (self.force, self.source == me) {
+            (true, _) => Replaces::All,
+            (false, false) => Replaces::Proposer,
+            (false, true) => Replaces::None,
+        }
+    }
+}
+
 /// The result of a request.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Plan {
@@ -59,18 +70,13 @@ pub(crate) struct Plan {
 impl Plan {
     /// The command that begins the change.
     pub(crate) fn command(&self, group: &str, me: u32, request: &Request) -> Command {
-        let replaces = match (request.force, request.source == me) {
-            (true, _) => Replaces::All,
-            (false, false) => Replaces::Proposer,
-            (false, true) => Replaces::None,
-        };
         let (id, result) = (self.proposal.details.record.id.clone(), self.result.clone());
         let change = Change {
             id,
             proposer: me,
             source: request.source,
             result,
-            replaces,
+            replaces: request.replaces(me),
             waiting: BTreeSet::new(),
         };
         Command::Propose { group: group.to_owned(), base: self.base.clone(), change }
@@ -97,6 +103,7 @@ impl Member {
         };
         selection::leave_out(&self.store, &mut entries, request.without.clone());
         self.settle_orphans(&mut entries, request, network)?;
+        self.settle_links(&mut entries, request, network)?;
         if !entries.is_empty() {
             self.roles.check_sender(request.source)?;
         }
@@ -179,6 +186,50 @@ impl Member {
         }
         entries.retain(|it| !staying.contains(&it.path));
         entries.extend(removed.iter().map(|path| Arc::new(Entry::missing(path, 0))));
+        entries.sort_by(|one, other| one.path.cmp(&other.path));
+        Ok(())
+    }
+
+    /// Keeps every hard link a name of a regular file with the same owner and permissions. A file
+    /// may have agreed names that the source has never had, or cannot read. Only `--force` removes
+    /// the former.
+    fn settle_links(
+        &self,
+        entries: &mut Vec<Arc<Entry>>,
+        request: &Request,
+        network: &Network<'_>,
+    ) -> Result<(), String> {
+        let (store, scope, base) = (&self.store, self.store.scope(), self.store.base());
+        let is_own = request.source == network.me && request.version.is_none();
+        let (mut removed, mut staying, mut accounts) =
+            (Vec::new(), BTreeSet::new(), store.accounts());
+        for entry in entries.iter().filter(|_| !planted!(DanglingLink)) {
+            for link in base.manifest.links_to(&entry.path) {
+                // The further names follow a new content without a change of their entries.
+                let old = base.manifest.version(&entry.path);
+                let rewritten = Entry { size: entry.size, content: entry.content.clone(), ..old };
+                if accounts.is_same(&rewritten, entry) && entry.kind() == Kind::File
+                    || entries.binary_search_by(|it| it.path[..].cmp(link)).is_ok()
+                    || !scope.includes(&scope.local(link))
+                {
+                    continue;
+                }
+                let is_pending =
+                    is_own && base.kept.contains_key(link) && store.scan().reason(link).is_none();
+                if request.settled.is_some() {
+                    staying.insert(entry.path.clone());
+                } else if is_pending && request.force {
+                    removed.push(Arc::new(Entry::missing(link, 0)));
+                } else if is_pending {
+                    return Err(outdated_text(network.group, &scope.local(&entry.path)));
+                } else {
+                    let (file, link) = (store.display(&entry.path), store.display(link));
+                    return Err(format!("{file} has the hard link {link}, whose state is unknown"));
+                }
+            }
+        }
+        selection::leave_out(store, entries, staying);
+        entries.extend(removed);
         entries.sort_by(|one, other| one.path.cmp(&other.path));
         Ok(())
     }

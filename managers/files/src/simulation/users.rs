@@ -29,6 +29,8 @@ pub(super) struct Running {
     pub(super) files: BTreeMap<String, Expected>,
     /// Hosts and files that have had that version at some time since.
     pub(super) arrived: BTreeSet<(usize, String)>,
+    /// Hosts, files and inode numbers of those that were regular files then.
+    pub(super) inodes: BTreeSet<(usize, String, u64)>,
     /// Nodes that no user or fault has disturbed since they began to prepare it.
     pub(super) calm: BTreeSet<u32>,
 }
@@ -61,7 +63,7 @@ pub(super) struct Users {
 impl Users {
     /// Records which files of the running push a host has now.
     pub(super) fn sample(&mut self, host: usize) {
-        let Some(Running { files, arrived, .. }) = &mut self.running else { return };
+        let Some(Running { files, arrived, inodes, .. }) = &mut self.running else { return };
         let own = &self.hosts[host];
         for (name, Expected { content, rights, first }) in files {
             let [found, found_rights] = own.describe(name);
@@ -70,7 +72,14 @@ impl Users {
             let is_right = found == *content
                 && rights.as_ref().is_none_or(|it| *it == found_rights)
                 && first.as_ref().is_none_or(|it| own.inode(it) == own.inode(name));
-            if is_left || is_right {
+            let inode = |name: &String| Some((host, name.clone(), own.inode(name.as_str())?[0]));
+            // Names are installed one after the other. An edit of the new file between two of them
+            // has the same result as an edit after the last one.
+            let is_linked = first.as_ref().zip(inode(name)).is_some_and(|(first, (.., number))| {
+                inodes.contains(&(host, first.clone(), number))
+            });
+            inodes.extend(inode(name).filter(|_| is_right));
+            if is_left || is_right || is_linked {
                 arrived.insert((host, name.clone()));
             }
         }

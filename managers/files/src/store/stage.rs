@@ -177,14 +177,7 @@ impl<'a> Stage<'a> {
             _ => {}
         }
         if entry.kind() == Kind::Hardlink {
-            let first = store.scope.local(&entry.content);
-            let directory = parents(&first).find_map(|it| store.scope.tree.directory(it).ok());
-            if directory.map(Stat::of).transpose()?.is_some_and(|it| it.mount != mount) {
-                return obstacle(format!(
-                    "it is a hard link to {} on another file system",
-                    display(&first)
-                ));
-            }
+            self.check_link(&store.scope.local(&entry.content), mount)?;
         }
         let was_directory = present.as_ref().is_some_and(|it| it.kind() == Kind::Directory);
         if was_directory != (entry.kind() == Kind::Directory) {
@@ -193,6 +186,27 @@ impl<'a> Stage<'a> {
         let action = if is_adjusted { Action::Adjust } else { Action::Replace };
         self.push(Arc::clone(entry), present, action, anchor);
         Ok(())
+    }
+
+    /// Checks that the local path `first` can get a further name on this mount.
+    fn check_link(&self, first: &[u8], mount: u64) -> Result<(), Failure> {
+        let tree = &self.store.scope.tree;
+        // The file may be new, and so may its directories.
+        let mut paths = std::iter::once(first).chain(parents(first));
+        let nearest = paths.find_map(|path| {
+            let stat = if path == first && !planted!(UncheckedLink) {
+                tree.place(path).and_then(|place| place.stat()).ok()?
+            } else {
+                tree.directory(path).and_then(Stat::of).ok()
+            };
+            Some((path, stat?))
+        });
+        let why = match nearest {
+            Some((_, stat)) if stat.mount != mount => "is on another file system or mount",
+            Some((path, stat)) if path == first && stat.is_locked => "is immutable or append-only",
+            _ => return Ok(()),
+        };
+        obstacle(format!("it is a hard link to {}, which {why}", display(first)))
     }
 
     fn push(
