@@ -236,7 +236,7 @@ impl Session<'_> {
                 self.push(None, Some(version), &files, change)
             }
             Command::Refill { path } => {
-                let reply = self.ask(&Request::Refill { file: absolute(&path)? })?;
+                let reply = self.request(&Request::Refill { file: absolute(&path)? })?;
                 let Reply::Done = reply else { return Err(io::Error::other(reply.into_text())) };
                 writeln!(self.out, "The missing files are installed.").map(|()| 0)
             }
@@ -275,9 +275,9 @@ impl Session<'_> {
         open()
     }
 
-    /// Asks the daemon. It may have to compare or copy many files, so there is no time limit.
-    /// Prints the progress of a slow request, if the daemon reports it.
-    fn ask(&mut self, request: &Request) -> io::Result<Reply> {
+    /// Sends a request. The daemon may have to compare or copy many files, so there is no time
+    /// limit. Prints the progress of a slow request, if the daemon reports it.
+    fn request(&mut self, request: &Request) -> io::Result<Reply> {
         let (mut daemon, mut shown) = (self.connect()?, (Instant::now(), String::new()));
         let mut reply = daemon.ask(request)?;
         daemon.set_patience(Some(REPLY_TIMEOUT))?;
@@ -294,9 +294,9 @@ impl Session<'_> {
 
     /// Compares one file of all nodes, or all files.
     fn search(&mut self, file: Option<&str>) -> io::Result<Reply> {
-        let reply = self.ask(&Request::Search { file: file.map(str::to_owned) })?;
+        let reply = self.request(&Request::Search { file: file.map(str::to_owned) })?;
         // The daemon may have release 0.3.
-        if let Reply::Refused(_) = reply { self.ask(&Request::Status) } else { Ok(reply) }
+        if let Reply::Refused(_) = reply { self.request(&Request::Status) } else { Ok(reply) }
     }
 
     /// Prints a refusal, and returns the exit status.

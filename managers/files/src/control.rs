@@ -6,13 +6,15 @@ use common::control::{Answer as AnswerExt, Question};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
+#[doc(hidden)]
+pub use crate::renamed::control::*;
 use crate::table::Refusal;
 
 /// A request to the daemon. Files are local paths in the form of
 /// [`display`](crate::entry::display).
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Ask {
+pub enum Request {
     /// Return the state of the groups of this node now and after every change. Every user may do
     /// this.
     Follow,
@@ -99,7 +101,7 @@ pub struct Pushed {
     pub unreadable: BTreeMap<String, String>,
 }
 
-/// Result of [`Ask::Adopt`].
+/// Result of [`Request::Adopt`].
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Adopted {
@@ -181,7 +183,7 @@ pub enum State {
     Removed,
 }
 
-impl Question for Ask {
+impl Question for Request {
     type Answer = Answer;
     const DAEMON: &'static str = api::files::Request::DAEMON;
     const SOCKET: &'static str = api::files::Request::SOCKET;

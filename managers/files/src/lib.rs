@@ -37,6 +37,7 @@ mod mounts;
 mod notes;
 mod place;
 mod protected;
+mod renamed;
 mod requests;
 pub mod rules;
 pub mod scan;

@@ -298,7 +298,7 @@ impl Member {
         entries: &[Arc<Entry>],
         network: &Network<'_>,
     ) -> Result<(), String> {
-        let is_replaced = |edit: &&Entry| {
+        let is_replaced = |edit: &Entry| {
             let index = entries.binary_search_by(|it| it.path.cmp(&edit.path));
             edit.kind() == Kind::File && index.is_ok_and(|it| entries[it].content != edit.content)
         };
@@ -310,7 +310,7 @@ impl Member {
         let mut accounts = self.store.accounts();
         for node in nodes.filter(|node| *node != network.me) {
             let mut peer = (network.connect)(node)?;
-            for edit in peer.edits()?.iter().filter(is_replaced) {
+            for edit in &peer.differences_where(is_replaced)?.edits {
                 let (path, mut has_changed) = (self.store.scope().local(&edit.path), false);
                 let mut write = |file: &mut File| {
                     crate::store::fetch(edit, Path::new(""), file, &mut peer).map_err(|why| {

@@ -8,7 +8,7 @@ use common::control::{Answer as AnswerExt, Question};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use crate::control::{self, Adopted, Ask, Status};
+use crate::control::{self, Adopted, Status};
 use crate::table::Refusal;
 
 /// A request. Files are local paths in the form of [`display`](crate::entry::display).
@@ -139,6 +139,10 @@ pub(crate) struct Pushed {
     /// Numbers of all changed and all removed files, listed or not.
     pub(crate) changed_count: usize,
     pub(crate) removed_count: usize,
+    /// Nodes and files of the edits that `--force` or `accept` replaces or removes, and the number
+    /// of all of them.
+    pub(crate) replaced: Vec<(String, String)>,
+    pub(crate) replaced_count: usize,
     /// Files that were left out for another reason than an error.
     pub(crate) left_out: BTreeMap<String, String>,
     /// The new version of each group.
@@ -201,8 +205,8 @@ impl Pushed {
 
 impl Question for Request {
     type Answer = Reply;
-    const DAEMON: &'static str = Ask::DAEMON;
-    const SOCKET: &'static str = Ask::SOCKET;
+    const DAEMON: &'static str = control::Request::DAEMON;
+    const SOCKET: &'static str = control::Request::SOCKET;
 }
 
 impl AnswerExt for Reply {
@@ -234,16 +238,17 @@ mod tests {
     fn clients_of_the_public_protocol_are_understood_and_understand_the_replies() {
         let push =
             control::Push { files: vec!["/a".to_owned()], force: true, ..Default::default() };
-        assert!(matches!(convert(&Ask::Push(push.clone())), Request::Push(it) if it.base == push));
-        let show = Ask::Show { file: String::new(), node: None };
-        for ask in [
-            Ask::Follow,
-            Ask::Status,
-            Ask::Inventory,
-            Ask::Adopt { keep: true, files: Vec::new() },
+        let converted = convert(&control::Request::Push(push.clone()));
+        assert!(matches!(converted, Request::Push(it) if it.base == push));
+        let show = control::Request::Show { file: String::new(), node: None };
+        for request in [
+            control::Request::Follow,
+            control::Request::Status,
+            control::Request::Inventory,
+            control::Request::Adopt { keep: true, files: Vec::new() },
             show,
         ] {
-            assert_eq!(convert::<Ask>(&convert::<Request>(&ask)), ask);
+            assert_eq!(convert::<control::Request>(&convert::<Request>(&request)), request);
         }
         let pushed =
             Reply::Pushed(Box::new(Pushed { later: vec!["n".to_owned()], ..Pushed::default() }));

@@ -2,6 +2,7 @@
 //! commands of users.
 
 mod actions;
+mod affected;
 mod automatic;
 mod config;
 mod context;
@@ -190,10 +191,10 @@ impl Manager {
 
     /// Replies are dropped if the user has given up.
     fn on_request(&self, request: PendingRequest<Request>) {
-        let PendingRequest { ask, trusted, answer } = request;
+        let PendingRequest { ask: request, trusted, answer } = request;
         let (mut context, summaries) = (self.context(), self.summaries.subscribe());
         tokio::spawn(async move {
-            let reply = match ask {
+            let reply = match request {
                 Request::Follow => Ok(Reply::Follow(summaries)),
                 _ if !trusted => Err("only root may do this".to_owned()),
                 Request::Status => Ok(status::compare(&context, None).await),
@@ -213,7 +214,7 @@ impl Manager {
                 Request::Content { group, file } => history::stored(&context, group, &file).await,
                 Request::Refill { file } => context
                     .worker
-                    .ask(|to| Job::Refill(parse(&file), to))
+                    .call(|to| Job::Refill(parse(&file), to))
                     .await
                     .map(|()| Reply::Done),
                 Request::Push(push) if push.follow => {

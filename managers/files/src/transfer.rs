@@ -53,12 +53,12 @@ const SEND_BUFFER: usize = 128 << 10;
 struct Request {
     #[prost(string, tag = "1")]
     group: String,
-    #[prost(oneof = "Ask", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
-    ask: Option<Ask>,
+    #[prost(oneof = "Query", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    query: Option<Query>,
 }
 
 #[derive(Clone, PartialEq, Eq, Oneof)]
-enum Ask {
+enum Query {
     /// The entries of a proposed change, by its id.
     #[prost(string, tag = "2")]
     Change(String),
@@ -141,10 +141,10 @@ struct Reply {
     error: String,
     #[prost(bool, tag = "5")]
     is_last: bool,
-    /// Part of the reply to [`Ask::Edits`]. Older releases do not send it.
+    /// Part of the reply to [`Query::Edits`]. Older releases do not send it.
     #[prost(message, repeated, tag = "6")]
     unreadable: Vec<Unreadable>,
-    /// Part of the reply to [`Ask::Change`] and [`Ask::Log`].
+    /// Part of the reply to [`Query::Change`] and [`Query::Log`].
     #[prost(message, tag = "7")]
     details: Option<Details>,
     #[prost(message, repeated, tag = "8")]

@@ -120,7 +120,7 @@ impl Session<'_> {
     /// Gets the packages and units of the replaced host. Prints it if no other node has them, and
     /// returns `None`.
     fn plan(&mut self) -> io::Result<Option<Plan>> {
-        let answer = self.ask(&Request::Inventory)?;
+        let answer = self.request(&Request::Inventory)?;
         if let Reply::Refused(why) = &answer {
             writeln!(self.out, "Nothing was changed: {why}")?;
             return Ok(None);
@@ -136,7 +136,7 @@ impl Session<'_> {
     fn adopt_files(&mut self, keep: bool, files: &[&str]) -> io::Result<Option<Adopted>> {
         let accounts = Accounts::read();
         let files = files.iter().map(|file| (*file).to_owned()).collect();
-        let answer = self.ask(&Request::Adopt { keep, files })?;
+        let answer = self.request(&Request::Adopt { keep, files })?;
         if let Reply::Refused(why) = &answer {
             writeln!(self.out, "The files were not installed: {why}")?;
             return Ok(None);

@@ -78,7 +78,7 @@ impl Session<'_> {
         from: u64,
         to: Option<u64>,
     ) -> io::Result<u8> {
-        let reply = self.ask(&Request::Compare { scope, from, to })?;
+        let reply = self.request(&Request::Compare { scope, from, to })?;
         if self.json {
             return self.print_json(&reply);
         }
@@ -116,7 +116,8 @@ impl Session<'_> {
         if file.digest.is_empty() {
             return Ok(Ok(Version { node, content: None }));
         }
-        let reply = self.ask(&Request::Content { group: group.to_owned(), file: file.clone() })?;
+        let reply =
+            self.request(&Request::Content { group: group.to_owned(), file: file.clone() })?;
         let Reply::File { content, .. } = reply else { return Ok(Err(reply.into_text())) };
         Ok(Ok(Version { node, content: content.map(decode).transpose()? }))
     }
@@ -142,7 +143,7 @@ impl Session<'_> {
 
     /// The file of a node. Prints why it cannot be read, and returns `None` then.
     fn content(&mut self, file: &str, node: Option<String>) -> io::Result<Option<Version>> {
-        let reply = self.ask(&Request::Show { file: file.to_owned(), node })?;
+        let reply = self.request(&Request::Show { file: file.to_owned(), node })?;
         let Reply::File { node, content } = reply else { return self.refused(reply).map(|_| None) };
         Ok(Some(Version { node, content: content.map(decode).transpose()? }))
     }

@@ -11,7 +11,7 @@ use crate::requests::{Logged, Reply, Request, Selector};
 
 impl Session<'_> {
     pub(super) fn log(&mut self, scope: Selector, count: usize) -> io::Result<u8> {
-        let reply = self.ask(&Request::Log { scope, count })?;
+        let reply = self.request(&Request::Log { scope, count })?;
         if self.json {
             return self.print_json(&reply);
         }

@@ -47,11 +47,11 @@ impl Session<'_> {
         // The daemon of release 0.3 would take a revert for a push.
         if revert.is_some()
             && let reply @ Reply::Refused(_) =
-                self.ask(&Request::Log { scope: Default::default(), count: 0 })?
+                self.request(&Request::Log { scope: Default::default(), count: 0 })?
         {
             return self.refused(reply);
         }
-        let reply = self.ask(&Request::Push(push.clone()))?;
+        let reply = self.request(&Request::Push(push.clone()))?;
         if self.json {
             return self.print_json(&reply);
         }
@@ -87,11 +87,27 @@ impl Session<'_> {
         writeln!(self.out, "{label:<22} cluster files accept {other} {file}")
     }
 
+    /// Lists the edits that `--force` or `accept` replaces.
+    fn print_replaced(&mut self, pushed: &Pushed, would: &str) -> io::Result<()> {
+        let count = pushed.replaced_count;
+        if count > 0 {
+            let edits = if count == 1 { "edit" } else { "edits" };
+            writeln!(self.out, "{count} undistributed {edits} {would}replaced or removed:")?;
+        }
+        for (node, file) in &pushed.replaced {
+            writeln!(self.out, "  {}: {file}", printable(node))?;
+        }
+        if count > pushed.replaced.len() {
+            writeln!(self.out, "  and {} more", count - pushed.replaced.len())?;
+        }
+        Ok(())
+    }
+
     fn print_pushed(&mut self, pushed: &Pushed, push: &Push) -> io::Result<u8> {
         let changed: Vec<_> =
             pushed.files.iter().filter(|it| !pushed.removed.contains(it)).collect();
         let would = if push.base.dry_run { "would be " } else { "" };
-        if pushed.files.is_empty() {
+        if pushed.files.is_empty() && pushed.replaced_count == 0 {
             let text = if push.revert.is_some() {
                 "The files have that version already."
             } else {
@@ -119,6 +135,7 @@ impl Session<'_> {
                 writeln!(self.out, "  and {} more", count - MAX_PRINTED)?;
             }
         }
+        self.print_replaced(pushed, would)?;
         for (file, why) in &pushed.unreadable {
             writeln!(self.out, "Left out: {file}, which cannot be read: {}", printable(why))?;
         }

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use tools::channel::Token;
 use tracing::info;
 
+use super::affected::Affected;
 use super::context::Context;
 use super::worker::Job;
 use crate::entry::{display, parse};
@@ -20,6 +21,7 @@ use crate::requests::{Push, Pushed, Reply};
 use crate::table::{Command, Refusal, Table, Version};
 use crate::transfer::Details;
 use crate::transfer::client::Peer;
+use crate::transfer::export::Export;
 
 /// Time for all nodes to copy the files, and to install them and run their actions.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -66,14 +68,21 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
             pushed.unreadable.extend(plan.unreadable.clone());
             pushed.left_out.extend(plan.protected.clone());
         }
+        let affected = Affected::find(context, &group.name, &request, &plan).await;
+        let export = context.export(&group.name);
+        let listing = Listing { group: &group.name, export, request: &request, affected, max };
         if push.base.dry_run || plan.proposal.entries.is_empty() {
-            list(context, &group.name, &plan, &mut pushed, max);
+            listing.add(context, &plan, &mut pushed);
+            continue;
+        } else if listing.affected.is_idle(&listing.export.installed.1, &plan) {
+            // The named files are in the present version, which a node may still lack.
+            finish(context, &group, plan.base.number, &mut pushed).await;
             continue;
         }
         drop(plan);
-        let request = Request { dry_run: false, is_scanned: true, ..request };
+        let request = Request { dry_run: false, is_scanned: true, ..request.clone() };
         match push_group(context, &group, request, &mut pushed).await {
-            Ok(plan) => list(context, &group.name, &plan, &mut pushed, max),
+            Ok(plan) => listing.add(context, &plan, &mut pushed),
             Err(refusal) if pushed.versions.is_empty() => return Err(refusal),
             Err(refusal) => {
                 pushed.stopped = Some((group.name, Box::new(refusal)));
@@ -108,7 +117,7 @@ async fn plan(
         ready(context, &group.name).await?;
         let files = context.paths(&group.name, &push.base.files);
         context.report("the search for changed files".to_owned());
-        if !push.base.dry_run && push.base.force || source != context.me {
+        if push.base.force || source != context.me {
             refresh(context, &group.name, &files).await;
         }
         let record =
@@ -140,7 +149,7 @@ async fn plan(
 }
 
 async fn propose(context: &Context, group: &str, request: &Request) -> Result<Plan, String> {
-    context.worker.ask(|to| Job::Propose(group.to_owned(), Box::new(request.clone()), to)).await
+    context.worker.call(|to| Job::Propose(group.to_owned(), Box::new(request.clone()), to)).await
 }
 
 /// Lets the other nodes search for edits, which the change may replace or distribute.
@@ -152,16 +161,36 @@ async fn refresh(context: &Context, group: &str, files: &[Vec<u8>]) {
     super::status::search(context, group, others, paths, |_| Ok(())).await;
 }
 
-fn list(context: &Context, group: &str, plan: &Plan, pushed: &mut Pushed, max: usize) {
-    let scope = context.export(group).scope;
-    for entry in &plan.proposal.entries {
-        let count =
-            if entry.is_missing() { &mut pushed.removed_count } else { &mut pushed.changed_count };
-        *count += 1;
-        if *count <= max {
-            let file = (group.to_owned(), display(&scope.local(&entry.path)));
-            pushed.removed.extend(entry.is_missing().then(|| file.clone()));
-            pushed.files.push(file);
+/// Describes the files of a push in one group.
+struct Listing<'a> {
+    group: &'a str,
+    /// The state before the push.
+    export: Export,
+    request: &'a Request,
+    affected: Affected,
+    /// Maximum length of each list.
+    max: usize,
+}
+
+impl Listing<'_> {
+    fn add(&self, context: &Context, plan: &Plan, pushed: &mut Pushed) {
+        let is_needed = self.affected.is_needed(&self.export.installed.1);
+        for entry in plan.proposal.entries.iter().filter(|it| is_needed(it)) {
+            let Pushed { removed_count, changed_count, .. } = pushed;
+            let count = if entry.is_missing() { removed_count } else { changed_count };
+            *count += 1;
+            if *count <= self.max {
+                let file = (self.group.to_owned(), display(&self.export.scope.local(&entry.path)));
+                pushed.removed.extend(entry.is_missing().then(|| file.clone()));
+                pushed.files.push(file);
+            }
+        }
+        for (node, edit) in self.affected.replaced(&self.export, self.request, context.me, plan) {
+            pushed.replaced_count += 1;
+            if pushed.replaced_count <= self.max {
+                let file = display(&self.export.scope.local(&edit.path));
+                pushed.replaced.push((context.name(*node), file));
+            }
         }
     }
 }

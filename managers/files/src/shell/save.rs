@@ -162,5 +162,5 @@ pub(super) async fn adopt(
     context.catch_up().await?;
     let _lock = context.push_lock.lock().await;
     let files = files.iter().map(|file| parse(file)).collect();
-    context.worker.ask(|answer| Job::Adopt { keep, files, answer }).await.map(Reply::Adopted)
+    context.worker.call(|answer| Job::Adopt { keep, files, answer }).await.map(Reply::Adopted)
 }

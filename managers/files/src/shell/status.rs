@@ -35,16 +35,26 @@ type Edits = BTreeMap<u32, Result<Differences, String>>;
 pub(super) async fn search<T: Send + 'static>(
     context: &Context,
     group: &str,
-    mut nodes: Vec<u32>,
+    nodes: Vec<u32>,
     paths: Vec<Vec<u8>>,
     query: fn(&mut Peer) -> Result<T, String>,
 ) -> BTreeMap<u32, Result<T, String>> {
+    query_all(context, group, nodes, move |peer| peer.scan(&paths).and_then(|()| query(peer))).await
+}
+
+/// Queries nodes at the same time.
+pub(super) async fn query_all<T: Send + 'static>(
+    context: &Context,
+    group: &str,
+    mut nodes: Vec<u32>,
+    query: impl Fn(&mut Peer) -> Result<T, String> + Clone + Send + 'static,
+) -> BTreeMap<u32, Result<T, String>> {
     let (shared, mut requests, mut found) = (context.shared(), JoinSet::new(), BTreeMap::new());
     for (node, report) in shared.0.reports().filter(|(node, _)| nodes.contains(node)) {
-        let (report, group, paths) = (report.clone(), group.to_owned(), paths.clone());
+        let (report, group, query) = (report.clone(), group.to_owned(), query.clone());
         requests.spawn_blocking(move || {
             let peer = Peer::connect(&report, &group);
-            (node, peer.and_then(|mut peer| peer.scan(&paths).and_then(|()| query(&mut peer))))
+            (node, peer.and_then(|mut peer| query(&mut peer)))
         });
     }
     while !requests.is_empty() {

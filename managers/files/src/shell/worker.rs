@@ -112,7 +112,7 @@ impl Handle {
         let _ = self.jobs.send(job);
     }
 
-    pub(super) async fn ask<T>(
+    pub(super) async fn call<T>(
         &self,
         job: impl FnOnce(oneshot::Sender<Result<T, String>>) -> Job,
     ) -> Result<T, String> {

@@ -13,7 +13,7 @@ use prost::Message;
 use tools::channel::{self, Keys, Token};
 
 use super::{
-    Ask, Block, Details, Differences, Empty, MAX_PART, Part, Paths, Reply, Request, TIMEOUT,
+    Block, Details, Differences, Empty, MAX_PART, Part, Paths, Query, Reply, Request, TIMEOUT,
     UNSUPPORTED, blocks, configure, receive, send,
 };
 use crate::disk::Sparse;
@@ -127,7 +127,7 @@ impl Peer {
     /// # Errors
     /// The change has ended, or the connection.
     pub fn change(&mut self, id: &str) -> Result<Vec<Entry>, String> {
-        self.entries(Ask::Change(id.to_owned()), |entry| entry).map(|(entries, _)| entries)
+        self.entries(Query::Change(id.to_owned()), |entry| entry).map(|(entries, _)| entries)
     }
 
     /// Like [`Peer::change`]. `share` may replace each entry by one that is in memory already.
@@ -136,7 +136,7 @@ impl Peer {
         id: &str,
         share: impl Fn(Entry) -> Arc<Entry>,
     ) -> Result<(Vec<Arc<Entry>>, Details), String> {
-        self.entries(Ask::Change(id.to_owned()), share)
+        self.entries(Query::Change(id.to_owned()), share)
     }
 
     /// All entries of the installed version.
@@ -152,7 +152,7 @@ impl Peer {
         digest: &str,
         share: impl Fn(Entry) -> T,
     ) -> Result<Vec<T>, String> {
-        self.entries(Ask::Installed(digest.to_owned()), share).map(|(entries, _)| entries)
+        self.entries(Query::Installed(digest.to_owned()), share).map(|(entries, _)| entries)
     }
 
     /// Files that were edited on the node.
@@ -168,40 +168,48 @@ impl Peer {
     /// # Errors
     /// The connection has ended.
     pub fn differences(&mut self) -> Result<Differences, String> {
+        self.differences_where(|_| true)
+    }
+
+    /// Like [`Peer::differences`], without the edits that are not wanted. A node may have many.
+    pub(crate) fn differences_where(
+        &mut self,
+        is_wanted: impl Fn(&Entry) -> bool,
+    ) -> Result<Differences, String> {
         let mut found = Differences::default();
-        let asked = self.ask(Ask::Edits(Empty {}), |reply| {
-            found.edits.extend(reply.entries);
+        let result = self.request(Query::Edits(Empty {}), |reply| {
+            found.edits.extend(reply.entries.into_iter().filter(&is_wanted));
             found.unreadable.extend(reply.unreadable);
             Ok(())
         });
-        asked.map(|()| found).map_err(FetchError::into_text)
+        result.map(|()| found).map_err(FetchError::into_text)
     }
 
     /// Waits until the node has searched for changes below these common paths, or everywhere. A
     /// node of release 0.3 does not search.
     pub(crate) fn scan(&mut self, paths: &[Vec<u8>]) -> Result<(), String> {
         let paths = Some(Paths { paths: paths.to_vec() }).filter(|it| it.encoded_len() < MAX_PART);
-        match self.ask(Ask::Scan(paths.unwrap_or_default()), |_| Ok(())) {
+        match self.request(Query::Scan(paths.unwrap_or_default()), |_| Ok(())) {
             Err(FetchError::Changed(why)) if why == UNSUPPORTED => Ok(()),
-            asked => asked.map_err(FetchError::into_text),
+            result => result.map_err(FetchError::into_text),
         }
     }
 
     pub(crate) fn log(&mut self, number: u64) -> Result<(Record, Vec<Item>), String> {
         let (mut details, mut items) = (None, Vec::new());
-        let asked = self.ask(Ask::Log(number), |reply| {
+        let result = self.request(Query::Log(number), |reply| {
             items.extend(reply.items);
             details = reply.details.or(details.take());
             Ok(())
         });
-        asked.map_err(FetchError::into_text)?;
+        result.map_err(FetchError::into_text)?;
         Ok((details.ok_or(UNSUPPORTED)?.record, items))
     }
 
     /// Gets a content from the history of the node.
     pub(crate) fn stored(&mut self, entry: &Entry, target: &mut File) -> Result<(), FetchError> {
         let mut target = Sparse::new(target);
-        self.read(Ask::Content(entry.content.clone()), &mut target)?;
+        self.read(Query::Content(entry.content.clone()), &mut target)?;
         Ok(target.finish()?)
     }
 
@@ -213,25 +221,25 @@ impl Peer {
 
     fn entries<T>(
         &mut self,
-        ask: Ask,
+        query: Query,
         convert: impl Fn(Entry) -> T,
     ) -> Result<(Vec<T>, Details), String> {
         let (mut entries, mut details) = (Vec::new(), None);
-        let asked = self.ask(ask, |reply| {
+        let result = self.request(query, |reply| {
             entries.extend(reply.entries.into_iter().map(&convert));
             details = reply.details.or(details.take());
             Ok(())
         });
-        asked.map(|()| (entries, details.unwrap_or_default())).map_err(FetchError::into_text)
+        result.map(|()| (entries, details.unwrap_or_default())).map_err(FetchError::into_text)
     }
 
     /// Sends a request, and passes every message of the reply to `take`.
-    fn ask(
+    fn request(
         &mut self,
-        ask: Ask,
+        query: Query,
         take: impl FnMut(Reply) -> io::Result<()>,
     ) -> Result<(), FetchError> {
-        let request = Request { group: self.group.clone(), ask: Some(ask) };
+        let request = Request { group: self.group.clone(), query: Some(query) };
         self.link.send(&[request]).map_err(|why| lost(&why))?;
         self.replies(take)
     }
@@ -253,15 +261,15 @@ impl Peer {
         }
     }
 
-    fn read(&mut self, ask: Ask, target: &mut Sparse<'_>) -> Result<(), FetchError> {
-        self.ask(ask, |reply| {
+    fn read(&mut self, query: Query, target: &mut Sparse<'_>) -> Result<(), FetchError> {
+        self.request(query, |reply| {
             if reply.data.is_empty() { Ok(()) } else { target.write_all(&decompress(&reply.data)?) }
         })
     }
 
     fn blocks(&mut self, path: &[u8]) -> Result<Vec<Block>, FetchError> {
         let mut blocks = Vec::new();
-        self.ask(Ask::Blocks(path.to_vec()), |reply| {
+        self.request(Query::Blocks(path.to_vec()), |reply| {
             blocks.extend(reply.blocks);
             Ok(())
         })?;
@@ -280,7 +288,7 @@ impl Peer {
         for Block { len, digest } in self.blocks(&entry.path)? {
             if let Some(place) = known.get(&digest) {
                 if missing.len > 0 {
-                    self.read(Ask::Read(missing.clone()), target)?;
+                    self.read(Query::Read(missing.clone()), target)?;
                     missing.len = 0;
                 }
                 blocks::copy(&mut old, *place, len, target)?;
@@ -293,7 +301,7 @@ impl Peer {
             }
             offset += len;
         }
-        if missing.len > 0 { self.read(Ask::Read(missing), target) } else { Ok(()) }
+        if missing.len > 0 { self.read(Query::Read(missing), target) } else { Ok(()) }
     }
 }
 
@@ -308,8 +316,8 @@ fn decompress(data: &[u8]) -> io::Result<Vec<u8>> {
     lz4_flex::block::decompress(data, len).map_err(io::Error::other)
 }
 
-fn whole(entry: &Entry) -> Ask {
-    Ask::Read(Part { path: entry.path.clone(), offset: 0, len: entry.size })
+fn whole(entry: &Entry) -> Query {
+    Query::Read(Part { path: entry.path.clone(), offset: 0, len: entry.size })
 }
 
 impl Source for Peer {
@@ -342,7 +350,7 @@ impl Source for Peer {
             size <= MAX_PIPELINE
         });
         let small: Vec<&Entry> = small.copied().collect();
-        let request = |entry: &&Entry| Request { group: group.clone(), ask: Some(whole(entry)) };
+        let request = |entry: &&Entry| Request { group: group.clone(), query: Some(whole(entry)) };
         self.prefetched.clear();
         // After an error, the request for a single file reports it.
         if small.len() < 2
@@ -367,7 +375,7 @@ impl Source for Peer {
     }
 
     fn directory(&mut self, path: &[u8]) -> Result<Option<Entry>, FetchError> {
-        match self.entries(Ask::Directory(path.to_vec()), |entry| entry) {
+        match self.entries(Query::Directory(path.to_vec()), |entry| entry) {
             Ok((mut entries, _)) => Ok(entries.pop()),
             Err(why) if why == UNSUPPORTED => Ok(None),
             Err(why) => Err(FetchError::Changed(why)),

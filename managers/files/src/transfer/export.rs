@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use prost::Message;
 
-use super::{Ask, Details, MAX_PART, Part, Reply, Request, UNSUPPORTED, Unreadable, blocks};
+use super::{Details, MAX_PART, Part, Query, Reply, Request, UNSUPPORTED, Unreadable, blocks};
 use crate::accounts::Accounts;
 use crate::entry::Entry;
 use crate::history::History;
@@ -65,13 +65,13 @@ pub(super) fn answer(
 ) -> io::Result<()> {
     let mut is_lost = false;
     let mut reply = |reply| send(reply).inspect_err(|_| is_lost = true);
-    let result = match (provider.export(&request.group), request.ask) {
-        (Some(export), Some(Ask::Scan(paths))) => {
+    let result = match (provider.export(&request.group), request.query) {
+        (Some(export), Some(Query::Scan(paths))) => {
             let paths = paths.paths.iter().map(|path| export.scope.local(path));
             let paths = paths.filter(|path| is_plain(path)).collect();
             provider.scan(&request.group, paths).map_err(io::Error::other)
         }
-        (Some(export), Some(ask)) => export.answer(ask, &mut reply),
+        (Some(export), Some(query)) => export.answer(query, &mut reply),
         (None, _) => Err(io::Error::other("the node does not belong to the group")),
         (_, None) => Err(io::Error::other(UNSUPPORTED)),
     };
@@ -87,20 +87,20 @@ pub(super) fn answer(
 type Sink<'s> = &'s mut dyn FnMut(Reply) -> io::Result<()>;
 
 impl Export {
-    fn answer(&self, ask: Ask, send: Sink<'_>) -> io::Result<()> {
+    fn answer(&self, query: Query, send: Sink<'_>) -> io::Result<()> {
         let history = || self.history.as_deref().ok_or_else(|| io::Error::other(UNSUPPORTED));
-        match ask {
-            Ask::Change(id) => {
+        match query {
+            Query::Change(id) => {
                 let change = self.change.as_ref().filter(|it| it.details.record.id == id);
                 let change = change.ok_or_else(|| io::Error::other("the change has ended"))?;
                 send(Reply { details: Some(change.details.clone()), ..Reply::default() })?;
                 send_entries(change.entries.iter(), send)
             }
-            Ask::Installed(digest) if digest == self.installed.0 => {
+            Query::Installed(digest) if digest == self.installed.0 => {
                 send_entries(self.installed.1.shared(), send)
             }
-            Ask::Installed(_) => Err(io::Error::other("the node has another version")),
-            Ask::Edits(_) => {
+            Query::Installed(_) => Err(io::Error::other("the node has another version")),
+            Query::Edits(_) => {
                 send_entries(self.edits.iter(), send)?;
                 let mut batch = Batch::new(send);
                 self.unreadable
@@ -109,20 +109,20 @@ impl Export {
                     .try_for_each(|it| batch.add(it.clone(), |it| &mut it.unreadable))?;
                 batch.flush()
             }
-            Ask::Blocks(path) => {
+            Query::Blocks(path) => {
                 let mut batch = Batch::new(send);
                 blocks::blocks(self.open(&path)?)
                     .try_for_each(|it| batch.add(it?, |it| &mut it.blocks))?;
                 batch.flush()
             }
-            Ask::Read(part) => read(&part, self.open(&part.path)?, send),
-            Ask::Directory(path) => {
+            Query::Read(part) => read(&part, self.open(&part.path)?, send),
+            Query::Directory(path) => {
                 send(Reply { entries: vec![self.directory(&path)?], ..Reply::default() })
             }
-            Ask::Content(digest) => history()?.content(&digest, |part| {
+            Query::Content(digest) => history()?.content(&digest, |part| {
                 part.chunks(MAX_PART).try_for_each(|it| send_data(it, send))
             }),
-            Ask::Log(number) => {
+            Query::Log(number) => {
                 let mut batch = Batch::new(send);
                 let record = history()?.read(number, |item| batch.add(item, |it| &mut it.items))?;
                 batch.flush()?;
@@ -131,7 +131,7 @@ impl Export {
                     ..Reply::default()
                 })
             }
-            Ask::Scan(_) => Ok(()),
+            Query::Scan(_) => Ok(()),
         }
     }
 

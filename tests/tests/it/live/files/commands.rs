@@ -22,6 +22,7 @@ fn commands_report_what_is_on_the_disks() {
         one_action,
         other_permissions,
         link_to_directory,
+        unchanged_files,
         import,
     ]);
 }
@@ -110,6 +111,29 @@ fn link_to_directory(hosts: &Hosts) {
     hosts.ok(0, &format!("cd {etc} && rm www && mkdir www && echo hello >www/index"));
     hosts.ok(0, "cluster-files push");
     assert_eq!(hosts.contents("www/index"), ["hello\n"; 3]);
+}
+
+/// Named files make a version only if some node has changed one of them.
+fn unchanged_files(hosts: &Hosts) {
+    let (directory, edited) = (hosts.path(0, "same"), hosts.path(0, "same/a"));
+    hosts.ok(0, &format!("mkdir {directory} && touch {edited} {directory}/b"));
+    hosts.ok(0, "cluster-files push");
+    let log = hosts.ok(0, "cluster-files log");
+    for command in ["push", "push --force", "accept iscsi2"] {
+        hosts.expect(0, &format!("cluster-files {command} {directory}"), 0, "has not changed");
+    }
+    assert_eq!(hosts.ok(0, "cluster-files log"), log);
+    hosts.write(1, "same/a", "edit\n");
+    hosts.expect(0, &format!("cluster-files push {directory}"), 3, "iscsi2 has refused");
+    let printed = format!(
+        "1 file distributed:\n  {edited}\n\
+         1 undistributed edit replaced or removed:\n  iscsi2: {edited}\n"
+    );
+    assert_eq!(hosts.ok(0, &format!("cluster-files push --force {directory}")), printed);
+    assert_eq!(hosts.contents("same/a"), [""; 3]);
+    hosts.write(0, "same/a", "edit\n");
+    hosts.expect(0, &format!("cluster-files accept iscsi2 {edited}"), 0, "  iscsi1: ");
+    assert_eq!(hosts.contents("same/a"), [""; 3]);
 }
 
 /// Each of these files is either refused, or gives an element with this text.

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use lab::{Ran, TIMEOUT, programs};
+use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
 use rustix::process::{Pid, Signal, kill_process};
 use testbed::process::Process;
 
@@ -86,12 +87,32 @@ fn an_unmounted_disk_removes_nothing_and_large_removals_need_consent() {
     assert_eq!(hosts.contents("disk/data"), ["data\n"; 3]);
 
     hosts.ok(0, &format!("cd {etc} && touch $(seq 51) && cluster-files push && rm $(seq 51)"));
+    hosts.expect(0, "cluster-files push -n", 0, "51 files would be removed on all nodes:");
     hosts.expect(0, "cluster-files push", 3, "51 files would be removed");
     hosts.expect(0, "cluster-files push --allow-removals", 0, "51 files removed on all nodes");
     hosts.expect(0, &format!("rm -r {etc} && cluster-files push"), 3, "--allow-removals");
     hosts.ok(0, "cluster-files push --allow-removals");
     hosts.ok(1, &format!("cluster-files restore {} 1", hosts.path(1, "")));
     assert_eq!(hosts.contents("disk/data"), ["", "data\n", ""]);
+}
+
+/// The included directory is below the mount point, or is the mount point and has a stray file.
+#[test]
+fn an_unmounted_disk_above_an_included_directory_removes_nothing() {
+    let includes = "<include path=\"%root%/above/www\"/><include path=\"%root%/point\"/><exclude";
+    let Some(hosts) = Hosts::start_with(|conf| conf.replace("<exclude", includes)) else { return };
+    let root = hosts.path(0, "..");
+    let mount = "mount -t tmpfs test above && mount -t tmpfs test point && mkdir above/www";
+    hosts.ok(0, &format!("cd {root} && mkdir above point && touch point/stray"));
+    hosts.beside(0, &format!("cd {root} && {mount} && echo 1 | tee above/www/a point/a"));
+    hosts.ok(0, "cluster-files push");
+    hosts.beside(0, &format!("cd {root} && umount above point"));
+    hosts.write(0, "other", "1\n");
+    let pushed = hosts.expect(0, "cluster-files push --allow-removals", 0, "1 file distributed");
+    assert_eq!(pushed.stdout.matches("is not mounted").count(), 2, "{pushed:?}");
+    for name in ["../above/www/a", "../point/a"] {
+        assert_eq!(hosts.contents(name), ["", "1\n", "1\n"], "{name}");
+    }
 }
 
 #[test]
@@ -168,6 +189,15 @@ fn obstacles_refuse_the_whole_push() {
         assert_eq!(hosts.contents("a")[1..], ["1".repeat(100_000), "1".repeat(100_000)]);
         hosts.beside(1, &repair);
     }
+    let locked = fs::File::open(&b).expect("the file is ours");
+    let flags = ioctl_getflags(&locked).expect("the file system has flags");
+    ioctl_setflags(&locked, flags | IFlags::IMMUTABLE).expect("the test is root");
+    // A file that stays immutable could not be removed after the test.
+    let refused = catch_unwind(AssertUnwindSafe(|| hosts.lab.run(0, "cluster-files push")));
+    ioctl_setflags(&locked, flags).expect("the test is root");
+    let refused = refused.expect("the push ends");
+    assert!(refused.code == Some(3) && refused.stdout.contains("immutable"), "{refused:?}");
+    assert_eq!(hosts.contents("a")[1], "1".repeat(100_000));
     hosts.ok(0, "cluster-files push");
 }
 
@@ -334,7 +364,10 @@ fn the_remedy_for_a_new_file_in_a_removed_directory_works_and_typos_fail() {
     let refused = hosts.expect(0, &format!("rm -r {etc}/tree && cluster-files push"), 3, "new");
     let remedy = refused.stdout.lines().find(|line| line.starts_with("Use this version:"));
     let (_, remedy) = remedy.and_then(|it| it.split_once("cluster files")).expect("it has one");
-    hosts.ok(0, &format!("cluster-files{remedy} && cluster-files status"));
+    let named = format!("replaced or removed:\n  iscsi2: {etc}/tree/new\n");
+    hosts.expect(0, &format!("cluster-files{remedy} -n"), 0, &format!("would be {named}"));
+    hosts.expect(0, &format!("cluster-files{remedy}"), 0, &format!("edit {named}"));
+    hosts.ok(0, "cluster-files status");
     assert!(!hosts.file(1, "tree").exists());
     for command in ["push", "diff"] {
         hosts.expect(0, &format!("cluster-files {command} {etc}/typo"), 3, "does not exist");
