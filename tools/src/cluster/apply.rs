@@ -160,7 +160,7 @@ impl Session<'_, '_, '_> {
             })?;
         plan.findings.extend(findings);
         // The nodes join before the wait for services, which may need them.
-        let place = plan.steps.len().min(1);
+        let place = usize::from(draft.editor.is_changed());
         plan.steps.splice(place..place, steps.into_iter().chain([stop::start_managers(&hosts)]));
         Ok(())
     }

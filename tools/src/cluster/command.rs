@@ -120,8 +120,9 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Sets the closing line, unless there is nothing to do.
+    /// Sets the closing line, unless the plan only waits.
     pub(super) fn with_result(self, result: String) -> Self {
-        if self.steps.is_empty() { self } else { Self { result, ..self } }
+        let waits = |step: &Step| matches!(step, Step::Wait(_) | Step::Later(_));
+        if self.steps.iter().all(waits) { self } else { Self { result, ..self } }
     }
 }

@@ -6,7 +6,7 @@
 //! service with its next start. `cluster standby` is for longer absences.
 
 use api::forecast::Change;
-use api::{Facts, Unknown};
+use api::{Facts, ServiceView, Unknown};
 use client::Node;
 use text::quote;
 
@@ -57,6 +57,13 @@ pub(super) fn vacate(
         }
         // Returns when the unit has stopped. Without an `rgmanager` on this host, only this waits.
         steps.push(Step::run(host, "systemctl stop rgmanager"));
+    }
+    let has_left = |view: &ServiceView| {
+        let state = view.services.nodes().get(&node.id);
+        !manages || state.is_some_and(|it| it.leaving)
+    };
+    if facts.services.as_ref().is_ok_and(has_left) && node.name != facts.here() && !force {
+        steps.extend(gate::await_earlier_run(facts));
     }
     Ok((Plan { steps, effects, detail: Detail::Waits, ..Plan::default() }, manages))
 }

@@ -12,9 +12,12 @@ use health::Remedy;
 use text::quote;
 
 use super::backend::Inspect;
-use super::command::Checked;
+use super::command::{Checked, Step};
+use super::condition::Condition;
 use super::finding::{Finding, list};
-use super::live::{describe, reason};
+use super::live::{describe, reason, underway};
+
+pub(super) const SHOW_SERVICES: &str = "cluster service show explains the services";
 
 /// Returns the effects of changes that are made one after the other.
 pub(super) fn check(
@@ -173,4 +176,24 @@ fn quorum_without(cluster: &dyn Inspect, facts: &Facts, node: &Node) -> Checked<
 pub(super) fn expected(effects: &[Effect]) -> Vec<String> {
     let runs = |it: &&Effect| !matches!(it.kind, EffectKind::Stops | EffectKind::Stranded(_));
     effects.iter().filter(runs).map(|it| it.service.clone()).collect()
+}
+
+/// The wait for these services, unless there are none.
+pub(super) fn await_running(services: Vec<String>) -> Option<Step> {
+    (!services.is_empty()).then_some(Step::Wait(Condition::Running(services)))
+}
+
+/// The waits of a command that finds its change already made. An earlier run may have ended before
+/// the result, and a forecast has no effects for jobs that have begun. Empty in an idle cluster.
+pub(super) fn await_earlier_run(facts: &Facts) -> Vec<Step> {
+    let wait = |facts: &Facts| {
+        Vec::from_iter(facts.services.as_ref().ok().and_then(|it| await_running(underway(it))))
+    };
+    if !facts.services.as_ref().is_ok_and(|view| view.acting) {
+        Vec::new()
+    } else if Condition::Applied.check(facts).is_ok() {
+        wait(facts)
+    } else {
+        vec![Step::Wait(Condition::Applied), Step::later(move |it| Ok(wait(&it.facts()?)))]
+    }
 }

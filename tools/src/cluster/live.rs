@@ -1,5 +1,6 @@
 //! Finds nodes and services in the facts of the running cluster, and describes them.
 
+use api::forecast::forecast;
 use api::{Facts, Goal, Phase, ServiceRecord, ServiceView};
 use client::{Node, NodeState};
 use confdb::spelling::nearest;
@@ -108,6 +109,30 @@ pub(super) fn is_due(view: &ServiceView, name: &str, record: &ServiceRecord) -> 
     matches!(record.goal, Goal::Run | Goal::Pause)
         && !view.services.is_held(name)
         && !view.services.is_due_later(name)
+}
+
+/// The services that do not run yet, and will when the jobs of `rgmanager` are done.
+pub(super) fn underway(view: &ServiceView) -> Vec<String> {
+    let after = forecast(view, &[]).after.services;
+    let starts = |name: &str| after.services().get(name).is_some_and(|it| it.phase == Phase::Started);
+    let found = view.services.services().iter().filter(|(name, it)| {
+        it.phase == Phase::New || it.phase != Phase::Started && starts(name)
+    });
+    found.map(|(name, _)| name.clone()).collect()
+}
+
+/// Whether a service runs only while `other` does, directly or through further ones.
+pub(super) fn needs(view: &ServiceView, name: &str, other: &str) -> bool {
+    let (mut chain, mut next) = (vec![name], 0);
+    while let Some(name) = chain.get(next) {
+        for needed in view.services.policies().services.get(*name).iter().flat_map(|it| it.needed()) {
+            if !chain.contains(&needed) {
+                chain.push(needed);
+            }
+        }
+        next += 1;
+    }
+    chain.contains(&whole(other))
 }
 
 /// The reason of the state of a service, and the event that it waits for.

@@ -93,12 +93,11 @@ pub(super) fn standby(
     let mut result = format!("{name} is {}in standby", if on { "" } else { "not " });
     if let Ok(view) = &facts.services {
         let moving = if force { Vec::new() } else { gate::expected(&effects) };
-        if steps.is_empty() && view.acting {
-            // An interrupted run may have changed the configuration a moment ago.
-            steps.push(Step::Wait(Condition::Applied));
+        if steps.is_empty() && !force {
+            steps = gate::await_earlier_run(facts);
         }
         if !on {
-            steps.extend((!moving.is_empty()).then_some(Step::Wait(Condition::Running(moving))));
+            steps.extend(gate::await_running(moving));
         } else if view.services.policies().maintenance {
             result += "; ";
             result += "services stay where they are until: cluster maintenance off";
@@ -118,8 +117,13 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
     let settled = waits.then_some(Step::Wait(Condition::Settled(Vec::new())));
     // Both changes are the way out of trouble, so the gate only predicts.
     let effects = gate::check(cluster, facts, &[Change::Maintenance(on)], true)?;
+    let mut steps = match set {
+        Some(set) => settled.into_iter().chain([set]).collect(),
+        None => gate::await_earlier_run(facts),
+    };
+    steps.extend(gate::await_running(gate::expected(&effects)));
     Ok(Plan {
-        steps: settled.into_iter().chain(set).collect(),
+        steps,
         effects,
         result: format!("maintenance mode is {}", if on { "on" } else { "off" }),
         way_out: WAY_OUT.to_owned(),

@@ -17,6 +17,7 @@ use self::options::{Parts, ServiceCommand};
 use self::plan::Service;
 use self::verbs::Verb;
 use super::command::{Checked, Plan, Status, Step};
+use super::condition::Condition;
 use super::draft::Draft;
 use super::edit::{descendants, value};
 use super::finding::Finding;
@@ -92,12 +93,15 @@ fn activate(draft: &Draft, service: &Service, parts: &Parts, force: bool) -> Che
         ));
     }
     plan.findings.extend(unsupported(draft, service, parts)?);
-    if plan.steps.is_empty() {
+    plan.way_out = format!("{} explains its state", gate::show_command(&service.id()));
+    if !draft.editor.is_changed() {
+        let runs = Condition::Running(vec![service.id()]);
+        let is_down = draft.facts.services.is_ok() && runs.check(&draft.facts).is_err();
+        plan.steps.extend(is_down.then_some(Step::Wait(runs)));
         return Ok(plan);
     }
     let primary = service.primary(draft.editor.tree());
     plan.shown = std::iter::once(service).chain(&primary).map(Service::id).collect();
-    plan.way_out = format!("{} explains its state", gate::show_command(&service.id()));
     Ok(plan.with_result(String::new()))
 }
 

@@ -45,7 +45,7 @@ impl Session<'_, '_, '_> {
                         facts.required.rgmanager.then_some(Step::Wait(Condition::AllRunning));
                     let (steps, result) =
                         (Vec::from_iter(steps), "all enabled services run".to_owned());
-                    let way_out = "cluster service show explains the services".to_owned();
+                    let way_out = super::gate::SHOW_SERVICES.to_owned();
                     Ok(Plan { steps, result, way_out, ..Plan::default() })
                 },
             );

@@ -34,6 +34,8 @@ pub(in crate::cluster) fn fence(
     let shown = moving.clone();
     if !moving.is_empty() && !force {
         steps.push(Step::Wait(Condition::Moved { node: name.clone(), moving, leaves: false }));
+    } else if !is_there(node) && !force {
+        steps.extend(gate::await_earlier_run(facts));
     }
     let way_out = "repair the device, then run the command again".to_owned();
     Ok(Plan {
@@ -69,7 +71,12 @@ pub(super) fn confirm(cluster: &dyn Inspect, facts: &Facts, name: &str) -> Check
     let effects = gate::check(cluster, facts, &[Change::Fence(id)], true)?;
     let when = if view.acting { "" } else { " as soon as the cluster has quorum" };
     let result = format!("{name} counts as off{when}: others take over what it ran");
-    Ok(Plan { steps: vec![Step::Confirm(id, name.to_owned())], effects, result, ..Plan::default() })
+    let mut steps = vec![Step::Confirm(id, name.to_owned())];
+    if node.is_safe() {
+        steps.extend(gate::await_earlier_run(facts));
+    }
+    steps.extend(gate::await_running(gate::expected(&effects)).filter(|_| view.acting));
+    Ok(Plan { steps, effects, result, way_out: gate::SHOW_SERVICES.to_owned(), ..Plan::default() })
 }
 
 impl Session<'_, '_, '_> {

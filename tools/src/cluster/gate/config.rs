@@ -46,15 +46,15 @@ impl Session<'_, '_, '_> {
     }
 }
 
-/// Plans the activation of a draft, and the wait for the services that it affects. The plan has no
-/// steps if the draft changes nothing.
+/// Plans the activation of a draft, and the wait for the services that it affects. The plan only
+/// waits if the draft changes nothing.
 pub(in crate::cluster) fn check(draft: &Draft, rules: &Rules<'_>) -> Checked<Plan> {
     let Draft { here, editor, cluster, facts } = draft;
     let result = NOTHING_TO_CHANGE.to_owned();
-    let way_out = "cluster service show explains the services".to_owned();
+    let way_out = super::SHOW_SERVICES.to_owned();
     let mut plan = Plan { result, way_out, ..Plan::default() };
     if !editor.is_changed() {
-        return Ok(plan);
+        return Ok(Plan { steps: super::await_earlier_run(facts), ..plan });
     }
     let text = editor.text();
     plan.findings = findings(editor, &here.name, rules.refuses);

@@ -77,7 +77,9 @@ pub(in crate::cluster) fn plan(
         .extend(target.map(|it| Step::Wait(Condition::RunsOn(name.clone(), it.name.clone()))));
     let mut expected = gate::expected(&plan.effects);
     expected.extend((verb == Verb::Enable).then(|| name.clone()));
-    plan.steps.extend((!expected.is_empty()).then_some(Step::Wait(Condition::Running(expected))));
+    // An earlier run may have ended before the services that follow this one have started.
+    expected.extend(live::underway(view).into_iter().filter(|it| live::needs(view, it, &name)));
+    plan.steps.extend(gate::await_running(expected));
     let way_out = format!("{} explains its state", gate::show_command(&name));
     Ok(Plan { way_out, ..with_closing(plan, name, verb) })
 }

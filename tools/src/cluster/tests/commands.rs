@@ -82,6 +82,11 @@ impl Model {
 
     /// Runs a command until it has made `budget` changes. Also returns the services in its plan.
     fn command(&self, typed: Typed, budget: u32) -> (Outcome, Vec<String>) {
+        self.command_within(typed, budget, 15)
+    }
+
+    /// Like `command`, with a timeout for each wait. The cluster does one round of jobs per second.
+    fn command_within(&self, typed: Typed, budget: u32, seconds: u32) -> (Outcome, Vec<String>) {
         self.0.borrow_mut().budget = budget;
         let plan = match self.plan(typed) {
             Ok(plan) => plan,
@@ -89,7 +94,7 @@ impl Model {
         };
         let named = plan.effects.iter().map(|it| it.service.clone()).collect();
         let (remote, mut out) = (Remote::new("false", false, []), Vec::new());
-        let options = StepOptions { dry_run: false, seconds: 15 };
+        let options = StepOptions { dry_run: false, seconds };
         (Steps::new(self, &remote, options, &mut out).carry_out(plan), named)
     }
 
@@ -177,6 +182,7 @@ fn run(seed: u64, statuses: &mut BTreeMap<u8, u32>) {
         if let (Typed::Service(name, Verb::Enable), 0) = (typed, outcome.status) {
             disabled.remove(name);
         }
+        let at_exit = model.world().running;
         model.0.borrow_mut().settle();
         let after = model.world();
         let is_same = (&before.conf, &before.running) == (&after.conf, &after.running);
@@ -186,13 +192,16 @@ fn run(seed: u64, statuses: &mut BTreeMap<u8, u32>) {
         let surprise = after.stopped.iter().find(|it| !named.contains(it));
         assert!(surprise.is_none() || !is_predictable, "{surprise:?} has stopped: {context}");
         if outcome.status == 0 && is_predictable {
+            let is_complete = |running: &BTreeMap<_, _>| after.running.keys().all(|it| running.contains_key(it));
+            assert!(is_complete(&at_exit), "the command waits for its result: {context}");
             let again = Model(RefCell::new(before));
-            again.command(typed, random.u32(..5));
+            again.command_within(typed, random.u32(..5), random.u32(..4));
             if again.facts().is_ok() || typed == Typed::StartAll {
                 let (second, _) = again.command(typed, u32::MAX);
                 assert_eq!(second.status, 0, "after an interrupt: {second:?}\n{context}");
             }
             assert!(is_reached(typed, &again.world(), &disabled), "after an interrupt: {context}");
+            assert!(is_complete(&again.world().running), "the second run waits, too: {context}");
         }
         let is_up = |it: &&str| after.running.contains_key(*it) || disabled.contains(it);
         assert!(!model.is_ok() || SERVICES.iter().all(is_up) && !after.hangs, "OK: {context}");
