@@ -33,7 +33,7 @@ use text::{printable, quote};
 pub use self::fencing::FencedNode;
 pub use self::programs::{ManagerView, MissingProgram, Program, Programs};
 pub use self::remedy::Remedy;
-pub use self::services::Service;
+pub use self::services::{Service, ServiceState};
 pub use self::times::{Times, duration};
 
 /// State of a cluster, as its daemons report it. A field is `None` if its daemon does not reply.

@@ -14,28 +14,38 @@ const CHECK: &str = "find the cause with: cluster check";
 /// services run elsewhere is their state.
 #[must_use]
 pub fn state(node: &Node) -> (Severity, &'static str) {
-    let text = match (node.state, node.departure) {
-        (NodeState::Member, _) => return (Severity::Good, "member"),
-        (NodeState::Joining, _) => "joining",
-        (NodeState::Leaving, _) => "leaving",
-        (NodeState::Disallowed, _) => "disallowed: it has to restart",
-        (NodeState::Dead, Some(Departure::Left)) => "left cleanly",
+    let severity = if node.state == NodeState::Member { Severity::Good } else { Severity::Warning };
+    (severity, state_and_cause(node).0)
+}
+
+/// State of a node as text, and the cause of its absence alone.
+fn state_and_cause(node: &Node) -> (&'static str, &'static str) {
+    macro_rules! missing {
+        ($why:literal) => {
+            (concat!("missing: ", $why), $why)
+        };
+    }
+    match (node.state, node.departure) {
+        (NodeState::Member, _) => ("member", ""),
+        (NodeState::Joining, _) => ("joining", ""),
+        (NodeState::Leaving, _) => ("leaving", ""),
+        (NodeState::Disallowed, _) => ("disallowed: it has to restart", ""),
+        (NodeState::Dead, Some(Departure::Left)) => ("left cleanly", "it left cleanly"),
         (NodeState::Dead, Some(Departure::Refused | Departure::Restarted)) => {
-            "missing: its daemon has exited"
+            missing!("its daemon has exited")
         }
-        (NodeState::Dead, Some(Departure::Silent)) => "missing: it stopped responding",
+        (NodeState::Dead, Some(Departure::Silent)) => missing!("it stopped responding"),
         (NodeState::Dead, Some(Departure::Deaf | Departure::Unreachable)) => {
-            "missing: not all nodes can reach it"
+            missing!("not all nodes can reach it")
         }
         (NodeState::Dead, Some(Departure::Killed | Departure::Rejoined)) => {
-            "missing: it was killed"
+            missing!("it was killed")
         }
         (NodeState::Dead, Some(Departure::Unspecified) | None) if node.incarnation == 0 => {
-            "missing: never seen"
+            missing!("never seen")
         }
-        (NodeState::Dead, Some(Departure::Unspecified) | None) => "missing",
-    };
-    (Severity::Warning, text)
+        (NodeState::Dead, Some(Departure::Unspecified) | None) => ("missing", ""),
+    }
 }
 
 pub(crate) fn problems(picture: &Picture, times: &Times) -> List {
@@ -106,7 +116,7 @@ fn missing_votes(picture: &Picture) -> Option<Found> {
 }
 
 fn missing(node: &Node, times: &Times) -> Found {
-    let (_, text) = state(node);
+    let (_, why) = state_and_cause(node);
     let remedy = match node.departure {
         Some(Departure::Left) => format!("to bring it back: cluster start {}", quote(&node.name)),
         // Its host may have been fenced or rebooted by an operator.
@@ -115,11 +125,7 @@ fn missing(node: &Node, times: &Times) -> Found {
         }
         _ => CHECK.to_owned(),
     };
-    let (predicate, why) = match text.split_once(": ") {
-        Some((_, why)) => ("is missing", why),
-        None if node.departure == Some(Departure::Left) => ("is down", "it left cleanly"),
-        None => ("is missing", ""),
-    };
+    let predicate = if node.departure == Some(Departure::Left) { "is down" } else { "is missing" };
     Found {
         name: node.name.clone(),
         predicate: predicate.to_owned(),
@@ -157,8 +163,8 @@ fn paths(node: &Node, picture: &Picture) -> List {
     for link in links().filter(|link| link.dead) {
         list.push((Kind::LinkDown, dead_link(link, node, picture)));
     }
-    let way = picture.way(node.id);
-    if way.is_some_and(|way| way.copies || way.unheard) {
+    let path = picture.way(node.id);
+    if path.is_some_and(|path| path.copies || path.unheard) {
         let found = Found {
             name: node.name.clone(),
             predicate: "is reached by unicast copies".to_owned(),

@@ -43,6 +43,42 @@ pub fn split_instance(name: &str) -> Option<(&str, &str)> {
 /// Prefix in the reason of a stopped service. Problems omit it, since their summary contains it.
 const NOT_RUNNING: &str = "not running: ";
 
+/// The state of a service. Reports, events and JSON contain its name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ServiceState {
+    /// The nodes probe whether a new service runs.
+    Checking,
+    Starting,
+    Started,
+    Stopping,
+    Stopped,
+    Disabled,
+    /// The service has failed or has lost its node, and will start again.
+    Recovering,
+    /// The service could not be stopped.
+    Failed,
+    /// A state of a later release.
+    Unknown,
+}
+
+impl ServiceState {
+    /// The state with this name in `clustat`.
+    #[must_use]
+    pub fn of(name: &str) -> Self {
+        match name {
+            "checking" => Self::Checking,
+            "starting" => Self::Starting,
+            "started" => Self::Started,
+            "stopping" => Self::Stopping,
+            "stopped" => Self::Stopped,
+            "disabled" => Self::Disabled,
+            "recovering" => Self::Recovering,
+            "failed" => Self::Failed,
+            _ => Self::Unknown,
+        }
+    }
+}
+
 /// A service, as `clustat --json` lists it.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -87,7 +123,7 @@ const fn yes() -> bool {
 impl Service {
     #[must_use]
     pub fn is_running(&self) -> bool {
-        self.state == "started"
+        ServiceState::of(&self.state) == ServiceState::Started
     }
 
     /// The clone of which this is an instance.
@@ -111,7 +147,8 @@ impl Service {
             return self.since;
         }
         let lost = self.last_owner.as_ref().and_then(|owner| times.of_node(owner));
-        let quorum = times.quorum.filter(|_| self.state == "stopped");
+        let quorum =
+            times.quorum.filter(|_| ServiceState::of(&self.state) == ServiceState::Stopped);
         [Some(self.since), lost, quorum].into_iter().flatten().max().unwrap_or_default()
     }
 
@@ -134,19 +171,22 @@ impl Service {
     }
 
     fn kind(&self) -> Option<Kind> {
-        match self.state.as_str() {
-            "failed" => Some(Kind::ServiceFailed),
-            "started" if self.frozen => Some(Kind::ServiceFrozen),
+        use ServiceState::{
+            Checking, Disabled, Failed, Recovering, Started, Starting, Stopped, Stopping, Unknown,
+        };
+        match ServiceState::of(&self.state) {
+            Failed => Some(Kind::ServiceFailed),
+            Started if self.frozen => Some(Kind::ServiceFrozen),
             // The manager of its node has gone, or its checks give no result.
-            "started" if !self.unanswered.is_empty() || !self.next.is_empty() => {
+            Started if !self.unanswered.is_empty() || !self.next.is_empty() => {
                 Some(Kind::ServiceUnchecked)
             }
             // The configuration forbids its node, and no other node can run it.
-            "started" if !self.waits_for.is_empty() => Some(Kind::ServiceMisplaced),
-            "started" | "disabled" => None,
+            Started if !self.waits_for.is_empty() => Some(Kind::ServiceMisplaced),
+            Started | Disabled => None,
             _ if !self.wanted => None,
-            "starting" | "stopping" | "checking" => Some(Kind::ServiceChanging),
-            _ => Some(Kind::ServiceDown),
+            Starting | Stopping | Checking => Some(Kind::ServiceChanging),
+            Stopped | Recovering | Unknown => Some(Kind::ServiceDown),
         }
     }
 }

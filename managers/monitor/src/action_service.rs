@@ -5,6 +5,7 @@
 //! a socket in the run directory of the cluster daemon. Every local user may connect to it, as to
 //! the web server, and needs the password there, too.
 
+mod renamed;
 mod socket;
 
 use std::io;
@@ -22,16 +23,16 @@ use tokio::net::UnixStream;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
+pub use self::renamed::{Answer, Ask, SessionView, ask};
 pub use self::socket::ActionSocket;
 use crate::operators::{ActionResult, Entry, Sessions};
 use crate::password::{self, HashedPassword, MAX_LENGTH};
-pub use crate::renamed::{Answer, Ask, SessionView, ask};
 use crate::task::Task;
 use crate::watcher::unix_time;
 
-pub(crate) const NAME: &str = "cluster-monitor actions";
+const NAME: &str = "cluster-monitor actions";
 
-pub(crate) const SOCKET: &str = "actions.sock";
+const SOCKET: &str = "actions.sock";
 
 /// Timeout of a command. `cluster standby` itself waits for up to 10 minutes.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(660);
@@ -165,7 +166,7 @@ impl ActionService {
     }
 
     /// `caller` is the user id of the process that has sent the request.
-    pub(crate) async fn reply(self: Arc<Self>, caller: Option<u32>, request: Request) -> Reply {
+    async fn reply(self: Arc<Self>, caller: Option<u32>, request: Request) -> Reply {
         match self.read_password() {
             Ok(password) => match request {
                 Request::LogIn { password: tried, client } => {

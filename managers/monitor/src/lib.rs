@@ -41,7 +41,6 @@ pub mod operators;
 pub mod options;
 pub mod page;
 pub mod password;
-mod renamed;
 pub mod service_events;
 pub mod state;
 mod summary;

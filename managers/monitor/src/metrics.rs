@@ -146,7 +146,7 @@ fn service_values(values: &mut Values, view: &ServiceView) {
     for (name, service) in view.services.services() {
         let shown = view.condition(name);
         let owner = shown.owner.map(|owner| view.services.policies().name(owner));
-        let started = shown.state == "started";
+        let started = api::ServiceState::of(shown.state) == api::ServiceState::Started;
         let wanted = matches!(service.goal, Goal::Run | Goal::Pause);
         let node = owner.unwrap_or_default();
         values.flag("clusterd_service_wanted", &[name], wanted);

@@ -1,12 +1,14 @@
 //! Sessions of operators, the limit for wrong passwords, and the list of actions. Callers pass the
 //! time.
 
+mod renamed;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::renamed::{Operators, Record};
+pub use self::renamed::{Operators, Record};
 use crate::task::Task;
 
 /// A session ends after this time without an action.

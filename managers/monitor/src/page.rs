@@ -12,6 +12,7 @@ pub(crate) mod details;
 pub mod forms;
 mod nodes;
 mod operator;
+mod renamed;
 mod services;
 
 use client::picture::Picture;
@@ -22,9 +23,9 @@ use jiff::tz::TimeZone;
 use maud::{DOCTYPE, Markup, html};
 
 pub use self::operator::Permission;
+pub use self::renamed::{Access, page};
 use crate::fence_events;
 use crate::judgement::Judgement;
-pub use crate::renamed::{Access, page};
 use crate::state::{Away, ClusterState, Event};
 
 pub const STYLE: &str = include_str!("page/page.css");

@@ -1,6 +1,7 @@
 //! Turns state changes of services into events. Intermediate states such as stopping and starting
 //! cause none.
 
+use health::ServiceState;
 use services::machine::Event as Step;
 use services::shell::control::View;
 
@@ -24,12 +25,21 @@ pub fn news(at: i64, seen: u64, view: &View) -> Vec<Event> {
 fn event(at: i64, step: &Step, view: &View) -> Option<Event> {
     let node = step.node.map(|node| view.services.policies().name(node));
     let on = node.as_ref().map_or(String::new(), |node| format!(" on {node}"));
-    let (kind, trouble, what) = match step.state.as_str() {
-        "started" => ("service_started", false, format!("started{on}")),
-        "stopped" | "disabled" => ("service_stopped", false, "stopped".to_owned()),
-        "recovering" => ("service_recovering", true, "is not running, recovering".to_owned()),
-        "failed" => ("service_failed", true, "failed, an operator has to act".to_owned()),
-        _ => return None,
+    let (kind, trouble, what) = match ServiceState::of(&step.state) {
+        ServiceState::Started => ("service_started", false, format!("started{on}")),
+        ServiceState::Stopped | ServiceState::Disabled => {
+            ("service_stopped", false, "stopped".to_owned())
+        }
+        ServiceState::Recovering => {
+            ("service_recovering", true, "is not running, recovering".to_owned())
+        }
+        ServiceState::Failed => {
+            ("service_failed", true, "failed, an operator has to act".to_owned())
+        }
+        ServiceState::Checking
+        | ServiceState::Starting
+        | ServiceState::Stopping
+        | ServiceState::Unknown => return None,
     };
     let text = format!("{} {what}: {}", step.service, step.why);
     Some(Event { at, kind, trouble, nodes: node.into_iter().collect(), text })

@@ -5,6 +5,7 @@ use client::picture::{Picture, is_there};
 use std::collections::BTreeSet;
 
 use client::{Link, Node, NodeState, Way};
+use health::ServiceState;
 use services::machine::{Phase, Services};
 use services::shell::control::View;
 
@@ -95,9 +96,10 @@ pub(super) fn resources(values: &mut Values, view: &View) {
         let managed = if view.services.is_held(name) { "false" } else { "true" };
         let kind = name.split(':').next().unwrap_or_default();
         let failed = service.phase == Phase::Failed;
-        let active = shown.state == "started";
+        let state = ServiceState::of(shown.state);
+        let active = state == ServiceState::Started;
         for (status, is_so) in [("active", active), ("blocked", failed), ("failed", failed)] {
-            let labels = [node, name, role(shown.state), managed, status, kind, "", ""];
+            let labels = [node, name, role(state), managed, status, kind, "", ""];
             values.flag("ha_cluster_pacemaker_resources", &labels, is_so);
         }
         if !node.is_empty() {
@@ -107,11 +109,14 @@ pub(super) fn resources(values: &mut Values, view: &View) {
     }
 }
 
-fn role(state: &str) -> &'static str {
+fn role(state: ServiceState) -> &'static str {
+    use ServiceState::{
+        Checking, Disabled, Failed, Recovering, Started, Starting, Stopped, Stopping, Unknown,
+    };
     match state {
-        "started" | "failed" => "started",
-        "starting" => "starting",
-        "stopping" => "stopping",
-        _ => "stopped",
+        Started | Failed => "started",
+        Starting => "starting",
+        Stopping => "stopping",
+        Checking | Stopped | Disabled | Recovering | Unknown => "stopped",
     }
 }

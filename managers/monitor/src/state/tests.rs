@@ -23,7 +23,7 @@ pub(crate) fn picture(change: impl FnOnce(&mut proto::Status, &mut [proto::Node]
         departure: None,
     };
     let mut nodes = [node(1, "iscsi1"), node(2, HOSTILE), node(3, "iscsi3")];
-    let way = |node| proto::Way { node, answers: true, fits: 1500, ..proto::Way::default() };
+    let path = |node| proto::Way { node, answers: true, fits: 1500, ..proto::Way::default() };
     let counter = |name: &str, value| {
         let meaning = format!("what {name} means");
         proto::Counter { name: name.to_owned(), value, meaning }
@@ -53,7 +53,7 @@ pub(crate) fn picture(change: impl FnOnce(&mut proto::Status, &mut [proto::Node]
             counter("of_a_later_release", 9),
             counter("frames_resent", 0),
         ],
-        ways: vec![way(2), way(3)],
+        ways: vec![path(2), path(3)],
         releases: vec![proto::Release { node: 1, release: "0.2.0".to_owned() }],
         ..proto::Status::default()
     };
@@ -76,8 +76,8 @@ pub(crate) fn two_links(status: &mut proto::Status, dead: bool) {
     let addresses = ["192.0.2.1", "192.0.3.1"].map(str::to_owned);
     status.me.as_mut().expect("it is there").addresses = addresses.into();
     let link = |number, dead: bool| {
-        let way = proto::Way { node: 3, answers: !dead, fits: 1500, ..proto::Way::default() };
-        proto::Link { number, way: Some(way), dead, ..proto::Link::default() }
+        let path = proto::Way { node: 3, answers: !dead, fits: 1500, ..proto::Way::default() };
+        proto::Link { number, way: Some(path), dead, ..proto::Link::default() }
     };
     status.links = vec![link(0, false), link(1, dead)];
 }

@@ -1,22 +1,17 @@
-//! The types of release 0.3.0 that contain an [`Action`], so that its programs still compile. Their
-//! successors contain a [`Task`], and do the work. The modules of that release re-export them.
+//! The requests of release 0.3.0, which contain an [`Action`]. Its programs still
+//! compile, and the successors with a [`Task`](crate::task::Task) do the work.
 
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use common::control::{self, PendingRequest, Question};
-use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 
+use super::{ActionService, NAME, Reply, Request, SOCKET, Session, send};
 use crate::action::Action;
-use crate::action_service::{self, ActionService, Reply, Request, Session};
-use crate::operators::{ActionResult, Entry, Sessions};
-use crate::page::{Layout, Permission, render};
-use crate::state::ClusterState;
-use crate::task::Task;
+use crate::operators::Record;
 
 /// A [`Request`] with an action.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -46,25 +41,6 @@ pub struct SessionView {
     pub records: Vec<Record>,
 }
 
-/// An [`Entry`] with an action.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Record {
-    pub number: u64,
-    pub at: i64,
-    pub client: String,
-    pub action: Action,
-    pub result: Option<ActionResult>,
-}
-
-/// A [`Permission`] with a [`SessionView`].
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub enum Access {
-    #[default]
-    Off,
-    Visitor,
-    Operator(SessionView),
-}
-
 impl Ask {
     fn request(self) -> Request {
         match self {
@@ -92,25 +68,10 @@ impl Answer {
     }
 }
 
-impl Record {
-    fn all<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> Vec<Self> {
-        let record = |Entry { number, at, client, action, result }| {
-            let Task::Action(action) = action else { return None };
-            Some(Self { number, at, client, action, result })
-        };
-        entries.into_iter().cloned().filter_map(record).collect()
-    }
-
-    fn entry(self) -> Entry {
-        let Self { number, at, client, action, result } = self;
-        Entry { number, at, client, action: action.into(), result }
-    }
-}
-
 impl Question for Ask {
     type Answer = Answer;
-    const DAEMON: &'static str = action_service::NAME;
-    const SOCKET: &'static str = action_service::SOCKET;
+    const DAEMON: &'static str = NAME;
+    const SOCKET: &'static str = SOCKET;
 }
 
 impl control::Answer for Answer {
@@ -130,17 +91,17 @@ impl control::Answer for Answer {
     }
 }
 
-/// Like [`action_service::send`].
+/// Like [`send`].
 ///
 /// # Errors
 /// The service does not run, or does not reply in time.
 pub async fn ask(run_dir: &Path, ask: &Ask) -> io::Result<Answer> {
-    action_service::send(run_dir, &ask.clone().request()).await.map(Answer::of)
+    send(run_dir, &ask.clone().request()).await.map(Answer::of)
 }
 
 impl ActionService {
     /// Starts to listen in `run_dir`. All callers share one limit of wrong passwords; with an
-    /// [`ActionSocket`](action_service::ActionSocket), each user has its own.
+    /// [`ActionSocket`](super::ActionSocket), each user has its own.
     ///
     /// # Errors
     /// The service is running already, or the socket cannot be created.
@@ -160,84 +121,14 @@ impl ActionService {
     }
 }
 
-/// [`Sessions`] with records of actions.
-#[derive(Debug, Default)]
-pub struct Operators {
-    sessions: Sessions,
-    /// A copy of the entries of `sessions`.
-    records: Vec<Record>,
-}
-
-impl Operators {
-    /// # Errors
-    /// See [`Sessions::may_try`].
-    pub fn may_try(&mut self, client: &str, now: Instant) -> Result<(), Duration> {
-        self.sessions.may_try(None, client, now)
-    }
-
-    pub fn wrong_password(&mut self, client: &str, now: Instant) {
-        self.sessions.wrong_password(None, client, now);
-    }
-
-    pub fn log_in(&mut self, token: String, client: &str, now: Instant) {
-        self.sessions.log_in(token, client, now);
-    }
-
-    pub fn log_out(&mut self, token: &str) -> bool {
-        self.sessions.log_out(token)
-    }
-
-    pub fn log_all_out(&mut self) {
-        self.sessions.log_all_out();
-    }
-
-    #[must_use]
-    pub fn remaining(&self, token: &str, now: Instant) -> Option<Duration> {
-        self.sessions.remaining(token, now)
-    }
-
-    /// # Errors
-    /// See [`Sessions::begin`].
-    pub fn begin(&mut self, token: &str, record: Record, now: Instant) -> Result<u64, String> {
-        let number = self.sessions.begin(token, record.entry(), now)?;
-        self.records = Record::all(self.sessions.records());
-        Ok(number)
-    }
-
-    pub fn end(&mut self, number: u64, result: ActionResult) {
-        self.sessions.end(number, result);
-        self.records = Record::all(self.sessions.records());
-    }
-
-    pub fn records(&self) -> impl Iterator<Item = &Record> {
-        self.records.iter()
-    }
-}
-
-/// Like [`render`].
-#[must_use]
-pub fn page(
-    state: &ClusterState,
-    now: i64,
-    zone: &TimeZone,
-    layout: Layout,
-    access: &Access,
-) -> String {
-    let permission = match access.clone() {
-        Access::Off => Permission::Off,
-        Access::Visitor => Permission::Visitor,
-        Access::Operator(SessionView { ends, records }) => {
-            let records = records.into_iter().map(Record::entry).collect();
-            Permission::Operator(Session { ends, records })
-        }
-    };
-    render(state, now, zone, layout, &permission)
-}
-
 #[cfg(test)]
 mod tests {
+    use std::time::Instant;
+
     use super::*;
     use crate::action_service::tests::{PASSWORD, TestService};
+    use crate::operators::{ActionResult, Operators};
+    use crate::task::Task;
 
     #[tokio::test]
     async fn old_clients_see_only_their_kinds_of_actions() {
@@ -248,7 +139,7 @@ mod tests {
         let restart = Action::Restart { service: "service:www".to_owned() };
         for action in [restart.clone().into(), Task::Maintenance { on: true }] {
             let request = Request::Act { session: session.clone(), client: client.clone(), action };
-            assert_eq!(action_service::send(&test.dir, &request).await.unwrap(), Reply::Done);
+            assert_eq!(send(&test.dir, &request).await.unwrap(), Reply::Done);
         }
         let answer = ask(&test.dir, &Ask::Session { session }).await;
         let Ok(Answer::Session(SessionView { records, .. })) = answer else { panic!("{answer:?}") };
