@@ -32,8 +32,8 @@ mod drain;
 mod edit;
 mod engine;
 mod execute;
+mod external;
 mod fence;
-mod files;
 mod finding;
 mod flags;
 pub(crate) mod gate;
@@ -43,7 +43,6 @@ mod invite;
 mod key;
 mod live;
 mod log;
-mod memory_root;
 mod mode;
 mod modes;
 mod nodes;
@@ -53,6 +52,7 @@ mod outcome;
 mod pcs;
 mod plan;
 mod probe;
+mod question;
 mod remote;
 mod replace;
 mod report;
@@ -68,24 +68,26 @@ mod witness;
 
 use std::ffi::OsString;
 use std::fmt;
-use std::io::{self, BufReader, Write};
+use std::io::{self, Write};
 
 use api::Facts;
 use confdb::load::{Configuration, configuration};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use text::{printable, printable_lines};
 
-use self::backend::{Inspect, RealCluster, hostname};
-use self::check::News;
+use self::backend::{Inspect, RealCluster};
+
 use self::command::{Abort, Checked, Detail, Plan, Status};
-use self::finding::{Finding, Level, any_problem};
-use self::flags::StepOptions;
+use self::finding::{Finding, Level, News, any_problem};
+use self::flags::{GlobalOptions, StepOptions};
 use self::host_report::{Host, ReportRequest};
-use self::options::{Command, Options};
+use self::options::Command;
 use self::outcome::{InterruptNotice, Outcome};
 use self::plan::config::NewCluster;
-use self::remote::Remote;
 use self::remote::guest::Guest;
+use self::remote::{Remote, hostname};
 use self::steps::{StepResult, Steps};
 use crate::loader::Environment;
 use crate::terminal::Streams;
@@ -115,8 +117,8 @@ pub fn run(arguments: Vec<OsString>, streams: &mut Streams<'_>) -> u8 {
         Ok(options) => options,
         Err(code) => return code,
     };
-    let mut session = Session { options: &options, streams, guest: None };
-    let status = execute(&mut session);
+    let mut session = Session { options: &options.global, streams, guest: None };
+    let status = execute(&mut session, &options.command);
     session.conclude(status).unwrap_or_else(|why| {
         // A reader such as `head` has seen enough. An error of stderr cannot be reported anywhere.
         if why.kind() != io::ErrorKind::BrokenPipe {
@@ -126,9 +128,9 @@ pub fn run(arguments: Vec<OsString>, streams: &mut Streams<'_>) -> u8 {
     })
 }
 
-fn execute(session: &mut Session<'_, '_, '_>) -> Status {
+fn execute(session: &mut Session<'_, '_, '_>, command: &Command) -> Status {
     let options = session.options;
-    Ok(match &options.command {
+    Ok(match command {
         Command::Setup { name, nodes, witness, unicast, change_options } => {
             let (name, nodes, witness) = (name.clone(), nodes.clone(), witness.clone());
             let (unicast, overwrite) = (*unicast, change_options.overwrite);
@@ -172,44 +174,31 @@ fn execute(session: &mut Session<'_, '_, '_>) -> Status {
         Command::Alert(command) => session.alert(command)?,
         Command::Key(command) => session.key(command)?,
         Command::Config(command) => session.config(command)?,
-        Command::Files { arguments } => Err(files::exec(arguments, options.json))?,
-        Command::MemoryRoot { arguments } => Err(memory_root::exec(arguments, options.json))?,
-        Command::Look | Command::Gather | Command::Talk => {
-            answer_host(&options.command, &Environment::from_env(), session.streams.out)?
+        Command::Files { arguments } => Err(external::FILES.exec(arguments, options.json))?,
+        Command::MemoryRoot { arguments } => {
+            Err(external::MEMORY_ROOT.exec(arguments, options.json))?
         }
+        Command::Look => {
+            session.answer(|it| Ok(inspect::inspect(&it, &Environment::from_env())))?
+        }
+        Command::Gather => {
+            session.answer(|it| Ok(report::node::gather(it, &Environment::from_env())))?
+        }
+        Command::Answer => session.answer(|question: question::Question| question.answer())?,
+        Command::Talk => probe::run(&mut io::stdin().lock(), session.streams.out).map(|()| 0)?,
     })
-}
-
-/// Runs a command that another host has called over `ssh`.
-fn answer_host(
-    command: &Command,
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> io::Result<u8> {
-    if *command == Command::Look {
-        let request: ReportRequest = serde_json::from_reader(io::stdin().lock())?;
-        let report = inspect::inspect(&request, environment);
-        writeln!(out, "{}", serde_json::to_string(&report)?)?;
-    } else if *command == Command::Gather {
-        let range = serde_json::from_reader(io::stdin().lock())?;
-        let files = report::node::gather(range, environment);
-        writeln!(out, "{}", serde_json::to_string(&files)?)?;
-    } else {
-        probe::run(&mut BufReader::new(io::stdin()), out)?;
-    }
-    Ok(0)
 }
 
 /// The error message for an invalid command line. Used by the tests of the documentation.
 #[cfg(test)]
 pub(crate) fn usage_error(words: &[String]) -> Option<String> {
     let words = std::iter::once(NAME).chain(words.iter().map(String::as_str));
-    let read = <Options as clap::Parser>::try_parse_from(words);
+    let read = <options::Options as clap::Parser>::try_parse_from(words);
     read.err().filter(clap::Error::use_stderr).map(|why| why.to_string())
 }
 
 struct Session<'o, 's, 't> {
-    options: &'o Options,
+    options: &'o GlobalOptions,
     streams: &'s mut Streams<'t>,
     /// The host that is joining without `ssh`.
     guest: Option<Guest>,
@@ -270,7 +259,7 @@ impl Session<'_, '_, '_> {
         let nodes = if named.is_empty() { all.clone() } else { named.to_vec() };
         let remote = self.remote(&all).with_addresses(&conf.cluster.nodes);
         if only_here {
-            let report = inspect::inspect(&check::request(&conf), &Environment::from_env());
+            let report = inspect::inspect(&collect::request(&conf), &Environment::from_env());
             let here = Host { report, ..here };
             return Ok(self.report(nodes.len(), |show| check::here(&remote, here, &conf, show))?);
         }
@@ -319,6 +308,15 @@ impl Session<'_, '_, '_> {
         Ok(0)
     }
 
+    /// Replies to another host, which has sent its request as JSON over `ssh`.
+    fn answer<Q: DeserializeOwned, A: Serialize>(
+        &mut self,
+        reply: impl FnOnce(Q) -> io::Result<A>,
+    ) -> io::Result<u8> {
+        let reply = reply(serde_json::from_reader(io::stdin().lock())?)?;
+        writeln!(self.streams.out, "{}", serde_json::to_string(&reply)?).map(|()| 0)
+    }
+
     /// Prints a line for the operator to standard error, except with `--json`.
     fn note(&mut self, line: fmt::Arguments<'_>) -> io::Result<()> {
         if self.options.json {
@@ -357,24 +355,24 @@ impl Session<'_, '_, '_> {
     }
 
     fn carry_out(&mut self, cluster: &RealCluster, options: StepOptions, plan: Plan) -> Status {
-        let way_out = plan.way_out.clone();
-        let outcome = self.with_runner(cluster, options, &way_out, |steps| steps.carry_out(plan));
+        let recovery = plan.recovery.clone();
+        let outcome = self.with_runner(cluster, options, &recovery, |steps| steps.carry_out(plan));
         Ok(outcome.print(self.options.json, self.streams)?)
     }
 
-    /// Runs the steps in `work`, which returns the closing line. After a failure, prints `way_out`:
+    /// Runs the steps in `work`, which returns the closing line. After a failure, prints `recovery`:
     /// how to continue or to go back.
     fn in_steps(
         &mut self,
         cluster: &RealCluster,
         options: StepOptions,
-        way_out: &str,
+        recovery: &str,
         work: impl FnOnce(&mut Steps<'_>) -> StepResult<String>,
     ) -> io::Result<u8> {
-        let outcome = self.with_runner(cluster, options, way_out, |mut steps| {
+        let outcome = self.with_runner(cluster, options, recovery, |mut steps| {
             steps.detail = steps.detail.max(Detail::Waits);
             let done = work(&mut steps);
-            steps.finish(done, way_out)
+            steps.finish(done, recovery)
         });
         outcome.print(self.options.json, self.streams)
     }
@@ -383,11 +381,11 @@ impl Session<'_, '_, '_> {
         &mut self,
         cluster: &RealCluster,
         options: StepOptions,
-        way_out: &str,
+        recovery: &str,
         work: impl FnOnce(Steps<'_>) -> Outcome,
     ) -> Outcome {
-        let (Options { json, verbose, .. }, mut silent) = (self.options, io::sink());
-        let _notice = (!options.dry_run).then(|| InterruptNotice::new(*json, way_out));
+        let (GlobalOptions { json, verbose, .. }, mut silent) = (self.options, io::sink());
+        let _notice = (!options.dry_run).then(|| InterruptNotice::new(*json, recovery));
         let out: &mut dyn Write = if *json { &mut silent } else { &mut *self.streams.out };
         let mut steps = Steps::new(cluster, &cluster.remote, options, out);
         if !*json {

@@ -11,7 +11,7 @@
 //! Problems of the configuration are returned with their lines; the caller decides whether they are
 //! fatal. Only [`LoadedConfig::running`] needs a daemon.
 
-mod defaults;
+pub(crate) mod defaults;
 pub(crate) mod exposure;
 mod host;
 mod networks;
@@ -75,7 +75,7 @@ impl Environment {
     pub fn from_env() -> Self {
         let get = |name| std::env::var_os(name).filter(|value: &OsString| !value.is_empty());
         let text = |name| get(name).map(|value| value.to_string_lossy().into_owned());
-        let daemon = crate::cman::Environment::from_env();
+        let daemon = crate::cman::environment::Environment::from_env();
         let defaults = Defaults::read();
         let corosync_file = get("COROSYNC_MAIN_CONFIG_FILE")
             .or_else(|| defaults.get("COROSYNC_MAIN_CONFIG_FILE").map(OsString::from));

@@ -5,7 +5,7 @@
 //! | [`managers`] | requests to `fenced` and `rgmanager` of this node |
 //! | [`facts`] | the state of the daemon and the managers, and its problems |
 //! | [`files`] | the state of `cluster-files`, and its problems |
-//! | [`questions`] | tests of the fence devices, and the resources of services |
+//! | [`questions`] | tests of the fence devices, the resources and the root in memory of this host |
 //! | [`forecast`] | the effects of a change on each service, before it is made |
 //!
 //! A manager that does not reply yields [`Unknown`], never an empty state. Its reply is a copy of
@@ -21,6 +21,7 @@ pub use fence::shell::control::{
     Answer as FenceReply, ControlRequest as FenceRequest, View as FenceView,
 };
 pub use fence::tools::domain::{list as print_fence_domain, object as fence_domain_object};
+pub use health::ServiceState;
 pub use services::forecast;
 pub use services::machine::{Code, Goal, Operation, Phase, Service as ServiceRecord};
 pub use services::shell::control::{
@@ -33,5 +34,5 @@ pub use self::managers::{Managers, Unknown};
 /// Whether an event is the start of a service. Its reason is still that of the last stop.
 #[must_use]
 pub fn is_start(event: &services::machine::Event) -> bool {
-    ["starting", "started"].contains(&event.state.as_str())
+    matches!(ServiceState::of(&event.state), ServiceState::Starting | ServiceState::Started)
 }

@@ -1,12 +1,15 @@
-//! Questions about fence devices and resources. The functions block, and each call of an agent has
-//! a timeout.
+//! Questions about the fence devices, the resources and the root in memory of this host. The
+//! functions block, and each call of an agent has a timeout.
 
 use std::io;
+use std::sync::Arc;
 
 pub use fence::tools::check::Checked as DeviceCheck;
 use fence::tools::{HostPaths, check};
+pub use memroot::report::Problem as MemoryRootProblem;
 use resources::order::Layout;
-use resources::{Folders, Plan, Types, rg_test};
+use resources::runner::Host;
+use resources::{Folders, Plan, Runner, Service, Types, rg_test};
 
 fn block_on<T>(work: impl Future<Output = T>) -> io::Result<T> {
     Ok(tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work))
@@ -44,4 +47,48 @@ pub fn resources_of(text: &[u8], service: &str) -> Vec<String> {
     let layout = Layout::new(&found.root);
     let ids = layout.subtree(0).into_iter().map(|place| layout.resource(place).id());
     ids.filter(|id| id != service).collect()
+}
+
+/// Tests whether these services of a `cluster.conf` could start on this host, and starts nothing.
+/// Returns those that could not, each with its reasons.
+///
+/// # Errors
+/// The process has too many open files.
+pub fn start_obstacles(text: &[u8], services: &[String]) -> io::Result<Vec<(String, Vec<String>)>> {
+    block_on(async {
+        let (tree, mut types) = (confdb::load::xml::load("cluster.conf", text).tree, Types::new());
+        let faults = types.learn(&tree, &Folders::default()).await;
+        let (plan, mut found) = (Plan::read(&tree, &types), Vec::new());
+        let roots = plan
+            .services
+            .iter()
+            .flat_map(|it| it.root.all().into_iter().map(move |root| (it, root)));
+        for name in services {
+            let reasons = match roots.clone().find(|(_, root)| root.id() == *name) {
+                Some((service, root)) => {
+                    let part = Service { root: root.clone(), ..service.clone() };
+                    let preview =
+                        Runner::new(Host::default(), Arc::new(|_| {})).preview(&part).await;
+                    preview
+                        .obstacles
+                        .iter()
+                        .map(|it| format!("{}: {}", it.resource, it.reason))
+                        .collect()
+                }
+                None => vec!["its definition is invalid".to_owned()],
+            };
+            if !reasons.is_empty() {
+                found.push((name.clone(), [faults.clone(), reasons].concat()));
+            }
+        }
+        found
+    })
+}
+
+/// Why the cluster daemons of this host would hang with its disk, although they should run in
+/// memory. Empty while the root in memory is off.
+#[must_use]
+pub fn memory_root() -> Vec<MemoryRootProblem> {
+    let setup = memroot::Setup::of_process();
+    setup.map(|setup| memroot::report::Report::now(&setup).problems).unwrap_or_default()
 }

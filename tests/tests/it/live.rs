@@ -66,7 +66,7 @@ mod versions;
 
 use std::time::Duration;
 
-/// Configuration of the two hosts in the article.
+/// Configuration of two hosts.
 const LISTING1: &str = include_str!("live/listing1.conf");
 
 /// Configuration of three hosts.

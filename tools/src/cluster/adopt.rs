@@ -6,9 +6,10 @@
 //! interruption, another run finishes the work.
 
 mod differences;
+mod hosts;
 mod journal;
 mod pacemaker;
-pub(super) mod proxmox;
+mod proxmox;
 mod step;
 mod transaction;
 mod watchdogs;
@@ -24,14 +25,14 @@ use rustix::fs::flock;
 use rustix::io::Errno;
 use text::printable_lines;
 
-pub(super) use self::journal::PATH as JOURNAL;
+use self::hosts::{Failure, Hosts, Reports};
 use self::step::Step;
-use self::transaction::{Failure, Hosts, Outcome, Reports};
-use super::engine::{COROSYNC_CONF, Engine, PACEMAKER, hostname};
-use super::finding::{Finding, any_problem, print};
+use self::transaction::Outcome;
+use super::engine::{COROSYNC_CONF, Engine, PACEMAKER};
+use super::finding::{Finding, News, any_problem, print};
 use super::host_report::{Host, ReportRequest};
-use super::remote::{Remote, RemoteError, in_parallel};
-use super::{EXIT_PROBLEM, NAME, Session, check, collect, diagnosis, node_names};
+use super::remote::{Remote, RemoteError, hostname, in_parallel};
+use super::{EXIT_PROBLEM, NAME, Session, collect, diagnosis, node_names};
 
 /// Held while the command runs on this host.
 const LOCK: &str = "/run/cluster-adopt.lock";
@@ -76,8 +77,8 @@ impl Session<'_, '_, '_> {
             findings.extend(self::findings(&hosts, &conf));
             let notes = if to == Engine::Clusterd { differences::general(&conf) } else { vec![] };
             return self.report(nodes.len(), |show| {
-                notes.iter().for_each(|note| show(check::News::Progress(note)));
-                show(check::News::Findings(&findings));
+                notes.iter().for_each(|note| show(News::Progress(note)));
+                show(News::Findings(&findings));
                 findings
             });
         }
@@ -133,8 +134,8 @@ fn unfinished() -> String {
 /// The reports of all nodes, and the obstacles to a switch.
 fn inspect(remote: &Remote, conf: &Configuration, to: Engine) -> (Vec<Host>, Vec<Finding>) {
     let nodes = node_names(conf);
-    let (mut hosts, mut findings) = collect::reports(remote, &nodes, &check::request(conf));
-    check::apply_corosync_conf(&mut hosts, conf);
+    let (mut hosts, mut findings) = collect::reports(remote, &nodes, &collect::request(conf));
+    collect::apply_corosync_conf(&mut hosts, conf);
     findings.extend(diagnosis::programs(&hosts));
     findings.extend(diagnosis::names::names(&hosts, &nodes));
     findings.extend(diagnosis::disks(&hosts));

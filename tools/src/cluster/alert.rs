@@ -18,10 +18,10 @@ use text::quote;
 use super::Session;
 use super::command::{Checked, Plan, Status, Step};
 use super::draft::Draft;
-use super::edit::{Editor, value};
+use super::edit::{self, Editor, value};
 use super::finding::{Finding, list};
 use super::flags::EditOptions;
-use super::gate::{self, config::Rules};
+use super::gate;
 use super::host_report::Host;
 use super::plan::shell_quote;
 use super::remote::{Remote, RemoteError, in_parallel};
@@ -73,16 +73,13 @@ impl Session<'_, '_, '_> {
     pub(super) fn alert(&mut self, command: &AlertCommand) -> Status {
         match command {
             AlertCommand::Add { receiver, user, options } => {
-                self.edit(*options, |draft, force| add(draft, receiver, user, force))
+                self.edit(*options, |draft| add(draft, receiver, user))
             }
-            AlertCommand::Remove { receiver, options } => self.edit(*options, |draft, force| {
-                let removed = match find(draft.editor.tree(), receiver) {
-                    Some(element) => draft.editor.delete(element),
-                    None => Err(format!("{receiver} receives no events")),
-                };
+            AlertCommand::Remove { receiver, options } => self.edit(*options, |draft| {
                 let remedy = "cluster alert list shows the programs and addresses";
-                removed.map_err(|why| Finding::new(why, remedy))?;
-                let plan = gate::config::check(draft, &Rules { force, refuses: &|_| false })?;
+                let unknown = || Finding::new(format!("{receiver} receives no events"), remedy);
+                draft.editor.delete(find(draft.editor.tree(), receiver).ok_or_else(unknown)?)?;
+                let plan = gate::config::check(draft, |_| false)?;
                 Ok(plan.with_result(format!("{receiver} receives no more events")))
             }),
             AlertCommand::List => self.list_alerts(),
@@ -102,17 +99,16 @@ impl Session<'_, '_, '_> {
     }
 }
 
-fn add(draft: &mut Draft, receiver: &str, user: &str, force: bool) -> Checked<Plan> {
+fn add(draft: &mut Draft, receiver: &str, user: &str) -> Checked<Plan> {
     let alert = parse(receiver, user)?;
-    let remedy = "correct the name of the program or user, or the address";
-    put(&mut draft.editor, &alert).map_err(|why| Finding::new(why, remedy))?;
-    let mut plan = gate::config::check(draft, &Rules { force, refuses: &|_| false })?;
+    put(&mut draft.editor, &alert)?;
+    let mut plan = gate::config::check(draft, |_| false)?;
     let members = draft.here.members();
     plan.findings.extend(check(&draft.cluster.remote, &draft.here.name, &members, &alert));
     // Adding it again starts the service where it does not run.
     plan.steps.push(Step::ensure(&members, START));
     let name = Program::Alerts.name();
-    plan.way_out = format!("these nodes send no events; on each: systemctl enable --now {name}");
+    plan.recovery = format!("these nodes send no events; on each: systemctl enable --now {name}");
     Ok(plan.with_result(format!("{receiver} receives the events of {}", list(&members))))
 }
 
@@ -130,31 +126,20 @@ fn parse(receiver: &str, user: &str) -> Result<Alert, Finding> {
 }
 
 /// Adds an alert, or changes the user of a known program.
-fn put(editor: &mut Editor, alert: &Alert) -> Result<(), String> {
-    let attributes = match alert {
-        Alert::Program { path, user } => {
-            let attributes = vec![("path".to_owned(), path.clone())];
-            let user = Some(user).filter(|user| *user != "nobody").cloned().unwrap_or_default();
-            if let Some(known) = find(editor.tree(), path) {
-                if value(editor.tree(), known, "user") == user {
-                    return Ok(());
-                }
-                let known = editor.tree().path(known).to_string();
-                return editor.set(&known, "user", &user);
-            }
-            [attributes, vec![("user".to_owned(), user)]].concat()
-        }
-        Alert::Web(url) if find(editor.tree(), url).is_some() => return Ok(()),
-        Alert::Web(url) => vec![("url".to_owned(), url.clone())],
+fn put(editor: &mut Editor, alert: &Alert) -> Result<(), Finding> {
+    let (key, receiver, user) = match alert {
+        Alert::Program { path, user } => ("path", path, if user == "nobody" { "" } else { user }),
+        Alert::Web(url) => ("url", url, ""),
     };
-    editor.add(ALERTS, "alert", &attributes).map(drop)
+    match find(editor.tree(), receiver) {
+        Some(known) => editor.set_at(known, "user", user),
+        None => editor.add(ALERTS, "alert", &[(key, &**receiver), ("user", user)]).map(drop),
+    }
 }
 
 /// The element with this path or web address.
 fn find(tree: &Tree, receiver: &str) -> Option<Handle> {
-    let sections: confdb::Path = ALERTS.parse().unwrap_or_default();
-    let sections = tree.find(&sections).into_iter();
-    let mut elements = sections.flat_map(|section| tree.children_named(section, "alert"));
+    let mut elements = edit::find(tree, &format!("{ALERTS}.alert")).into_iter();
     elements.find(|it| ["path", "url"].iter().any(|key| value(tree, *it, key) == receiver))
 }
 

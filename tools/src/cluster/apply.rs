@@ -12,22 +12,23 @@ use confdb::cluster::modes::{MAINTENANCE, STANDBY};
 use confdb::diff::between;
 use confdb::edit::{Document, EditError, Element};
 use confdb::load::{Configuration, configuration};
-use confdb::{Handle, Problem, Tree};
+use confdb::{Handle, Problem};
 use text::quote;
 
-use super::backend::{RealCluster, hostname};
+use super::backend::RealCluster;
 use super::command::{Checked, Detail, Plan, Status, Step};
 use super::condition::Condition;
 use super::draft::Draft;
-use super::edit::{Editor, descendants, finding_of, value};
+use super::edit::{Editor, descendants, find, finding_of, value};
 use super::finding::{Finding, any_problem};
 use super::flags::EditOptions;
-use super::gate::{self, config::Rules};
+use super::gate;
 use super::host_report::{Host, ReportRequest};
 use super::mode::AUTOSTART;
 use super::nodes::NodeChange;
 use super::plan::config::NewCluster;
 use super::plan::join::key_and_witness;
+use super::remote::hostname;
 use super::service::hosts::{self, definitions};
 use super::{AGAIN, CONF, KEY, Session, collect, node_names, plan, stop};
 use crate::loader::{Environment, read_file};
@@ -57,19 +58,18 @@ impl Session<'_, '_, '_> {
         // An interrupted creation has left the first version, and perhaps no daemon.
         let is_new = !Environment::from_env().file().exists()
             || self.local_host(&[]).is_ok_and(|(here, conf)| {
-                let has_quorum = here.report.daemon.is_some_and(|daemon| daemon.quorate);
                 let first = first_version(description.clone()).ok();
-                conf.cluster.config_version == 1 && !has_quorum && here.report.conf == first
+                conf.cluster.config_version == 1 && !here.is_quorate() && here.report.conf == first
             });
         let (cluster, mut plan) = if is_new {
             self.plan_creation(description, options.force)?
         } else {
-            let mut draft = self.draft()?;
-            let plan = self.plan_update(&mut draft, description, options.force)?;
+            let mut draft = self.draft(options.force)?;
+            let plan = self.plan_update(&mut draft, description)?;
             (draft.cluster, plan)
         };
         plan.result = format!("the cluster matches {}", file.display());
-        plan.way_out = AGAIN.to_owned();
+        plan.recovery = AGAIN.to_owned();
         self.carry_out(&cluster, options.steps(), plan)
     }
 
@@ -100,7 +100,7 @@ impl Session<'_, '_, '_> {
         Ok((RealCluster::new(remote), plan))
     }
 
-    fn plan_update(&self, draft: &mut Draft, description: Document, force: bool) -> Checked<Plan> {
+    fn plan_update(&self, draft: &mut Draft, description: Document) -> Checked<Plan> {
         let old = configuration(CONF, draft.editor.original()).map_err(refusals)?;
         let text = with_state(description, &old).map_err(|why| invalid(&why))?;
         let new = parse(&text)?;
@@ -116,10 +116,9 @@ impl Session<'_, '_, '_> {
         }
         // Layout and comments make no new version.
         if !between(&old, &new).is_empty() {
-            let replaced = draft.editor.replace(CONF, text.as_bytes());
-            replaced.map_err(|why| invalid(&why))?;
+            draft.editor.replace(CONF, text.as_bytes(), "correct the description")?;
         }
-        let mut plan = gate::config::check(draft, &Rules { force, refuses: &|it| it.misspelled })?;
+        let mut plan = gate::config::check(draft, |it| it.misspelled)?;
         self.plan_joins(draft, &old, &new, &mut plan)?;
         plan.steps.extend(await_services(&new));
         Ok(plan)
@@ -208,10 +207,6 @@ fn read(file: &Path) -> Checked<Document> {
         }
     }
     Ok(document)
-}
-
-fn find(tree: &Tree, path: &str) -> Vec<Handle> {
-    tree.find(&path.parse().unwrap_or_default())
 }
 
 /// Sets an attribute of all elements with this path and name. An empty value removes it. A missing

@@ -12,7 +12,7 @@ use super::edit::Editor;
 use super::execute::{FailedStep, run_tasks};
 use super::finding::Finding;
 use super::plan::HostTask;
-use super::remote::{Remote, RemoteError, in_parallel};
+use super::remote::{Remote, RemoteError, hostname, in_parallel};
 use super::source::{uses_corosync_conf, uses_directory};
 use super::{CONF, NAME};
 use crate::loader::{Environment, read_file};
@@ -52,7 +52,7 @@ pub(super) trait Inspect {
     fn managers(&self) -> Result<Vec<(String, u32)>, Finding>;
 
     /// The output of a shell command on each of these hosts.
-    fn ask(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>>;
+    fn query(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>>;
 }
 
 /// Changes, and the clock. Timeouts are in seconds.
@@ -113,10 +113,6 @@ impl RealCluster {
     }
 }
 
-pub(super) fn hostname() -> String {
-    nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned()
-}
-
 impl Inspect for RealCluster {
     fn facts(&self) -> Result<Facts, Finding> {
         self.daemon(|daemon| Facts::collect(daemon, &self.sockets()))
@@ -157,7 +153,7 @@ impl Inspect for RealCluster {
         Ok(group.into_iter().filter_map(|it| Some((name(it.node)?, it.pid >> PID_BITS))).collect())
     }
 
-    fn ask(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>> {
+    fn query(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>> {
         in_parallel(hosts, |host| self.remote.run_idempotent(host, line, QUESTION_TIMEOUT))
     }
 }

@@ -15,23 +15,17 @@ use api::Unknown;
 use confdb::load::Configuration;
 
 use super::backend::{Backend, Inspect, RealCluster};
-use super::collect::{self, Unreached};
+use super::collect::{self, Unreached, apply_corosync_conf, request};
 use super::condition::{Condition, Unmet};
 use super::diagnosis::{self, has_known_cause};
 use super::edit::finding_of;
-use super::finding::{Finding, list};
-use super::host_report::{Host, HostReport, ReportRequest};
+use super::finding::{Finding, News, list};
+use super::host_report::{Host, ReportRequest};
 use super::remote::Remote;
-use super::{gate, live, memory_root, node_names, service};
+use super::{gate, live, node_names, question, service};
 
 /// Time for services that are starting or moving, before they count as a problem.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
-
-pub(super) enum News<'a> {
-    /// A check that takes a while has started.
-    Progress(&'a str),
-    Findings(&'a [Finding]),
-}
 
 /// Collects the findings, and passes each on immediately.
 struct Report<'r> {
@@ -55,7 +49,7 @@ impl Report<'_> {
 
     /// The last checks: would the cluster survive a failure?
     fn finish(mut self, remote: &Remote, hosts: &mut [Host], conf: &Configuration) -> Vec<Finding> {
-        self.add(memory_root::findings(hosts));
+        self.add(diagnosis::memory_root(hosts));
         self.add(super::adopt::findings(hosts, conf));
         self.add(diagnosis::safety::safety(hosts, &conf.cluster, &conf.tree, &self.findings));
         self.add(ineffective_settings(hosts, conf));
@@ -120,34 +114,6 @@ pub(super) fn here(
     report.finish(remote, &mut hosts, conf)
 }
 
-/// Selects the facts that the checks of a cluster require from each host.
-pub(super) fn request(conf: &Configuration) -> ReportRequest {
-    let names = conf.cluster.nodes.iter().map(|node| node.host().to_owned()).collect();
-    let next_key = conf.cluster.ring.next_key.clone();
-    ReportRequest { names, engine: conf.tree.original().is_some(), next_key }
-}
-
-/// Prepares reports of a cluster with a `corosync.conf`. Its node names need not resolve: the
-/// checks use the addresses in that file. If it runs Corosync, that takes the place of the daemon.
-pub(super) fn apply_corosync_conf(hosts: &mut [Host], conf: &Configuration) {
-    if conf.tree.original().is_none() {
-        return;
-    }
-    for HostReport { names, conf: file, corosync_conf, daemon, engine, .. } in
-        hosts.iter_mut().map(|host| &mut host.report)
-    {
-        *file = corosync_conf.take().or(file.take());
-        let corosync = || engine.as_ref().and_then(|engine| engine.corosync.clone());
-        *daemon = daemon.take().or_else(corosync);
-        for node in &conf.cluster.nodes {
-            let address = node.host().parse().map(|address| vec![address]);
-            let found =
-                address.unwrap_or_else(|_| names.get(node.host()).cloned().unwrap_or_default());
-            names.insert(node.name.clone(), found);
-        }
-    }
-}
-
 /// Problems that would prevent these hosts from joining, or would appear afterwards.
 pub(super) fn ready(
     remote: &Remote,
@@ -169,7 +135,7 @@ pub(super) fn ready(
 /// Packages that the configuration requires, and that these hosts do not have. A node can join
 /// without them, and get them later.
 pub(super) fn missing_packages(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
-    let missing = diagnosis::safety::not_installed(hosts, &conf.cluster, &conf.tree);
+    let missing = diagnosis::safety::not_installed(hosts, &conf.tree);
     missing.into_iter().map(Finding::into_warning).collect()
 }
 
@@ -251,7 +217,7 @@ fn fence_devices(
     conf: &Configuration,
     report: &mut Report<'_>,
 ) {
-    if !diagnosis::safety::has_fencing(conf) {
+    if !diagnosis::safety::has_fencing(&conf.tree) {
         return;
     }
     let mut known = BTreeSet::new();
@@ -259,9 +225,14 @@ fn fence_devices(
         let begins =
             format!("checking the fence devices from {}, which may take a minute", host.name);
         (report.show)(News::Progress(&begins));
-        match collect::fence_checks(remote, &host.name) {
+        match question::fence_devices(remote, &host.name) {
             Ok(checks) => host.report.fencing = checks,
-            Err(unknown) => report.add(vec![unknown]),
+            Err(why) => {
+                let what =
+                    format!("it is unknown whether it can fence other nodes: {}", why.cause());
+                let remedy = "repeat the test of the fence devices on it";
+                report.add(vec![Finding::problem([&host.name], what, remedy)]);
+            }
         }
         report.add(diagnosis::safety::devices(host, &mut known));
     }

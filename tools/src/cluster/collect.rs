@@ -5,16 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Barrier;
 
-use confdb::Cluster;
 use confdb::cluster::ring::Transport;
-use serde::Deserialize;
+use confdb::{Cluster, Configuration};
 
 use super::diagnosis::network::{NetworkSpec, from_daemons, from_probe, problems};
 use super::finding::Finding;
-use super::host_report::{FenceCheck, Host, HostReport, ReportRequest};
-use super::inspect::now;
+use super::host_report::{Host, HostReport, ReportRequest};
+use super::inspect::{daemon::now, inspect};
 use super::probe::{ProbePlan, READY, Received};
-use super::remote::{Conversation, Remote, RemoteError, in_parallel};
+use super::remote::{Conversation, NOT_FOUND, Remote, RemoteError, in_parallel};
+use crate::loader::Environment;
 
 /// Prints the report of a host. Release 0.1.0 has no `cluster` command, so the release of
 /// `clusterd` is printed.
@@ -25,13 +25,7 @@ const REPORT_COMMAND: &str =
 const REPORT_TIMEOUT: u32 = 30;
 
 /// Seconds.
-const FENCE_CHECK_TIMEOUT: u32 = 150;
-
-/// Seconds.
 const PROBE_TIMEOUT: u32 = 30;
-
-/// Exit status of the shell for an unknown command.
-const COMMAND_NOT_FOUND: i32 = 127;
 
 /// A host without a report.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -56,15 +50,18 @@ pub(super) fn replies(
     names: &[String],
     request: &ReportRequest,
 ) -> (Vec<Host>, Vec<Unreached>) {
-    let request = serde_json::to_vec(request).unwrap_or_default();
+    let input = serde_json::to_vec(request).unwrap_or_default();
     let replies = in_parallel(names, |name| {
+        if remote.is_this_process(name) {
+            let report = inspect(request, &Environment::from_env());
+            return Ok(Host { name: name.clone(), clock_offset: 0, report });
+        }
         let before = now();
-        let output = remote.run(name, REPORT_COMMAND, &request, REPORT_TIMEOUT).map_err(|why| {
-            Unreached {
+        let output =
+            remote.run(name, REPORT_COMMAND, &input, REPORT_TIMEOUT).map_err(|why| Unreached {
                 is_denied: why.is_denied(),
                 finding: report_failed(name, remote.destination(name), why),
-            }
-        })?;
+            })?;
         let after = now();
         let found: HostReport = serde_json::from_slice(&output).map_err(|why| {
             let remedy = format!("install release {} on it", env!("CARGO_PKG_VERSION"));
@@ -103,7 +100,7 @@ fn report_failed(name: &String, destination: &str, why: RemoteError) -> Finding 
         RemoteError::Unreachable(_) => {
             Finding { nodes: vec![name.clone()], ..why.finding(destination, "ssh failed") }
         }
-        RemoteError::Failed(COMMAND_NOT_FOUND, output) => {
+        RemoteError::Failed(NOT_FOUND, output) => {
             let release = output.lines().find_map(|line| line.strip_prefix("clusterd "));
             let what = release.map_or_else(
                 || "clusterd is not installed".to_owned(),
@@ -123,25 +120,6 @@ fn report_failed(name: &String, destination: &str, why: RemoteError) -> Finding 
             Finding::problem([name], what, "fix this error")
         }
     }
-}
-
-/// Lets a host test the fence devices. Each host has to call the agents itself, and all releases
-/// have this command for it.
-pub(super) fn fence_checks(remote: &Remote, host: &str) -> Result<Vec<FenceCheck>, Finding> {
-    #[derive(Deserialize)]
-    struct Answer {
-        devices: Vec<FenceCheck>,
-    }
-    // The exit status only repeats the result.
-    let output = remote.run(host, "fence_tool check --json || :", &[], FENCE_CHECK_TIMEOUT);
-    let answer = match output {
-        Ok(output) => serde_json::from_slice::<Answer>(&output).map_err(|_| "no result".to_owned()),
-        Err(why) => Err(why.cause().to_owned()),
-    };
-    answer.map(|answer| answer.devices).map_err(|why| {
-        let what = format!("it is unknown whether it can fence other nodes: {why}");
-        Finding::problem([host], what, "repeat the test of the fence devices on it")
-    })
 }
 
 /// Problems of the network. Hosts without a running daemon exchange test packets; for the others,
@@ -204,6 +182,34 @@ fn start_probe(remote: &Remote, plan: &ProbePlan) -> Option<Conversation> {
     // The login shell may print something first.
     while probe.read_line().ok()??.trim() != READY {}
     Some(probe)
+}
+
+/// Selects the facts that the checks of a cluster require from each host.
+pub(super) fn request(conf: &Configuration) -> ReportRequest {
+    let names = conf.cluster.nodes.iter().map(|node| node.host().to_owned()).collect();
+    let next_key = conf.cluster.ring.next_key.clone();
+    ReportRequest { names, engine: conf.tree.original().is_some(), next_key }
+}
+
+/// Prepares reports of a cluster with a `corosync.conf`. Its node names need not resolve: the
+/// checks use the addresses in that file. If it runs Corosync, that takes the place of the daemon.
+pub(super) fn apply_corosync_conf(hosts: &mut [Host], conf: &Configuration) {
+    if conf.tree.original().is_none() {
+        return;
+    }
+    for HostReport { names, conf: file, corosync_conf, daemon, engine, .. } in
+        hosts.iter_mut().map(|host| &mut host.report)
+    {
+        *file = corosync_conf.take().or(file.take());
+        let corosync = || engine.as_ref().and_then(|engine| engine.corosync.clone());
+        *daemon = daemon.take().or_else(corosync);
+        for node in &conf.cluster.nodes {
+            let address = node.host().parse().map(|address| vec![address]);
+            let found =
+                address.unwrap_or_else(|_| names.get(node.host()).cloned().unwrap_or_default());
+            names.insert(node.name.clone(), found);
+        }
+    }
 }
 
 #[cfg(test)]

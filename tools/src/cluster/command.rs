@@ -62,6 +62,8 @@ pub(super) enum Step {
     /// Confirms that the node with this id and name is off.
     Confirm(u32, String),
     Wait(Condition),
+    /// Waits for the state with this description. The function returns what is still missing.
+    Until(String, Box<dyn FnMut() -> Option<String>>),
     /// Prints a line.
     Note(String),
     /// Prints a warning, unless the plan has the same one.
@@ -113,10 +115,12 @@ pub(super) struct Plan {
     /// Services whose final state is added to the closing line.
     pub(super) shown: Vec<String>,
     /// How to continue or to go back, after a failure or an interrupt.
-    pub(super) way_out: String,
+    pub(super) recovery: String,
     /// Steps that run if the cluster refuses a new configuration.
     pub(super) undo: Vec<Step>,
     pub(super) detail: Detail,
+    /// Whether new versions of the configuration are mere steps, which only `--verbose` prints.
+    pub(super) hides_versions: bool,
 }
 
 impl Plan {

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use clap::Subcommand;
-use client::Connection;
+
 use confdb::diff::{Change, between};
 use confdb::edit::Document;
 use confdb::load::corosync::is_corosync;
@@ -23,10 +23,10 @@ use super::draft::Draft;
 use super::edit::{difference, without_secrets};
 use super::finding::Finding;
 use super::flags::EditOptions;
-use super::gate::{self, config::Rules};
+use super::gate;
 use super::outcome::Outcome;
-use super::source::uses_directory;
-use super::{CONF, NAME, Session};
+use super::source::{running, uses_directory};
+use super::{CONF, Session};
 use crate::ccs::store::Store;
 use crate::loader::{Environment, read_complete, read_file};
 
@@ -89,7 +89,7 @@ impl Session<'_, '_, '_> {
     fn show_version(&mut self, version: Option<u32>, passwords: bool) -> Status {
         let (here, conf) = self.editable_host(&[])?;
         let environment = Environment::from_env();
-        let running = Connection::open(&environment.socket, NAME).and_then(|mut it| it.running());
+        let running = running();
         // Without a daemon, the file is the version that the node would use.
         let (used, text) = running.map_or_else(
             |_| (conf.cluster.config_version.into(), here.report.conf.unwrap_or_default().into()),
@@ -112,14 +112,9 @@ impl Session<'_, '_, '_> {
         self.editable_host(&[])?;
         let environment = Environment::from_env();
         let file = environment.file();
-        let running = Connection::open(&environment.socket, NAME)
-            .and_then(|mut daemon| daemon.running())
-            .map_err(io::Error::other)?;
-        let mut all = stored(file);
-        all.retain(|it| u64::from(it.version()) < running.version);
-        let configuration = configuration(CONF, &running.text);
-        all.extend(configuration.ok().map(|configuration| Stored { configuration, saved: None }));
-        all.sort_by_key(Stored::version);
+        let running = running().map_err(io::Error::other)?;
+        let mut all = stored(file, &running.text);
+        all.retain(|it| it.saved.is_none() || u64::from(it.version()) < running.version);
         let changes = |at: usize| {
             let before = at.checked_sub(1).and_then(|before| all.get(before));
             before.map(|before| between(&before.configuration, &all[at].configuration))
@@ -155,13 +150,12 @@ impl Session<'_, '_, '_> {
         } else {
             (PathBuf::from(from), from.to_owned())
         };
-        self.edit(options, |draft, force| {
+        self.edit(options, |draft| {
             let text = read_copy(&path, &draft.here.name)?;
-            let replaced = draft.editor.replace(&path.display().to_string(), &text);
-            replaced.map_err(|why| Finding::new(why, LIST))?;
+            draft.editor.replace(&path.display().to_string(), &text, LIST)?;
             // A typo in a version that was in use has done no harm.
-            let rules = Rules { force, refuses: &|it| it.misspelled && !is_version };
-            Ok(gate::config::check(draft, &rules)?.with_result(format!("{what} is restored")))
+            let plan = gate::config::check(draft, |it| it.misspelled && !is_version)?;
+            Ok(plan.with_result(format!("{what} is restored")))
         })
     }
 }
@@ -172,23 +166,20 @@ fn read_copy(path: &Path, here: &str) -> Result<Vec<u8>, Finding> {
 }
 
 /// Lets the user edit a private copy of the text. After a refusal, the copy is kept.
-fn edit(draft: &mut Draft, force: bool) -> Checked<Plan> {
+fn edit(draft: &mut Draft) -> Checked<Plan> {
     let edited = run_editor(draft.editor.original());
     let (file, text) = edited
         .map_err(|why| Finding::new(format!("the editor has failed: {why}"), "set EDITOR"))?;
-    let planned = draft.editor.replace(CONF, &text);
-    let planned = planned.map_err(|why| vec![Finding::new(why, "correct it")]);
-    let rules = Rules { force, refuses: &|it| it.misspelled };
-    let plan =
-        planned.and_then(|()| gate::config::check(draft, &rules)).map_err(|mut problems| {
-            if let Ok(path) = file.keep() {
-                let path = path.display().to_string();
-                let remedy =
-                    format!("correct it, then: cluster config restore {}", text::quote(&path));
-                problems.push(Finding::warning([&draft.here.name], "your text is kept", remedy));
-            }
-            problems
-        })?;
+    let replaced = draft.editor.replace(CONF, &text, "correct it").map_err(Vec::from);
+    let planned = replaced.and_then(|()| gate::config::check(draft, |it| it.misspelled));
+    let plan = planned.map_err(|mut problems| {
+        if let Ok(path) = file.keep() {
+            let path = path.display().to_string();
+            let remedy = format!("correct it, then: cluster config restore {}", text::quote(&path));
+            problems.push(Finding::warning([&draft.here.name], "your text is kept", remedy));
+        }
+        problems
+    })?;
     Ok(plan.with_result("the changes are active".to_owned()))
 }
 
@@ -208,11 +199,7 @@ fn run_editor(text: &[u8]) -> io::Result<(tempfile::TempPath, Vec<u8>)> {
 /// The Unix time at which each stored version became active on this node, with its changes.
 pub(super) fn activations() -> Vec<(i64, String)> {
     let environment = Environment::from_env();
-    let mut all = stored(environment.file());
-    let text = read_complete(environment.file()).unwrap_or_default();
-    let used = configuration(CONF, &text).ok();
-    all.extend(used.map(|configuration| Stored { configuration, saved: None }));
-    all.sort_by_key(Stored::version);
+    let all = stored(environment.file(), &read_complete(environment.file()).unwrap_or_default());
     // A version is saved when the next one replaces it.
     let activation = |pair: &[Stored]| {
         let [old, new] = pair else { return None };
@@ -226,10 +213,7 @@ pub(super) fn activations() -> Vec<(i64, String)> {
 /// contain changes that the cluster has refused.
 fn restore_version_in_use(from: &str, dry_run: bool) -> io::Result<Option<Outcome>> {
     let environment = Environment::from_env();
-    let running = Connection::open(&environment.socket, NAME)
-        .and_then(|mut daemon| daemon.running())
-        .ok()
-        .filter(|running| from.parse() == Ok(running.version));
+    let running = running().ok().filter(|running| from.parse() == Ok(running.version));
     let has_file = |text: &[u8]| !uses_directory(&environment) && !is_corosync(CONF, text);
     let Some(running) = running.filter(|running| has_file(&running.text)) else {
         return Ok(None);
@@ -266,8 +250,8 @@ fn numbered(file: &Path, version: &str) -> PathBuf {
     name.into()
 }
 
-/// Earlier versions beside the file in use.
-fn stored(file: &Path) -> Vec<Stored> {
+/// The earlier versions beside a file and the text in use, in the order of their numbers.
+fn stored(file: &Path, used: &[u8]) -> Vec<Stored> {
     let dir = file.parent().unwrap_or(Path::new("/"));
     let base = file.file_name().unwrap_or_default().to_string_lossy();
     let names = fs::read_dir(dir).into_iter().flatten().flatten();
@@ -279,7 +263,10 @@ fn stored(file: &Path) -> Vec<Stored> {
         let saved = Timestamp::try_from(entry.metadata().ok()?.modified().ok()?).ok();
         (configuration.cluster.config_version == version).then_some(Stored { configuration, saved })
     };
-    names.filter_map(read).collect()
+    let used = configuration(CONF, used).map(|configuration| Stored { configuration, saved: None });
+    let mut all: Vec<Stored> = names.filter_map(read).chain(used.ok()).collect();
+    all.sort_by_key(Stored::version);
+    all
 }
 
 /// The changes of a version in one line.
@@ -300,17 +287,13 @@ fn described(change: &Change) -> String {
     let last = last.split('[').next().unwrap_or_default();
     let is_object = [&change.old, &change.new].into_iter().flatten().any(|it| it.starts_with('<'));
     let name = change.name.as_ref().map(|name| format!("{name:?}"));
-    match (&change.new, name) {
-        (new, Some(name)) if is_object => {
-            format!("{last} {name} {}", if new.is_some() { "added" } else { "removed" })
-        }
-        (new, None) if is_object => {
-            format!("{last} {}", if new.is_some() { "added" } else { "removed" })
-        }
-        (Some(new), Some(name)) => format!("{last} {new:?} ({name})"),
-        (Some(new), None) => format!("{last} {new:?}"),
-        (None, Some(name)) => format!("{last} removed ({name})"),
-        (None, None) => format!("{last} removed"),
+    let verb = if change.new.is_some() { "added" } else { "removed" };
+    let result = change.new.as_ref().map_or_else(|| verb.to_owned(), |new| format!("{new:?}"));
+    match (name, is_object) {
+        (Some(name), true) => format!("{last} {name} {verb}"),
+        (None, true) => format!("{last} {verb}"),
+        (Some(name), false) => format!("{last} {result} ({name})"),
+        (None, false) => format!("{last} {result}"),
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) mod safety;
 use std::collections::BTreeMap;
 
 use super::finding::{Finding, Level, list};
-use super::host_report::{Host, Unwritable};
+use super::host_report::{Host, MemoryRootProblem, Unwritable};
 
 /// Clocks that differ by less cause no warning, milliseconds.
 const MAX_CLOCK_OFFSET: i64 = 1000;
@@ -169,6 +169,20 @@ pub(super) fn short_list(names: &[String]) -> String {
         }
         Some(_) | None => list(names),
     }
+}
+
+/// One finding for each problem of the root in memory, with all hosts that have it.
+pub(super) fn memory_root(hosts: &[Host]) -> Vec<Finding> {
+    let mut findings: Vec<Finding> = Vec::new();
+    for host in hosts {
+        for MemoryRootProblem { what, remedy } in &host.report.memory_root {
+            match findings.iter_mut().find(|it| it.what == *what && it.remedy == *remedy) {
+                Some(same) => same.nodes.push(host.name.clone()),
+                None => findings.push(Finding::warning([&host.name], what, remedy)),
+            }
+        }
+    }
+    findings
 }
 
 #[cfg(test)]

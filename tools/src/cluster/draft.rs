@@ -4,15 +4,16 @@ use std::path::Path;
 use std::time::Duration;
 
 use api::Facts;
-use client::Connection;
+
 use confdb::load::configuration;
 use confdb::load::normalize::normalize;
 
-use super::backend::{RealCluster, hostname};
+use super::backend::RealCluster;
 use super::edit::Editor;
 use super::finding::Finding;
 use super::host_report::Host;
-use super::{CONF, NAME, Session, source};
+use super::remote::hostname;
+use super::{CONF, Session, source};
 use crate::loader::{Environment, read_complete};
 
 /// Limits of the wait for the file of this node.
@@ -44,11 +45,13 @@ pub(super) struct Draft {
     pub(super) editor: Editor,
     pub(super) cluster: RealCluster,
     pub(super) facts: Facts,
+    /// Whether the operator accepts the objections of the gate.
+    pub(super) force: bool,
 }
 
 impl Session<'_, '_, '_> {
     /// Reads the configuration in use, for a change by this command.
-    pub(super) fn draft(&self) -> Result<Draft, Finding> {
+    pub(super) fn draft(&self, force: bool) -> Result<Draft, Finding> {
         let environment = Environment::from_env();
         if source::uses_directory(&environment) {
             return Err(Finding::problem(
@@ -59,14 +62,12 @@ impl Session<'_, '_, '_> {
         }
         let (here, _) = self.editable_host(&[])?;
         let problem = |what: String, remedy: &str| Finding::problem([&here.name], what, remedy);
-        let connected =
-            Connection::open(&environment.socket, NAME).and_then(|mut daemon| daemon.running());
-        let running = connected.map_err(|why| {
+        let running = source::running().map_err(|why| {
             problem(why.to_string(), "run this as root on a node of the running cluster")
         })?;
         if here.report.daemon.as_ref().is_some_and(|daemon| !daemon.quorate) {
             let what = "the cluster is not quorate, so its configuration cannot change";
-            return Err(problem(what.to_owned(), "cman_tool status shows what is missing"));
+            return Err(problem(what.to_owned(), "cluster status shows what is missing"));
         }
         let file = written_file(environment.file(), running.version);
         if *normalize(&file) != *normalize(&running.text) {
@@ -78,9 +79,8 @@ impl Session<'_, '_, '_> {
             );
             return Err(problem(what, &remedy));
         }
-        let editor = Editor::new(running.version, &running.text)
-            .map_err(|why| problem(why, "make this change with a text editor"))?;
+        let editor = Editor::new(running.version, &running.text)?;
         let (cluster, facts) = self.connect()?;
-        Ok(Draft { here, editor, cluster, facts })
+        Ok(Draft { here, editor, cluster, facts, force })
     }
 }

@@ -23,7 +23,7 @@ const MANAGER_STATE: &str =
 /// The hosts on which the unit of the resource manager runs. Fails if one of them cannot be
 /// reached, or has no systemd.
 pub(super) fn with_manager(cluster: &dyn Inspect, hosts: &[String]) -> Checked<Vec<String>> {
-    let states = live::ask(cluster, hosts, MANAGER_STATE)?;
+    let states = live::query(cluster, hosts, MANAGER_STATE)?;
     let having = |wanted: &[&str]| -> Vec<String> {
         let found = hosts.iter().zip(&states).filter(|(_, it)| wanted.contains(&it.as_str()));
         found.map(|(host, _)| host.clone()).collect()
@@ -96,7 +96,7 @@ pub(super) fn reboot(
     let (mut plan, manages) = vacate(cluster, facts, node, force)?;
     plan.steps.extend([Step::Reboot(name.clone()), Step::Wait(Condition::Gone(name.clone()))]);
     plan.steps.extend(await_return(facts, name, manages));
-    let way_out =
+    let recovery =
         format!("see the console of {0}; then, on {0}: systemctl start cman.target", quote(name));
-    Ok(Plan { result: format!("{name} has rebooted, and is a member again"), way_out, ..plan })
+    Ok(Plan { result: format!("{name} has rebooted, and is a member again"), recovery, ..plan })
 }

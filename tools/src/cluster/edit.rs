@@ -1,5 +1,4 @@
-//! Changes the configuration of the running cluster, for the commands that add services and fence
-//! devices.
+//! Changes the configuration of the running cluster, for all commands.
 //!
 //! The edits are sent to the daemon, which applies them to the text in use with the editor of
 //! `confdb`. Either all nodes activate the new version or none, as with `cman_tool version -r`. The
@@ -35,6 +34,10 @@ use crate::retry::retry;
 
 const ROOT: &str = "cluster";
 
+/// Paths of elements.
+pub(super) const CMAN: &str = "cluster.cman";
+pub(super) const NODES: &str = "cluster.clusternodes.clusternode";
+
 /// The configuration in use, with edits that are not active yet.
 #[derive(Clone)]
 pub(super) struct Editor {
@@ -49,22 +52,25 @@ pub(super) struct Editor {
 }
 
 impl Editor {
-    pub(super) fn new(version: u64, text: &[u8]) -> Result<Self, String> {
-        let document = Document::parse(CONF, text)
-            .map_err(|problems| problems.first().map_or_else(String::new, ToString::to_string))?;
-        let original = text.to_vec();
+    pub(super) fn new(version: u64, text: &[u8]) -> Result<Self, Finding> {
+        let (original, document) =
+            (text.to_vec(), parse(CONF, text, "make this change with a text editor")?);
         let mut editor =
             Self { version, original, document, edits: Vec::new(), is_replaced: false };
         editor.set(ROOT, "config_version", &(version + 1).to_string())?;
         Ok(editor)
     }
 
-    /// Replaces the whole text, such as by an earlier version.
-    pub(super) fn replace(&mut self, source: &str, text: &[u8]) -> Result<(), String> {
-        self.document = Document::parse(source, text)
-            .map_err(|problems| problems.first().map_or_else(String::new, ToString::to_string))?;
-        self.is_replaced = true;
-        self.set(ROOT, "config_version", &self.next_version().to_string())
+    /// Replaces the whole text, such as by an earlier version. `remedy` is for invalid XML.
+    pub(super) fn replace(
+        &mut self,
+        source: &str,
+        text: &[u8],
+        remedy: &str,
+    ) -> Result<(), Finding> {
+        (self.document, self.is_replaced) = (parse(source, text, remedy)?, true);
+        let set = self.set(ROOT, "config_version", &self.next_version().to_string());
+        set.map_err(|why| Finding::new(why.what, remedy))
     }
 
     pub(super) fn tree(&self) -> &Tree {
@@ -96,26 +102,32 @@ impl Editor {
             return false;
         }
         let mut same = self.document.clone();
-        let root = self.find(ROOT).first().copied();
+        let root = find(self.tree(), ROOT).first().copied();
         let version = self.version.to_string();
         root.is_none_or(|root| same.set(root, "config_version", &version).is_err())
             || *same.text().as_bytes() != *normalize(&self.original)
     }
 
-    /// The elements with this path. Without an index, all siblings with the name match.
-    pub(super) fn find(&self, path: &str) -> Vec<Handle> {
-        path.parse().map_or_else(|_| Vec::new(), |path: Path| self.tree().find(&path))
-    }
-
     /// Sets an attribute. An empty value removes it.
-    pub(super) fn set(&mut self, path: &str, key: &str, value: &str) -> Result<(), String> {
+    pub(super) fn set(&mut self, path: &str, key: &str, value: &str) -> Result<(), Finding> {
         let [path, key, value] = [path, key, value].map(str::to_owned);
         if !value.is_empty() {
             return self.push(Edit::Set { path, key, value });
         }
-        let object = self.find(&path).first().copied();
+        let object = find(self.tree(), &path).first().copied();
         let is_set = object.is_some_and(|object| self.tree().key(object, &key).is_some());
         if is_set { self.push(Edit::Unset { path, key }) } else { Ok(()) }
+    }
+
+    /// Like [`Editor::set`], for an element of the tree.
+    pub(super) fn set_at(&mut self, object: Handle, key: &str, value: &str) -> Result<(), Finding> {
+        self.set(&self.tree().path(object).to_string(), key, value)
+    }
+
+    /// Sets an attribute, and creates the missing elements of its path.
+    pub(super) fn put(&mut self, path: &str, key: &str, value: &str) -> Result<(), Finding> {
+        let [path, key, value] = [path, key, value].map(str::to_owned);
+        self.push(Edit::Put { path, key, value })
     }
 
     /// Adds an element with these attributes below `parent`, which is created if it is missing.
@@ -124,26 +136,27 @@ impl Editor {
         &mut self,
         parent: &str,
         name: &str,
-        attributes: &[(String, String)],
-    ) -> Result<String, String> {
-        let mut rest = attributes.iter().filter(|(_, value)| !value.is_empty());
-        let Some((key, value)) = rest.next() else { return Err(format!("{name} is empty")) };
+        attributes: &[(impl AsRef<str>, impl AsRef<str>)],
+    ) -> Result<String, Finding> {
+        let all = attributes.iter().map(|(key, value)| (key.as_ref(), value.as_ref()));
+        let mut rest = all.filter(|(_, value)| !value.is_empty());
+        let (key, value) = rest.next().ok_or_else(|| invalid(format!("{name} is empty")))?;
         let path = Path::root().join(name, None);
-        let (path, key, value) = (format!("{parent}.{path}"), key.clone(), value.clone());
+        let (path, key, value) = (format!("{parent}.{path}"), key.to_owned(), value.to_owned());
         self.push(Edit::New { path: path.clone(), key, value })?;
-        let new = self.find(&path).last().copied();
+        let new = find(self.tree(), &path).last().copied();
         let path = new.map_or(path, |new| self.tree().path(new).to_string());
         rest.try_for_each(|(key, value)| self.set(&path, key, value))?;
         Ok(path)
     }
 
     /// Removes an element and its descendants.
-    pub(super) fn delete(&mut self, object: Handle) -> Result<(), String> {
+    pub(super) fn delete(&mut self, object: Handle) -> Result<(), Finding> {
         self.push(Edit::Delete(self.tree().path(object).to_string()))
     }
 
-    fn push(&mut self, edit: Edit) -> Result<(), String> {
-        apply_step(&mut self.document, &path_edit(&edit)?).map_err(|why| why.to_string())?;
+    fn push(&mut self, edit: Edit) -> Result<(), Finding> {
+        apply_step(&mut self.document, &path_edit(&edit)?).map_err(invalid)?;
         self.edits.push(edit);
         Ok(())
     }
@@ -198,8 +211,8 @@ impl Editor {
 }
 
 /// The edit in the form that the editor takes. The daemon converts it in the same way.
-fn path_edit(edit: &Edit) -> Result<PathEdit, String> {
-    let path = |path: &String| path.parse::<Path>().map_err(|why| why.to_string());
+fn path_edit(edit: &Edit) -> Result<PathEdit, Finding> {
+    let path = |path: &String| path.parse::<Path>().map_err(invalid);
     Ok(match edit {
         Edit::Set { path: object, key, value } | Edit::Put { path: object, key, value } => {
             let create = matches!(edit, Edit::Put { .. });
@@ -214,6 +227,31 @@ fn path_edit(edit: &Edit) -> Result<PathEdit, String> {
         }
         Edit::Delete(object) => PathEdit::Delete(path(object)?),
     })
+}
+
+fn parse(source: &str, text: &[u8], remedy: &str) -> Result<Document, Finding> {
+    let first =
+        |problems: Vec<Problem>| problems.first().map(ToString::to_string).unwrap_or_default();
+    Document::parse(source, text).map_err(|problems| Finding::new(first(problems), remedy))
+}
+
+fn invalid(why: impl std::fmt::Display) -> Finding {
+    Finding::new(why.to_string(), "correct this value")
+}
+
+/// The elements with this path. Without an index, all siblings with the name match.
+pub(super) fn find(tree: &Tree, path: &str) -> Vec<Handle> {
+    path.parse().map_or_else(|_| Vec::new(), |path: Path| tree.find(&path))
+}
+
+/// The first element with this path and name.
+pub(super) fn find_named(tree: &Tree, path: &str, name: &str) -> Option<Handle> {
+    find(tree, path).into_iter().find(|it| value(tree, *it, "name") == name)
+}
+
+/// The names of the elements with this path.
+pub(super) fn names(tree: &Tree, path: &str) -> Vec<String> {
+    find(tree, path).into_iter().map(|it| value(tree, it, "name")).collect()
 }
 
 /// All objects of a tree.
@@ -296,8 +334,7 @@ pub(super) fn findings(
 fn node_of(tree: &Tree, path: &str) -> Option<String> {
     let steps: Vec<&str> = path.split('.').take(3).collect();
     let is_node = matches!(steps[..], [_, "clusternodes", node] if node.starts_with("clusternode"));
-    let path: Path = steps.join(".").parse().ok().filter(|_| is_node)?;
-    let name = value(tree, *tree.find(&path).first()?, "name");
+    let name = value(tree, *find(tree, &steps.join(".")).first().filter(|_| is_node)?, "name");
     (!name.is_empty()).then_some(name)
 }
 

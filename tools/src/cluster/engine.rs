@@ -6,6 +6,7 @@
 
 mod files;
 mod host;
+pub(super) mod proxmox;
 mod users;
 
 use std::fs;
@@ -20,15 +21,17 @@ use serde_json::json;
 use self::files::{Files, Selection};
 use self::host::{Membership, is_active};
 pub(super) use self::host::{run, stop_line, will_run};
-use super::adopt::{JOURNAL, proxmox};
 use super::finding::{Finding, list};
-use super::host_report::EngineReport;
-use super::inspect::{corosync, fingerprint};
+use super::host_report::{EngineReport, fingerprint};
+use super::inspect::daemon::corosync;
+use super::remote::hostname;
 pub(super) use super::source::{connects_hosts, defaults, uses_directory, variable};
 use super::{EXIT_PROBLEM, Session};
 use crate::loader::Environment;
 
 pub(super) const COROSYNC_CONF: &str = "/etc/corosync/corosync.conf";
+/// The journal of an unfinished `cluster adopt`.
+pub(super) const JOURNAL: &str = "/var/lib/cluster/adoption.json";
 const AUTHKEY: &str = "/etc/corosync/authkey";
 
 pub(super) const COROSYNC: &str = "corosync.service";
@@ -80,10 +83,6 @@ impl Engine {
             Selection::DropIn | Selection::Alias => Self::Clusterd,
         }
     }
-}
-
-pub(super) fn hostname() -> String {
-    nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned()
 }
 
 /// The files of this host.

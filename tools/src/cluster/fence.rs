@@ -27,9 +27,9 @@ use self::terminal::Terminal;
 use super::Session;
 use super::command::{Checked, Plan};
 use super::draft::Draft;
-use super::edit::value;
+use super::edit::{find, value};
 use super::finding::{Finding, list};
-use super::gate::config::{Rules, check};
+use super::gate::config::check;
 use super::remote::{Remote, RemoteError, in_parallel};
 use super::service::resource::assignment;
 
@@ -50,22 +50,18 @@ struct Request<'a> {
 impl Session<'_, '_, '_> {
     pub(super) fn fence(&mut self, command: &FenceCommand) -> super::Status {
         match command {
-            FenceCommand::Add { name, agent, device } => {
-                self.edit(device.options, |draft, force| {
-                    let request = add(draft, name, agent, device)?;
-                    activate(draft, &request, force)
-                })
-            }
-            FenceCommand::Change { name, device, without } => {
-                self.edit(device.options, |draft, force| {
-                    let request = change(draft, name, device, without)?;
-                    activate(draft, &request, force)
-                })
-            }
-            FenceCommand::Remove { name, options } => self.edit(*options, |draft, force| {
-                remove(draft, name)?;
-                let plan = check(draft, &Rules { force, refuses: &|_| false })?;
-                Ok(plan.with_result(format!("{name} is removed")))
+            FenceCommand::Add { name, agent, device } => self.edit(device.options, |draft| {
+                let request = add(draft, name, agent, device)?;
+                activate(draft, &request)
+            }),
+            FenceCommand::Change { name, device, without } => self.edit(device.options, |draft| {
+                let request = change(draft, name, device, without)?;
+                activate(draft, &request)
+            }),
+            FenceCommand::Remove { name, options } => self.edit(*options, |draft| {
+                plan::release(&mut draft.editor, name, None)?;
+                draft.editor.delete(plan::require(&draft.editor, name)?)?;
+                Ok(check(draft, |_| false)?.with_result(format!("{name} is removed")))
             }),
             FenceCommand::List => self.list_devices(),
             FenceCommand::Node { node, options } => self
@@ -84,7 +80,7 @@ impl Session<'_, '_, '_> {
         let (_, conf) = self.editable_host(&[])?;
         let tree = &conf.tree;
         let (mut objects, mut lines) = (Vec::new(), Vec::new());
-        for device in plan::devices(tree) {
+        for device in find(tree, plan::DEVICE) {
             let [name, agent] = ["name", "agent"].map(|key| value(tree, device, key));
             let nodes =
                 used_ports(tree, &name).into_iter().map(|Target { node, port }| match port {
@@ -110,7 +106,7 @@ fn used_ports(tree: &Tree, device: &str) -> Vec<Target> {
 }
 
 /// Tests the device, and activates the change.
-fn activate(draft: &Draft, request: &Request<'_>, force: bool) -> Checked<Plan> {
+fn activate(draft: &Draft, request: &Request<'_>) -> Checked<Plan> {
     // With a shared port, one node would be switched off for another.
     let tree = draft.editor.tree();
     let shared = port_conflicts(tree).into_iter().map(|(device, _)| tree.path(device).to_string());
@@ -119,8 +115,7 @@ fn activate(draft: &Draft, request: &Request<'_>, force: bool) -> Checked<Plan> 
         let is_shared = shared.iter().any(|device| it.path.starts_with(device));
         it.misspelled || it.severity == confdb::Severity::Schema || is_shared
     };
-    let (mut plan, remote) =
-        (check(draft, &Rules { force, refuses: &refuses })?, &draft.cluster.remote);
+    let (mut plan, remote) = (check(draft, refuses)?, &draft.cluster.remote);
     plan.findings.extend(test(remote, draft, request));
     plan.findings.extend(missing_agents(remote, draft, request.agent.name()));
     if !draft.here.report.fenced {
@@ -132,14 +127,6 @@ fn activate(draft: &Draft, request: &Request<'_>, force: bool) -> Checked<Plan> 
     let nodes: Vec<String> = uses(draft.editor.tree(), name).into_iter().map(|it| it.0).collect();
     let nodes = if nodes.is_empty() { "no node".to_owned() } else { list(&nodes) };
     Ok(plan.with_result(format!("{name} fences {nodes}")))
-}
-
-fn remove(Draft { editor, .. }: &mut Draft, name: &str) -> Result<(), Finding> {
-    plan::require(editor, name)?;
-    let invalid = |why| Finding::new(why, "remove the device with a text editor");
-    plan::release(editor, name, None).map_err(invalid)?;
-    let device = plan::require(editor, name)?;
-    editor.delete(device).map_err(invalid)
 }
 
 fn add<'a>(
@@ -163,11 +150,8 @@ fn add<'a>(
     let mut arguments = given(device, &agent)?;
     complete(remote, &draft.here.name, &agent, &mut arguments, &mut targets)?;
     let method = device.method.as_deref().unwrap_or(name);
-    plan::add(&mut draft.editor, name, agent.name(), &arguments)
-        .and_then(|()| {
-            plan::add_targets(&mut draft.editor, name, method, agent.port_key(), &targets)
-        })
-        .map_err(|why| Finding::new(why, "correct this value"))?;
+    plan::add(&mut draft.editor, name, agent.name(), &arguments)?;
+    plan::add_targets(&mut draft.editor, name, method, agent.port_key(), &targets)?;
     Ok(Request { name, agent, arguments, targets })
 }
 
@@ -184,18 +168,18 @@ fn change<'a>(
     let agent = Agent::read(remote, &draft.here.name, &agent)?;
     let _ = plan::targets(editor, without)?;
     let new = plan::targets(editor, &device.nodes)?;
-    let invalid = |why| Finding::new(why, "correct this value");
+
     let given = given(device, &agent)?;
     for (key, text) in &given {
         // The device may have the argument with its old name.
         let known = arguments(editor.tree(), plan::require(editor, name)?, &[]);
         let same = known.iter().find(|(old, _)| agent.is_same(old, key));
         let key = same.map_or(key, |(old, _)| old);
-        editor.set(&path, key, text).map_err(invalid)?;
+        editor.set(&path, key, text)?;
     }
-    plan::release(editor, name, Some(without)).map_err(invalid)?;
+    plan::release(editor, name, Some(without))?;
     let method = device.method.as_deref().unwrap_or(name);
-    plan::add_targets(editor, name, method, agent.port_key(), &new).map_err(invalid)?;
+    plan::add_targets(editor, name, method, agent.port_key(), &new)?;
     let tree = editor.tree();
     let arguments = arguments(tree, plan::require(editor, name)?, &["name", "agent"]);
     let targets = used_ports(tree, name);

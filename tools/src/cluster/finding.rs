@@ -38,6 +38,25 @@ impl Finding {
         Self::problem([""; 0], what, remedy)
     }
 
+    /// A name that is not among the `known` ones of its kind. `if_none` is the remedy without any.
+    pub(super) fn no_such(
+        kind: &str,
+        name: &str,
+        known: &[impl AsRef<str>],
+        if_none: &str,
+    ) -> Self {
+        let plural = kind.rsplit(' ').next().unwrap_or(kind);
+        let all = if known.is_empty() {
+            if_none.to_owned()
+        } else {
+            format!("the {plural}s are {}", list(known))
+        };
+        Self::new(
+            format!("there is no {kind} {name}"),
+            suggest(name, known.iter().map(AsRef::as_ref), all),
+        )
+    }
+
     /// Names the host, unless the finding has one.
     pub(super) fn at(mut self, host: &str) -> Self {
         if self.nodes.is_empty() {
@@ -96,4 +115,21 @@ pub(super) fn list<N: AsRef<str>>(names: &[N]) -> String {
         [one] => (*one).to_owned(),
         [first @ .., last] => format!("{} and {last}", first.join(", ")),
     }
+}
+
+/// The output of a check, as it arrives.
+pub(super) enum News<'a> {
+    /// A check that takes a while has started.
+    Progress(&'a str),
+    Findings(&'a [Finding]),
+}
+
+/// The remedy for an unknown name: a similar one, or else `otherwise`.
+pub(super) fn suggest<'k>(
+    name: &str,
+    known: impl IntoIterator<Item = &'k str>,
+    otherwise: String,
+) -> String {
+    confdb::spelling::nearest(name, known)
+        .map_or(otherwise, |meant| format!("did you mean {meant}?"))
 }

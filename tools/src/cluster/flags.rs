@@ -2,6 +2,25 @@
 
 use clap::Args;
 
+// Options of all commands. A doc comment would replace the description of the program.
+#[derive(Clone, PartialEq, Eq, Debug, Args)]
+pub(super) struct GlobalOptions {
+    /// Print one JSON object.
+    #[arg(long, global = true)]
+    pub(super) json: bool,
+    /// Print each step.
+    #[arg(short, long, global = true)]
+    pub(super) verbose: bool,
+    /// Command that connects to other hosts, with its own options. With any other than the
+    /// default, new nodes exchange no ssh keys.
+    #[arg(long, global = true, env = "CLUSTER_SSH", value_name = "COMMAND")]
+    #[arg(default_value = super::DEFAULT_SSH)]
+    pub(super) ssh: String,
+    /// Become root there with sudo, which must not ask for a password.
+    #[arg(long, global = true)]
+    pub(super) sudo: bool,
+}
+
 /// The nodes that a command applies to.
 #[derive(Clone, PartialEq, Eq, Debug, Args)]
 pub(super) struct Scope {

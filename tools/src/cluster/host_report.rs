@@ -7,8 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-pub(super) use api::questions::DeviceCheck as FenceCheck;
+pub(super) use api::questions::{DeviceCheck as FenceCheck, MemoryRootProblem};
+use confdb::Configuration;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+const FINGERPRINT_BYTES: usize = 8;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -78,7 +82,7 @@ pub(super) struct HostReport {
     pub(super) dlm_tcp: bool,
     /// Directories of the cluster that are not writable.
     pub(super) unwritable: BTreeMap<String, Unwritable>,
-    /// Results of `fence_tool check`, filled in later.
+    /// Results of the test of the fence devices, filled in later.
     pub(super) fencing: Vec<FenceCheck>,
     /// Problems of the root file system in memory, with their remedies.
     pub(super) memory_root: Vec<MemoryRootProblem>,
@@ -163,6 +167,8 @@ pub(super) struct Daemon {
     pub(super) device_unregistered: bool,
     /// Packets of other clusters, or encrypted with another key, since the daemon started.
     pub(super) foreign_packets: u64,
+    /// Whether the daemon still accepts the key from before a change.
+    pub(super) has_old_key: bool,
     /// Conditions that the daemon waits for, as text.
     pub(super) waits: Vec<String>,
     /// Paths to the other nodes; empty in reports of older releases.
@@ -211,14 +217,6 @@ pub(super) enum QdeviceState {
     Certified,
 }
 
-/// Why the cluster daemons of a host would hang with its disk, although they should not.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct MemoryRootProblem {
-    pub(super) what: String,
-    pub(super) remedy: String,
-}
-
 /// A host with its report.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Host {
@@ -235,6 +233,15 @@ impl Host {
         self.report.conf_path.as_deref().unwrap_or(super::CONF)
     }
 
+    /// Its configuration, if it has a valid one.
+    pub(super) fn conf(&self) -> Option<Configuration> {
+        confdb::load::configuration("", self.report.conf.as_ref()?.as_bytes()).ok()
+    }
+
+    pub(super) fn is_quorate(&self) -> bool {
+        self.report.daemon.as_ref().is_some_and(|daemon| daemon.quorate)
+    }
+
     /// Names of the members that its daemon sees.
     pub(super) fn members(&self) -> Vec<String> {
         self.report.daemon.iter().flat_map(|daemon| &daemon.members).cloned().collect()
@@ -246,4 +253,10 @@ impl Host {
         let mut own = own.filter(|it| !it.is_loopback() && self.report.addresses.contains(it));
         own.next().copied()
     }
+}
+
+/// A truncated hash of a key.
+pub(super) fn fingerprint(key: &[u8]) -> String {
+    let digest = Sha256::new_with_prefix("cluster key").chain_update(key).finalize();
+    digest.iter().take(FINGERPRINT_BYTES).map(|byte| format!("{byte:02x}")).collect()
 }

@@ -1,36 +1,26 @@
 //! Writes the report of the local host for `cluster`. Nothing on the host is changed, and of the
 //! key only a fingerprint leaves it.
 
+pub(super) mod daemon;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, SystemTime};
 
 use api::{FenceRequest, Managers, ServiceRequest};
-use client::corosync::CorosyncState;
 use client::names::look_up;
-use client::picture::Picture;
-use client::{Connection, Link, Node, NodeState, Way};
 use confdb::cluster::ring::Key;
 use confdb::edit::Document;
 use confdb::load::corosync;
-use sha2::{Digest, Sha256};
 
 use super::host_report::{
-    Daemon, HostReport, KeyFile, PeerPath, QdeviceState, ReportRequest, Unwritable,
+    HostReport, KeyFile, QdeviceState, ReportRequest, Unwritable, fingerprint,
 };
-use super::{KEY, NAME, engine, memory_root};
+use super::{KEY, engine};
 use crate::loader::exposure::has_readable_secrets;
 use crate::loader::{Environment, interfaces, read_complete, read_file};
-
-const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
-
-const FINGERPRINT_BYTES: usize = 8;
-
-/// Time that a daemon needs to test the paths to a new member, in seconds.
-const PATH_TEST: i64 = 15;
 
 /// Directories that the daemon writes: configuration, state and logs.
 const DIRECTORIES: [&str; 3] = ["/etc/cluster", "/var/lib/cluster", "/var/log/cluster"];
@@ -43,7 +33,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
     let file = read_complete(environment.file()).ok();
     let other = Some(environment.file_in_use()).filter(|path| *path != environment.file());
     let corosync_conf = other.and_then(|path| read_file(path).ok()).map(|text| utf8(&text));
-    let (daemon, running) = daemon(&environment.socket).unzip();
+    let (daemon, running) = daemon::clusterd(&environment.socket).unzip();
     let conf_in_use = file.is_some() && file == running.flatten();
     let conf = file.map(|text| utf8(&text));
     let key_path = key_path(corosync_conf.as_deref().or(conf.as_deref()));
@@ -74,33 +64,27 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         daemon,
         device: device(),
         fenced: managers.is_running::<FenceRequest>(),
-        fenced_installed: Some(installed("fenced")),
+        fenced_installed: Some(is_installed("fenced")),
         rgmanager: engine::will_run("rgmanager.service") || managers.is_running::<ServiceRequest>(),
-        rgmanager_installed: Some(installed("rgmanager")),
+        rgmanager_installed: Some(is_installed("rgmanager")),
         // Without systemd, nothing shows whether it runs.
         alerts: !systemd || engine::will_run("cluster-alerts.service"),
-        alerts_installed: Some(installed("cluster-monitor")),
-        qdiskd_installed: Some(installed("qdiskd")),
+        alerts_installed: Some(is_installed("cluster-monitor")),
+        qdiskd_installed: Some(is_installed("qdiskd")),
         dlm_tcp: super::diagnosis::dlm::uses_tcp(),
         fencing: Vec::new(),
-        memory_root: memory_root::problems(),
+        memory_root: api::questions::memory_root(),
         engine: request.engine.then(|| engine::report(environment)),
         unwritable: DIRECTORIES.iter().filter_map(|path| unwritable(path)).collect(),
         // Read last, because the other values may take a while. The clock offset is measured with
         // it.
-        clock: now(),
+        clock: daemon::now(),
     }
 }
 
 pub(super) fn is_disabled_at_boot() -> bool {
     let state = || run("systemctl", &["is-enabled", "cman.target"]);
     Path::new("/run/systemd/system").is_dir() && state().is_some_and(|it| it.1.trim() == "disabled")
-}
-
-/// Unix time in milliseconds.
-pub(super) fn now() -> i64 {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
 /// Converts the configuration to UTF-8, as JSON requires it.
@@ -144,71 +128,6 @@ fn key_file(path: &str) -> Option<KeyFile> {
     Some(KeyFile { fingerprint: fingerprint(&content), open: mode & 0o077 != 0 })
 }
 
-/// A truncated hash of a key.
-pub(super) fn fingerprint(key: &[u8]) -> String {
-    let digest = Sha256::new_with_prefix("cluster key").chain_update(key).finalize();
-    digest.iter().take(FINGERPRINT_BYTES).map(|byte| format!("{byte:02x}")).collect()
-}
-
-/// State of the daemon, and the configuration that it uses. Only root may read that.
-fn daemon(socket: &Path) -> Option<(Daemon, Option<Vec<u8>>)> {
-    let mut daemon = Connection::open_within(socket, NAME, Some(REPLY_TIMEOUT)).ok()?;
-    let picture = Picture::take(&mut daemon).ok()?;
-    let running = daemon.running().ok().map(|running| running.text.to_vec());
-    let device_unregistered = matches!(daemon.device(), Ok(None));
-    let state = state(picture, daemon.welcome().daemon.clone());
-    Some((Daemon { device_unregistered, ..state }, running))
-}
-
-/// The state of a cluster that runs Corosync, as this host sees it.
-pub(super) fn corosync() -> Option<Daemon> {
-    let CorosyncState { mut picture, links } = CorosyncState::take().ok()?;
-    // Knet does not count the headers of its packets, so its MTU cannot be compared.
-    picture.status.ways.iter_mut().for_each(|path| path.fits = 0);
-    Some(state(picture, links.release.unwrap_or_default()))
-}
-
-fn state(Picture { status, nodes }: Picture, release: String) -> Daemon {
-    let members = nodes.iter().filter(|node| node.state == NodeState::Member);
-    let foreign = status.counters.iter().find(|(name, _)| name == "foreign_packets");
-    let known = |node: &Node| Some((node.name.clone(), status.releases.get(&node.id)?.clone()));
-    Daemon {
-        releases: nodes.iter().filter_map(known).collect(),
-        release,
-        members: members.map(|node| node.name.clone()).collect(),
-        cluster: status.cluster,
-        version: status.config_version,
-        quorate: status.quorum.quorate,
-        device_votes: status.quorum.device,
-        device_unregistered: false,
-        foreign_packets: foreign.map_or(0, |(_, packets)| *packets),
-        waits: status.waits,
-        paths: tested(&status.ways, &status.links, &nodes)
-            .filter_map(|it| peer_path(it, &nodes))
-            .collect(),
-    }
-}
-
-/// The paths that the daemon has tested. No answer of a member that has just joined proves nothing.
-fn tested<'w>(paths: &'w [Way], links: &[Link], nodes: &[Node]) -> impl Iterator<Item = &'w Way> {
-    let now = now() / 1000;
-    let is_recent = move |since: i64| now.saturating_sub(since) < PATH_TEST;
-    let is_new = move |path: &Way| {
-        let mut links = links.iter().filter(|link| link.way.node == path.node).peekable();
-        let new = |link: &Link| link.outages == 0 && is_recent(link.since);
-        // The node may have been configured, but absent, for a long time.
-        let joined = nodes.iter().find(|node| node.id == path.node).and_then(|node| node.joined);
-        joined.is_some_and(is_recent) || links.peek().is_some() && links.all(new)
-    };
-    paths.iter().filter(move |path| path.answers || path.hears || !is_new(path))
-}
-
-fn peer_path(path: &Way, nodes: &[Node]) -> Option<PeerPath> {
-    let Way { node, answers, copies, unheard, fits, hears } = *path;
-    let node = nodes.iter().find(|it| it.id == node)?.name.clone();
-    Some(PeerPath { node, hears, answers, copies, unheard, fits })
-}
-
 /// The directory with the reason, if it is not writable.
 fn unwritable(path: &str) -> Option<(String, Unwritable)> {
     let system = rustix::fs::statvfs(path).ok()?;
@@ -225,7 +144,7 @@ fn unwritable(path: &str) -> Option<(String, Unwritable)> {
 }
 
 /// Whether a program is in `PATH`.
-fn installed(program: &str) -> bool {
+pub(super) fn is_installed(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&path).any(|directory| directory.join(program).is_file())
 }
@@ -266,6 +185,3 @@ fn run(program: &str, words: &[&str]) -> Option<(bool, String)> {
     let ran = Command::new(program).args(words).stdin(Stdio::null()).output().ok()?;
     Some((ran.status.success(), String::from_utf8_lossy(&ran.stdout).into_owned()))
 }
-
-#[cfg(test)]
-mod tests;

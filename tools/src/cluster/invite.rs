@@ -26,9 +26,9 @@ use self::options::InviteOptions;
 use super::command::Status;
 use super::diagnosis::safety::packages;
 use super::finding::{Finding, list};
-use super::flags::ChangeOptions;
+use super::flags::{ChangeOptions, GlobalOptions};
 use super::host_report::Host;
-use super::options::Options;
+
 use super::remote::guest::{Guest, Mirror};
 use super::remote::link::Kind;
 use super::{EXIT_PROBLEM, EXIT_REFUSED, NAME, Session};
@@ -122,7 +122,8 @@ impl Session<'_, '_, '_> {
             dry_run: own.dry_run || hello.dry_run,
             overwrite: own.overwrite || hello.overwrite,
         };
-        let settings = Options { json: self.options.json || hello.json, ..self.options.clone() };
+        let settings =
+            GlobalOptions { json: self.options.json || hello.json, ..self.options.clone() };
         let link = &*guest.link;
         let mirror = |own, kind| LineWriter::new(Mirror { own, link, kind });
         let mut out = mirror(&mut *self.streams.out, Kind::Show);

@@ -11,25 +11,25 @@ use std::path::Path;
 use clap::Subcommand;
 use confdb::cluster::ring::Key;
 use confdb::diff::is_secret;
-use confdb::edit::escaped;
+
 use confdb::{Cluster, Configuration, Handle};
 use text::quote;
 
 use super::command::{Plan, Status, Step};
-use super::edit::{Editor, descendants, value};
+use super::diagnosis::names_of;
+use super::draft::Draft;
+use super::edit::{CMAN, Editor, descendants, value};
 use super::finding::{Finding, list};
 use super::flags::StepOptions;
-use super::host_report::Host;
+use super::host_report::{Host, ReportRequest};
 use super::plan::{Action, CONF_MODE, HostTask, KEY_MODE, STEP_TIMEOUT, Stages, shell_quote};
 use super::remote::{Remote, in_parallel};
 use super::report::secrets::without_secrets;
-use super::{DEFAULT_SSH, KEY, Session, node_names, source};
+use super::{DEFAULT_SSH, KEY, Session, collect, node_names, source};
 use crate::loader::{Environment, kept_versions, read_file};
 
 /// Follows the name of the usual key file in the name of a temporary one.
 const TEMPORARY: &str = ".next-";
-
-const CMAN: &str = "cluster.cman";
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(super) enum KeyCommand {
@@ -61,17 +61,24 @@ impl Session<'_, '_, '_> {
                 Finding::new("this cluster is not configured in cluster.conf", remedy).into()
             );
         }
-        let (draft, (_, conf)) = (self.draft()?, self.local_host(&[])?);
-        let (here, file) = (&draft.here.name, usual_file(&conf.cluster, environment.file()));
+        let (draft, (_, conf)) = (self.draft(force)?, self.local_host(&[])?);
+        let file = usual_file(&conf.cluster, environment.file());
         let (members, missing): (Vec<String>, Vec<String>) =
             node_names(&conf).into_iter().partition(|node| draft.here.members().contains(node));
-        let (obsolete, mut findings) = leftovers(&self.remote(&members), &members, &file);
+
+        let (obsolete, mut findings) = leftovers(&draft.cluster.remote, &members, &file);
         findings.extend(missing.iter().map(|node| locked_out(node, force)));
-        let steps = steps(&draft.editor, here, &members, &file, obsolete)
-            .map_err(|why| Finding::problem([here], why, "make this change with a text editor"))?;
+        let steps = steps(&draft, &members, &file, obsolete)?;
         let result = format!("the new key of {} is in {file}", list(&members));
-        let way_out = "the cluster keeps running; to complete the change: cluster key rotate";
-        let plan = Plan { steps, findings, result, way_out: way_out.into(), ..Plan::default() };
+        let recovery = "the cluster keeps running; to complete the change: cluster key rotate";
+        let plan = Plan {
+            steps,
+            findings,
+            result,
+            recovery: recovery.into(),
+            hides_versions: true,
+            ..Plan::default()
+        };
         self.carry_out(&draft.cluster, options, plan)
     }
 
@@ -93,14 +100,14 @@ impl Session<'_, '_, '_> {
     }
 }
 
-/// The steps that give the `members` a new key in the file `usual`. `current` has no edits yet.
+/// The steps that give the `members` a new key in the file `usual`. The draft has no edits yet.
 fn steps(
-    current: &Editor,
-    here: &str,
+    draft: &Draft,
     members: &[String],
     usual: &str,
     mut obsolete: Vec<String>,
-) -> Result<Vec<Step>, String> {
+) -> Result<Vec<Step>, Finding> {
+    let (current, here, remote) = (&draft.editor, &draft.here.name, &draft.cluster.remote);
     let temporary = format!("{usual}{TEMPORARY}{}-{}", current.next_version(), std::process::id());
     let (mut version, mut text) = (current.next_version() - 1, current.original().to_vec());
     let mut steps = Vec::new();
@@ -112,7 +119,7 @@ fn steps(
             (version, text) = (editor.next_version(), editor.text().into_bytes());
             steps.push(Step::Activate(Box::new(editor)));
         }
-        steps.push(Step::run(members, &wait_until_used(file)));
+        steps.push(await_use(remote.clone(), members.to_vec(), file.to_owned()));
     }
     obsolete.extend([temporary, format!("{usual}.old")]);
     let obsolete: Vec<String> = obsolete.iter().map(|file| shell_quote(file)).collect();
@@ -161,30 +168,31 @@ fn distribute(here: &str, members: &[String], file: &str) -> [Step; 2] {
 }
 
 /// The first version: all nodes accept the key.
-fn announce(editor: &mut Editor, file: &str) -> Result<(), String> {
-    if editor.find(CMAN).is_empty() {
-        let attribute = ("next_keyfile".to_owned(), file.to_owned());
-        return editor.add("cluster", "cman", &[attribute]).map(drop);
-    }
-    editor.set(CMAN, "next_keyfile", file)
+fn announce(editor: &mut Editor, file: &str) -> Result<(), Finding> {
+    editor.put(CMAN, "next_keyfile", file)
 }
 
 /// The second version: all nodes encrypt with the key, and no other one is configured.
-fn activate(editor: &mut Editor, file: &str) -> Result<(), String> {
+fn activate(editor: &mut Editor, file: &str) -> Result<(), Finding> {
     editor.set(CMAN, "keyfile", file)?;
     let others = [(CMAN, "next_keyfile"), ("cluster.totem", "keyfile"), ("cluster.totem", "key")];
     others.into_iter().try_for_each(|(path, key)| editor.set(path, key, ""))
 }
 
-/// A command that waits until a node would start with this key, and refuses the previous one.
-fn wait_until_used(file: &str) -> String {
-    let attribute = format!(" keyfile=\"{}\"", escaped(file).unwrap_or_default());
-    format!(
-        "ccs_config_dump --help >/dev/null || exit; \
-         until ccs_config_dump | grep -qF {} && ! cman_tool status --ring | grep -q '^Old key'; \
-         do sleep 0.2; done",
-        shell_quote(&attribute)
-    )
+/// Waits until all members would start with this key, and refuse the previous one.
+fn await_use(remote: Remote, members: Vec<String>, file: String) -> Step {
+    let what = format!("the nodes use only {file}");
+    let missing = move || {
+        let (hosts, unreached) = collect::reports(&remote, &members, &ReportRequest::default());
+        let is_late = |host: &Host| {
+            host.conf().is_none_or(|conf| conf.cluster.ring.key != Key::File(file.clone()))
+                || host.report.daemon.as_ref().is_some_and(|daemon| daemon.has_old_key)
+        };
+        let mut late = names_of(&hosts, is_late);
+        late.extend(unreached.into_iter().flat_map(|it| it.nodes));
+        (!late.is_empty()).then(|| list(&late))
+    };
+    Step::Until(what, Box::new(missing))
 }
 
 fn locked_out(node: &str, force: bool) -> Finding {

@@ -3,22 +3,24 @@
 use api::forecast::forecast;
 use api::{Facts, Goal, Phase, ServiceRecord, ServiceView};
 use client::{Node, NodeState};
-use confdb::spelling::nearest;
 use health::Remedy;
 use health::services::split_instance;
 
-use super::backend::{Inspect, hostname};
+use super::backend::Inspect;
 use super::finding::{Finding, list};
+use super::remote::hostname;
 use super::source::uses_corosync_conf;
 use crate::loader::Environment;
+
+pub(super) const OTHER_UNITS: &str =
+    "this cluster is configured in corosync.conf, and other units run it";
 
 /// Refuses a command that stops units, if Pacemaker and its engine run in other ones.
 pub(super) fn require_own_units(remedy: &str) -> Result<(), Finding> {
     if !uses_corosync_conf(&Environment::from_env()) {
         return Ok(());
     }
-    let what = "this cluster is configured in corosync.conf, and other units run it";
-    Err(Finding::problem([hostname()], what, remedy))
+    Err(Finding::problem([hostname()], OTHER_UNITS, remedy))
 }
 
 /// Finds a node by its name, or by the first part of it. Without a name, this node.
@@ -46,13 +48,13 @@ pub(super) fn members(facts: &Facts) -> Vec<String> {
 }
 
 /// The output of a shell command on each host. A host that does not reply refuses the command.
-pub(super) fn ask(
+pub(super) fn query(
     cluster: &dyn Inspect,
     hosts: &[String],
     line: &str,
 ) -> Result<Vec<String>, Vec<Finding>> {
     let (mut outputs, mut problems) = (Vec::new(), Vec::new());
-    for (host, reply) in hosts.iter().zip(cluster.ask(hosts, line)) {
+    for (host, reply) in hosts.iter().zip(cluster.query(hosts, line)) {
         match reply {
             Ok(output) => outputs.push(output.trim().to_owned()),
             Err(why) => problems.push(why.finding(host, "ssh failed")),
@@ -61,12 +63,20 @@ pub(super) fn ask(
     if problems.is_empty() { Ok(outputs) } else { Err(problems) }
 }
 
-/// The state of the services, for a command that cannot work without it.
+/// The reply of a manager, for a command that cannot work without it.
+pub(super) fn require<'r, V>(
+    facts: &Facts,
+    manager: &str,
+    reply: &'r Result<V, api::Unknown>,
+) -> Result<&'r V, Finding> {
+    let remedy = "run this on a node where it works";
+    reply
+        .as_ref()
+        .map_err(|why| Finding::problem([facts.here()], format!("{manager} {why}"), remedy))
+}
+
 pub(super) fn services(facts: &Facts) -> Result<&ServiceView, Finding> {
-    facts.services.as_ref().map_err(|why| {
-        let remedy = "run this on a node where it works";
-        Finding::problem([facts.here()], format!("rgmanager {why}"), remedy)
-    })
+    require(facts, "rgmanager", &facts.services)
 }
 
 /// The full name of a service, a clone or an instance. The type may be omitted.
@@ -78,11 +88,7 @@ pub(super) fn service_name(facts: &Facts, name: &str) -> Result<String, Finding>
         let all = view.services.services().keys().map(|name| whole(name));
         let mut all: Vec<&str> = all.map(|it| it.split_once(':').map_or(it, |it| it.1)).collect();
         all.dedup();
-        let remedy = match nearest(name, all.iter().copied()) {
-            Some(meant) => format!("did you mean {meant}?"),
-            None => format!("the services are {}", list(&all)),
-        };
-        Finding::problem([facts.here()], format!("there is no service {name}"), remedy)
+        Finding::no_such("service", name, &all, "none is configured").at(facts.here())
     })
 }
 
@@ -114,10 +120,12 @@ pub(super) fn is_due(view: &ServiceView, name: &str, record: &ServiceRecord) -> 
 /// The services that do not run yet, and will when the jobs of `rgmanager` are done.
 pub(super) fn underway(view: &ServiceView) -> Vec<String> {
     let after = forecast(view, &[]).after.services;
-    let starts = |name: &str| after.services().get(name).is_some_and(|it| it.phase == Phase::Started);
-    let found = view.services.services().iter().filter(|(name, it)| {
-        it.phase == Phase::New || it.phase != Phase::Started && starts(name)
-    });
+    let starts =
+        |name: &str| after.services().get(name).is_some_and(|it| it.phase == Phase::Started);
+    let found =
+        view.services.services().iter().filter(|(name, it)| {
+            it.phase == Phase::New || it.phase != Phase::Started && starts(name)
+        });
     found.map(|(name, _)| name.clone()).collect()
 }
 
@@ -125,7 +133,8 @@ pub(super) fn underway(view: &ServiceView) -> Vec<String> {
 pub(super) fn needs(view: &ServiceView, name: &str, other: &str) -> bool {
     let (mut chain, mut next) = (vec![name], 0);
     while let Some(name) = chain.get(next) {
-        for needed in view.services.policies().services.get(*name).iter().flat_map(|it| it.needed()) {
+        for needed in view.services.policies().services.get(*name).iter().flat_map(|it| it.needed())
+        {
             if !chain.contains(&needed) {
                 chain.push(needed);
             }

@@ -10,7 +10,8 @@ use confdb::boolean::parse_bool;
 use confdb::cluster::modes::{MAINTENANCE, STANDBY};
 use confdb::{Handle, Tree};
 
-use super::edit::{Editor, value};
+use super::edit::{Editor, NODES, find, find_named, value};
+use super::finding::Finding;
 
 /// The attribute that lets a service start without an operator.
 pub(super) const AUTOSTART: &str = "autostart";
@@ -43,16 +44,14 @@ impl Mode {
 
     /// The element with the attribute. Nodes and services are found by their names.
     pub(super) fn element(&self, tree: &Tree) -> Option<Handle> {
-        let (path, name) = match self {
-            Self::Standby(node) => ("cluster.clusternodes.clusternode".to_owned(), Some(&**node)),
-            Self::Maintenance => ("cluster.rm".to_owned(), None),
+        match self {
+            Self::Standby(node) => find_named(tree, NODES, node),
+            Self::Maintenance => find(tree, "cluster.rm").first().copied(),
             Self::Disabled(service) => {
                 let (kind, name) = service.split_once(':')?;
-                (format!("cluster.rm.{kind}"), Some(name))
+                find_named(tree, &format!("cluster.rm.{kind}"), name)
             }
-        };
-        let mut all = tree.find(&path.parse().ok()?).into_iter();
-        all.find(|it| name.is_none_or(|name| value(tree, *it, "name") == name))
+        }
     }
 
     fn is_on(&self, tree: &Tree) -> bool {
@@ -75,7 +74,7 @@ impl fmt::Display for ModeChange {
 impl ModeChange {
     /// Edits a version of the configuration. The daemon refuses the result if another version is
     /// active by then, so the edit cannot reach another element.
-    pub(super) fn edit(&self, version: u64, text: &[u8]) -> Result<Editor, String> {
+    pub(super) fn edit(&self, version: u64, text: &[u8]) -> Result<Editor, Finding> {
         let mut editor = Editor::new(version, text)?;
         if self.mode.is_on(editor.tree()) == self.on {
             return Ok(editor);
@@ -83,14 +82,13 @@ impl ModeChange {
         let (key, on) = self.mode.attribute();
         let text = if self.on { u8::from(on).to_string() } else { String::new() };
         match (self.mode.element(editor.tree()), &self.mode) {
-            (Some(element), _) => {
-                editor.set(&editor.tree().path(element).to_string(), key, &text)?;
-            }
-            (None, Mode::Maintenance) => {
-                editor.add("cluster", "rm", &[(key.into(), text)])?;
-            }
+            (Some(element), _) => editor.set_at(element, key, &text)?,
+            (None, Mode::Maintenance) => editor.put("cluster.rm", key, &text)?,
             (None, Mode::Standby(name) | Mode::Disabled(name)) => {
-                return Err(format!("{name} is not in the configuration"));
+                return Err(Finding::new(
+                    format!("{name} is not in the configuration"),
+                    "use a text editor",
+                ));
             }
         }
         Ok(editor)

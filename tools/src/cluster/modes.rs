@@ -13,7 +13,7 @@ use super::finding::Finding;
 use super::mode::{Mode, ModeChange};
 use super::{gate, live};
 
-const WAY_OUT: &str =
+const RECOVERY: &str =
     "to continue, run the command again; cluster service show explains the services";
 
 impl ModeChange {
@@ -32,7 +32,7 @@ impl ModeChange {
                 return Err(problem(what, self.in_pacemaker()));
             }
         };
-        let editor = editor.map_err(|why| problem(&why, "use a text editor".to_owned()))?;
+        let editor = editor.map_err(|why| why.at(here))?;
         let old = managers_before(cluster, 1)?;
         if self.on && !old.is_empty() && !matches!(self.mode, Mode::Disabled(_)) {
             let what =
@@ -105,8 +105,8 @@ pub(super) fn standby(
             steps.push(Step::Wait(Condition::Moved { node: name.clone(), moving, leaves: false }));
         }
     }
-    let way_out = WAY_OUT.to_owned();
-    Ok(Plan { steps, effects, result, way_out, detail: Detail::Waits, ..Plan::default() })
+    let recovery = RECOVERY.to_owned();
+    Ok(Plan { steps, effects, result, recovery, detail: Detail::Waits, ..Plan::default() })
 }
 
 /// `cluster maintenance`.
@@ -126,7 +126,7 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
         steps,
         effects,
         result: format!("maintenance mode is {}", if on { "on" } else { "off" }),
-        way_out: WAY_OUT.to_owned(),
+        recovery: RECOVERY.to_owned(),
         detail: Detail::Waits,
         ..Plan::default()
     })

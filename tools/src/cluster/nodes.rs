@@ -12,7 +12,7 @@ use super::command::{Checked, Plan, Status, Step};
 use super::finding::{Finding, any_problem, list};
 use super::flags::StepOptions;
 use super::host_report::{Host, QdeviceState, ReportRequest};
-use super::plan::{self, PlanResult, config::NewCluster};
+use super::plan::{self, config::NewCluster};
 use super::remote::{Remote, RemoteError};
 use super::{
     AGAIN, CONF, EXIT_PROBLEM, Session, alert, check, collect, diagnosis, gate, key, node_names,
@@ -30,12 +30,19 @@ pub(super) struct NodeChange {
 }
 
 /// Combines steps, or the objections to them, with the findings about their hosts.
-pub(super) fn plan_of(stages: PlanResult, findings: Vec<Finding>, result: String) -> Plan {
+pub(super) fn plan_of(stages: Checked<Vec<Step>>, findings: Vec<Finding>, result: String) -> Plan {
     let (steps, findings) = match stages {
-        Ok(stages) => (Step::stages(stages).collect(), findings),
+        Ok(steps) => (steps, findings),
         Err(objections) => (Vec::new(), [objections, findings].concat()),
     };
-    Plan { steps, findings, result, way_out: AGAIN.to_owned(), ..Plan::default() }
+    Plan {
+        steps,
+        findings,
+        result,
+        recovery: AGAIN.to_owned(),
+        hides_versions: true,
+        ..Plan::default()
+    }
 }
 
 impl Session<'_, '_, '_> {
@@ -63,7 +70,7 @@ impl Session<'_, '_, '_> {
     pub(super) fn plan_add(
         &self,
         new: &[String],
-        stages: impl Fn(&Host, &[Host]) -> PlanResult,
+        stages: impl Fn(&Host, &[Host]) -> Checked<Vec<Step>>,
     ) -> Result<NodeChange, Finding> {
         let (mut change, here) = self.plan_join(new, stages)?;
         let [nodes, members] =
@@ -77,7 +84,7 @@ impl Session<'_, '_, '_> {
     pub(super) fn plan_join(
         &self,
         new: &[String],
-        stages: impl Fn(&Host, &[Host]) -> PlanResult,
+        stages: impl Fn(&Host, &[Host]) -> Checked<Vec<Step>>,
     ) -> Result<(NodeChange, Host), Finding> {
         let (here, conf) = self.editable_host(new)?;
         let all: BTreeSet<String> = here.members().iter().chain(new).cloned().collect();

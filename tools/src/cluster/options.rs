@@ -10,7 +10,7 @@ use super::apply::ApplyOptions;
 use super::config::ConfigCommand;
 use super::engine::Engine;
 use super::fence::options::FenceCommand;
-use super::flags::ChangeOptions;
+use super::flags::{ChangeOptions, GlobalOptions};
 use super::invite::Invitation;
 use super::key::KeyCommand;
 use super::operation::Operation;
@@ -19,7 +19,7 @@ use super::report::ReportOptions;
 use super::service::options::ServiceCommand;
 use super::wait::WaitOptions;
 use super::witness::WitnessCommand;
-use super::{DEFAULT_SSH, NAME, pcs};
+use super::{NAME, pcs};
 use crate::loader::{Environment, read_file};
 use crate::terminal::{Streams, parse as parsed};
 
@@ -37,20 +37,8 @@ Exit status: 0 success, and no problems; 1 a step failed, or there are problems;
 pub(super) struct Options {
     #[command(subcommand)]
     pub(super) command: Command,
-    /// Print one JSON object.
-    #[arg(long, global = true)]
-    pub(super) json: bool,
-    /// Print each step.
-    #[arg(short, long, global = true)]
-    pub(super) verbose: bool,
-    /// Command that connects to other hosts, with its own options. With any other than the
-    /// default, new nodes exchange no ssh keys.
-    #[arg(long, global = true, env = "CLUSTER_SSH", value_name = "COMMAND")]
-    #[arg(default_value = DEFAULT_SSH)]
-    pub(super) ssh: String,
-    /// Become root there with sudo, which must not ask for a password.
-    #[arg(long, global = true)]
-    pub(super) sudo: bool,
+    #[command(flatten)]
+    pub(super) global: GlobalOptions,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
@@ -185,6 +173,9 @@ pub(super) enum Command {
     /// Print the part of this host for a report. Other hosts run this over ssh.
     #[command(hide = true)]
     Gather,
+    /// Test fence devices or services here. Other hosts run this over ssh.
+    #[command(hide = true)]
+    Answer,
     /// Test the network. Other hosts run this over ssh.
     #[command(hide = true)]
     Talk,

@@ -59,17 +59,17 @@ impl Outcome {
 }
 
 /// Standard output and standard error for an interrupt.
-static LAST_WORDS: Mutex<[Vec<u8>; 2]> = Mutex::new([Vec::new(), Vec::new()]);
+static INTERRUPT_OUTPUT: Mutex<[Vec<u8>; 2]> = Mutex::new([Vec::new(), Vec::new()]);
 
 /// While this exists, SIGINT and SIGTERM print the way out before they end the process.
 pub(super) struct InterruptNotice;
 
 impl InterruptNotice {
-    pub(super) fn new(json: bool, way_out: &str) -> Self {
+    pub(super) fn new(json: bool, recovery: &str) -> Self {
         static HANDLER: Once = Once::new();
         let outcome = Outcome {
             changed: true,
-            result: way_out.to_owned(),
+            result: recovery.to_owned(),
             failed: vec![FailedStep::because("", "interrupted")],
             status: EXIT_PROBLEM,
             ..Outcome::default()
@@ -77,7 +77,7 @@ impl InterruptNotice {
         let (mut out, mut err) = (Vec::new(), Vec::new());
         // Writing to memory cannot fail.
         let _ = outcome.print(json, &mut Streams { out: &mut out, err: &mut err });
-        *LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner) = [out, err];
+        *INTERRUPT_OUTPUT.lock().unwrap_or_else(PoisonError::into_inner) = [out, err];
         // Without a handler, the signals still end the process.
         HANDLER.call_once(|| drop(handle_signals()));
         Self
@@ -86,7 +86,7 @@ impl InterruptNotice {
 
 impl Drop for InterruptNotice {
     fn drop(&mut self) {
-        *LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner) = Default::default();
+        *INTERRUPT_OUTPUT.lock().unwrap_or_else(PoisonError::into_inner) = Default::default();
     }
 }
 
@@ -99,7 +99,7 @@ fn handle_signals() -> io::Result<()> {
         let kind = runtime.block_on(async {
             tokio::select! { _ = interrupt.recv() => kinds[0], _ = terminate.recv() => kinds[1] }
         });
-        let [out, err] = &*LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner);
+        let [out, err] = &*INTERRUPT_OUTPUT.lock().unwrap_or_else(PoisonError::into_inner);
         // The main thread holds the locks of both streams.
         let _ = rustix::io::write(io::stdout(), out).and(rustix::io::write(io::stderr(), err));
         std::process::exit(128 + kind.as_raw_value());

@@ -13,8 +13,6 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::finding::Finding;
-
 /// Seconds.
 pub(super) const STEP_TIMEOUT: u32 = 120;
 
@@ -27,9 +25,6 @@ pub(super) const CONF_MODE: u32 = 0o640;
 
 /// Steps in stages. The steps of a stage run in parallel.
 pub(super) type Stages = Vec<Vec<HostTask>>;
-
-/// The steps, or the problems that prevent them.
-pub(super) type PlanResult = Result<Stages, Vec<Finding>>;
 
 /// A step on one host.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -119,4 +114,4 @@ pub(super) fn wait_for_members(at: &[String], nodes: &[String], witness: bool) -
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -54,6 +54,10 @@ const OUTPUT_START: u8 = 0o36;
 const SSH_FAILED: i32 = 255;
 const TIMED_OUT: i32 = 124;
 
+/// Exit statuses of `cluster` for an unknown subcommand, and of the shell for an unknown command.
+pub(super) const USAGE_ERROR: i32 = 2;
+pub(super) const NOT_FOUND: i32 = 127;
+
 /// Stands for the unknown exit status of a command whose connection ended before it.
 pub(super) const CONNECTION_LOST: i32 = -2;
 
@@ -80,6 +84,11 @@ pub(super) enum RemoteError {
 }
 
 impl RemoteError {
+    /// A failure without an exit status.
+    pub(super) fn other(why: impl std::fmt::Display) -> Self {
+        Self::Failed(-1, why.to_string())
+    }
+
     pub(super) fn output(&self) -> &str {
         let (Self::Unreachable(output) | Self::Failed(_, output)) = self;
         output
@@ -114,8 +123,7 @@ impl Remote {
         sudo: bool,
         hosts: impl IntoIterator<Item = &'h String>,
     ) -> Self {
-        let hostname = nix::unistd::gethostname().unwrap_or_default();
-        let hostname = hostname.to_string_lossy().into_owned();
+        let hostname = hostname();
         let is_own = |name: &&String| **name == hostname || is_local(&addresses(name));
         let own = hosts.into_iter().filter(is_own).cloned().collect();
         let ssh = ssh.split_whitespace().map(str::to_owned).collect();
@@ -175,6 +183,15 @@ impl Remote {
         self.own.first()
     }
 
+    /// Whether this process can act for a host. It must find the administration tools, which `PATH`
+    /// lacks under cron, for example.
+    pub(super) fn is_this_process(&self, host: &str) -> bool {
+        let path = std::env::var("PATH").unwrap_or_default();
+        self.own.contains(host)
+            && self.guest(host).is_none()
+            && path.split(':').any(|it| it == "/usr/sbin")
+    }
+
     /// Runs a shell command and returns its stdout. The timeout is in seconds.
     pub(super) fn run(
         &self,
@@ -186,7 +203,7 @@ impl Remote {
         let line = format!("printf '\\{OUTPUT_START:03o}'; {line}");
         if let Some(guest) = self.guest(host) {
             let ended = guest.run(&line, input, seconds);
-            let lost = |why| RemoteError::Failed(-1, format!("the connection was lost: {why}"));
+            let lost = |why| RemoteError::other(format!("the connection was lost: {why}"));
             return self.output(host, ended.map_err(lost)?, seconds);
         }
         let mut child = self.start(host, &line, seconds)?;
@@ -312,5 +329,9 @@ pub(super) fn remedy(host: &str, output: &str) -> String {
     }
 }
 
+pub(super) fn hostname() -> String {
+    nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned()
+}
+
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use confdb::Configuration;
 
-use super::command::{Status, Step};
+use super::command::{Checked, Status, Step};
 use super::flags::ChangeOptions;
 use super::host_report::Host;
-use super::plan::{self, PlanResult, Stages};
+use super::plan;
 use super::remote::Remote;
 use super::{Session, node_names};
 
@@ -46,11 +46,11 @@ pub(super) struct ReplaceOptions {
 
 impl ReplaceOptions {
     /// Plans how the machine joins. `hosts` has its report, if it has replied.
-    fn plan(&self, here: &Host, hosts: &[Host]) -> PlanResult {
+    fn plan(&self, here: &Host, hosts: &[Host]) -> Checked<Vec<Step>> {
         let overwrite = self.change_options.overwrite;
         match hosts {
             [new, ..] => plan::change::replace(here, &self.node, new, overwrite),
-            [] => Ok(Stages::new()),
+            [] => Ok(Vec::new()),
         }
     }
 }

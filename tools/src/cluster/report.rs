@@ -23,7 +23,7 @@ use serde_json::json;
 
 use self::node::{NodeFiles, TimeRange};
 use super::command::Status;
-use super::remote::{Remote, RemoteError, in_parallel, remedy};
+use super::remote::{Remote, RemoteError, USAGE_ERROR, in_parallel, remedy};
 use super::{EXIT_PROBLEM, Session, node_names};
 
 /// Time for a node to collect everything, seconds.
@@ -155,8 +155,7 @@ fn reason(node: &str, why: RemoteError) -> String {
         RemoteError::Unreachable(_) => {
             format!("ssh failed: {}; {}", why.cause(), remedy(node, why.output()))
         }
-        // Usage errors of clap.
-        RemoteError::Failed(2, _) => {
+        RemoteError::Failed(USAGE_ERROR, _) => {
             let own = env!("CARGO_PKG_VERSION");
             format!("its release does not support this command; install release {own}")
         }

@@ -21,7 +21,7 @@ use super::condition::Condition;
 use super::draft::Draft;
 use super::edit::{descendants, value};
 use super::finding::Finding;
-use super::gate::{self, config::Rules};
+use super::gate;
 use super::modes::managers_before;
 use super::{Session, live};
 
@@ -32,23 +32,23 @@ impl Session<'_, '_, '_> {
     pub(super) fn service(&mut self, command: &ServiceCommand) -> Status {
         let (target, verb) = match command {
             ServiceCommand::Add { name, parts, clone, promotable, options } => {
-                return self.edit(*options, |draft, force| {
+                return self.edit(*options, |draft| {
                     let added = if *clone || *promotable {
                         plan::add_clone(&mut draft.editor, name, parts, *promotable)
                     } else {
                         plan::add(&mut draft.editor, name, parts)
                     };
-                    activate(draft, &added?, parts, force)
+                    activate(draft, &added?, parts)
                 });
             }
             ServiceCommand::Change { name, parts, also, without, options } => {
-                return self.edit(*options, |draft, force| {
+                return self.edit(*options, |draft| {
                     let changed = plan::change(&mut draft.editor, name, parts, *also, without);
-                    activate(draft, &changed?, parts, force)
+                    activate(draft, &changed?, parts)
                 });
             }
             ServiceCommand::Remove { name, options } => {
-                return self.edit(*options, |draft, force| remove(draft, name, force));
+                return self.edit(*options, |draft| remove(draft, name));
             }
             ServiceCommand::List => return self.list_services(),
             ServiceCommand::Show { name } => return self.show_services(name.as_deref()),
@@ -81,9 +81,8 @@ impl Session<'_, '_, '_> {
 }
 
 /// Activates a new or changed service, and waits until it runs.
-fn activate(draft: &Draft, service: &Service, parts: &Parts, force: bool) -> Checked<Plan> {
-    let rules = Rules { force, refuses: &|it| it.path.starts_with("cluster.rm") };
-    let mut plan = gate::config::check(draft, &rules)?;
+fn activate(draft: &Draft, service: &Service, parts: &Parts) -> Checked<Plan> {
+    let mut plan = gate::config::check(draft, |it| it.path.starts_with("cluster.rm"))?;
     if let Err(why) = &draft.facts.services {
         let remedy = "systemctl start rgmanager; the service starts with it";
         plan.findings.push(Finding::warning(
@@ -93,7 +92,7 @@ fn activate(draft: &Draft, service: &Service, parts: &Parts, force: bool) -> Che
         ));
     }
     plan.findings.extend(unsupported(draft, service, parts)?);
-    plan.way_out = format!("{} explains its state", gate::show_command(&service.id()));
+    plan.recovery = format!("{} explains its state", gate::show_command(&service.id()));
     if !draft.editor.is_changed() {
         let runs = Condition::Running(vec![service.id()]);
         let is_down = draft.facts.services.is_ok() && runs.check(&draft.facts).is_err();
@@ -106,12 +105,12 @@ fn activate(draft: &Draft, service: &Service, parts: &Parts, force: bool) -> Che
 }
 
 /// Stops a service, and removes it.
-fn remove(draft: &mut Draft, name: &str, force: bool) -> Checked<Plan> {
+fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
     let service = Service::resolve(draft.editor.tree(), name);
     let primary = service.primary(draft.editor.tree());
     plan::remove(&mut draft.editor, &service)?;
     let (id, view) = (service.id(), live::services(&draft.facts)?);
-    let mut plan = gate::config::check(draft, &Rules { force, refuses: &|_| false })?;
+    let mut plan = gate::config::check(draft, |_| false)?;
     let mut stops = vec![Step::Note(format!("stopping {id}"))];
     // The primary stops first.
     for name in primary.iter().chain([&service]).map(Service::id) {
@@ -122,7 +121,7 @@ fn remove(draft: &mut Draft, name: &str, force: bool) -> Checked<Plan> {
         plan.undo.insert(0, Step::Operate(due.collect(), enable));
     }
     plan.steps.splice(0..0, stops);
-    plan.way_out = format!("{} explains its state", gate::show_command(&id));
+    plan.recovery = format!("{} explains its state", gate::show_command(&id));
     Ok(plan.with_result(format!("{id} is stopped and removed")))
 }
 
@@ -145,7 +144,7 @@ fn unsupported(draft: &Draft, service: &Service, parts: &Parts) -> Checked<Optio
 /// Resources of a service, as `type:name`.
 fn resources(tree: &Tree, service: Handle) -> Vec<String> {
     let inner = descendants(tree, service).into_iter().filter(|it| tree.name(*it) != "action");
-    inner.map(|it| format!("{}:{}", tree.name(it), plan::identity(tree, it))).collect()
+    inner.map(|it| plan::resource_id(tree, it)).collect()
 }
 
 /// Attributes of a service except its name, as `attribute=value`.

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use client::Connection;
+
 use crate::loader::{Environment, read_file};
 
 pub(super) fn uses_corosync_conf(environment: &Environment) -> bool {
@@ -43,4 +45,9 @@ pub(super) fn connects_hosts(conf: &str) -> bool {
         address.starts_with("127.") || address == "::1" || address == "localhost"
     };
     conf.lines().filter_map(address).any(|address| !is_local(&address))
+}
+
+/// The configuration that the daemon of this host uses. Only root may read it.
+pub(super) fn running() -> Result<client::Running, client::Error> {
+    Connection::open(&Environment::from_env().socket, super::NAME)?.running()
 }

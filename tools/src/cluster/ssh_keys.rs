@@ -79,7 +79,7 @@ impl Exchange {
     }
 
     fn read(&self, cluster: &dyn Inspect) -> BTreeMap<String, HostKeys> {
-        let replies = self.hosts.iter().zip(cluster.ask(&self.hosts, READ));
+        let replies = self.hosts.iter().zip(cluster.query(&self.hosts, READ));
         replies.filter_map(|(host, it)| Some((host.clone(), HostKeys::parse(&it.ok()?)))).collect()
     }
 
@@ -181,7 +181,7 @@ impl Session<'_, '_, '_> {
         let (_, conf) = self.editable_host(&[])?;
         let nodes = node_names(&conf);
         let cluster = RealCluster::new(self.remote(&nodes));
-        let outputs = live::ask(&cluster, &nodes, READ)?;
+        let outputs = live::query(&cluster, &nodes, READ)?;
         let has_no_server =
             |(_, output): &(&String, &String)| HostKeys::parse(output).host.is_none();
         if let Some((node, _)) = nodes.iter().zip(&outputs).find(has_no_server) {
@@ -191,7 +191,7 @@ impl Session<'_, '_, '_> {
         let exchange = self.exchange_keys(&cluster.remote, &nodes, &nodes);
         let steps = vec![Exchange { is_wanted: true, ..exchange }.into()];
         let result = format!("{} have the ssh keys of each other", list(&nodes));
-        let plan = Plan { steps, result, way_out: AGAIN.to_owned(), ..Plan::default() };
+        let plan = Plan { steps, result, recovery: AGAIN.to_owned(), ..Plan::default() };
         self.carry_out(&cluster, options, plan)
     }
 }

@@ -52,8 +52,8 @@ pub(super) struct Steps<'a> {
     out: &'a mut dyn Write,
     /// Receives the warnings, unless they are only recorded.
     pub(super) err: Option<&'a mut dyn Write>,
-    /// Whether the plan activates several versions, which are then steps, and not its result.
-    has_interim_versions: bool,
+    /// See [`Plan::hides_versions`].
+    hides_versions: bool,
     outcome: Outcome,
     /// Whether the last step was refused, and so has changed nothing.
     was_refused: bool,
@@ -76,7 +76,7 @@ impl<'a> Steps<'a> {
             remote,
             out,
             err: None,
-            has_interim_versions: false,
+            hides_versions: false,
             outcome,
             was_refused: false,
         }
@@ -84,13 +84,22 @@ impl<'a> Steps<'a> {
 
     /// Runs a plan, unless it has problems.
     pub(super) fn carry_out(mut self, plan: Plan) -> Outcome {
-        let Plan { steps, findings, effects, result, shown, way_out, undo, detail } = plan;
+        let Plan {
+            steps,
+            findings,
+            effects,
+            result,
+            shown,
+            recovery,
+            undo,
+            detail,
+            hides_versions,
+        } = plan;
         if any_problem(&findings) {
             return Outcome::refused(findings);
         }
         self.detail = self.detail.max(detail);
-        self.has_interim_versions =
-            steps.iter().filter(|it| matches!(it, Step::Activate(_))).count() > 1;
+        self.hides_versions = hides_versions;
         findings.into_iter().for_each(|it| self.warn(it));
         self.outcome.effects = effects.iter().map(ToString::to_string).collect();
         if self.detail > Detail::Result && !self.dry_run {
@@ -104,11 +113,11 @@ impl<'a> Steps<'a> {
             (self.outcome.changed, self.was_refused) = (false, true);
         }
         let done = done.map(|()| self.closing_line(result, &shown));
-        self.finish(done, &way_out)
+        self.finish(done, &recovery)
     }
 
     /// Ends the command with its closing line, or with the way out of a failure.
-    pub(super) fn finish(self, done: StepResult<String>, way_out: &str) -> Outcome {
+    pub(super) fn finish(self, done: StepResult<String>, recovery: &str) -> Outcome {
         let mut outcome = self.outcome;
         outcome.result = match done {
             Ok(_) if self.dry_run && outcome.changed => format!("dry run: {UNCHANGED}"),
@@ -117,7 +126,7 @@ impl<'a> Steps<'a> {
                 outcome.failed.insert(0, failed);
                 let is_refusal = self.was_refused && !outcome.changed;
                 outcome.status = if is_refusal { EXIT_REFUSED } else { EXIT_PROBLEM };
-                if is_refusal || outcome.steps.is_empty() { UNCHANGED } else { way_out }.to_owned()
+                if is_refusal || outcome.steps.is_empty() { UNCHANGED } else { recovery }.to_owned()
             }
         };
         outcome
@@ -165,6 +174,7 @@ impl<'a> Steps<'a> {
                     condition.check(&cluster.facts().map_err(|why| Unmet::Pending(why.what))?)
                 })
             }
+            Step::Until(what, missing) => self.wait(&what, missing),
             Step::Note(line) => {
                 if !self.dry_run {
                     self.print(line);
@@ -221,8 +231,8 @@ impl<'a> Steps<'a> {
         self.outcome.changed |= !is_refused;
     }
 
-    fn failure(&self, why: String) -> FailedStep {
-        FailedStep { why, ..FailedStep::because(self.remote.own().map_or("", String::as_str), "") }
+    fn failure(&self, why: impl AsRef<str>) -> FailedStep {
+        FailedStep::because(self.remote.own().map_or("", String::as_str), why.as_ref())
     }
 
     pub(super) fn facts(&self) -> StepResult<Facts> {
@@ -248,30 +258,31 @@ impl<'a> Steps<'a> {
         first.map_or(Ok(()), Err)
     }
 
+    /// Records a shell command as a step with this text. Returns whether to run it.
+    fn begin(&mut self, host: &str, text: &str, line: &str) -> bool {
+        self.announce(&format!("{host}: {text}"), json!(HostTask::run(host, line)));
+        self.note_reply(false);
+        !self.dry_run
+    }
+
     /// Runs a shell command on a host, and prints its output.
     pub(super) fn run_and_print(&mut self, host: &str, line: &str) -> StepResult {
-        self.announce(&format!("{host}: {line}"), json!(HostTask::run(host, line)));
-        self.note_reply(false);
-        if !self.dry_run {
-            self.ask(host, line)?.lines().for_each(|line| self.print(format_args!("  {line}")));
+        if self.begin(host, line, line) {
+            self.query(host, line)?.lines().for_each(|line| self.print(format_args!("  {line}")));
         }
         Ok(())
     }
 
     /// Runs a shell command that is too long to print, and prints its `purpose` instead.
     pub(super) fn run_as(&mut self, host: &str, purpose: &str, line: &str) -> StepResult {
-        self.announce(&format!("{host}: {purpose}"), json!(HostTask::run(host, line)));
-        self.note_reply(false);
-        if self.dry_run { Ok(()) } else { self.ask(host, line).map(drop) }
+        if self.begin(host, purpose, line) { self.query(host, line).map(drop) } else { Ok(()) }
     }
 
     /// Reboots a host. The connection may end before the command returns, so the caller has to
     /// wait until the node has left.
     fn reboot(&mut self, host: &str) -> StepResult {
         let line = "systemctl --no-block reboot";
-        self.announce(&format!("{host}: {line}"), json!(HostTask::run(host, line)));
-        self.note_reply(false);
-        if self.dry_run {
+        if !self.begin(host, line, line) {
             return Ok(());
         }
         match self.remote.run(host, line, &[], self.seconds) {
@@ -298,7 +309,7 @@ impl<'a> Steps<'a> {
     }
 
     /// Runs a shell command that changes nothing, even in a dry run. Returns its output.
-    pub(super) fn ask(&self, host: &str, line: &str) -> StepResult<String> {
+    pub(super) fn query(&self, host: &str, line: &str) -> StepResult<String> {
         let ran = self.remote.run_idempotent(host, line, self.seconds);
         ran.map_err(|why| FailedStep::of(host, line, &why))
     }
@@ -325,7 +336,7 @@ impl<'a> Steps<'a> {
         let done = self.cluster.activate(editor);
         self.note_reply(done.is_err());
         done.map_err(|why| self.failure(why))?;
-        if !self.has_interim_versions || self.detail == Detail::Steps {
+        if !self.hides_versions || self.detail == Detail::Steps {
             self.print(format_args!("all nodes use version {version} of the configuration"));
         }
         Ok(())
@@ -345,7 +356,7 @@ impl<'a> Steps<'a> {
             if refusal.as_ref().is_some_and(|(tried, _)| *tried == version) {
                 break;
             }
-            let editor = change.edit(version, &text).map_err(|why| self.failure(why))?;
+            let editor = change.edit(version, &text).map_err(|why| self.failure(why.what))?;
             let done = if editor.is_changed() { self.cluster.activate(&editor) } else { Ok(()) };
             let Err(why) = done else {
                 self.outcome.changed |= editor.is_changed();

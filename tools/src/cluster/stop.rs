@@ -46,8 +46,8 @@ pub(super) fn stop_node(
     let (mut plan, _) = vacate(cluster, facts, node, force)?;
     let step = if node.state == NodeState::Dead { Step::ensure } else { Step::run };
     plan.steps.push(step(std::slice::from_ref(&node.name), &stop("clusterd")));
-    let way_out = format!("to bring it back: cluster start {}", quote(&node.name));
-    Ok(Plan { result: format!("{} is stopped", node.name), way_out, ..plan })
+    let recovery = format!("to bring it back: cluster start {}", quote(&node.name));
+    Ok(Plan { result: format!("{} is stopped", node.name), recovery, ..plan })
 }
 
 pub(super) fn stop_all(cluster: &dyn Inspect, facts: &Facts, force: bool) -> Checked<Plan> {
@@ -61,8 +61,8 @@ pub(super) fn stop_all(cluster: &dyn Inspect, facts: &Facts, force: bool) -> Che
 
 /// Plans that all services stop, and start on no node.
 fn stop_services(cluster: &dyn Inspect, facts: &Facts, force: bool) -> Checked<Plan> {
-    let way_out = "to stop the rest, run the command again; to go back: cluster start --all";
-    let mut plan = Plan { way_out: way_out.to_owned(), detail: Detail::Waits, ..Plan::default() };
+    let recovery = "to stop the rest, run the command again; to go back: cluster start --all";
+    let mut plan = Plan { recovery: recovery.to_owned(), detail: Detail::Waits, ..Plan::default() };
     let view = match gate::known_services(cluster, facts, None) {
         Ok(Some(view)) => view,
         Err(unknown) if !force => return Err(unknown.into()),
@@ -97,9 +97,9 @@ pub(super) fn start(hosts: &[Host], all: bool) -> Plan {
     steps.push(Step::Tasks(plan::wait_for_members(&names[..1], &names, false)));
     steps.push(start_managers(hosts));
     steps.extend(all.then(|| start_services(hosts)));
-    let way_out = "cluster check finds the problem".to_owned();
+    let recovery = "cluster check finds the problem".to_owned();
     let result = format!("the cluster runs on {}", list(&names));
-    Plan { steps, result, way_out, detail: Detail::Waits, ..Plan::default() }
+    Plan { steps, result, recovery, detail: Detail::Waits, ..Plan::default() }
 }
 
 pub(super) fn start_managers(hosts: &[Host]) -> Step {
@@ -169,10 +169,9 @@ impl Session<'_, '_, '_> {
     pub(super) fn start(&mut self, scope: &Scope, options: StepOptions) -> Status {
         let (here, conf) = self.local_host(&[])?;
         if conf.tree.original().is_some() {
-            let what = "this cluster is configured in corosync.conf, and other units run it";
             let remedy = "pcs cluster start; without pcs: systemctl start corosync pacemaker on \
                           the node";
-            return Err(Finding::problem([&here.name], what, remedy).into());
+            return Err(Finding::problem([&here.name], live::OTHER_UNITS, remedy).into());
         }
         let all = node_names(&conf);
         let (nodes, remote) = (scope.nodes(&here.name, &all)?, self.remote(&all));
@@ -195,7 +194,7 @@ impl Session<'_, '_, '_> {
     ) -> Status {
         let (here, all) = self.nodes_with_units()?;
         let (nodes, cluster) = (scope.nodes(&here, &all)?, RealCluster::new(self.remote(&all)));
-        let states = live::ask(&cluster, &nodes, "systemctl is-enabled cman.target || :")?;
+        let states = live::query(&cluster, &nodes, "systemctl is-enabled cman.target || :")?;
         let (verb, starts) = if on { ("enable", "starts") } else { ("disable", "does not start") };
         let task = |(node, state): (&String, &String)| {
             let task = if (state == "enabled") == on { HostTask::ensure } else { HostTask::run };
@@ -204,7 +203,7 @@ impl Session<'_, '_, '_> {
         let plan = Plan {
             steps: vec![Step::Tasks(nodes.iter().zip(&states).map(task).collect())],
             result: format!("the cluster {starts} at boot on {}", list(&nodes)),
-            way_out: "fix the problem, then run the command again".to_owned(),
+            recovery: "fix the problem, then run the command again".to_owned(),
             ..Plan::default()
         };
         self.carry_out(&cluster, options, plan)
@@ -253,7 +252,7 @@ impl Session<'_, '_, '_> {
         };
         let level = if options.force { Level::Warning } else { Level::Problem };
         plan.findings.extend(unreached.into_iter().map(|it| Finding { level, ..it }));
-        hosts.retain(|host| plan::change::belongs_to(host, name));
+        hosts.retain(|host| host.conf().is_some_and(|it| it.cluster.name == name));
         for unit in UNITS {
             let units = hosts.iter().filter(|host| host.report.systemd);
             let tasks = units.map(|host| HostTask::run(&host.name, stop(unit)));
@@ -273,8 +272,8 @@ impl Session<'_, '_, '_> {
         let names = [own, others].concat();
         plan.steps.push(self.exchange_keys(&cluster.remote, &[], &names).into());
         let result = format!("cluster {name} is destroyed on {}", list(&names));
-        let way_out = "to complete it, run the command again".to_owned();
-        self.carry_out(&cluster, options.steps, Plan { result, way_out, ..plan })
+        let recovery = "to complete it, run the command again".to_owned();
+        self.carry_out(&cluster, options.steps, Plan { result, recovery, ..plan })
     }
 }
 

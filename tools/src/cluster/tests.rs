@@ -131,10 +131,11 @@ impl World {
         assert!((0..MAX_ROUNDS).any(|_| !self.tick()), "the cluster does not come to rest");
     }
 
-    fn request(&mut self, node: u32, service: &str, wish: Operation) -> Ticket {
+    fn request(&mut self, node: u32, service: &str, operation: Operation) -> Ticket {
         self.counter += 1;
         let (ticket, service) = (Ticket { node, number: self.counter }, service.to_owned());
-        self.state.on_command(node, Command::Ask(Request { ticket, service, wish, at: 0 }));
+        self.state
+            .on_command(node, Command::Ask(Request { ticket, service, wish: operation, at: 0 }));
         ticket
     }
 
@@ -207,7 +208,7 @@ impl Inspect for Model {
         Ok(self.0.borrow().managers.iter().map(|node| (name(*node), 2)).collect())
     }
 
-    fn ask(&self, hosts: &[String], _: &str) -> Vec<Result<String, RemoteError>> {
+    fn query(&self, hosts: &[String], _: &str) -> Vec<Result<String, RemoteError>> {
         let is_active = |host: &str| self.0.borrow().managers.contains(&id(host));
         hosts.iter().map(|it| Ok(if is_active(it) { "active" } else { "no" }.to_owned())).collect()
     }

@@ -46,9 +46,9 @@ impl Session<'_, '_, '_> {
         let absent: Vec<&String> = absent.map(|node| &node.name).collect();
         let (what, remedy) = ("it is not a member, and is left out", "run this again later");
         let warning = (!absent.is_empty()).then(|| Finding::warning(&absent, what, remedy));
-        let way_out = "this node and those after it were not upgraded; fix the problem, then run \
+        let recovery = "this node and those after it were not upgraded; fix the problem, then run \
                        the command again, which continues here";
-        Ok(self.in_steps(&cluster, options.steps, way_out, |steps| {
+        Ok(self.in_steps(&cluster, options.steps, recovery, |steps| {
             steps.all(warning.map(Step::Warn))?;
             for (name, content) in &packages {
                 steps.write(&members, &format!("{FOLDER}/{name}"), content)?;
@@ -82,13 +82,13 @@ pub(super) fn read(files: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, Finding>
 /// Upgrades one node, unless it has the newest packages.
 fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'_>) -> StepResult {
     let host = [name.to_owned()];
-    let manager = Manager::of(&steps.ask(name, QUERY_FORMAT)?);
+    let manager = Manager::of(&steps.query(name, QUERY_FORMAT)?);
     if files.is_empty() {
         steps.run_all(&[HostTask::ensure(name, manager.refresh())])?;
     }
     // In a dry run, the files have not been copied.
     if files.is_empty() || !steps.dry_run {
-        let new = steps.ask(name, &manager.pending(files))?;
+        let new = steps.query(name, &manager.pending(files))?;
         if new.trim().is_empty() {
             steps.print(format_args!("{name}: up to date"));
             let clean = (!files.is_empty()).then(|| HostTask::ensure(name, CLEAN));

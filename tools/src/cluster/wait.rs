@@ -38,31 +38,22 @@ pub(super) struct WaitOptions {
 impl Session<'_, '_, '_> {
     pub(super) fn wait(&mut self, options: &WaitOptions) -> Status {
         if options.services {
-            return self.command(
-                StepOptions { dry_run: false, seconds: options.seconds },
-                |_, facts| {
-                    let steps =
-                        facts.required.rgmanager.then_some(Step::Wait(Condition::AllRunning));
-                    let (steps, result) =
-                        (Vec::from_iter(steps), "all enabled services run".to_owned());
-                    let way_out = super::gate::SHOW_SERVICES.to_owned();
-                    Ok(Plan { steps, result, way_out, ..Plan::default() })
-                },
-            );
+            let step_options = StepOptions { dry_run: false, seconds: options.seconds };
+            return self.command(step_options, |_, facts| {
+                let steps = facts.required.rgmanager.then_some(Step::Wait(Condition::AllRunning));
+                let [result, recovery] =
+                    ["all enabled services run", super::gate::SHOW_SERVICES].map(str::to_owned);
+                Ok(Plan { steps: Vec::from_iter(steps), result, recovery, ..Plan::default() })
+            });
         }
-        let outcome = match wait(&Environment::from_env().socket, options) {
-            Ok(()) if options.gone => Outcome {
-                result: format!("no longer members: {}", list(&options.nodes)),
-                ..Outcome::default()
-            },
-            Ok(()) => Outcome {
-                result: "the nodes are members of a quorate cluster".to_owned(),
-                ..Outcome::default()
-            },
+        let mut outcome = Outcome::default();
+        outcome.result = match wait(&Environment::from_env().socket, options) {
+            Ok(()) if options.gone => format!("no longer members: {}", list(&options.nodes)),
+            Ok(()) => "the nodes are members of a quorate cluster".to_owned(),
             Err(why) => {
-                let (failed, result) =
-                    (vec![FailedStep::because("", &why)], "the wait failed".to_owned());
-                Outcome { failed, result, status: EXIT_PROBLEM, ..Outcome::default() }
+                (outcome.failed, outcome.status) =
+                    (vec![FailedStep::because("", &why)], EXIT_PROBLEM);
+                "the wait failed".to_owned()
             }
         };
         Ok(outcome.print(self.options.json, self.streams)?)

@@ -49,7 +49,7 @@ fn seconds(local: &str) -> i64 {
     local.to_zoned(TimeZone::UTC).unwrap().timestamp().as_second()
 }
 
-/// The two nodes of the first configuration of the article, both members.
+/// Two nodes, both members.
 fn two_nodes() -> FakeCluster {
     let mut world = FakeCluster::new("iscsi1");
     world.status.generation = 8;
@@ -568,7 +568,7 @@ fn socket_option_overrides_run_dir_and_environment() {
     let dir = Environment { socket: None, ..all.clone() };
     let socket = |line: &str, environment: &Environment| {
         let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-        match options::parse(&words) {
+        match arguments::parse(&words) {
             Ok(Parsed::Run(_, options)) => Context::new(&options, environment).socket,
             other => panic!("{other:?}"),
         }
@@ -584,7 +584,7 @@ fn socket_option_overrides_run_dir_and_environment() {
 
 #[test]
 fn usage_and_version_go_to_stdout() {
-    assert_eq!(run_with(two_nodes(), "-h"), Output::ok(&options::usage()));
+    assert_eq!(run_with(two_nodes(), "-h"), Output::ok(&arguments::usage()));
     let version = format!("cman_tool {}\n", env!("CARGO_PKG_VERSION"));
     assert_eq!(run_with(two_nodes(), "-V"), Output::ok(&version));
 }

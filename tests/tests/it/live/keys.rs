@@ -16,12 +16,14 @@ exec unshare -m sh -c 'mount --bind "$CLUSTER_RUN_DIR/etc" "$SHARED" && exec "$@
 "#;
 
 /// Runs a command on a host that is not `down`. Kills its caller at the call number `$INTERRUPT`.
+/// The repeated calls of a wait count once.
 const SSH: &str = r#"#!/bin/sh
 while [ "$1" != -- ]; do shift; done
 home=$SHARED/../$2
 shift 2
 test ! -e "$home/down" || { echo "No route to host" >&2; exit 255; }
-echo >>"$SHARED/../calls"
+call=$(echo "$home $*" | cksum)
+[ "$call" = "$(tail -n 1 "$SHARED/../calls")" ] || echo "$call" >>"$SHARED/../calls"
 if [ "$(wc -l <"$SHARED/../calls")" -ge "${INTERRUPT:-9999}" ]; then kill -9 "$CALLER"; exit 255; fi
 export CLUSTER_RUN_DIR="$home" CLUSTER_LIB_DIR="$home/lib" PATH="$home/bin:$PATH"
 export CLUSTER_LOG_DIR="$home/log" CMAN_NODENAME="${home##*/}"

@@ -5,10 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::proxmox::Disarm;
 use crate::cluster::engine::Engine;
-
-pub(in crate::cluster) const PATH: &str = "/var/lib/cluster/adoption.json";
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) struct Journal {
@@ -26,4 +23,13 @@ impl Journal {
     pub(super) fn has_unit(&self, node: &str, unit: &str) -> bool {
         self.units.get(node).is_some_and(|units| units.contains(unit))
     }
+}
+
+/// How the HA manager is made to release its watchdogs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Disarm {
+    ByCommand,
+    /// By stopping its services.
+    ByStop,
 }

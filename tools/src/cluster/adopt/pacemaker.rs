@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
+use super::hosts::{Failure, Hosts};
 use super::step::{Step, UNSET};
-use super::transaction::{Failure, Hosts};
 use crate::cluster::engine::PACEMAKER;
 
 /// Time for a Pacemaker that has just started to answer.

@@ -11,13 +11,10 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
+use super::hosts::{Failure, Hosts};
+use super::journal::Disarm;
 use super::step::Step;
-use super::transaction::{Failure, Hosts};
-use crate::cluster::engine::{run, runs_proxmox_ha};
-
-const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
+use crate::cluster::engine::proxmox::{State, parse};
 
 /// Time for running migrations to end, which delay the release of the watchdogs.
 const DISARM_TIMEOUT: Duration = Duration::from_secs(300);
@@ -27,43 +24,6 @@ const ARM_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The services of the HA manager, in the order in which they stop.
 const SERVICES: [&str; 2] = ["pve-ha-lrm.service", "pve-ha-crm.service"];
-
-/// How the HA manager is made to release its watchdogs.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Disarm {
-    ByCommand,
-    /// By stopping its services.
-    ByStop,
-}
-
-/// State of the HA manager, from `ha-manager status`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum State {
-    /// It may reset hosts.
-    Armed,
-    /// No watchdog is open.
-    Released,
-    /// A release without the command.
-    Old,
-}
-
-fn parse(status: &str) -> State {
-    let fencing = status.lines().find_map(|line| line.strip_prefix("fencing "));
-    let word = fencing.and_then(|rest| rest.split([' ', ',']).next());
-    let holds = |line: &str| line.starts_with("lrm ") && line.contains("watchdog active");
-    match word {
-        None => State::Old,
-        Some("disarmed" | "standby") if !status.lines().any(holds) => State::Released,
-        Some(_) => State::Armed,
-    }
-}
-
-/// Whether this host may be reset if it is not quorate for a minute.
-pub(in crate::cluster) fn may_reset() -> bool {
-    let state = || run("ha-manager", &["status"], QUERY_TIMEOUT).map(|status| parse(&status));
-    runs_proxmox_ha() && state() != Ok(State::Released)
-}
 
 impl Disarm {
     /// Asks the HA manager on a node. Returns `None` if it holds no watchdog.

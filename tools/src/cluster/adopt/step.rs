@@ -3,8 +3,8 @@
 
 use text::quote_for_script as quote;
 
-use super::journal::{Journal, PATH};
-use crate::cluster::engine::{Engine, stop_line};
+use super::journal::Journal;
+use crate::cluster::engine::{Engine, JOURNAL, stop_line};
 
 /// Held by each step. A step outlives a lost connection, and the next run has to wait for it.
 const LOCK: &str = "/run/cluster-adopt-step.lock";
@@ -55,12 +55,12 @@ impl Step {
             Self::AwaitIdle => "true".to_owned(),
             // The journal arrives on stdin, and a lost connection may cut it off.
             Self::WriteJournal(_) => format!(
-                "d=$(dirname {PATH}) && mkdir -p $d && cat >{PATH}.new && \
-                 test $(wc -c <{PATH}.new) = {} && sync {PATH}.new && mv {PATH}.new {PATH} && \
+                "d=$(dirname {JOURNAL}) && mkdir -p $d && cat >{JOURNAL}.new && \
+                 test $(wc -c <{JOURNAL}.new) = {} && sync {JOURNAL}.new && mv {JOURNAL}.new {JOURNAL} && \
                  sync $d $d/..",
                 self.input().len()
             ),
-            Self::RemoveJournal => format!("rm -f {PATH} && sync $(dirname {PATH})"),
+            Self::RemoveJournal => format!("rm -f {JOURNAL} && sync $(dirname {JOURNAL})"),
             Self::QueryMaintenance => format!("{MAINTENANCE} --query --quiet --default {UNSET}"),
             Self::SetMaintenance(Some(value)) => format!("{MAINTENANCE} --update {}", quote(value)),
             Self::SetMaintenance(None) => format!("{MAINTENANCE} --delete"),

@@ -30,6 +30,6 @@ fn only_versions_with_their_own_number_are_listed() {
         let text = TEXT.replace("\"7\"", &format!("\"{version}\""));
         fs::write(numbered(&file, name), text).expect("writable");
     }
-    let versions: Vec<u32> = stored(&file).iter().map(Stored::version).collect();
-    assert_eq!(versions, [6]);
+    let versions: Vec<u32> = stored(&file, TEXT.as_bytes()).iter().map(Stored::version).collect();
+    assert_eq!(versions, [6, 7]);
 }

@@ -246,8 +246,7 @@ pub(in crate::cluster) fn next_key_of_cluster(hosts: &[Host]) -> Option<String> 
 }
 
 fn next_key_path(host: &Host) -> Option<String> {
-    let text = host.report.conf.as_ref()?;
-    configuration("", text.as_bytes()).ok()?.cluster.ring.next_key
+    host.conf()?.cluster.ring.next_key
 }
 
 fn new_key_command(path: &str) -> String {
@@ -366,7 +365,7 @@ struct Weight {
 
 /// The key setting in the configuration of a host, and the weight of the host.
 fn key_and_weight(host: &Host) -> Option<(Key, Weight)> {
-    let cluster = configuration("", host.report.conf.as_ref()?.as_bytes()).ok()?.cluster;
+    let cluster = host.conf()?.cluster;
     let daemon = host.report.daemon.as_ref();
     let weight = Weight {
         quorate: daemon.is_some_and(|daemon| daemon.quorate),

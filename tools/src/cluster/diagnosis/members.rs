@@ -73,7 +73,7 @@ fn quorum_remedy(hosts: &[Host], away: &[String]) -> String {
     match (is_corosync, away) {
         (true, []) => "corosync-quorumtool -s shows the votes".to_owned(),
         (true, _) => format!("bring {nodes} back; corosync-quorumtool -s shows the votes"),
-        (false, []) => "cman_tool status shows what is missing".to_owned(),
+        (false, []) => "cluster status shows what is missing".to_owned(),
         (false, _) => {
             format!("bring {nodes} back; cman_tool what-if shows how many nodes are needed")
         }

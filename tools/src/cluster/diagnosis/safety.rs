@@ -9,8 +9,12 @@ use health::Program;
 use health::fencing::command_to_add_device;
 
 use super::{has_known_cause, names_of, short_list};
+use crate::cluster::edit::{NODES, find, value};
 use crate::cluster::finding::{Finding, Level};
 use crate::cluster::host_report::{Host, HostReport};
+
+/// The fence devices in the methods of all nodes.
+const DEVICES: &str = "cluster.clusternodes.clusternode.fence.method.device";
 
 const FENCING_PAGE: &str = "see /usr/share/doc/clusterd/docs/fencing.md";
 
@@ -23,8 +27,8 @@ pub(in crate::cluster) fn safety(
 ) -> Vec<Finding> {
     // With a corosync.conf, fencing is configured in Pacemaker or Proxmox VE.
     let is_corosync = tree.original().is_some();
-    let mut findings = if is_corosync { Vec::new() } else { fencing(cluster, tree) };
-    findings.extend(programs(hosts, cluster, tree));
+    let mut findings = if is_corosync { Vec::new() } else { fencing(tree) };
+    findings.extend(programs(hosts, tree));
     let voting = &cluster.voting;
     let all: Vec<&String> = cluster.nodes.iter().map(|node| &node.name).collect();
     if voting.two_node && !voting.rules.wait_for_all {
@@ -86,22 +90,17 @@ fn quorum_device(hosts: &[Host], cluster: &Cluster, causes: &[Finding]) -> Vec<F
     groups.into_iter().map(finding).collect()
 }
 
-fn fencing(cluster: &Cluster, tree: &Tree) -> Vec<Finding> {
-    let unfenced: Vec<&String> = cluster
-        .nodes
-        .iter()
-        .filter(|node| !has_method(tree, node.object))
-        .map(|node| &node.name)
-        .collect();
+fn fencing(tree: &Tree) -> Vec<Finding> {
+    let unfenced = unfenced(tree);
     let mut findings = Vec::new();
     if let Some(first) = unfenced.first() {
         findings.push(Finding::warning(
             &unfenced,
             "NO FENCING: if the node fails, nothing proves that it has stopped. Its services \
              cannot move, or two nodes write to one disk",
-            match shared_device(cluster, tree) {
+            match shared_device(tree) {
                 Some(device) => {
-                    let [device, node] = [&device, *first].map(|it| text::quote(it));
+                    let [device, node] = [&device, first].map(|it| text::quote(it));
                     format!("for each node: cluster fence change {device} --node {node}:PORT")
                 }
                 None => format!("for each node: {}", command_to_add_device(first)),
@@ -112,10 +111,8 @@ fn fencing(cluster: &Cluster, tree: &Tree) -> Vec<Finding> {
 }
 
 /// A fence device with several ports, which other nodes use already.
-fn shared_device(cluster: &Cluster, tree: &Tree) -> Option<String> {
-    let methods = cluster.nodes.iter().flat_map(|node| tree.children_named(node.object, "fence"));
-    let methods = methods.flat_map(|fence| tree.children_named(fence, "method"));
-    let mut devices = methods.flat_map(|method| tree.children_named(method, "device"));
+fn shared_device(tree: &Tree) -> Option<String> {
+    let mut devices = find(tree, DEVICES).into_iter();
     let has_port = |it: &Handle| ["port", "plug"].iter().any(|key| tree.key(*it, key).is_some());
     let device = devices.find(has_port)?;
     Some(tree.key(device, "name")?.value.to_string())
@@ -138,14 +135,13 @@ const fn state(program: Program, report: &HostReport) -> (bool, Option<bool>) {
 
 /// Members that do not run a program that the configuration requires. Without `rgmanager`, a node
 /// still has its votes, so that is a warning.
-fn programs(hosts: &[Host], cluster: &Cluster, tree: &Tree) -> Vec<Finding> {
-    let mut findings = not_installed(hosts, cluster, tree);
-    for (program, level) in required(cluster, tree) {
+fn programs(hosts: &[Host], tree: &Tree) -> Vec<Finding> {
+    let mut findings = not_installed(hosts, tree);
+    for (program, level) in required(tree) {
         // All start only after quorum.
         let stopped = names_of(hosts, |host| {
-            let is_quorate = host.report.daemon.as_ref().is_some_and(|daemon| daemon.quorate);
             let (runs, installed) = state(program, &host.report);
-            is_quorate && !runs && installed != Some(false)
+            host.is_quorate() && !runs && installed != Some(false)
         });
         if !stopped.is_empty() {
             let name = program.name();
@@ -162,9 +158,8 @@ fn programs(hosts: &[Host], cluster: &Cluster, tree: &Tree) -> Vec<Finding> {
 }
 
 /// Programs that the configuration requires on each node.
-fn required(cluster: &Cluster, tree: &Tree) -> Vec<(Program, Level)> {
-    let has_fencing = cluster.nodes.iter().any(|node| has_method(tree, node.object));
-    let fenced = has_fencing.then_some((Program::Fenced, Level::Problem));
+fn required(tree: &Tree) -> Vec<(Program, Level)> {
+    let fenced = has_fencing(tree).then_some((Program::Fenced, Level::Problem));
     let rgmanager = has_services(tree).then_some((Program::Rgmanager, Level::Warning));
     let alerts = (!alerts::read(tree).is_empty()).then_some((Program::Alerts, Level::Warning));
     [fenced, rgmanager, alerts].into_iter().flatten().collect()
@@ -173,7 +168,7 @@ fn required(cluster: &Cluster, tree: &Tree) -> Vec<(Program, Level)> {
 /// Packages of a node with this configuration.
 pub(in crate::cluster) fn packages(conf: &Configuration) -> Vec<&'static str> {
     let mut packages = vec!["clusterd", "libcluster1"];
-    packages.extend(required(&conf.cluster, &conf.tree).into_iter().map(|(it, _)| it.package()));
+    packages.extend(required(&conf.tree).into_iter().map(|(it, _)| it.package()));
     if conf.cluster.voting.device_votes.is_some() {
         packages.push("corosync-qdevice");
     }
@@ -182,18 +177,13 @@ pub(in crate::cluster) fn packages(conf: &Configuration) -> Vec<&'static str> {
 
 /// Whether the configuration has services.
 fn has_services(tree: &Tree) -> bool {
-    let clusters = tree.children_named(Handle::ROOT, "cluster");
-    let mut managers = clusters.flat_map(|cluster| tree.children_named(cluster, "rm"));
-    let is_service = |it: &Handle| confdb::resources::TOP_LEVEL.contains(&tree.name(*it));
-    managers.any(|rm| tree.children(rm).iter().any(is_service))
+    confdb::resources::TOP_LEVEL
+        .iter()
+        .any(|kind| !find(tree, &format!("cluster.rm.{kind}")).is_empty())
 }
 
 /// Hosts on which a required program is not installed.
-pub(in crate::cluster) fn not_installed(
-    hosts: &[Host],
-    cluster: &Cluster,
-    tree: &Tree,
-) -> Vec<Finding> {
+pub(in crate::cluster) fn not_installed(hosts: &[Host], tree: &Tree) -> Vec<Finding> {
     let finding = |(program, level): (Program, Level)| {
         let absent = names_of(hosts, |host| state(program, &host.report).1 == Some(false));
         let what =
@@ -201,7 +191,7 @@ pub(in crate::cluster) fn not_installed(
         let found = Finding::problem(&absent, what, program.installation());
         (!absent.is_empty()).then_some(Finding { level, ..found })
     };
-    required(cluster, tree).into_iter().filter_map(finding).collect()
+    required(tree).into_iter().filter_map(finding).collect()
 }
 
 /// Failed devices with the reason.
@@ -237,13 +227,14 @@ fn without_traceback(finding: &str) -> String {
 }
 
 /// Whether at least one fence device is configured.
-pub(in crate::cluster) fn has_fencing(conf: &Configuration) -> bool {
-    conf.cluster.nodes.iter().any(|node| has_method(&conf.tree, node.object))
+pub(in crate::cluster) fn has_fencing(tree: &Tree) -> bool {
+    !find(tree, DEVICES).is_empty()
 }
 
-/// Whether at least one fence device is configured for the node.
-fn has_method(tree: &Tree, node: Handle) -> bool {
-    let methods =
-        tree.children_named(node, "fence").flat_map(|it| tree.children_named(it, "method"));
-    methods.into_iter().any(|method| tree.children_named(method, "device").next().is_some())
+/// Names of the nodes without a fence device.
+pub(in crate::cluster) fn unfenced(tree: &Tree) -> Vec<String> {
+    let node_of = |device| tree.parent(tree.parent(tree.parent(device)?)?);
+    let fenced: Vec<Handle> = find(tree, DEVICES).into_iter().filter_map(node_of).collect();
+    let nodes = find(tree, NODES).into_iter().filter(|node| !fenced.contains(node));
+    nodes.map(|node| value(tree, node, "name")).collect()
 }

@@ -443,3 +443,18 @@ fn failed_fence_device_is_reported_once() {
         "it cannot fence iscsi2 and iscsi3 with strip: it does not answer: OSError: no route"
     );
 }
+
+#[test]
+fn hosts_with_the_same_problem_share_a_finding() {
+    let problem = |what: &str| super::MemoryRootProblem::new(what, "reload");
+    let host = |name: &str, problems: &[super::MemoryRootProblem]| Host {
+        name: name.to_owned(),
+        report: HostReport { memory_root: problems.to_vec(), ..HostReport::default() },
+        ..Host::default()
+    };
+    let [old, small] = ["it is old", "it is too small"].map(problem);
+    let both = [old, small];
+    let found = super::memory_root(&[host("a", &both[..1]), host("b", &[]), host("c", &both)]);
+    let found: Vec<_> = found.iter().map(|it| (it.nodes.join(" "), it.what.as_str())).collect();
+    assert_eq!(found, [("a c".to_owned(), "it is old"), ("c".to_owned(), "it is too small")]);
+}

@@ -14,6 +14,10 @@ pub(in crate::cluster) const TEXT: &str = r#"<?xml version="1.0"?>
 </cluster>
 "#;
 
+pub(in crate::cluster) fn words(text: &str) -> Vec<String> {
+    text.split_whitespace().map(str::to_owned).collect()
+}
+
 pub(in crate::cluster) fn editor() -> Editor {
     Editor::new(7, TEXT.as_bytes()).expect("valid XML")
 }
@@ -25,18 +29,14 @@ pub(in crate::cluster) fn with(old: &str, new: &str) -> String {
     TEXT.replace(old, new).replace("config_version=\"7\"", "config_version=\"8\"")
 }
 
-fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
-    pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
-}
-
 #[test]
 fn edits_keep_the_rest_of_the_text() {
     let mut editor = editor();
     assert!(!editor.is_changed());
-    let path = editor.add("cluster.rm", "service", &pairs(&[("name", "s"), ("domain", "")]));
+    let path = editor.add("cluster.rm", "service", &[("name", "s"), ("domain", "")]);
     let path = path.expect("valid");
     assert_eq!(path, "cluster.rm.service");
-    editor.add(&path, "tomcat-6", &pairs(&[("name", "it's")])).expect("valid");
+    editor.add(&path, "tomcat-6", &[("name", "it's")]).expect("valid");
     editor.set(&path, "recovery", "relocate").expect("valid");
     let service = "  <rm>\n    <service name=\"s\" recovery=\"relocate\">\n      \
                    <tomcat-6 name=\"it's\"/>\n    </service>\n  </rm>\n</cluster>";
@@ -58,8 +58,8 @@ fn a_value_that_is_set_already_makes_no_version() {
 fn daemon_gets_the_same_edits() {
     let mut editor = editor();
     let second = "cluster.clusternodes.clusternode[2]";
-    editor.add(second, "altname", &pairs(&[("name", "b2"), ("port", "5407")])).expect("valid");
-    let device = editor.find("cluster.fencedevices.fencedevice");
+    editor.add(second, "altname", &[("name", "b2"), ("port", "5407")]).expect("valid");
+    let device = find(editor.tree(), "cluster.fencedevices.fencedevice");
     editor.delete(*device.first().expect("it is there")).expect("valid");
     let steps: Vec<PathEdit> =
         editor.edits.iter().map(|it| path_edit(it).expect("valid")).collect();
@@ -93,14 +93,14 @@ fn difference_hides_passwords() {
 fn another_text_replaces_the_one_in_use() {
     let mut editor = editor();
     let older = TEXT.replace("\"7\"", "\"3\"").replace("rack one", "rack two");
-    editor.replace("old.conf", older.as_bytes()).expect("valid XML");
+    editor.replace("old.conf", older.as_bytes(), "").expect("valid XML");
     assert!(editor.is_changed());
     assert_eq!(editor.text(), with("rack one", "rack two"));
     let shown = editor.difference().expect("diff is installed");
     assert!(shown.contains("rack two") && !shown.contains("hunter2"), "{shown}");
-    editor.replace("same.conf", TEXT.replace("\"7\"", "\"3\"").as_bytes()).expect("valid XML");
+    editor.replace("same.conf", TEXT.replace("\"7\"", "\"3\"").as_bytes(), "").expect("valid XML");
     assert!(!editor.is_changed());
-    assert!(editor.replace("no.conf", b"<cluster").is_err());
+    assert!(editor.replace("no.conf", b"<cluster", "").is_err());
 }
 
 #[test]

@@ -2,19 +2,17 @@
 //!
 //! Arguments are passed on standard input, as `fenced` does, so that `ps` does not show passwords.
 
-use confdb::spelling::nearest;
 use confdb::{Handle, Tree};
 
 use crate::cluster::edit::value;
-use crate::cluster::finding::Finding;
+use crate::cluster::finding::{Finding, suggest};
 use crate::cluster::plan::shell_quote;
-use crate::cluster::remote::{Remote, RemoteError};
+use crate::cluster::remote::{NOT_FOUND, Remote, RemoteError};
 
 /// Seconds. Some devices need half a minute for a login.
 const TIMEOUT: u32 = 60;
 
-/// Exit status of the shell for an unknown command, and of an agent for a port that is off.
-const NOT_FOUND: i32 = 127;
+/// Exit status of an agent for a port that is off.
 const OFF: i32 = 2;
 
 /// Beginning of an error message of the agents in Debian.
@@ -63,10 +61,8 @@ impl Agent {
                 let listed = "ls /usr/sbin | grep ^fence_";
                 let listed = remote.run(here, listed, &[], TIMEOUT).unwrap_or_default();
                 let listed = String::from_utf8_lossy(&listed).into_owned();
-                let remedy = match nearest(name, listed.lines()) {
-                    Some(meant) => format!("did you mean {meant}?"),
-                    None => "on all nodes: apt install fence-agents".to_owned(),
-                };
+                let remedy =
+                    suggest(name, listed.lines(), "on all nodes: apt install fence-agents".into());
                 Err(Finding::new(format!("there is no fence agent {name}"), remedy))
             }
             Err(why) => Err(Finding::new(
@@ -124,10 +120,8 @@ impl Agent {
         let Some(name) = unknown.next().filter(|_| !self.parameters.is_empty()) else {
             return Ok(());
         };
-        let remedy = match nearest(name, self.parameters.iter().map(|it| it.name.as_str())) {
-            Some(meant) => format!("did you mean {meant}?"),
-            None => format!("{} -h lists its arguments", self.name),
-        };
+        let known = self.parameters.iter().map(|it| it.name.as_str());
+        let remedy = suggest(name, known, format!("{} -h lists its arguments", self.name));
         Err(Finding::new(format!("{} has no argument {name}", self.name), remedy))
     }
 

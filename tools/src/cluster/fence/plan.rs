@@ -1,13 +1,12 @@
 //! Edits of `cluster.conf` that add, change and remove fence devices.
 
-use confdb::spelling::nearest;
 use confdb::{Handle, Tree};
 
-use crate::cluster::edit::{Editor, value};
-use crate::cluster::finding::{Finding, list};
+use crate::cluster::edit::{Editor, NODES, find, find_named, names, value};
+use crate::cluster::finding::Finding;
 
 const DEVICES: &str = "cluster.fencedevices";
-const NODES: &str = "cluster.clusternodes.clusternode";
+pub(super) const DEVICE: &str = "cluster.fencedevices.fencedevice";
 
 /// Elements of a node that contain its devices.
 const SECTIONS: [&str; 2] = ["fence", "unfence"];
@@ -21,7 +20,7 @@ pub(super) struct Target {
 
 /// Finds the nodes for `NODE[:PORT]`.
 pub(super) fn targets(editor: &Editor, texts: &[String]) -> Result<Vec<Target>, Finding> {
-    let nodes: Vec<String> = nodes(editor).into_iter().map(|(name, _)| name).collect();
+    let nodes = names(editor.tree(), NODES);
     let target = |text: &String| {
         if nodes.contains(text) {
             return Ok(Target { node: text.clone(), port: None });
@@ -30,41 +29,16 @@ pub(super) fn targets(editor: &Editor, texts: &[String]) -> Result<Vec<Target>, 
         if nodes.iter().any(|known| known == node) && !port.is_empty() {
             return Ok(Target { node: node.to_owned(), port: Some(port.to_owned()) });
         }
-        let remedy = match nearest(node, nodes.iter().map(String::as_str)) {
-            Some(meant) => format!("did you mean {meant}?"),
-            None => format!("the nodes are {}", list(&nodes)),
-        };
-        Err(Finding::new(format!("there is no node {node}"), remedy))
+        Err(Finding::no_such("node", node, &nodes, ""))
     };
     texts.iter().map(target).collect()
 }
 
-/// Names and elements of all nodes.
-fn nodes(editor: &Editor) -> Vec<(String, Handle)> {
-    let found = editor.find(NODES).into_iter();
-    found.map(|node| (value(editor.tree(), node, "name"), node)).collect()
-}
-
 /// The element of a fence device, or the reason why there is none.
 pub(super) fn require(editor: &Editor, name: &str) -> Result<Handle, Finding> {
-    let all = devices(editor.tree());
-    let found = all.iter().find(|it| value(editor.tree(), **it, "name") == name);
-    found.copied().ok_or_else(|| {
-        let names: Vec<String> = all.iter().map(|it| value(editor.tree(), *it, "name")).collect();
-        let remedy = match nearest(name, names.iter().map(String::as_str)) {
-            Some(meant) => format!("did you mean {meant}?"),
-            None if names.is_empty() => "cluster fence add adds one".to_owned(),
-            None => format!("the devices are {}", list(&names)),
-        };
-        Finding::new(format!("there is no fence device {name}"), remedy)
-    })
-}
-
-/// All fence devices, in the order of the configuration.
-pub(super) fn devices(tree: &Tree) -> Vec<Handle> {
-    let path: confdb::Path = DEVICES.parse().unwrap_or_default();
-    let sections = tree.find(&path).into_iter();
-    sections.flat_map(|it| tree.children_named(it, "fencedevice")).collect()
+    let (tree, if_none) = (editor.tree(), "cluster fence add adds one");
+    let unknown = || Finding::no_such("fence device", name, &names(tree, DEVICE), if_none);
+    find_named(tree, DEVICE, name).ok_or_else(unknown)
 }
 
 /// The attributes of an element, except these.
@@ -75,9 +49,8 @@ pub(super) fn arguments(tree: &Tree, object: Handle, except: &[&str]) -> Vec<(St
 
 /// A use of a device: the node, and the element in its method.
 pub(super) fn uses(tree: &Tree, device: &str) -> Vec<(String, Handle)> {
-    let path: confdb::Path = NODES.parse().unwrap_or_default();
     let mut found = Vec::new();
-    for node in tree.find(&path) {
+    for node in find(tree, NODES) {
         let inner = SECTIONS.iter().flat_map(|section| tree.children_named(node, section));
         for section in inner {
             let methods = tree.children_named(section, "method");
@@ -97,7 +70,7 @@ pub(super) fn add_targets(
     method: &str,
     port_key: &str,
     targets: &[Target],
-) -> Result<(), String> {
+) -> Result<(), Finding> {
     for Target { node, port } in targets {
         let known = uses(editor.tree(), device).into_iter().find(|(name, _)| name == node);
         if let Some((_, element)) = known {
@@ -109,19 +82,17 @@ pub(super) fn add_targets(
             editor.set(&path, port_key, port)?;
             continue;
         }
-        let Some((_, element)) = nodes(editor).into_iter().find(|(name, _)| name == node) else {
-            return Err(format!("there is no node {node}"));
-        };
+        let Some(element) = find_named(editor.tree(), NODES, node) else { continue };
         let fence = format!("{}.fence", editor.tree().path(element));
-        let methods = editor.find(&format!("{fence}.method"));
-        let same = methods.into_iter().find(|it| value(editor.tree(), *it, "name") == method);
-        let attribute = |name: &str, value: &str| (name.to_owned(), value.to_owned());
-        let path = match same {
+        let path = match find_named(editor.tree(), &format!("{fence}.method"), method) {
             Some(same) => editor.tree().path(same).to_string(),
-            None => editor.add(&fence, "method", &[attribute("name", method)])?,
+            None => editor.add(&fence, "method", &[("name", method)])?,
         };
-        let port = attribute(port_key, port.as_deref().unwrap_or_default());
-        editor.add(&path, "device", &[attribute("name", device), port])?;
+        editor.add(
+            &path,
+            "device",
+            &[("name", device), (port_key, port.as_deref().unwrap_or_default())],
+        )?;
     }
     Ok(())
 }
@@ -132,10 +103,9 @@ pub(super) fn add(
     name: &str,
     agent: &str,
     arguments: &[(String, String)],
-) -> Result<(), String> {
-    let own = [("name", name), ("agent", agent)];
-    let mut attributes = own.map(|(key, value)| (key.to_owned(), value.to_owned())).to_vec();
-    attributes.extend_from_slice(arguments);
+) -> Result<(), Finding> {
+    let mut attributes = vec![("name", name), ("agent", agent)];
+    attributes.extend(arguments.iter().map(|(key, value)| (&**key, &**value)));
     editor.add(DEVICES, "fencedevice", &attributes).map(drop)
 }
 
@@ -144,7 +114,7 @@ pub(super) fn release(
     editor: &mut Editor,
     device: &str,
     nodes: Option<&[String]>,
-) -> Result<(), String> {
+) -> Result<(), Finding> {
     let is_released = |node: &String| nodes.is_none_or(|nodes| nodes.contains(node));
     while let Some((_, element)) =
         uses(editor.tree(), device).into_iter().find(|(node, _)| is_released(node))

@@ -1,7 +1,7 @@
 //! `cluster fence node`, `confirm`, `check` and `history`.
 
 use api::forecast::Change;
-use api::{Facts, FenceRecord, FenceView};
+use api::{Facts, FenceRecord};
 use client::picture::is_there;
 use health::Remedy;
 use serde_json::json;
@@ -37,27 +37,20 @@ pub(in crate::cluster) fn fence(
     } else if !is_there(node) && !force {
         steps.extend(gate::await_earlier_run(facts));
     }
-    let way_out = "repair the device, then run the command again".to_owned();
+    let recovery = "repair the device, then run the command again".to_owned();
     Ok(Plan {
         steps,
         effects,
         result: format!("{name} was fenced"),
         shown,
-        way_out,
+        recovery,
         ..Plan::default()
-    })
-}
-
-fn domain(facts: &Facts) -> Result<&FenceView, Finding> {
-    facts.fencing.as_ref().map_err(|why| {
-        let remedy = "run this on a node where it works";
-        Finding::problem([facts.here()], format!("fenced {why}"), remedy)
     })
 }
 
 /// Confirms that a lost node is off. A node that is no longer configured is given by its id.
 pub(super) fn confirm(cluster: &dyn Inspect, facts: &Facts, name: &str) -> Checked<Plan> {
-    let view = domain(facts)?;
+    let view = live::require(facts, "fenced", &facts.fencing)?;
     let removed = name.parse().ok().filter(|id| view.domain.nodes().contains_key(id));
     let id = live::node(facts, Some(name)).map(|it| it.id).or_else(|why| removed.ok_or(why))?;
     let Some(node) = view.domain.nodes().get(&id) else {
@@ -76,13 +69,13 @@ pub(super) fn confirm(cluster: &dyn Inspect, facts: &Facts, name: &str) -> Check
         steps.extend(gate::await_earlier_run(facts));
     }
     steps.extend(gate::await_running(gate::expected(&effects)).filter(|_| view.acting));
-    Ok(Plan { steps, effects, result, way_out: gate::SHOW_SERVICES.to_owned(), ..Plan::default() })
+    Ok(Plan { steps, effects, result, recovery: gate::SHOW_SERVICES.to_owned(), ..Plan::default() })
 }
 
 impl Session<'_, '_, '_> {
     pub(super) fn fence_history(&mut self) -> Status {
         let (_, facts) = self.connect()?;
-        let view = domain(&facts)?;
+        let view = live::require(&facts, "fenced", &facts.fencing)?;
         let records: Vec<_> = view.domain.history().iter().map(FenceRecord::with_reason).collect();
         let lines = log::lines(&log::fencings(view), "no node was fenced");
         self.show(&json!({ "history": records }), lines)

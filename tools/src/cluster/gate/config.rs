@@ -17,6 +17,7 @@ use confdb::{Handle, Problem, Tree};
 use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
+use crate::cluster::diagnosis::safety::unfenced;
 use crate::cluster::draft::Draft;
 use crate::cluster::edit::{descendants, finding_of, findings, value};
 use crate::cluster::finding::{Finding, Level, any_problem};
@@ -25,21 +26,15 @@ use crate::cluster::report::secrets::HIDDEN;
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, live};
 
-pub(in crate::cluster) struct Rules<'a> {
-    pub(in crate::cluster) force: bool,
-    /// Selects the new warnings of the configuration that refuse it.
-    pub(in crate::cluster) refuses: &'a dyn Fn(&Problem) -> bool,
-}
-
 impl Session<'_, '_, '_> {
-    /// Runs a command that edits a draft. `plan` also gets the option `--force`.
+    /// Runs a command that edits a draft.
     pub(in crate::cluster) fn edit(
         &mut self,
         options: EditOptions,
-        plan: impl FnOnce(&mut Draft, bool) -> Checked<Plan>,
+        plan: impl FnOnce(&mut Draft) -> Checked<Plan>,
     ) -> Status {
-        let mut draft = self.draft()?;
-        let plan = plan(&mut draft, options.force).map_err(|problems| {
+        let mut draft = self.draft(options.force)?;
+        let plan = plan(&mut draft).map_err(|problems| {
             problems.into_iter().map(|it| it.at(&draft.here.name)).collect::<Vec<_>>()
         })?;
         self.carry_out(&draft.cluster, options.steps(), plan)
@@ -47,17 +42,20 @@ impl Session<'_, '_, '_> {
 }
 
 /// Plans the activation of a draft, and the wait for the services that it affects. The plan only
-/// waits if the draft changes nothing.
-pub(in crate::cluster) fn check(draft: &Draft, rules: &Rules<'_>) -> Checked<Plan> {
-    let Draft { here, editor, cluster, facts } = draft;
+/// waits if the draft changes nothing. `refuses` selects the new warnings that count as errors.
+pub(in crate::cluster) fn check(
+    draft: &Draft,
+    refuses: impl Fn(&Problem) -> bool,
+) -> Checked<Plan> {
+    let Draft { here, editor, cluster, facts, force } = draft;
     let result = NOTHING_TO_CHANGE.to_owned();
-    let way_out = super::SHOW_SERVICES.to_owned();
-    let mut plan = Plan { result, way_out, ..Plan::default() };
+    let recovery = super::SHOW_SERVICES.to_owned();
+    let mut plan = Plan { result, recovery, ..Plan::default() };
     if !editor.is_changed() {
         return Ok(Plan { steps: super::await_earlier_run(facts), ..plan });
     }
     let text = editor.text();
-    plan.findings = findings(editor, &here.name, rules.refuses);
+    plan.findings = findings(editor, &here.name, refuses);
     let parse = |text: &[u8]| configuration(CONF, text);
     let (old, new) = match (parse(editor.original()), parse(text.as_bytes())) {
         (Ok(old), Ok(new)) => (old, new),
@@ -76,7 +74,7 @@ pub(in crate::cluster) fn check(draft: &Draft, rules: &Rules<'_>) -> Checked<Pla
     if !proposal.affects_services {
         return Ok(plan);
     }
-    let (effects, objections) = proposal.predict(cluster, facts, &here.members(), rules.force);
+    let (effects, objections) = proposal.predict(cluster, facts, &here.members(), *force);
     plan.effects = effects;
     plan.findings.extend(objections);
     if any_problem(&plan.findings) {
@@ -180,16 +178,6 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
         found.push(Finding::problem([here], what, "insert them, or use another copy"));
     }
     found
-}
-
-/// Names of the nodes without a fence device.
-pub(in crate::cluster) fn unfenced(tree: &Tree) -> Vec<String> {
-    let nodes = tree.find(&"cluster.clusternodes.clusternode".parse().unwrap_or_default());
-    let has_device = |node: &Handle| {
-        let fences = tree.children_named(*node, "fence");
-        fences.flat_map(|it| descendants(tree, it)).any(|it| tree.name(it) == "device")
-    };
-    nodes.into_iter().filter(|it| !has_device(it)).map(|it| value(tree, it, "name")).collect()
 }
 
 /// Replaces the warnings about nodes that lose their last fence device by one that explains it.

@@ -14,12 +14,12 @@ use std::time::{Duration, Instant};
 use super::listener::Timed;
 use super::options::{JoinOptions, PORT};
 use crate::channel::{self, Token};
-use crate::cluster::backend::hostname;
+
 use crate::cluster::command::Status;
 use crate::cluster::finding::Finding;
 use crate::cluster::flags::ChangeOptions;
-use crate::cluster::remote::Remote;
 use crate::cluster::remote::link::{Hello, Kind, Link, Message, Verdict};
+use crate::cluster::remote::{Remote, hostname};
 use crate::cluster::{EXIT_PROBLEM, NAME, Session};
 
 /// A host that does not reply within this time is down, or a firewall drops the packets.

@@ -5,16 +5,15 @@ use std::net::IpAddr;
 use confdb::load::Configuration;
 
 use crate::cluster::Session;
-use crate::cluster::backend::hostname;
+
+use crate::cluster::command::{Checked, Step};
 use crate::cluster::diagnosis;
 use crate::cluster::finding::{Finding, any_problem};
 use crate::cluster::host_report::{Host, HostReport, QdeviceState};
-use crate::cluster::plan::{PlanResult, change};
+use crate::cluster::plan::change;
+use crate::cluster::remote::hostname;
 use crate::cluster::source::uses_directory;
 use crate::loader::Environment;
-
-/// Stands for the unknown name of the new node.
-const NEW_NODE: &str = "a new node";
 
 impl Session<'_, '_, '_> {
     /// The address where this host can wait for the new one, and the configuration of the cluster.
@@ -65,7 +64,7 @@ fn invitation_address(
     }
     findings.retain(|finding| any_problem(std::slice::from_ref(finding)));
     // The votes can be checked without the new host, because its state does not matter.
-    let name = node.map_or(NEW_NODE, String::as_str).to_owned();
+    let name = node.map_or(change::NEW_NODE, String::as_str).to_owned();
     let report = HostReport { device: QdeviceState::NoCa, ..HostReport::default() };
     let new = Host { name, report, ..Host::default() };
     findings.extend(change::add(here, &[new], true).err().into_iter().flatten());
@@ -91,7 +90,7 @@ pub(super) fn stages(
     hosts: &[Host],
     has_witness: bool,
     overwrite: bool,
-) -> PlanResult {
+) -> Checked<Vec<Step>> {
     let stages = change::add(here, hosts, overwrite)?;
     let Some(new) = hosts.first().filter(|_| has_witness) else { return Ok(stages) };
     if here.report.device != QdeviceState::Certified && new.report.device != QdeviceState::Certified

@@ -1,6 +1,7 @@
 use clap::Parser;
 
 use super::*;
+use crate::cluster::options::Options;
 
 #[test]
 fn names_that_could_be_read_as_options_or_commands_are_refused() {
@@ -18,7 +19,7 @@ fn printed_command_is_accepted() {
     let invite = Options::try_parse_from(["cluster", "invite", "node3"]).expect("valid");
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let mut streams = Streams { out: &mut out, err: &mut err };
-    let mut session = Session { options: &invite, streams: &mut streams, guest: None };
+    let mut session = Session { options: &invite.global, streams: &mut streams, guest: None };
     let address = "[2001:db8::1]:11111".parse().expect("valid");
     let packages = ["clusterd", "fenced"];
     session.announce(address, &token, 60, &packages).expect("the output is a buffer");

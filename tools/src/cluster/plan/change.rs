@@ -1,24 +1,29 @@
 //! Plans changes of the nodes of a running cluster: `cluster add`, `remove` and `replace`.
 //!
 //! A change that would cost the remaining nodes their quorum is refused. Two-node mode is switched
-//! off when a third node joins, and on when two remain. Each `corosync-objctl` command creates one
-//! new version of the configuration, which all nodes apply or none.
+//! off when a third node joins, and on when two remain. Each change is one new version of the
+//! configuration, which all nodes apply or none.
 
-use confdb::{Configuration, Path};
+use confdb::Configuration;
 use text::quote;
 
 use super::config::TWO_NODE_KEYS;
 use super::join::{self, Admission, key_and_witness};
-use super::{HostTask, PlanResult, Stages, shell_quote, wait_for_members, witness};
-use crate::cluster::edit::value;
+use super::{HostTask, shell_quote, wait_for_members, witness};
+use crate::cluster::command::{Checked, Step};
+use crate::cluster::edit::{CMAN, Editor, NODES, find, find_named, value};
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::host_report::Host;
-use crate::cluster::{CONF, KEY, key};
+use crate::cluster::{CONF, KEY, key, node_names};
 
-const NODE_PATH: &str = "cluster.clusternodes.clusternode";
+/// Entries of nodes in failover domains.
+const DOMAIN_NODES: &str = "cluster.rm.failoverdomains.failoverdomain.failoverdomainnode";
 
 /// The element with the witness.
-const DEVICE_PATH: &str = "cluster.quorum.device";
+const QUORUM: &str = "cluster.quorum";
+
+/// Stands for the unknown name of the new node.
+pub(in crate::cluster) const NEW_NODE: &str = "a new node";
 
 /// The cluster from the view of a member.
 struct Running<'a> {
@@ -26,55 +31,42 @@ struct Running<'a> {
     conf: Configuration,
 }
 
-/// Members after a change, and how the joining ones are prepared.
-struct Joining {
-    all: Vec<String>,
-    /// Whether `cluster.conf` changes.
-    changes: bool,
-    /// Whether a foreign configuration is replaced.
-    overwrite: bool,
-}
-
 /// Adds hosts. Some of them may already be configured.
-pub(in crate::cluster) fn add(here: &Host, new: &[Host], overwrite: bool) -> PlanResult {
+pub(in crate::cluster) fn add(here: &Host, new: &[Host], overwrite: bool) -> Checked<Vec<Step>> {
     let running = Running::read(here)?;
-    let known = |host: &&Host| running.conf.cluster.node(&host.name).is_some();
-    let (_, unknown): (Vec<&Host>, Vec<&Host>) = new.iter().partition(known);
-    let count = running.conf.cluster.nodes.len() + unknown.len();
-    let mut stages = Stages::new();
+    let (nodes, mut editor) = (&running.conf.cluster.nodes, running.editor()?);
+    let unknown =
+        new.iter().map(|host| &host.name).filter(|it| running.conf.cluster.node(it).is_none());
+    let unknown: Vec<&String> = unknown.collect();
     if !unknown.is_empty() {
-        let names: Vec<&String> = unknown.iter().map(|host| &host.name).collect();
-        running.check_quorum_after_add(
-            running.total_votes() + one_vote_each(names.len()),
-            count,
-            &list(&names),
-        )?;
-        let leaves_two = running.conf.cluster.voting.two_node && count != 2;
-        let rules = if leaves_two { running.present_two_node_keys() } else { Vec::new() };
-        if !rules.is_empty() {
-            stages.push(vec![running.change("-d", &rules)]);
-        }
-        let mut lines =
-            running.rules_for(count, running.total_votes() + one_vote_each(names.len()));
-        let ids = running.conf.cluster.nodes.iter().map(|node| node.id.get());
-        let mut id = ids.max().unwrap_or(0);
-        for (host, place) in unknown.iter().zip(running.conf.cluster.nodes.len() + 1..) {
+        let count = nodes.len() + unknown.len();
+        let votes =
+            running.total_votes().saturating_add(unknown.len().try_into().unwrap_or(u32::MAX));
+        running.check_quorum_after_add(votes, count, &unknown)?;
+        let mut id = nodes.iter().map(|node| node.id.get()).max().unwrap_or(0);
+        for name in unknown {
             id = id.saturating_add(1);
-            let keys = [("name", host.name.clone()), ("nodeid", id.to_string())];
-            let keys = keys.into_iter().chain([("votes", "1".to_owned())]);
-            lines.extend(keys.map(|(key, value)| format!("{NODE_PATH}[{place}].{key}={value}")));
+            let attributes = [("name", &**name), ("nodeid", &id.to_string()), ("votes", "1")];
+            editor.add("cluster.clusternodes", "clusternode", &attributes)?;
         }
-        stages.push(vec![running.put(&lines)]);
+        set_votes(
+            &mut editor,
+            &running.conf,
+            running.is_two_node(count),
+            votes + running.device(),
+        )?;
     }
-    let hosts: Vec<&Host> = new.iter().collect();
-    let mut all = running.members();
-    all.extend(hosts.iter().map(|host| host.name.clone()));
-    let joining = Joining { all, changes: !unknown.is_empty(), overwrite };
-    running.join_hosts(&hosts, joining, stages)
+    let mut all = here.members();
+    all.extend(new.iter().map(|host| host.name.clone()));
+    running.join_hosts(&Vec::from_iter(new), &all, editor, overwrite)
 }
 
 /// Removes a node. `host` is its report, if it can be reached.
-pub(in crate::cluster) fn remove(here: &Host, node: &str, host: Option<&Host>) -> PlanResult {
+pub(in crate::cluster) fn remove(
+    here: &Host,
+    node: &str,
+    host: Option<&Host>,
+) -> Checked<Vec<Step>> {
     let running = Running::read(here)?;
     if node == here.name {
         return Err(vec![Finding::problem(
@@ -84,37 +76,59 @@ pub(in crate::cluster) fn remove(here: &Host, node: &str, host: Option<&Host>) -
         )]);
     }
     let nodes = &running.conf.cluster.nodes;
-    let mut stages = Stages::new();
-    if let Some(place) = nodes.iter().position(|it| it.name == node) {
-        let its = nodes.get(place).map_or(0, |node| node.votes);
+    let (mut steps, mut editor) = (Vec::new(), running.editor()?);
+    if let Some(element) = find_named(editor.tree(), NODES, node) {
+        let its = running.conf.cluster.node(node).map_or(0, |node| node.votes);
         running.check_quorum_after_remove(node, its)?;
         if let Some(host) = host.filter(|host| host.report.daemon.is_some()) {
             let leave = "cman_tool -t 60 -w leave";
             let line = if host.report.systemd { "systemctl stop clusterd" } else { leave };
-            stages.push(vec![HostTask::run(node, line)]);
             // A node that leaves during a configuration change aborts it, so this waits until the
             // node has left.
-            let line = format!("cluster wait --gone -- {}", shell_quote(node));
-            stages.push(vec![HostTask::run(&here.name, line)]);
+            let wait = format!("cluster wait --gone -- {}", shell_quote(node));
+            steps.extend(
+                [HostTask::run(node, line), HostTask::run(&here.name, wait)]
+                    .map(|it| Step::Tasks(vec![it])),
+            );
         }
-        let mut gone = if running.conf.cluster.voting.two_node {
-            running.present_two_node_keys()
-        } else {
-            Vec::new()
-        };
-        // The last one first, because a removal changes the positions of the following elements.
-        gone.extend(running.domain_members(node).into_iter().rev());
-        gone.push(format!("{NODE_PATH}[{}]", place + 1));
-        stages.push(vec![running.change("-d", &gone)]);
-        let rules = running.rules_for(nodes.len() - 1, running.total_votes() - its);
-        if !rules.is_empty() {
-            stages.push(vec![running.put(&rules)]);
+        editor.delete(element)?;
+        while let Some(entry) = domain_entry(&editor, node) {
+            editor.delete(entry)?;
         }
+        let votes = running.total_votes() - its + running.device();
+        set_votes(&mut editor, &running.conf, running.is_two_node(nodes.len() - 1), votes)?;
+        steps.push(Step::Activate(Box::new(editor)));
     }
     if let Some(host) = host.filter(|host| host.report.conf.is_some()) {
-        stages.extend(key::erase(host, &running.conf.cluster));
+        steps.extend(Step::stages(key::erase(host, &running.conf.cluster)));
     }
-    Ok(stages)
+    Ok(steps)
+}
+
+/// The first entry of a node in the failover domains.
+fn domain_entry(editor: &Editor, node: &str) -> Option<confdb::Handle> {
+    let mut all = find(editor.tree(), DOMAIN_NODES).into_iter();
+    all.find(|it| value(editor.tree(), *it, "name").eq_ignore_ascii_case(node))
+}
+
+/// Turns two-node mode on or off. Otherwise updates the expected votes, if `old` sets them.
+fn set_votes(
+    editor: &mut Editor,
+    old: &Configuration,
+    two_node: bool,
+    votes: u32,
+) -> Result<(), Finding> {
+    let voting = &old.cluster.voting;
+    match (voting.two_node, two_node) {
+        (false, true) => {
+            TWO_NODE_KEYS.iter().try_for_each(|(key, value)| editor.put(CMAN, key, value))
+        }
+        (true, false) => TWO_NODE_KEYS.iter().try_for_each(|(key, _)| editor.set(CMAN, key, "")),
+        (false, false) if voting.expected_votes_configured.is_some() => {
+            editor.put(CMAN, "expected_votes", &votes.to_string())
+        }
+        (_, _) => Ok(()),
+    }
 }
 
 /// A shell command that deletes the keys and all versions of the configuration, which contain the
@@ -129,39 +143,25 @@ pub(in crate::cluster) fn delete_files(conf: &Configuration) -> String {
     format!("rm -f{keys} {CONF}.[0-9]* {CONF}.old {CONF}")
 }
 
-/// Whether a host has the configuration of the cluster with this name.
-pub(in crate::cluster) fn belongs_to(host: &Host, cluster: &str) -> bool {
-    let text = host.report.conf.as_deref().unwrap_or_default();
-    confdb::load::configuration(CONF, text.as_bytes()).is_ok_and(|it| it.cluster.name == cluster)
-}
-
 /// Replaces a failed node by another machine.
 pub(in crate::cluster) fn replace(
     here: &Host,
     node: &str,
     by: &Host,
     overwrite: bool,
-) -> PlanResult {
+) -> Checked<Vec<Step>> {
     // If the name stays, the configuration does not change. That needs no quorum, and the node may
     // be the one that is missing for it.
-    let running = Running::read_if(here, is_quorate(here) || by.name == node)?;
-    let place = running.conf.cluster.nodes.iter().position(|it| it.name == node);
-    let renamed = running.conf.cluster.node(&by.name).is_some();
-    let place = match place {
-        Some(place) => Some(place),
-        // Renamed by an earlier run.
-        None if renamed => None,
-        None => {
-            let known: Vec<&String> =
-                running.conf.cluster.nodes.iter().map(|it| &it.name).collect();
-            return Err(vec![Finding::problem(
-                [node],
-                format!("it is not a node of {}", running.conf.cluster.name),
-                format!("use one of {}; to add a node: cluster add", list(&known)),
-            )]);
-        }
-    };
-    if running.members().iter().any(|member| member == node) && by.report.daemon.is_none() {
+    let running = Running::read_if(here, here.is_quorate() || by.name == node)?;
+    let (cluster, mut editor) = (&running.conf.cluster, running.editor()?);
+    // An earlier run may have renamed it.
+    if cluster.node(node).or(cluster.node(&by.name)).is_none() {
+        let what = format!("it is not a node of {}", cluster.name);
+        let remedy =
+            format!("use one of {}; to add a node: cluster add", list(&node_names(&running.conf)));
+        return Err(Finding::problem([node], what, remedy).into());
+    }
+    if running.here.members().iter().any(|member| member == node) && by.report.daemon.is_none() {
         return Err(vec![Finding::problem(
             [node],
             "it is a member: the machine is still running",
@@ -171,23 +171,26 @@ pub(in crate::cluster) fn replace(
             ),
         )]);
     }
-    let mut stages = Stages::new();
-    let renames = by.name != node;
-    if let Some(place) = place.filter(|_| renames) {
-        let paths = [format!("{NODE_PATH}[{}]", place + 1)].into_iter();
-        let paths = paths.chain(running.domain_members(node));
-        let lines: Vec<String> = paths.map(|path| format!("{path}.name={}", by.name)).collect();
-        stages.push(vec![running.change("-w", &lines)]);
+    if let Some(element) = find_named(editor.tree(), NODES, node).filter(|_| by.name != node) {
+        editor.set_at(element, "name", &by.name)?;
+        while let Some(entry) =
+            domain_entry(&editor, node).filter(|_| !by.name.eq_ignore_ascii_case(node))
+        {
+            editor.set_at(entry, "name", &by.name)?;
+        }
     }
-    let mut all = running.members();
+    let mut all = here.members();
     all.retain(|name| *name != by.name);
     all.push(by.name.clone());
-    let joining = Joining { all, changes: renames && place.is_some(), overwrite };
-    running.join_hosts(&[by], joining, stages)
+    running.join_hosts(&[by], &all, editor, overwrite)
 }
 
 /// Adds a witness. `hosts` are the reports of all nodes.
-pub(in crate::cluster) fn add_witness(here: &Host, hosts: &[Host], host: &str) -> PlanResult {
+pub(in crate::cluster) fn add_witness(
+    here: &Host,
+    hosts: &[Host],
+    host: &str,
+) -> Checked<Vec<Step>> {
     let running = Running::read(here)?;
     running.check_all_present()?;
     let (_, known) = key_and_witness(&running.conf);
@@ -200,76 +203,66 @@ pub(in crate::cluster) fn add_witness(here: &Host, hosts: &[Host], host: &str) -
         )]);
     }
     let hosts: Vec<&Host> = hosts.iter().collect();
-    let mut stages = witness::stages(&hosts, host, &running.conf.cluster.name, None);
+    let mut steps = Vec::from_iter(Step::stages(witness::stages(
+        &hosts,
+        host,
+        &running.conf.cluster.name,
+        None,
+    )));
     if known.is_none() {
-        let rules = running.present_two_node_keys();
-        if running.conf.cluster.voting.two_node {
-            stages.push(vec![running.change("-d", &rules)]);
-        }
-        let net = [("host", host), ("algorithm", "ffsplit"), ("tls", "required")];
-        let net = net.map(|(key, value)| format!("{DEVICE_PATH}.net.{key}={value}"));
-        let mut lines = ["model=net", "votes=1"].map(|it| format!("{DEVICE_PATH}.{it}")).to_vec();
-        lines.extend(net);
-        lines.extend(running.expected_votes(running.total_votes() + 1));
-        stages.push(vec![running.put(&lines)]);
+        let mut editor = running.editor()?;
+        let device = editor.add(QUORUM, "device", &[("model", "net"), ("votes", "1")])?;
+        editor.add(
+            &device,
+            "net",
+            &[("host", host), ("algorithm", "ffsplit"), ("tls", "required")],
+        )?;
+        set_votes(&mut editor, &running.conf, false, running.total_votes() + 1)?;
+        steps.push(Step::Activate(Box::new(editor)));
     }
     let names: Vec<String> = hosts.iter().map(|host| host.name.clone()).collect();
-    stages.push(witness::start(&hosts));
-    stages.push(wait_for_members(&names, &names, true));
-    Ok(stages)
+    steps.extend([witness::start(&hosts), wait_for_members(&names, &names, true)].map(Step::Tasks));
+    Ok(steps)
 }
 
 /// Removes the witness.
-pub(in crate::cluster) fn remove_witness(here: &Host, hosts: &[Host]) -> PlanResult {
+pub(in crate::cluster) fn remove_witness(here: &Host, hosts: &[Host]) -> Checked<Vec<Step>> {
     let running = Running::read(here)?;
     running.check_all_present()?;
     if running.conf.cluster.voting.device_votes.is_none() {
         let what = "the cluster has no witness";
         return Err(vec![Finding::problem([&here.name], what, "nothing to do")]);
     }
-    let mut stages = vec![witness::stop(hosts)];
-    stages.push(vec![running.change("-d", &["cluster.quorum".to_owned()])]);
-    let rules = if running.conf.cluster.nodes.len() == 2 {
-        TWO_NODE_KEYS.map(|(key, value)| format!("cluster.cman.{key}={value}")).to_vec()
-    } else {
-        running.expected_votes(running.total_votes())
-    };
-    if !rules.is_empty() {
-        stages.push(vec![running.put(&rules)]);
+    let mut editor = running.editor()?;
+    while let Some(&element) = find(editor.tree(), QUORUM).first() {
+        editor.delete(element)?;
     }
-    Ok(stages)
+    set_votes(
+        &mut editor,
+        &running.conf,
+        running.conf.cluster.nodes.len() == 2,
+        running.total_votes(),
+    )?;
+    Ok(vec![Step::Tasks(witness::stop(hosts)), Step::Activate(Box::new(editor))])
 }
 
 impl<'a> Running<'a> {
-    fn read(here: &'a Host) -> Result<Self, Vec<Finding>> {
-        Self::read_if(here, is_quorate(here))
+    fn read(here: &'a Host) -> Checked<Self> {
+        Self::read_if(here, here.is_quorate())
     }
 
     /// Parses the configuration. `may` is whether this host may change the cluster.
-    fn read_if(here: &'a Host, may: bool) -> Result<Self, Vec<Finding>> {
-        let text = here.report.conf.as_deref().unwrap_or_default();
-        match confdb::load::configuration(CONF, text.as_bytes()) {
-            Ok(conf) if may => Ok(Self { here, conf }),
-            Ok(_) | Err(_) => Err(vec![Finding::problem(
-                [&here.name],
-                "this host is not a member of a quorate cluster",
-                "run this on a quorate member; cluster check finds the problem",
-            )]),
-        }
+    fn read_if(here: &'a Host, may: bool) -> Checked<Self> {
+        let what = "this host is not a member of a quorate cluster";
+        let remedy = "run this on a quorate member; cluster check finds the problem";
+        let conf = here.conf().filter(|_| may);
+        Ok(Self { here, conf: conf.ok_or_else(|| Finding::problem([&here.name], what, remedy))? })
     }
 
-    fn members(&self) -> Vec<String> {
-        let daemon = self.here.report.daemon.iter();
-        daemon.flat_map(|daemon| &daemon.members).cloned().collect()
-    }
-
-    /// Paths of the entries of a node in the failover domains, in the order of the text.
-    fn domain_members(&self, node: &str) -> Vec<String> {
-        let tree = &self.conf.tree;
-        let path = "cluster.rm.failoverdomains.failoverdomain.failoverdomainnode";
-        let all = tree.find(&path.parse().unwrap_or_default()).into_iter();
-        let its = all.filter(|it| value(tree, *it, "name").eq_ignore_ascii_case(node));
-        its.map(|it| tree.path(it).to_string()).collect()
+    fn editor(&self) -> Result<Editor, Finding> {
+        let report = &self.here.report;
+        let version = report.daemon.as_ref().map_or(0, |daemon| daemon.version);
+        Editor::new(version, report.conf.as_deref().unwrap_or_default().as_bytes())
     }
 
     /// Votes of all configured nodes.
@@ -283,21 +276,22 @@ impl<'a> Running<'a> {
 
     /// Votes of the current members and the quorum device.
     fn present(&self) -> u32 {
-        let members = self.members();
+        let members = self.here.members();
         let nodes = self.conf.cluster.nodes.iter().filter(|node| members.contains(&node.name));
         let device = self.here.report.daemon.as_ref().map_or(0, |daemon| daemon.device_votes);
         nodes.map(|node| node.votes).fold(device, u32::saturating_add)
     }
 
-    fn missing(&self) -> String {
-        let members = self.members();
-        let nodes = self.conf.cluster.nodes.iter().map(|node| &node.name);
-        list(&nodes.filter(|name| !members.contains(name)).collect::<Vec<_>>())
+    /// Names of the nodes that are no members.
+    fn missing(&self) -> Vec<String> {
+        let mut nodes = node_names(&self.conf);
+        nodes.retain(|name| !self.here.members().contains(name));
+        nodes
     }
 
     /// Refuses a change that every node has to take part in.
-    fn check_all_present(&self) -> Result<(), Vec<Finding>> {
-        let missing = self.missing();
+    fn check_all_present(&self) -> Checked<()> {
+        let missing = list(&self.missing());
         if missing.is_empty() {
             return Ok(());
         }
@@ -311,37 +305,35 @@ impl<'a> Running<'a> {
         &self,
         total_votes: u32,
         count: usize,
-        new: &str,
-    ) -> Result<(), Vec<Finding>> {
+        new: &[&String],
+    ) -> Checked<()> {
         let needed =
             if self.is_two_node(count) { 1 } else { (total_votes + self.device()) / 2 + 1 };
         let (present, missing) = (self.present(), self.missing());
         if present >= needed {
             return Ok(());
         }
-        Err(vec![Finding::problem(
-            [&self.here.name],
-            format!(
-                "with {new} the cluster needs {needed} votes and has {present}: it would lose \
-                 quorum until they have joined"
+        let what = format!(
+            "with {} the cluster needs {needed} votes and has {present}: it would lose quorum \
+             until they have joined",
+            list(new)
+        );
+        let remedy = match (&missing[..], new) {
+            ([], _) => "add one node at a time".to_owned(),
+            ([old], [new]) if *new != NEW_NODE => {
+                format!("bring {old} back first, or cluster replace {} {}", quote(old), quote(new))
+            }
+            (_, _) => format!(
+                "bring {} back first, or cluster remove the nodes that are lost",
+                list(&missing)
             ),
-            if missing.is_empty() {
-                "add one node at a time".to_owned()
-            } else if [missing.as_str(), new].iter().any(|names| names.contains(' ')) {
-                format!("bring {missing} back first, or cluster remove the nodes that are lost")
-            } else {
-                format!(
-                    "bring {missing} back first, or cluster replace {} {}",
-                    quote(&missing),
-                    quote(new)
-                )
-            },
-        )])
+        };
+        Err(Finding::problem([&self.here.name], what, remedy).into())
     }
 
     /// Refuses the removal of a node if the others would lose quorum.
-    fn check_quorum_after_remove(&self, node: &str, its: u32) -> Result<(), Vec<Finding>> {
-        let there = self.members().iter().any(|member| member == node);
+    fn check_quorum_after_remove(&self, node: &str, its: u32) -> Checked<()> {
+        let there = self.here.members().iter().any(|member| member == node);
         let rest = self.present() - if there { its } else { 0 };
         let needed = (self.total_votes() + self.device()) / 2 + 1;
         if rest >= needed || self.conf.cluster.voting.two_node {
@@ -353,7 +345,7 @@ impl<'a> Running<'a> {
                 "without {node}, {rest} of {needed} needed votes are left: the cluster would lose \
                  quorum"
             ),
-            match self.missing() {
+            match list(&self.missing()) {
                 missing if missing.is_empty() => "add another node first".to_owned(),
                 missing => format!("bring {missing} back first, or remove that one"),
             },
@@ -365,72 +357,28 @@ impl<'a> Running<'a> {
         count == 2 && self.conf.cluster.voting.device_votes.is_none()
     }
 
-    /// Paths of the two-node attributes that the configuration has.
-    fn present_two_node_keys(&self) -> Vec<String> {
-        let cman = Path::root().join("cluster", None).join("cman", None);
-        let cman = self.conf.tree.find(&cman).first().copied();
-        let has = |key: &str| cman.is_some_and(|cman| self.conf.tree.key(cman, key).is_some());
-        let keys = TWO_NODE_KEYS.iter().filter(|(key, _)| has(key));
-        keys.map(|(key, _)| format!("cluster.cman.{key}")).collect()
-    }
-
-    /// Assignments that this number of nodes and votes requires.
-    fn rules_for(&self, count: usize, total_votes: u32) -> Vec<String> {
-        let voting = &self.conf.cluster.voting;
-        if voting.two_node {
-            return Vec::new();
-        }
-        if self.is_two_node(count) {
-            let line = |(key, value): (&str, &str)| format!("cluster.cman.{key}={value}");
-            return TWO_NODE_KEYS.map(line).into();
-        }
-        self.expected_votes(total_votes + self.device())
-    }
-
-    /// Sets the expected votes, if the configuration has them and not only for two-node mode.
-    fn expected_votes(&self, votes: u32) -> Vec<String> {
-        let voting = &self.conf.cluster.voting;
-        let is_set = voting.expected_votes_configured.is_some() && !voting.two_node;
-        let line = is_set.then(|| format!("cluster.cman.expected_votes={votes}"));
-        line.into_iter().collect()
-    }
-
-    fn change(&self, how: &str, paths: &[String]) -> HostTask {
-        let paths: String = paths.iter().map(|path| format!(" {}", shell_quote(path))).collect();
-        HostTask::run(&self.here.name, format!("corosync-objctl {how}{paths}"))
-    }
-
-    fn put(&self, lines: &[String]) -> HostTask {
-        let lines: String = lines.iter().map(|line| format!(" {}", shell_quote(line))).collect();
-        let line = format!("printf '%s\\n'{lines} | corosync-objctl -p /dev/stdin");
-        HostTask::run(&self.here.name, line)
-    }
-
-    /// Adds the stages that make these hosts members.
-    fn join_hosts(&self, hosts: &[&Host], joining: Joining, mut stages: Stages) -> PlanResult {
-        let Joining { all, changes, overwrite } = joining;
-        let (key, witness) = key_and_witness(&self.conf);
-        let name = self.conf.cluster.name.as_str();
-        let witness = witness.as_deref().map(|witness| (witness, name));
+    /// The steps that activate the edits, and make these hosts members. `all` are the members then.
+    fn join_hosts(
+        &self,
+        hosts: &[&Host],
+        all: &[String],
+        editor: Editor,
+        overwrite: bool,
+    ) -> Checked<Vec<Step>> {
+        let ((key, witness), changes) = (key_and_witness(&self.conf), editor.is_changed());
+        let witness = witness.as_deref().map(|witness| (witness, self.conf.cluster.name.as_str()));
         let admission =
             Admission { from: self.here, key, witness, changes, overwrite, restarts: true };
         let objections = join::objections(hosts, &admission);
         if !objections.is_empty() {
             return Err(objections);
         }
-        stages.extend(join::stages(hosts, &admission, &all));
-        if !is_quorate(self.here) {
+        let mut stages = join::stages(hosts, &admission, all);
+        if !self.here.is_quorate() {
             // The last stage waits for quorum, which other missing nodes may prevent.
             stages.pop();
         }
-        Ok(stages)
+        let activation = changes.then(|| Step::Activate(Box::new(editor)));
+        Ok(activation.into_iter().chain(Step::stages(stages)).collect())
     }
-}
-
-fn is_quorate(host: &Host) -> bool {
-    host.report.daemon.as_ref().is_some_and(|daemon| daemon.quorate)
-}
-
-fn one_vote_each(nodes: usize) -> u32 {
-    u32::try_from(nodes).unwrap_or(u32::MAX)
 }

@@ -1,12 +1,13 @@
 //! Plans how hosts join a configured cluster: copy key and configuration, set up the witness, then
 //! start the daemon.
 
+use confdb::Configuration;
 use confdb::cluster::ring::Key;
 use confdb::edit::own_file::{self, Separated};
-use confdb::{Configuration, Path};
 
 use super::{Action, CONF_MODE, HostTask, KEY_MODE, Stages, wait_for_members, witness};
 use crate::cluster::CONF;
+use crate::cluster::edit::find;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Daemon, Host, QdeviceState};
 
@@ -69,15 +70,10 @@ pub(super) fn in_other_cluster(host: &Host, daemon: &Daemon) -> Finding {
 
 /// Whether a host has an older version of the same configuration.
 fn has_older_version(host: &Host, of: &Host) -> bool {
-    let read = |host: &Host| {
-        let text = host.report.conf.as_ref()?;
-        let cluster = confdb::load::configuration("", text.as_bytes()).ok()?.cluster;
-        Some((cluster.name, cluster.config_version))
-    };
-    match (read(host), read(of)) {
-        (Some(its), Some(ours)) => its.0 == ours.0 && its.1 < ours.1,
-        (_, _) => false,
-    }
+    let (its, ours) = (host.conf().map(|it| it.cluster), of.conf().map(|it| it.cluster));
+    its.zip(ours).is_some_and(|(its, ours)| {
+        its.name == ours.name && its.config_version < ours.config_version
+    })
 }
 
 /// Steps that make configured hosts members. `all` are the nodes of the cluster afterwards.
@@ -88,9 +84,8 @@ pub(in crate::cluster) fn stages(
 ) -> Stages {
     let from = admission.from;
     let text = from.report.conf.as_deref().unwrap_or_default();
-    let conf = confdb::load::configuration(CONF, text.as_bytes());
     // The cluster is changing its key, and no node can join without the next one.
-    let next_key = conf.ok().and_then(|conf| conf.cluster.ring.next_key);
+    let next_key = from.conf().and_then(|conf| conf.cluster.ring.next_key);
     let mut files = Vec::new();
     for host in hosts.iter().filter(|host| host.name != from.name) {
         // The other version may have another key file.
@@ -150,10 +145,9 @@ fn own_file_of(host: &Host, conf: &str) -> Option<HostTask> {
 
 /// Restarts running daemons of hosts that are not members, because they use the old files.
 fn restart(hosts: &[&Host], member: &Host) -> Vec<HostTask> {
-    let daemon = member.report.daemon.as_ref();
-    let is_member = |host: &Host| daemon.is_some_and(|it| it.members.contains(&host.name));
-    let apart = hosts.iter().filter(|host| host.report.daemon.is_some() && !is_member(host));
-    let line = |host: &&&Host| {
+    let members = member.members();
+    let apart = hosts.iter().filter(|it| it.report.daemon.is_some() && !members.contains(&it.name));
+    let line = |host: &&Host| {
         let line = if host.report.systemd {
             "systemctl restart clusterd"
         } else {
@@ -161,20 +155,20 @@ fn restart(hosts: &[&Host], member: &Host) -> Vec<HostTask> {
         };
         HostTask::run(&host.name, line)
     };
-    apart.map(|host| line(&host)).collect()
+    apart.map(line).collect()
 }
 
 /// Starts the daemons that do not run, and the services that need quorum.
 pub(in crate::cluster) fn start(hosts: &[&Host]) -> Stages {
     let idle = || hosts.iter().filter(|host| host.report.daemon.is_none());
-    let line = |host: &&&Host| {
+    let line = |host: &&Host| {
         let line = if host.report.systemd { START_DAEMON } else { "cman_tool -t 60 -w join" };
         HostTask::run(&host.name, line)
     };
     let units = hosts.iter().filter(|host| host.report.systemd);
     let units =
         units.map(|host| HostTask::ensure(&host.name, "systemctl start --no-block cman.target"));
-    vec![idle().map(|host| line(&host)).collect(), units.collect()]
+    vec![idle().map(line).collect(), units.collect()]
 }
 
 /// Key file and witness of a configuration.
@@ -183,9 +177,6 @@ pub(in crate::cluster) fn key_and_witness(conf: &Configuration) -> (Option<&str>
         Key::File(path) => Some(path.as_str()),
         Key::Name(_) | Key::Configured(_) => None,
     };
-    let net = ["cluster", "quorum", "device", "net"];
-    let net = net.into_iter().fold(Path::root(), |path, name| path.join(name, None));
-    let found = conf.tree.find(&net).first().copied();
-    let host = found.and_then(|net| conf.tree.key(net, "host"));
-    (key, host.map(|host| host.value.to_string()))
+    let net = find(&conf.tree, "cluster.quorum.device.net").first().copied();
+    (key, net.and_then(|net| conf.tree.key(net, "host")).map(|host| host.value.to_string()))
 }

@@ -8,15 +8,16 @@ use confdb::load::configuration;
 
 use super::config::{NewCluster, cluster_conf};
 use super::join::{self, Admission, key_and_witness};
-use super::{Action, CONF_MODE, HostTask, PlanResult};
+use super::{Action, CONF_MODE, HostTask};
+use crate::cluster::command::{Checked, Step};
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
 use crate::cluster::{CONF, KEY};
 
 /// Steps that set up the cluster on these hosts.
-pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> PlanResult {
+pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Checked<Vec<Step>> {
     let (text, parsed) = make(new_cluster)?;
-    let all = || new_cluster.nodes.iter();
+
     let configured = hosts.iter().find(|host| is_set_up(host, new_cluster));
     let holder = hosts.iter().find(|host| host.report.key.is_some());
     let Some(first) = configured.or(holder).or(hosts.first()) else { return Ok(Vec::new()) };
@@ -62,9 +63,8 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Pla
         let action = Action::Write { path: CONF.to_owned(), mode: CONF_MODE, text };
         stages.push(vec![HostTask { host: first.name.clone(), action }]);
     }
-    let names: Vec<String> = all().cloned().collect();
-    stages.extend(join::stages(&hosts, &admission, &names));
-    Ok(stages)
+    stages.extend(join::stages(&hosts, &admission, &new_cluster.nodes));
+    Ok(Step::stages(stages).collect())
 }
 
 /// The text of the configuration and its parsed form, if it is valid.
@@ -95,8 +95,7 @@ pub(in crate::cluster) fn make(
 /// Whether a host has been set up for this cluster. Later changes of the configuration do not
 /// matter.
 fn is_set_up(host: &Host, new_cluster: &NewCluster) -> bool {
-    let Some(text) = &host.report.conf else { return false };
-    let Ok(read) = configuration("", text.as_bytes()) else { return false };
+    let Some(read) = host.conf() else { return false };
     let nodes: BTreeSet<&String> = read.cluster.nodes.iter().map(|node| &node.name).collect();
     let (key, witness) = key_and_witness(&read);
     read.cluster.name == new_cluster.name

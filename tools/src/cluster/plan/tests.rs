@@ -3,7 +3,9 @@ use std::collections::BTreeSet;
 use super::change::{add, add_witness, remove, remove_witness, replace};
 use super::config::{NewCluster, cluster_conf};
 use super::setup::setup;
-use super::{PlanResult, Stages, lines, shell_quote};
+use super::{lines, shell_quote};
+use crate::cluster::command::{Checked, Step};
+use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Daemon, Host, HostReport, KeyFile, QdeviceState};
 
 fn new_cluster(nodes: usize) -> NewCluster {
@@ -34,22 +36,37 @@ fn conf(count: usize) -> String {
     cluster_conf(&new_cluster(count)).expect("plain names")
 }
 
+/// The text of each step. For a new version of the configuration, that is its valid text.
+#[track_caller]
+pub(in crate::cluster) fn texts(planned: Checked<Vec<Step>>) -> Vec<String> {
+    let text = |step| {
+        if let Step::Activate(editor) = step {
+            let read = confdb::load::configuration("", editor.text().as_bytes());
+            assert_eq!(read.err(), None);
+            return vec![editor.text().replace('\n', "")];
+        }
+        let Step::Tasks(tasks) = step else { panic!("another kind of step") };
+        lines(&tasks)
+    };
+    planned.expect("nothing speaks against it").into_iter().flat_map(text).collect()
+}
+
 /// The first line of each step.
-fn shown(stages: &Stages) -> Vec<String> {
-    let stages = stages.iter().filter(|stage| !stage.is_empty());
-    let first = |line: String| line.lines().next().unwrap_or_default().to_owned();
-    stages.flat_map(|stage| lines(stage)).map(first).collect()
+#[track_caller]
+fn done(planned: Checked<Vec<Step>>) -> Vec<String> {
+    texts(planned).iter().map(|it| it.lines().next().unwrap_or_default().to_owned()).collect()
 }
 
 #[track_caller]
-fn done(planned: PlanResult) -> Vec<String> {
-    shown(&planned.expect("nothing speaks against it"))
+pub(in crate::cluster) fn objections(planned: Checked<Vec<Step>>) -> Vec<Finding> {
+    planned.err().expect("something speaks against it")
 }
 
+const TWO_NODE: &str = r#"two_node="1" expected_votes="1" wait_for_all="1""#;
+
 #[track_caller]
-fn refused(planned: PlanResult) -> String {
-    let findings = planned.expect_err("something speaks against it");
-    findings.iter().map(|it| format!("{}: {}", it.nodes.join(" "), it.what)).collect()
+fn refused(planned: Checked<Vec<Step>>) -> String {
+    objections(planned).iter().map(|it| format!("{}: {}", it.nodes.join(" "), it.what)).collect()
 }
 
 #[test]
@@ -118,13 +135,13 @@ fn the_configuration_of_a_running_node_is_not_overwritten() {
 fn two_nodes_get_wait_for_all_or_a_witness() {
     let alone = conf(2);
     assert!(alone.contains("two_node=\"1\" expected_votes=\"1\" wait_for_all=\"1\""), "{alone}");
-    let wished = NewCluster { witness: Some("tea & biscuits".to_owned()), ..new_cluster(2) };
-    let witnessed = cluster_conf(&wished).expect("XML can carry it");
+    let requested = NewCluster { witness: Some("tea & biscuits".to_owned()), ..new_cluster(2) };
+    let witnessed = cluster_conf(&requested).expect("XML can carry it");
     assert!(!witnessed.contains("two_node") && witnessed.contains("tea &amp; biscuits"));
     let read = |text: &str| confdb::load::configuration("", text.as_bytes()).expect("it is valid");
     assert_eq!(read(&witnessed).cluster.voting.expected_votes, 3);
-    let wished = NewCluster { witness: Some("witness".to_owned()), ..new_cluster(2) };
-    let steps = done(setup(&wished, &[blank(1), blank(2)])).join("\n");
+    let requested = NewCluster { witness: Some("witness".to_owned()), ..new_cluster(2) };
+    let steps = done(setup(&requested, &[blank(1), blank(2)])).join("\n");
     let order = [
         "net-certutil -i",
         "net-certutil -r",
@@ -146,25 +163,17 @@ fn two_nodes_get_wait_for_all_or_a_witness() {
 fn adding_nodes_adapts_the_two_node_mode() {
     let here = |count: usize| nodes(count, count, &conf(count)).remove(0);
     let steps = done(add(&here(2), &[blank(3)], false));
-    assert_eq!(
-        steps[..2],
-        [
-            "iscsi1: corosync-objctl -d cluster.cman.two_node cluster.cman.expected_votes \
-             cluster.cman.wait_for_all",
-            "iscsi1: printf '%s\\n' 'cluster.clusternodes.clusternode[3].name=iscsi3' \
-             'cluster.clusternodes.clusternode[3].nodeid=3' \
-             'cluster.clusternodes.clusternode[3].votes=1' | corosync-objctl -p /dev/stdin",
-        ]
-    );
+    assert!(steps[0].contains(r#"<clusternode name="iscsi3" nodeid="3" votes="1"/>"#), "{steps:?}");
+    assert!(steps[0].contains(r#"<cman keyfile="/etc/cluster/key"/>"#), "{steps:?}");
     let pair = done(add(&here(1), &[blank(2)], false));
-    assert!(pair[0].contains("cluster.cman.two_node=1"), "{pair:?}");
+    assert!(pair[0].contains(TWO_NODE), "{pair:?}");
     // The node is configured already, and only lacks its files.
     let again = done(add(&here(3), &[blank(3)], false));
-    assert!(!again.iter().any(|line| line.contains("objctl")), "{again:?}");
+    assert!(!again.iter().any(|line| line.contains("<cluster")), "{again:?}");
     let reason = refused(add(&here(2), &[blank(3), blank(4), blank(5)], false));
     assert!(reason.contains("needs 3 votes and has 2"), "{reason}");
     let survivor = nodes(2, 1, &conf(2)).remove(0);
-    let findings = add(&survivor, &[blank(3)], false).expect_err("it would lose its quorum");
+    let findings = objections(add(&survivor, &[blank(3)], false));
     assert!(findings[0].remedy.ends_with("or cluster replace iscsi2 iscsi3"), "{findings:?}");
 }
 
@@ -173,19 +182,14 @@ fn removing_a_node_keeps_quorum() {
     let mut all = nodes(3, 3, &conf(3));
     let steps = done(remove(&all[0], "iscsi3", all.get(2)));
     assert_eq!(
-        steps[..4],
-        [
-            "iscsi3: cman_tool -t 60 -w leave",
-            "iscsi1: cluster wait --gone -- iscsi3",
-            "iscsi1: corosync-objctl -d 'cluster.clusternodes.clusternode[3]'",
-            "iscsi1: printf '%s\\n' cluster.cman.two_node=1 cluster.cman.expected_votes=1 \
-             cluster.cman.wait_for_all=1 | corosync-objctl -p /dev/stdin",
-        ]
+        steps[..2],
+        ["iscsi3: cman_tool -t 60 -w leave", "iscsi1: cluster wait --gone -- iscsi3"]
     );
+    assert!(steps[2].contains(TWO_NODE) && !steps[2].contains("iscsi3"), "{steps:?}");
     assert_eq!(steps.last().unwrap(), "iscsi3: rm -f /etc/cluster/cluster.conf");
     // A node that cannot be reached is removed by the others.
     all = nodes(3, 2, &conf(3));
-    assert!(done(remove(&all[0], "iscsi3", None))[0].contains("objctl -d"));
+    assert!(done(remove(&all[0], "iscsi3", None))[0].contains(TWO_NODE));
     let reason = refused(remove(&all[0], "iscsi2", all.get(1)));
     assert!(reason.contains("would lose quorum"), "{reason}");
     assert!(refused(remove(&all[0], "iscsi1", all.first())).contains("itself"));
@@ -200,9 +204,12 @@ fn a_removed_node_leaves_its_failover_domains_and_keeps_no_password() {
          <rm><failoverdomains>{domain}</failoverdomains></rm>"
     );
     let all = nodes(3, 3, &conf(3).replace("<fencedevices/>", &more));
-    let stages = remove(&all[0], "iscsi3", all.get(2)).expect("two nodes remain");
-    let steps: String = stages.iter().flat_map(|stage| lines(stage)).collect();
-    assert!(steps.contains("failoverdomain.failoverdomainnode[2]' '"), "{steps}");
+    let steps = texts(remove(&all[0], "iscsi3", all.get(2)));
+    assert!(
+        steps[2].contains(r#"<failoverdomainnode name="iscsi1"/></failoverdomain>"#),
+        "{steps:?}"
+    );
+    let steps = steps[3..].concat();
     assert!(steps.contains("password=\"(hidden)\"") && !steps.contains("hunter2"), "{steps}");
 }
 
@@ -222,10 +229,7 @@ fn replace_sets_up_a_new_machine() {
     assert!(steps[0].starts_with("iscsi3: write /etc/cluster/key"), "{steps:?}");
     assert!(steps.last().expect("there are some").ends_with("-- iscsi1 iscsi2 iscsi3"));
     let renamed = done(replace(&all[0], "iscsi3", &blank(9), false));
-    assert_eq!(
-        renamed[0],
-        "iscsi1: corosync-objctl -w 'cluster.clusternodes.clusternode[3].name=iscsi9'"
-    );
+    assert!(renamed[0].contains(r#"name="iscsi9" nodeid="3""#), "{renamed:?}");
     assert!(refused(replace(&all[0], "iscsi2", &blank(2), false)).contains("still running"));
     assert!(refused(replace(&all[0], "nobody", &blank(9), false)).contains("not a node of san"));
 }
@@ -272,19 +276,16 @@ fn shell_quote_keeps_every_name_one_word() {
 fn a_witness_replaces_two_node_mode_and_back() {
     let members = nodes(2, 2, &conf(2));
     let steps = done(add_witness(&members[0], &members, "witness"));
-    let off = "iscsi1: corosync-objctl -d cluster.cman.two_node cluster.cman.expected_votes \
-               cluster.cman.wait_for_all";
-    let at = steps.iter().position(|step| step == off).expect("two-node mode ends");
-    assert!(steps[at + 1].contains("cluster.quorum.device.net.host=witness"), "{steps:?}");
-    assert!(steps[at + 2].ends_with("corosync-qdevice"), "{steps:?}");
+    let at =
+        steps.iter().position(|it| it.contains(r#"<net host="witness""#)).expect("it is added");
+    assert!(!steps[at].contains("two_node") && steps[at + 1].ends_with("qdevice"), "{steps:?}");
     assert!(refused(remove_witness(&members[0], &members)).contains("has no witness"));
 
     let own = NewCluster { witness: Some("witness".to_owned()), ..new_cluster(2) };
     let text = cluster_conf(&own).expect("plain names");
     let members = nodes(2, 2, &text);
     let steps = done(remove_witness(&members[0], &members));
-    assert!(steps[1].ends_with("-d cluster.quorum"), "{steps:?}");
-    assert!(steps[2].contains("cluster.cman.two_node=1"), "{steps:?}");
+    assert!(steps[1].contains(TWO_NODE) && !steps[1].contains("<quorum"), "{steps:?}");
     assert!(refused(add_witness(&members[0], &members, "other")).contains("has the witness"));
     let one = nodes(2, 1, &text);
     assert!(refused(remove_witness(&one[0], &one)).contains("iscsi2 is not a member"));

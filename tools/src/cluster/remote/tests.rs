@@ -19,3 +19,11 @@ fn nodes_whose_names_do_not_resolve_are_reached_by_address() {
     assert!(words("node2").contains(&"198.51.100.99".to_owned()));
     assert!(words("node3").contains(&"node3".to_owned()));
 }
+
+/// Runs `work` with a script in place of `ssh`. The script may use the file `$log`.
+pub(in crate::cluster) fn with_ssh<T>(script: &str, work: impl FnOnce(&Remote) -> T) -> T {
+    let scratch = tempfile::tempdir().expect("temporary files have a place");
+    let ssh = scratch.path().join("ssh").display().to_string();
+    std::fs::write(&ssh, format!("log={ssh}.log\n{script}\n")).expect("the directory is ours");
+    work(&Remote::new(&format!("sh {ssh}"), false, []))
+}

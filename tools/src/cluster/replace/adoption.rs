@@ -21,9 +21,9 @@ use crate::cluster::condition::Condition;
 use crate::cluster::drain::await_return;
 use crate::cluster::execute::FailedStep;
 use crate::cluster::finding::{Finding, Level};
-use crate::cluster::flags::StepOptions;
+use crate::cluster::flags::{GlobalOptions, StepOptions};
 use crate::cluster::mode::{Mode, ModeChange};
-use crate::cluster::options::Options;
+
 use crate::cluster::remote::{KEEP_HOST_KEYS, Remote};
 use crate::cluster::steps::{StepResult, Steps};
 use crate::cluster::{EXIT_PROBLEM, Session, live};
@@ -47,13 +47,13 @@ struct Adoption<'a> {
 impl Session<'_, '_, '_> {
     pub(super) fn replace_and_adopt(&mut self, options: &ReplaceOptions) -> Status {
         let ssh = format!("{} {KEEP_HOST_KEYS}", self.options.ssh);
-        let global = Options { ssh, ..self.options.clone() };
+        let global = GlobalOptions { ssh, ..self.options.clone() };
         let mut silent = Streams { out: &mut io::sink(), err: &mut io::sink() };
         let planner = Session { options: &global, streams: &mut silent, guest: None };
         let adoption = Adoption::prepare(options, &planner)?;
         let node = &options.node;
         let cluster = RealCluster::new(adoption.remote.clone());
-        let way_out = format!(
+        let recovery = format!(
             "{node} gets no services until it is complete: fix the problem, then run the command \
              again, which continues here"
         );
@@ -61,7 +61,7 @@ impl Session<'_, '_, '_> {
         let step_options = StepOptions { dry_run: change_options.dry_run, seconds };
         let mut session = Session { options: &global, streams: self.streams, guest: None };
         let mut all_run = true;
-        let status = session.in_steps(&cluster, step_options, &way_out, |steps| {
+        let status = session.in_steps(&cluster, step_options, &recovery, |steps| {
             adoption.run(steps)?;
             all_run = steps.dry_run || adoption.print_services(steps)?;
             Ok(format!("{node} is replaced"))
@@ -155,7 +155,7 @@ impl<'a> Adoption<'a> {
         }
         // The node may have been set not to start the cluster at boot.
         steps.run(host, "systemctl start --no-block cman.target")?;
-        let manages = steps.ask(node, "systemctl is-enabled rgmanager || :")?.trim() == "enabled";
+        let manages = steps.query(node, "systemctl is-enabled rgmanager || :")?.trim() == "enabled";
         steps.all(await_return(&self.facts, node, manages))?;
         // Only now the machine has its final host keys.
         if let Ok((here, conf)) = self.planner.local_host(&[]) {

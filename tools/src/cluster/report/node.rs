@@ -9,14 +9,13 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use client::Connection;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use serde::{Deserialize, Serialize};
 
-use super::super::NAME;
 use super::secrets::Secrets;
+use crate::cluster::source;
 use crate::loader::Environment;
 
 /// Maximum size of one file, and of all files of a node, in bytes.
@@ -145,7 +144,7 @@ pub(in crate::cluster) fn gather(range: TimeRange, environment: &Environment) ->
 
 /// The configuration in use, and the files of this host.
 fn configuration(environment: &Environment) -> BTreeMap<&'static str, String> {
-    let running = Connection::open(&environment.socket, NAME).and_then(|mut it| it.running());
+    let running = source::running();
     let paths = [
         ("cluster.conf", environment.file()),
         ("corosync.conf", Path::new("/etc/corosync/corosync.conf")),

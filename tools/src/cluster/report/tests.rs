@@ -17,7 +17,12 @@ fn missing_nodes_are_named_in_the_archive_and_on_the_terminal() {
     let scratch = tempfile::tempdir().expect("the temporary directory is writable");
     let file = scratch.path().join("report.tar.gz");
     let nodes = ["a.invalid".to_owned(), "b.invalid".to_owned()];
-    let options = &clap::Parser::parse_from(["cluster", "--ssh", "false", "report"]);
+    let options = &crate::cluster::flags::GlobalOptions {
+        ssh: "false".into(),
+        json: false,
+        verbose: false,
+        sudo: false,
+    };
     let request = ReportOptions { from: None, to: None, file: Some(file.clone()) };
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let streams = &mut crate::terminal::Streams { out: &mut out, err: &mut err };

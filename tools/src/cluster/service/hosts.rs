@@ -1,7 +1,7 @@
 //! Checks on the nodes whether services could start there: before a change of the configuration,
 //! for a joining node, and in `cluster check`.
 //!
-//! `rg_test` finds missing units, programs and devices. Addresses are checked here: the agent would
+//! The agents find missing units, programs and devices. Addresses are checked here: the agent would
 //! only fail at the start.
 
 use std::collections::BTreeMap;
@@ -12,26 +12,17 @@ use health::Program;
 
 use super::plan::{self, Service};
 use super::resource::parse_address;
-use crate::cluster::edit::{descendants, value};
+use crate::cluster::edit::{descendants, find, value};
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
-use crate::cluster::plan::shell_quote;
+use crate::cluster::question;
 use crate::cluster::remote::{Remote, RemoteError, in_parallel};
 
-/// Seconds for each call. `rg_test` gives every agent 20 seconds.
+/// Seconds.
 const TIMEOUT: u32 = 120;
 
 /// Number of services in one call.
 const BATCH: usize = 50;
-
-/// Exit status of the script.
-const NOT_INSTALLED: i32 = 8;
-
-/// Messages of `rg_test` that are not about the service.
-const NOTES: [&str; 2] = ["Running in test mode", "/dev/stdin"];
-
-/// Begins the output for a service that could not start.
-const SEPARATOR: char = '\x1f';
 
 /// An address that a service gets.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -66,7 +57,7 @@ impl Definition {
 
 /// All services of a configuration by their full names, including the primaries of clones.
 pub(in crate::cluster) fn definitions(tree: &Tree) -> BTreeMap<String, Definition> {
-    let shared = tree.find(&"cluster.rm.resources".parse().unwrap_or_default());
+    let shared = find(tree, "cluster.rm.resources");
     let shared = shared.into_iter().flat_map(|section| tree.children(section));
     let id = |it: Handle| (tree.name(it), plan::identity(tree, it));
     let shared: BTreeMap<_, Handle> = shared.map(|it| (id(*it), *it)).collect();
@@ -160,28 +151,22 @@ fn start_obstacles(
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
     for batch in all.chunks(BATCH) {
-        let mut script = format!(
-            "command -v rg_test >/dev/null || exit {NOT_INSTALLED}; conf=$(cat); try() {{ \
-             out=$(printf '%s\\n' \"$conf\" | rg_test noop /dev/stdin start \"$1\" \"$2\" 2>&1 \
-             >/dev/null) || printf '\\037%s:%s\\n%s\\n' \"$1\" \"$2\" \"$out\"; }}"
-        );
-        for Definition { service: Service { kind, name }, .. } in batch {
-            script += &format!("; try {kind} {}", shell_quote(name));
-        }
-        let output = match remote.run(node, &script, text.as_bytes(), TIMEOUT) {
-            Ok(output) => String::from_utf8_lossy(&output).into_owned(),
-            Err(RemoteError::Failed(NOT_INSTALLED, _)) => {
+        let services: Vec<String> = batch.iter().map(|it| it.service.id()).collect();
+        let obstacles = match question::start_obstacles(remote, node, text, &services) {
+            Ok(Some(obstacles)) => obstacles,
+            Ok(None) => {
                 let what = "rgmanager, which runs the services, is not installed";
                 return vec![Finding::problem([node], what, Program::Rgmanager.installation())];
             }
             Err(why) => return [findings, vec![unchecked(node, &why)]].concat(),
         };
-        for (id, output) in output.split(SEPARATOR).filter_map(|part| part.split_once('\n')) {
-            let lines = output.lines().filter(|line| !NOTES.iter().any(|it| line.starts_with(it)));
-            let lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
+        for (id, reasons) in obstacles {
             findings.push(Finding::problem(
                 [node],
-                format!("{id}: the service could not start: {}", lines.join("; ")),
+                format!(
+                    "{id}: the service could not start: {}",
+                    reasons.join("; ").replace('\n', "; ")
+                ),
                 "correct the service, install what is missing, or name other nodes with --only",
             ));
         }

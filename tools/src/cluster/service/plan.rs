@@ -4,17 +4,17 @@
 
 use confdb::boolean::parse_bool;
 use confdb::cluster::service_names;
-use confdb::spelling::nearest;
 use confdb::{Handle, Tree};
 use text::quote;
 
 use super::options::Parts;
 use super::resource::{self, Resource, assignment};
-use crate::cluster::edit::{Editor, descendants, value};
+use crate::cluster::edit::{Editor, NODES, descendants, find, find_named, names, value};
 use crate::cluster::finding::{Finding, list};
 
 const RM: &str = "cluster.rm";
 const DOMAINS: &str = "cluster.rm.failoverdomains";
+const DOMAIN: &str = "cluster.rm.failoverdomains.failoverdomain";
 const KINDS: [&str; 3] = confdb::resources::TOP_LEVEL;
 
 /// A service in the configuration.
@@ -71,12 +71,7 @@ impl Service {
         self.find(tree).ok_or_else(|| {
             let names: Vec<String> =
                 all(tree).into_iter().map(|it| value(tree, it, "name")).collect();
-            let remedy = match nearest(&self.name, names.iter().map(String::as_str)) {
-                Some(meant) => format!("did you mean {meant}?"),
-                None if names.is_empty() => "cluster service add adds one".to_owned(),
-                None => format!("the services are {}", list(&names)),
-            };
-            Finding::new(format!("there is no service {}", self.name), remedy)
+            Finding::no_such("service", &self.name, &names, "cluster service add adds one")
         })
     }
 }
@@ -87,8 +82,7 @@ fn known_kind(text: &str) -> Option<&'static str> {
 
 /// All services, clones and virtual machines, in the order of the configuration.
 pub(super) fn all(tree: &Tree) -> Vec<Handle> {
-    let rm: confdb::Path = RM.parse().unwrap_or_default();
-    let children = tree.find(&rm).into_iter().flat_map(|rm| tree.children(rm));
+    let children = find(tree, RM).into_iter().flat_map(|rm| tree.children(rm));
     children.copied().filter(|it| known_kind(tree.name(*it)).is_some()).collect()
 }
 
@@ -99,6 +93,11 @@ pub(super) fn identity(tree: &Tree, object: Handle) -> String {
     let name = if reference.is_empty() { value(tree, object, primary) } else { reference };
     // An agent without a name, such as heartbeat:Dummy.
     if name.is_empty() { value(tree, object, "type") } else { name }
+}
+
+/// A service or a resource as `type:name`.
+pub(super) fn resource_id(tree: &Tree, object: Handle) -> String {
+    format!("{}:{}", tree.name(object), identity(tree, object))
 }
 
 /// Adds a service.
@@ -139,7 +138,7 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
     if let Some(domain) = domain(editor, &service, parts)?.filter(|name| !name.is_empty()) {
         attributes.push(("domain".to_owned(), domain));
     }
-    let path = editor.add(RM, service.kind, &attributes).map_err(invalid)?;
+    let path = editor.add(RM, service.kind, &attributes)?;
     resources.sort_by_key(|it| it.kind != "drbd");
     resources.iter().try_for_each(|it| add_resource(editor, &path, &service, it))?;
     Ok(service)
@@ -174,15 +173,12 @@ pub(super) fn change(
     for text in without {
         let found = named(editor.tree(), service.require(editor.tree())?, text)?;
         removed.push(editor.tree().name(found).to_owned());
-        editor.delete(found).map_err(invalid)?;
+        editor.delete(found)?;
     }
     let own = path(editor)?;
     for it in resource::read(parts)? {
         if it.kind == "vm" {
-            it.attributes
-                .iter()
-                .try_for_each(|(key, value)| editor.set(&own, key, value))
-                .map_err(invalid)?;
+            it.attributes.iter().try_for_each(|(key, value)| editor.set(&own, key, value))?;
             continue;
         }
         let object = service.require(editor.tree())?;
@@ -198,7 +194,7 @@ pub(super) fn change(
     }
     // The domain may have been added before the service.
     let own = path(editor)?;
-    attributes.iter().try_for_each(|(key, value)| editor.set(&own, key, value)).map_err(invalid)?;
+    attributes.iter().try_for_each(|(key, value)| editor.set(&own, key, value))?;
     Ok(service)
 }
 
@@ -210,9 +206,9 @@ pub(super) fn remove(editor: &mut Editor, service: &Service) -> Result<(), Findi
     if let Some(problem) = named.find_map(|it| constraint_on(tree, &it)) {
         return Err(problem);
     }
-    editor.delete(object).map_err(invalid)?;
+    editor.delete(object)?;
     if let Some(domain) = own_domain(editor.tree(), service) {
-        editor.delete(domain).map_err(invalid)?;
+        editor.delete(domain)?;
     }
     Ok(())
 }
@@ -268,10 +264,6 @@ fn colocation(tree: &Tree, parts: &Parts) -> Result<Vec<(String, String)>, Findi
     Ok(attributes)
 }
 
-fn invalid(why: String) -> Finding {
-    Finding::new(why, "correct this value")
-}
-
 /// The attributes of the service itself.
 fn policies(parts: &Parts) -> Result<Vec<(String, String)>, Finding> {
     let option = |name: &str, value: &Option<String>| Some((name.to_owned(), value.clone()?));
@@ -301,27 +293,20 @@ fn domain(
     }
     let old = own_domain(editor.tree(), service);
     if nodes.iter().all(String::is_empty) {
-        old.map_or(Ok(()), |old| editor.delete(old)).map_err(invalid)?;
+        old.map_or(Ok(()), |old| editor.delete(old))?;
         return Ok(Some(String::new()));
     }
-    let known: Vec<String> = editor
-        .find("cluster.clusternodes.clusternode")
-        .into_iter()
-        .map(|node| value(editor.tree(), node, "name"))
-        .collect();
+    let known = names(editor.tree(), NODES);
     if let Some(unknown) = nodes.iter().find(|node| !known.contains(node)) {
-        return Err(Finding::new(
-            format!("there is no node {unknown}"),
-            format!("the nodes are {}", list(&known)),
-        ));
+        return Err(Finding::no_such("node", unknown, &known, ""));
     }
     let restricted = if parts.only.is_empty() { "0" } else { "1" };
     if old.is_some_and(|old| is_domain_of(editor.tree(), old, restricted, nodes)) {
         return Ok(Some(service.name.clone()));
     }
-    old.map_or(Ok(()), |old| editor.delete(old)).map_err(invalid)?;
+    old.map_or(Ok(()), |old| editor.delete(old))?;
     let mut name = service.name.clone();
-    while domains(editor.tree()).into_iter().any(|it| value(editor.tree(), it, "name") == name) {
+    while find_named(editor.tree(), DOMAIN, &name).is_some() {
         name.push_str("-nodes");
     }
     let attributes = [
@@ -330,12 +315,10 @@ fn domain(
         ("restricted", restricted),
         ("nofailback", "1"),
     ];
-    let attributes = attributes.map(|(key, value)| (key.to_owned(), value.to_owned()));
-    let path = editor.add(DOMAINS, "failoverdomain", &attributes).map_err(invalid)?;
+    let path = editor.add(DOMAINS, "failoverdomain", &attributes)?;
     for (node, priority) in nodes.iter().zip(1..) {
-        let attributes =
-            [("name".to_owned(), node.clone()), ("priority".to_owned(), i32::to_string(&priority))];
-        editor.add(&path, "failoverdomainnode", &attributes).map_err(invalid)?;
+        let attributes = [("name", node), ("priority", &i32::to_string(&priority))];
+        editor.add(&path, "failoverdomainnode", &attributes)?;
     }
     Ok(Some(name))
 }
@@ -348,16 +331,10 @@ fn is_domain_of(tree: &Tree, domain: Handle, restricted: &str, nodes: &[String])
     flags == ["1", restricted, "1"] && tree.children(domain).iter().map(entry).eq(wanted)
 }
 
-fn domains(tree: &Tree) -> Vec<Handle> {
-    let path: confdb::Path = DOMAINS.parse().unwrap_or_default();
-    let sections = tree.find(&path).into_iter();
-    sections.flat_map(|it| tree.children_named(it, "failoverdomain")).collect()
-}
-
 /// The only nodes that may run the service; `None` if all nodes may.
 pub(super) fn restricted_to(tree: &Tree, service: &Service) -> Option<Vec<String>> {
     let name = value(tree, service.find(tree)?, "domain");
-    let domain = domains(tree).into_iter().find(|it| value(tree, *it, "name") == name)?;
+    let domain = find_named(tree, DOMAIN, &name)?;
     if parse_bool(&value(tree, domain, "restricted")) != Some(true) {
         return None;
     }
@@ -371,8 +348,7 @@ fn own_domain(tree: &Tree, service: &Service) -> Option<Handle> {
         value(tree, it, "domain") == service.name
             && !(tree.name(it) == service.kind && service.is_named(tree, it))
     });
-    let mut named = domains(tree).into_iter().filter(|it| value(tree, *it, "name") == service.name);
-    named.next().filter(|_| !is_shared)
+    find_named(tree, DOMAIN, &service.name).filter(|_| !is_shared)
 }
 
 /// Adds a resource to the service with this path. A missing name is made up.
@@ -394,7 +370,7 @@ fn add_resource(
     // As a sibling, the resource would start before DRBD provides its disk.
     let disk = service.find(tree).and_then(|it| of_kind(tree, it, "drbd").pop());
     let parent = disk.map_or_else(|| service_path.to_owned(), |it| tree.path(it).to_string());
-    editor.add(&parent, &resource.kind, &attributes).map(drop).map_err(invalid)
+    editor.add(&parent, &resource.kind, &attributes).map(drop)
 }
 
 /// Refuses a resource that is already used elsewhere than in `own`, such as an address.
@@ -418,7 +394,7 @@ fn unique(tree: &Tree, resource: &Resource, own: Option<Handle>) -> Result<(), F
                 let remedy = format!("refer to it: --resource {}", quote(&reference));
                 ("is already defined in <resources>".to_owned(), remedy)
             } else {
-                let owner = format!("{}:{}", tree.name(parent), identity(tree, parent));
+                let owner = resource_id(tree, parent);
                 (format!("is already used by {owner}"), "choose another one".to_owned())
             };
             return Err(Finding::new(format!("{} {wanted} {what}", resource.kind), remedy));
@@ -464,8 +440,7 @@ fn of_kind(tree: &Tree, service: Handle, kind: &str) -> Vec<Handle> {
 fn named(tree: &Tree, service: Handle, text: &str) -> Result<Handle, Finding> {
     let (kind, name) = text.split_once(':').unwrap_or((text, ""));
     let mut found = of_kind(tree, service, kind);
-    let ids: Vec<String> =
-        found.iter().map(|it| format!("{kind}:{}", identity(tree, *it))).collect();
+    let ids: Vec<String> = found.iter().map(|it| resource_id(tree, *it)).collect();
     if !name.is_empty() {
         found.retain(|it| comparable(kind, &identity(tree, *it)) == comparable(kind, name));
     }
@@ -478,7 +453,7 @@ fn named(tree: &Tree, service: Handle, text: &str) -> Result<Handle, Finding> {
         return Err(Finding::new(what, format!("name one of them: {}", list(&ids))));
     };
     if let Some(inner) = tree.children(one).iter().find(|it| tree.name(**it) != "action") {
-        let inner = format!("{}:{}", tree.name(*inner), identity(tree, *inner));
+        let inner = resource_id(tree, *inner);
         let remedy = format!("remove that first: --without {}", quote(&inner));
         return Err(Finding::new(format!("{text} contains {inner}"), remedy));
     }
@@ -498,10 +473,7 @@ fn same(tree: &Tree, service: Handle, wanted: &Resource) -> Result<Option<Handle
         [] => Ok(None),
         [one] => Ok(Some(*one)),
         several => {
-            let ids: Vec<String> = several
-                .iter()
-                .map(|it| format!("{}:{}", wanted.kind, identity(tree, *it)))
-                .collect();
+            let ids: Vec<String> = several.iter().map(|it| resource_id(tree, *it)).collect();
             let remedy = "replace one of them with --without, or add another one with --also";
             Err(Finding::new(format!("the service has {}", list(&ids)), remedy))
         }
@@ -525,12 +497,7 @@ fn update(editor: &mut Editor, object: Handle, wanted: &Resource) -> Result<(), 
     if is_other {
         unique(tree, wanted, Some(object))?;
     }
-    let path = tree.path(object).to_string();
-    wanted
-        .attributes
-        .iter()
-        .try_for_each(|(key, value)| editor.set(&path, key, value))
-        .map_err(invalid)
+    wanted.attributes.iter().try_for_each(|(key, value)| editor.set_at(object, key, value))
 }
 
 #[cfg(test)]

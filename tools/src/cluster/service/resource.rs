@@ -3,10 +3,9 @@
 use std::net::IpAddr;
 
 use confdb::resources::{self, Backend, find};
-use confdb::spelling::nearest;
 
 use super::options::Parts;
-use crate::cluster::finding::Finding;
+use crate::cluster::finding::{Finding, suggest};
 
 /// Type for agents that only Pacemaker supports otherwise; it is not in the table of types.
 const OCF: &str = "ocf";
@@ -92,10 +91,8 @@ fn any(text: &str) -> Result<Resource, Finding> {
     let names = || resources::types().map(|kind| kind.name).filter(|name| !GROUPS.contains(name));
     if kind != OCF {
         let Some(known) = find(kind).filter(|known| !GROUPS.contains(&known.name)) else {
-            let remedy = match nearest(kind, names().chain([OCF])) {
-                Some(meant) => format!("did you mean {meant}?"),
-                None => format!("use one of {}", names().collect::<Vec<_>>().join(", ")),
-            };
+            let all = format!("use one of {}", names().collect::<Vec<_>>().join(", "));
+            let remedy = suggest(kind, names().chain([OCF]), all);
             return Err(Finding::new(format!("there is no resource type {kind}"), remedy));
         };
         if let Backend::Unsupported(why) = known.backend {

@@ -80,8 +80,8 @@ pub(in crate::cluster) fn plan(
     // An earlier run may have ended before the services that follow this one have started.
     expected.extend(live::underway(view).into_iter().filter(|it| live::needs(view, it, &name)));
     plan.steps.extend(gate::await_running(expected));
-    let way_out = format!("{} explains its state", gate::show_command(&name));
-    Ok(Plan { way_out, ..with_closing(plan, name, verb) })
+    let recovery = format!("{} explains its state", gate::show_command(&name));
+    Ok(Plan { recovery, ..with_closing(plan, name, verb) })
 }
 
 fn requests(names: &[String], operation: Operation, is_clone: bool) -> Vec<Step> {

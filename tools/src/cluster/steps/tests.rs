@@ -1,20 +1,14 @@
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
-
 use super::*;
 use crate::cluster::backend::RealCluster;
-use crate::scratch::Scratch;
+use crate::cluster::remote;
 
 /// Steps that use a script in place of `ssh`.
 fn with_ssh<T>(script: &str, work: impl FnOnce(&mut Steps<'_>) -> T) -> T {
-    let scratch = Scratch::new();
-    let ssh = scratch.path().join("ssh");
-    let script = format!("#!/bin/sh\nlog={}/log\n{script}\n", scratch.path().display());
-    fs::write(&ssh, script).expect("the directory is ours");
-    fs::set_permissions(&ssh, fs::Permissions::from_mode(0o755)).expect("it is ours");
-    let cluster = RealCluster::new(Remote::new(&ssh.display().to_string(), false, []));
-    let options = StepOptions { dry_run: false, seconds: 9 };
-    work(&mut Steps::new(&cluster, &cluster.remote, options, &mut Vec::new()))
+    remote::tests::with_ssh(script, |remote| {
+        let (cluster, options) =
+            (RealCluster::new(remote.clone()), StepOptions { dry_run: false, seconds: 9 });
+        work(&mut Steps::new(&cluster, remote, options, &mut Vec::new()))
+    })
 }
 
 /// `sshd` may end before `systemctl` has returned.

@@ -2,7 +2,7 @@
 //! `MODEL_SEEDS` sets the number of runs.
 
 use clap::Parser;
-use health::Severity;
+use health::{ServiceState, Severity};
 
 use super::*;
 use crate::cluster::command::{Checked, Plan};
@@ -192,7 +192,8 @@ fn run(seed: u64, statuses: &mut BTreeMap<u8, u32>) {
         let surprise = after.stopped.iter().find(|it| !named.contains(it));
         assert!(surprise.is_none() || !is_predictable, "{surprise:?} has stopped: {context}");
         if outcome.status == 0 && is_predictable {
-            let is_complete = |running: &BTreeMap<_, _>| after.running.keys().all(|it| running.contains_key(it));
+            let is_complete =
+                |running: &BTreeMap<_, _>| after.running.keys().all(|it| running.contains_key(it));
             assert!(is_complete(&at_exit), "the command waits for its result: {context}");
             let again = Model(RefCell::new(before));
             again.command_within(typed, random.u32(..5), random.u32(..4));
@@ -203,6 +204,8 @@ fn run(seed: u64, statuses: &mut BTreeMap<u8, u32>) {
             assert!(is_reached(typed, &again.world(), &disabled), "after an interrupt: {context}");
             assert!(is_complete(&again.world().running), "the second run waits, too: {context}");
         }
+        let events = after.state.events().iter();
+        assert!(events.map(|it| ServiceState::of(&it.state)).all(|it| it != ServiceState::Unknown));
         let is_up = |it: &&str| after.running.contains_key(*it) || disabled.contains(it);
         assert!(!model.is_ok() || SERVICES.iter().all(is_up) && !after.hangs, "OK: {context}");
     }

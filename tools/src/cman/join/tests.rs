@@ -1,9 +1,9 @@
 use super::*;
-use crate::cman::options::{self, Parsed};
+use crate::cman::arguments::{self, Parsed};
 
 fn variables_of(line: &str) -> Result<Vec<(&'static str, String)>, String> {
     let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-    match options::parse(&words) {
+    match arguments::parse(&words) {
         Ok(Parsed::Run(_, options)) => variables(&options).map_err(|failure| failure.to_string()),
         other => panic!("{line}: {other:?}"),
     }

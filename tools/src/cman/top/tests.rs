@@ -7,8 +7,8 @@ use super::*;
 
 fn world() -> FakeCluster {
     let mut world = FakeCluster::new("iscsi1");
-    let way = client::proto::Way { node: 2, copies: true, ..Default::default() };
-    world.status.ways = vec![way];
+    let path = client::proto::Way { node: 2, copies: true, ..Default::default() };
+    world.status.ways = vec![path];
     let mut gone = node(3, "a\u{1b}[2J", None);
     gone.state = client::proto::NodeState::Dead.into();
     world.nodes.extend([node(2, "iscsi2", Some((8, 1_795_171_189))), gone]);

@@ -192,7 +192,7 @@ const OTHERS: &[(&str, &str, Verdict, Ours)] = &[
         "listing2-six-daemons",
         LISTING2,
         Bad,
-        Some((Good, "several logging_daemon are what the article means and later releases take")),
+        Some((Good, "later releases accept several logging_daemon")),
     ),
     ("listing3-literal", LISTING3, NoXml, None),
 ];

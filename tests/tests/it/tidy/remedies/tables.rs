@@ -12,7 +12,6 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
             ("health/src/access.rs", "cluster key rotate"),
             ("cluster/key.rs", "cluster key rotate"),
             ("cluster/key.rs", "cman_keygen -f {}"),
-            ("cluster/key.rs", "until ccs_config_dump"),
         ],
     ),
     ("a_removed_node_is_erased_or_locked_out", &[("cluster/key.rs", "cluster replace {}")]),
@@ -222,7 +221,7 @@ pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
 
 pub(super) const NO_REMEDIES: &[Row] = &[
     // The salt of a fingerprint, and an option that is passed on.
-    ("cluster/inspect.rs", "cluster key"),
+    ("cluster/host_report.rs", "cluster key"),
     ("cluster/key.rs", " --ssh {}"),
     // Sentences that only name a program.
     ("shell/report.rs", "cman_tool or"),
@@ -232,7 +231,7 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("adopt/step.rs", "cluster engine {}"),
     ("adopt/step.rs", "systemctl "),
     ("alert.rs", "[ ! -d /run/systemd/system ]"),
-    ("collect.rs", "fence_tool check --json"),
+    ("question.rs", "fence_tool check --json"),
     ("drain.rs", "systemctl stop"),
     ("drain.rs", "systemctl is-active"),
     ("engine/host.rs", "systemctl stop {}"),
@@ -240,7 +239,6 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("execute.rs", "journalctl -q"),
     ("execute.rs", "umask 077"),
     ("plan/change.rs", "cman_tool -t 60"),
-    ("plan/change.rs", "corosync-objctl"),
     ("plan/join.rs", "cman_tool -t 60"),
     ("plan/join.rs", "systemctl restart"),
     ("plan/join.rs", "systemctl start"),

@@ -1,9 +1,5 @@
 use super::*;
-use crate::cluster::edit::tests::{editor, with};
-
-fn words(text: &str) -> Vec<String> {
-    text.split_whitespace().map(str::to_owned).collect()
-}
+use crate::cluster::edit::tests::{editor, with, words};
 
 fn with_strip() -> Editor {
     let mut editor = editor();
@@ -30,7 +26,7 @@ fn device_gets_a_method_for_each_node() {
         .replace("nodeid=\"1\"/>", &node("nodeid=\"1\"", 1))
         .replace("nodeid=\"2\"/>", &node("nodeid=\"2\"", 2));
     assert_eq!(editor.text(), expected);
-    assert_eq!(crate::cluster::gate::config::unfenced(editor.tree()), [""; 0]);
+    assert_eq!(crate::cluster::diagnosis::safety::unfenced(editor.tree()), [""; 0]);
 }
 
 #[test]
@@ -47,7 +43,7 @@ fn removing_a_device_removes_its_methods() {
     let second = targets(&editor, &words("a")).expect("a known node");
     add_targets(&mut editor, "old", "strip", "port", &second).expect("valid");
     release(&mut editor, "strip", Some(&words("b"))).expect("valid");
-    assert_eq!(crate::cluster::gate::config::unfenced(editor.tree()), ["b"]);
+    assert_eq!(crate::cluster::diagnosis::safety::unfenced(editor.tree()), ["b"]);
     release(&mut editor, "strip", None).expect("valid");
     assert_eq!(uses(editor.tree(), "strip"), []);
     let method = "<method name=\"strip\">\n          <device name=\"old\"/>\n        </method>";

@@ -32,7 +32,7 @@ fn commands_of_the_member_run_here_with_input_and_output() {
         let options = Options::try_parse_from(["cluster", "status"]).expect("valid");
         let (mut out, mut err) = (Vec::new(), Vec::new());
         let mut streams = Streams { out: &mut out, err: &mut err };
-        let mut session = Session { options: &options, streams: &mut streams, guest: None };
+        let mut session = Session { options: &options.global, streams: &mut streams, guest: None };
         let name = nix::unistd::gethostname().expect("it has one");
         let code = session.serve(&link, &name.to_string_lossy().into_owned());
         (code.expect("the output is a buffer"), out)

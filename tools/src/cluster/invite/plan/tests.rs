@@ -5,7 +5,7 @@ use confdb::load::configuration;
 use super::*;
 use crate::cluster::host_report::{Daemon, HostReport, KeyFile};
 use crate::cluster::plan::config::{NewCluster, cluster_conf};
-use crate::cluster::plan::lines;
+use crate::cluster::plan::tests::{objections, texts};
 
 /// A member of a cluster with these nodes. Only the first `members` nodes are up.
 fn member(nodes: &[&str], members: usize, witness: Option<&str>) -> (Host, Configuration) {
@@ -97,17 +97,16 @@ fn certificates_come_from_this_host() {
         [Host { name: "node3".to_owned(), clock_offset: 0, report }]
     };
     let planned = |here: &Host, device| stages(here, &blank(device), true, false);
-    let steps = planned(&here, QdeviceState::NoCa).expect("nothing speaks against it");
-    let steps: Vec<String> = steps.iter().flat_map(|stage| lines(stage)).collect();
+    let steps = texts(planned(&here, QdeviceState::NoCa));
     let place = |text: &str| steps.iter().position(|it| it.contains(text)).expect(text);
     let export = place("node1: test -e /etc/corosync/qdevice/net/qnetd-cacert.crt");
     assert!(export < place("qnetd-cacert.crt, mode 644, as on node1"));
     assert!(steps.iter().all(|step| !step.contains("witness:") && !step.contains("on witness")));
 
-    let findings = planned(&here, QdeviceState::NotInstalled).expect_err("a program is missing");
+    let findings = objections(planned(&here, QdeviceState::NotInstalled));
     assert_eq!(findings[0].remedy, "apt install corosync-qdevice");
     let mut here = here;
     here.report.device = QdeviceState::HasCa;
-    let findings = planned(&here, QdeviceState::NoCa).expect_err("a certificate is missing");
+    let findings = objections(planned(&here, QdeviceState::NoCa));
     assert!(findings[0].remedy.contains("cluster add node3"));
 }

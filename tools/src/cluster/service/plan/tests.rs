@@ -1,9 +1,5 @@
 use super::*;
-use crate::cluster::edit::tests::{editor, with};
-
-fn words(text: &str) -> Vec<String> {
-    text.split_whitespace().map(str::to_owned).collect()
-}
+use crate::cluster::edit::tests::{editor, with, words};
 
 fn www() -> Parts {
     Parts { ip: words("10.0.0.1/24"), systemd: words("nginx"), ..Parts::default() }
@@ -205,7 +201,7 @@ fn resources_start_on_top_of_drbd() {
     let (fs, resource) = (words("/dev/drbd0:/srv"), words("drbd:resource=r0"));
     add(&mut editor, "data", &Parts { fs, resource, ..Parts::default() }).expect("valid");
     change(&mut editor, "data", &www(), false, &[]).expect("valid");
-    let inner = editor.find("cluster.rm.service.drbd").into_iter();
+    let inner = find(editor.tree(), "cluster.rm.service.drbd").into_iter();
     let inner = inner.flat_map(|drbd| editor.tree().children(drbd));
     let kinds: Vec<&str> = inner.map(|it| editor.tree().name(*it)).collect();
     assert_eq!(kinds, ["fs", "ip", "systemd"]);

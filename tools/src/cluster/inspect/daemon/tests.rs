@@ -5,10 +5,10 @@ use super::{PATH_TEST, now, tested};
 /// Whether the path to a node that does not answer is reported.
 fn is_reported(age: i64, outages: u32, member_for: i64) -> bool {
     let (answers, hears, copies, unheard) = (false, false, false, false);
-    let way = Way { node: 2, answers, copies, unheard, fits: 0, hears };
+    let path = Way { node: 2, answers, copies, unheard, fits: 0, hears };
     let link = Link {
         number: 0,
-        way,
+        way: path,
         here: None,
         there: None,
         carries: true,
@@ -30,7 +30,7 @@ fn is_reported(age: i64, outages: u32, member_for: i64) -> bool {
         addresses: Vec::new(),
         departure: None,
     };
-    tested(&[way], &[link], &[node]).count() == 1
+    tested(&[path], &[link], &[node]).count() == 1
 }
 
 #[test]
