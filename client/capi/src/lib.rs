@@ -2,7 +2,7 @@
 //! shared object replaces `libcpg`, `libquorum`, `libvotequorum`, `libcmap`, `libcfg`, `libcman`
 //! and `libccs`, and programs built for the original libraries run unmodified.
 //!
-//! This crate is the only one in the workspace with unsafe code. Its rules:
+//! Apart from three ioctls of the watchdog, all unsafe code of the workspace is here. Its rules:
 //!
 //! 1. *Only the ABI is trusted.* A pointer from the program is null, or valid as the header
 //!    specifies for the duration of the call. A null pointer where a value is required is

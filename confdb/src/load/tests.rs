@@ -65,8 +65,7 @@ fn fencedevices_and_rm_are_optional() {
     assert_verdict(&text, true, &[]);
 }
 
-/// CMAN's schema only allows one `logging_daemon`. Its successor allows several, as the article
-/// intended.
+/// CMAN's schema only allows one `logging_daemon`. Its successor allows several.
 #[test]
 fn listing2_with_its_six_daemons_is_valid() {
     assert_verdict(LISTING2, true, &[]);

@@ -45,7 +45,7 @@ fn unknown_names_are_reported_at_every_level() {
     );
 }
 
-/// Listing 7 of the article has both typos. Its file systems would have stayed mounted.
+/// A published configuration has both typos. Its file systems would have stayed mounted.
 #[test]
 fn misspelled_attributes_of_resources_are_reported() {
     let (usable, lines) = problems(

@@ -17,7 +17,7 @@ pub(crate) fn plan(rm: &str) -> Plan {
     Plan::read(&loaded.tree, &Types::new())
 }
 
-/// Listing 7 of the article on Red Hat clusters, without its typing errors.
+/// A configuration for rgmanager, with failover domains and nested resources.
 const LISTING_7: &str = r#"
   <failoverdomains>
     <failoverdomain name="www-domain" ordered="0" restricted="0" nofailback="1">
