@@ -360,8 +360,8 @@ impl Session<'_, '_, '_> {
         Ok(outcome.print(self.options.json, self.streams)?)
     }
 
-    /// Runs the steps in `work`, which returns the closing line. After a failure, prints `recovery`:
-    /// how to continue or to go back.
+    /// Runs the steps in `work`, which returns the closing line. After a failure, prints
+    /// `recovery`: how to continue or to go back.
     fn in_steps(
         &mut self,
         cluster: &RealCluster,

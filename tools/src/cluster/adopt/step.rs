@@ -56,7 +56,8 @@ impl Step {
             // The journal arrives on stdin, and a lost connection may cut it off.
             Self::WriteJournal(_) => format!(
                 "d=$(dirname {JOURNAL}) && mkdir -p $d && cat >{JOURNAL}.new && \
-                 test $(wc -c <{JOURNAL}.new) = {} && sync {JOURNAL}.new && mv {JOURNAL}.new {JOURNAL} && \
+                 test $(wc -c <{JOURNAL}.new) = {} && sync {JOURNAL}.new && \
+                 mv {JOURNAL}.new {JOURNAL} && \
                  sync $d $d/..",
                 self.input().len()
             ),
