@@ -69,7 +69,10 @@ impl Hosts {
 fn pushes_beside_rsync() {
     let Ok(count) = std::env::var("FILES") else { return };
     let count: usize = count.parse().expect("FILES is a number");
-    let Some(mut hosts) = Hosts::start() else { return };
+    // With `host`, a daemon that starts lists all packages and units of the machine.
+    let without_host =
+        |conf: String| conf.lines().filter(|it| !it.starts_with("<host>")).collect::<String>();
+    let Some(mut hosts) = Hosts::start_with(without_host) else { return };
     // The push has to read the files itself.
     drop(hosts.daemons[0].take());
     for number in 0..count {
@@ -93,7 +96,7 @@ fn pushes_beside_rsync() {
     hosts.time(program, &["push"]);
     print("first copy, push", &[[began.elapsed(), hosts.processor_time() - used]]);
     let (file, mut times) =
-        (hosts.file(0, "0000/0").display().to_string(), [const { Vec::new() }; 3]);
+        (hosts.file(0, "0000/0").display().to_string(), [const { Vec::new() }; 4]);
     hosts.time(program, &["status"]);
     for run in 0..RUNS {
         hosts.write(0, "0000/0", &format!("all {run}"));
@@ -101,10 +104,11 @@ fn pushes_beside_rsync() {
         times[1].push(hosts.time(program, &["push"]));
         hosts.write(0, "0000/0", &format!("named {run}"));
         times[2].push(hosts.time(program, &["push", &file]));
+        // The lower bound for a push without names: one stat(2) for each file.
+        times[3].push(hosts.time("find", &[&tree, "-size", "+1G"]));
     }
-    for (name, times) in
-        ["one file, rsync", "one file, push", "one file, push FILE"].iter().zip(&times)
-    {
+    let names = ["one file, rsync", "one file, push", "one file, push FILE", "all inodes, find"];
+    for (name, times) in names.iter().zip(&times) {
         print(name, times);
     }
     let peaks: Vec<u64> = hosts.daemons.iter().flatten().map(|it| peak(it.pid())).collect();
