@@ -17,9 +17,16 @@
 //! # Members that hang
 //!
 //! After the flush timeout ([`Options::flush_timeout`]) the view is installed without the members
-//! that have not answered. [`Strict::waiting_for`] names them in the meantime. When such a member
-//! resumes, it gets [`Event::Suspended`] and rejoins. The wait does not end while a member is older
-//! than release 0.4.0, or if the hanging member may have the only current state.
+//! that have not answered. [`Strict::waiting_for`] names them in the meantime, and
+//! [`Strict::left_out`] afterwards. Later views do not wait for them. When such a member resumes,
+//! it gets [`Event::Suspended`] and rejoins. Messages that it sends before that are dropped.
+//!
+//! The wait does not end in three cases, because the replicas could diverge or lose their state:
+//!
+//! - A member is older than release 0.4.0. It would ignore the timeout, and install another view.
+//! - The hanging member was in no view with the others since it joined, or since its node returned.
+//!   Its release is unknown, and its state may be the newest.
+//! - No other member has a state.
 //!
 //! # Histories
 //!
@@ -182,6 +189,7 @@ impl Strict {
                 // All received flushes have been counted by now.
                 if self.flush_deadline.take_if(|end| *end <= Instant::now()).is_some() {
                     self.execute(self.core.on_timeout())?;
+                    self.update_flush_deadline();
                 }
                 if until == deadline {
                     return Ok(None);
@@ -193,20 +201,28 @@ impl Strict {
             } else {
                 match self.assembly.take(notice)? {
                     Some(GroupEvent::View(view)) => {
-                        let end = |timeout| Instant::now().checked_add(timeout);
-                        self.flush_deadline = self.flush_timeout.and_then(end);
+                        self.flush_deadline = None;
                         self.core.on_view(&view)
                     }
                     Some(GroupEvent::Message(message)) => self.core.on_message(message)?,
-                    Some(GroupEvent::Ring(_)) => self.core.on_ring(),
+                    Some(GroupEvent::Ring(_)) => {
+                        self.flush_deadline = None;
+                        self.core.on_ring()
+                    }
                     None => Vec::new(),
                 }
             };
-            if self.flush_deadline.is_some() && self.core.unflushed().is_empty() {
-                self.flush_deadline = None;
-            }
+            self.update_flush_deadline();
             self.execute(actions)?;
         }
+    }
+
+    /// The timeout begins when the ring has delivered the flush of this member. Before that, the
+    /// ring may be the cause of the delay.
+    fn update_flush_deadline(&mut self) {
+        let timeout = self.flush_timeout.filter(|_| self.core.waits_for_others());
+        self.flush_deadline =
+            timeout.and_then(|it| self.flush_deadline.or_else(|| Instant::now().checked_add(it)));
     }
 
     fn execute(&mut self, actions: Vec<Action>) -> Result<(), Error> {
@@ -235,6 +251,19 @@ impl Strict {
     #[must_use]
     pub fn waiting_for(&self) -> Vec<Member> {
         self.core.unflushed()
+    }
+
+    /// Members that the views leave out, because they have missed the flush timeout; ascending.
+    #[must_use]
+    pub fn left_out(&self) -> Vec<Member> {
+        self.core.hung()
+    }
+
+    /// Whether this member is suspended only because it has missed the flush timeout. It rejoins by
+    /// itself, and gets another [`Event::Suspended`] if its node is not quorate then.
+    #[must_use]
+    pub const fn is_left_out(&self) -> bool {
+        self.core.is_left_out()
     }
 
     /// Whether the group continues another history than this member's. The member keeps its state,

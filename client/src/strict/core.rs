@@ -53,6 +53,10 @@ pub(super) struct Core {
     /// Members of an installed view that support the flush timeout, and have not left since. Their
     /// state is not newer than this member's.
     excludable: BTreeSet<Member>,
+    /// Members that have missed a flush timeout, and have not left since. They never flush again.
+    hung: BTreeSet<Member>,
+    /// This member is suspended only because it has missed a flush timeout.
+    is_left_out: bool,
     /// This member waits for the view that confirms its [`Action::Leave`].
     is_leaving: bool,
     /// Whether a message has ever changed the state.
@@ -84,6 +88,8 @@ impl Core {
             view: None,
             round: Round::default(),
             excludable: BTreeSet::new(),
+            hung: BTreeSet::new(),
+            is_left_out: false,
             is_leaving: false,
             is_written: false,
             has_conflict: false,
@@ -102,6 +108,22 @@ impl Core {
 
     pub(super) const fn has_conflict(&self) -> bool {
         self.has_conflict
+    }
+
+    pub(super) const fn is_left_out(&self) -> bool {
+        self.is_left_out
+    }
+
+    pub(super) fn hung(&self) -> Vec<Member> {
+        self.hung.iter().copied().collect()
+    }
+
+    /// Whether the flush of this member has arrived, and that of another one has not.
+    pub(super) fn waits_for_others(&self) -> bool {
+        self.view.is_some()
+            && self.round.flushed.contains_key(&self.me)
+            && self.installed.is_none()
+            && !self.unflushed().is_empty()
     }
 
     /// Members whose flush is missing.
@@ -184,6 +206,7 @@ impl Core {
         }
         self.round = Round::default();
         self.excludable.retain(|it| view.members.contains(it));
+        self.hung.retain(|it| view.members.contains(it));
         let lost = view.left.iter().any(|(_, why)| *why == Why::NodeDown);
         if let (Some(state), true, Some(first)) = (&mut self.state, lost, view.members.first()) {
             state.partition = (view.generation, view.representative, first.node, first.pid);
@@ -266,11 +289,12 @@ impl Core {
             Extension::Timeout => {
                 let unflushed = self.unflushed();
                 if unflushed.contains(&self.me) {
-                    return self.rejoin();
+                    return self.on_left_out();
                 }
                 if unflushed.is_empty() {
                     return Vec::new();
                 }
+                self.hung.extend(&unflushed);
                 self.round.excluded.extend(unflushed);
                 self.decide()
             }
@@ -282,16 +306,37 @@ impl Core {
         }
     }
 
+    /// Handles a flush timeout that this member has missed. It ignores all messages until it has
+    /// joined again, so its state gets an id below that of the others, also if they install no view
+    /// in the meantime.
+    fn on_left_out(&mut self) -> Vec<Action> {
+        if let Some(state) = &mut self.state {
+            // The upper half of `views` must stay.
+            state.views -= u64::from(state.views.trailing_zeros() < 32);
+            state.partition = (0, 0, self.me.node, self.me.pid);
+        }
+        self.is_left_out |= !self.suspended;
+        self.rejoin()
+    }
+
     /// Leaves the group. Joining it again starts a new view, which transfers the state.
     fn rejoin(&mut self) -> Vec<Action> {
         (self.is_leaving, self.view) = (true, None);
         self.excludable.clear();
+        self.hung.clear();
         self.transitional_messages.clear();
         self.suspend().into_iter().chain([Action::Leave]).collect()
     }
 
     fn suspend(&mut self) -> Option<Action> {
         (!std::mem::replace(&mut self.suspended, true)).then_some(Action::Emit(Event::Suspended))
+    }
+
+    /// Suspends this member for a lack of quorum or for a conflict. A member that was left out gets
+    /// a second event, because the reason has changed.
+    fn suspend_again(&mut self) -> Vec<Action> {
+        self.suspended &= !std::mem::take(&mut self.is_left_out);
+        self.suspend().into_iter().collect()
     }
 
     fn on_content(&mut self, from: Member, view: ViewId, content: Bytes) -> Vec<Action> {
@@ -336,15 +381,17 @@ impl Core {
     /// Installs or suspends the view, once all members have sent a flush.
     fn decide(&mut self) -> Vec<Action> {
         let Some((view_id, _)) = self.view else { return Vec::new() };
-        if !self.unflushed().is_empty() {
-            return Vec::new();
+        let unflushed = self.unflushed();
+        if !unflushed.is_empty() {
+            let is_in_vain = unflushed.iter().all(|it| self.hung.contains(it));
+            return if is_in_vain { self.on_timeout() } else { Vec::new() };
         }
         let flushed: Vec<_> = self.round.flushed.iter().map(|(it, &(q, s))| (*it, q, s)).collect();
         if !flushed.iter().all(|(_, quorate, _)| *quorate) {
             self.block();
             let mine = self.round.flushed.get(&self.me).is_some_and(|(quorate, _)| *quorate);
             // The node may be about to become quorate together with the others.
-            return if mine { Vec::new() } else { self.suspend().into_iter().collect() };
+            return if mine { Vec::new() } else { self.suspend_again() };
         }
         if self.installed.is_some() {
             return Vec::new();
@@ -376,9 +423,9 @@ impl Core {
         if self.has_conflict {
             // The state and its id stay. They are the highest again if the other history ends.
             self.excludable.clear();
-            return self.suspend().into_iter().collect();
+            return self.suspend_again();
         }
-        self.excludable.extend(&self.round.greeted);
+        self.excludable.extend(self.round.greeted.union(&self.round.excluded));
         self.is_written = self.round.has_late_messages
             || highest.is_some_and(|state| state.generation != 0)
             || self.is_written && !newcomers.contains(&self.me);
@@ -396,6 +443,7 @@ impl Core {
         let partition = (view_id.generation, view_id.representative, 0, 0);
         self.state = Some(StateId { generation: view_id.generation, views, partition });
         (self.installed, self.last, self.suspended) = (Some(view_id), None, false);
+        self.is_left_out = false;
         let wanted = provider == self.me && !newcomers.is_empty();
         done.push(Action::Emit(Event::View(StrictView { members, newcomers })));
         if wanted {

@@ -34,6 +34,10 @@ fn rejoin(cluster: &mut Cluster) {
         representative: 1,
     };
     assert_eq!(cluster.core(3).on_view(&view), [Action::Join]);
+    for node in [1, 2] {
+        // The next view makes the flush obsolete.
+        cluster.core(node).on_view(&view);
+    }
     merge(cluster);
 }
 
@@ -109,6 +113,49 @@ fn a_hanging_replica_is_left_behind_and_gets_the_state_when_it_resumes() {
     rejoin(&mut cluster);
     assert_eq!(cluster.open(), [1, 2, 3]);
     assert_eq!(logs(&cluster), ["1a", "1a", "1a"]);
+}
+
+#[test]
+fn later_views_do_not_wait_for_a_replica_that_was_left_behind() {
+    let mut cluster = three();
+    flush_without_the_third(&mut cluster);
+    for restarted in [1, 2] {
+        cluster.start(restarted);
+        cluster.ring(&[1, 2, 3], &[restarted], &[], true);
+        cluster.in_flight.retain(|(from, _)| *from != 3);
+        cluster.settle(&[1, 2]);
+        assert_eq!((cluster.open(), cluster.cores[&1].hung()), (vec![1, 2], vec![member(3)]));
+    }
+}
+
+#[test]
+fn a_replica_that_was_left_behind_is_notified_of_a_lack_of_quorum() {
+    let mut cluster = three();
+    cluster.in_flight = flush_without_the_third(&mut cluster);
+    cluster.settle(&[3]);
+    assert_eq!((cluster.suspended[&3], cluster.cores[&3].is_left_out()), (1, true));
+    cluster.ring(&[1, 2], &[], &[], true);
+    cluster.core(3).is_leaving = false;
+    cluster.in_flight.clear();
+    cluster.ring(&[3], &[3], &[], false);
+    cluster.settle(&[3]);
+    assert_eq!((cluster.suspended[&3], cluster.cores[&3].is_left_out()), (2, false));
+}
+
+/// Without quorum the others install no view, so the id of their state does not change.
+#[test]
+fn a_replica_that_was_left_behind_without_quorum_gets_the_state() {
+    let mut cluster = three();
+    let late = cluster.cores[&3].message(b"late").unwrap();
+    cluster.ring(&[1, 2, 3], &[], &[], false);
+    cluster.in_flight.retain(|(from, _)| *from != 3);
+    cluster.settle(&[1, 2, 3]);
+    let actions = cluster.cores[&1].on_timeout();
+    cluster.carry_out(1, actions);
+    cluster.in_flight.push_back((3, late));
+    cluster.settle(&[1, 2, 3]);
+    rejoin(&mut cluster);
+    assert_eq!(logs(&cluster), ["1late", "1late", "1late"]);
 }
 
 #[test]
