@@ -63,10 +63,16 @@ pub struct Domain {
     rules: u32,
 }
 
-/// Newest version of the rules that this release supports. Version 1: a proof covers one boot and
-/// expires ([`evidence`]), and the domain also fences nodes outside of it that run services
-/// ([`guard`]).
-pub(crate) const RULES: u32 = 1;
+/// Since this version of the rules, a proof covers one boot and expires ([`evidence`]), and the
+/// domain also fences nodes outside of it that run services ([`guard`]).
+const RULES_1: u32 = 1;
+
+/// Since this version of the rules, a fencing that ends after its victim has returned does not cover
+/// the boot that the domain learns next.
+const RULES_2: u32 = 2;
+
+/// Newest version of the rules that this release supports.
+pub(crate) const RULES: u32 = RULES_2;
 
 impl Domain {
     /// Known nodes by id.
@@ -122,10 +128,10 @@ impl Domain {
         }
     }
 
-    /// Whether the newest rules are in force.
+    /// Whether the rules of release 0.3 or later ones are in force.
     #[must_use]
     pub const fn is_new(&self) -> bool {
-        self.rules >= RULES
+        self.rules >= RULES_1
     }
 
     /// The nodes as [`health`] judges them.
@@ -369,6 +375,9 @@ impl Domain {
                 // The cluster saw the node again before this result arrived: the node has rebooted
                 // since, or was never stopped.
                 node.expire();
+                if node.boot.is_empty() && self.rules >= RULES_2 {
+                    node.is_heard_again();
+                }
             }
         } else if let Some(lost) = &mut node.victim
             && (node.incarnation, lost.attempt) == (incarnation, attempt)

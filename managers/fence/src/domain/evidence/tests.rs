@@ -74,6 +74,29 @@ fn fencing_of_an_earlier_incarnation_is_no_evidence() {
     assert_eq!((proof(&domain, "second"), domain.victims().count()), (None, 1));
 }
 
+/// The node has booted without `fenced`, and its agent was slow to report the success.
+#[test]
+fn a_fencing_that_ends_after_the_return_of_an_unknown_node_does_not_cover_its_next_boot() {
+    let proof_under = |rules| {
+        let mut domain = Domain::default();
+        domain.on_rules(rules);
+        domain.on_view([(1, 1)]);
+        join(&mut domain, 1, "one");
+        report(&mut domain, &[1], false);
+        let shooting = domain.duty(1).orders[0].shooting;
+        let call = crate::domain::Call { shooting, number: 0, gives: false };
+        domain.on_command(1, Command::Begin(call));
+        report(&mut domain, &[1, 2], false);
+        let verdict = Verdict { stopped: true, method: "power".into(), words: String::new() };
+        domain.on_command(1, Command::End { shooting, verdict, at: 3, millis: 1 });
+        report(&mut domain, &[1], false);
+        domain.on_command(1, Command::Guard { node: 2, boot: "second".to_owned() });
+        (proof(&domain, "second"), domain.victims().count())
+    };
+    assert_eq!(proof_under(RULES), (None, 1));
+    assert_eq!(proof_under(1), (Some(Evidence::Fenced(1)), 0), "replicas of 0.3 compute this");
+}
+
 #[test]
 fn a_fenced_node_that_rejoins_needs_new_evidence() {
     let mut domain = two();
