@@ -253,8 +253,8 @@ impl<Q: Question> Asker<Q> {
     /// Blocks until the next reply of a subscription arrives.
     ///
     /// # Errors
-    /// The connection was closed, or the timeout of [`Asker::set_reply_timeout`] expired (`WouldBlock`
-    /// or `TimedOut`).
+    /// The connection was closed, or the timeout of [`Asker::set_reply_timeout`] expired
+    /// (`WouldBlock` or `TimedOut`).
     pub fn next_answer(&mut self) -> io::Result<Q::Answer> {
         use std::io::BufRead;
         let mut line = String::new();

@@ -6,10 +6,34 @@
 //! at most once: a command that finds no view or a full queue is dropped, and the sender must
 //! repeat it.
 //!
+//! # One protocol with `client`, another in the crate `clusterd`
+//!
+//! This module has no protocol of its own: views, state transfer and timeouts are those of
+//! [`client::strict`]. The majority log of the crate `clusterd` cannot replace that protocol:
+//!
+//! - It commits only with more than half of the nodes. The survivor of two nodes, or a node with
+//!   the votes of a quorum disk, must still fence the others and start their services.
+//! - The managers need each view at the same position among the commands, and that log has none.
+//! - Managers of release 0.3 send the messages of `strict`, in the same group.
+//!
+//! Nor can that crate use `strict`, which acknowledges a command before any disk has stored it, and
+//! accepts quorums that share no node.
+//!
 //! # Managers that hang
 //!
-//! A new view needs an answer from the replica thread of every member. If a whole process is
-//! stopped, the others log its node, and wait for [`Shared::FLUSH_TIMEOUT`].
+//! A new view needs an answer from the replica thread of every member. The others log a process
+//! that does not answer, and continue without it after [`Shared::FLUSH_TIMEOUT`], except in the
+//! cases that [`client::strict`] lists. To the state, that is a crash of the manager on a running
+//! host, which proves nothing: its services and locks stay there until it returns or its node is
+//! fenced. Unlike a crashed manager it can resume:
+//!
+//! - Its commands carry an old view, and are dropped.
+//! - It may act once more on its last state. It could have begun that action just before a crash,
+//!   so the others assume already that it has. Only a stopped host ends that assumption, and for
+//!   the call of a fence agent also the timeout of that agent, as when the whole host is paused.
+//! - It is [`Standing::Outside`] until it has the current state, and stops nothing for that.
+//!
+//! A process is not noticed before the next view, nor while only its main loop hangs.
 //!
 //! # Rolling upgrades
 //!
@@ -48,6 +72,9 @@ const EVENT_BATCH: usize = 1024;
 /// A member that delays a view is logged after this time.
 const LOG_DELAY: Duration = Duration::from_secs(3);
 
+/// The [`Shared::FLUSH_TIMEOUT`] of our managers.
+pub const HANG_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Replicated state. Only views and commands may change it, and deterministically.
 pub trait Shared: Clone + Default + Serialize + DeserializeOwned + Send + Sync + 'static {
     type Command: Serialize + DeserializeOwned + Send + 'static;
@@ -56,8 +83,8 @@ pub trait Shared: Clone + Default + Serialize + DeserializeOwned + Send + Sync +
     /// count as 0.
     const RULES: u32;
 
-    /// Time after which a view is installed without a manager that hangs. With `None` it stays a
-    /// member, which a state needs if it grants services or locks: they are still in use there.
+    /// Time after which a view is installed without a manager that hangs; `None` waits forever. It
+    /// requires that the state never concludes from the absence of a manager that it has stopped.
     const FLUSH_TIMEOUT: Option<Duration> = None;
 
     /// Sets the version of the rules that all members of the next view support. Also called after a
@@ -96,7 +123,8 @@ pub fn common_rules(pids: impl IntoIterator<Item = u32>) -> u32 {
 /// Whether this node takes part in the replicated state machine.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Standing {
-    /// Not yet a member of the group, or waiting for the state transfer.
+    /// Not yet a member of the group, joining it again after a hang, or waiting for the state
+    /// transfer.
     #[default]
     Outside,
     /// Member of the group with a current state.
@@ -144,6 +172,7 @@ impl<S: Shared> ReplicaHandle<S> {
             let _ = ReplicaThread {
                 name,
                 delay: None,
+                left_out: Vec::new(),
                 replica,
                 queue,
                 wakes,
@@ -208,6 +237,8 @@ struct ReplicaThread<S: Shared> {
     name: String,
     /// Set while a view waits for members: the time to log them, until that has happened.
     delay: Option<Option<Instant>>,
+    /// Members that the last view has left out.
+    left_out: Vec<Member>,
     replica: Replica<JsonMachine<S>>,
     queue: mpsc::Receiver<S::Command>,
     wakes: UnixStream,
@@ -236,12 +267,17 @@ impl<S: Shared> ReplicaThread<S> {
                 match event {
                     Event::View(view) => {
                         self.standing = Standing::Acting;
+                        self.log_left_out();
                         self.rules = common_rules(view.members.iter().map(|it| it.pid));
                         let members = view.members.iter().map(|it| (it.node, it.pid));
                         self.replica.machine.0.on_rules(self.rules);
                         self.replica.machine.0.on_view(members);
                     }
                     Event::State(_) => self.replica.machine.0.on_rules(self.rules),
+                    Event::Suspended if self.replica.strict.is_left_out() => {
+                        warn!("{} did not respond in time, and joins its group again", self.name);
+                        self.standing = Standing::Outside;
+                    }
                     Event::Suspended => self.standing = Standing::Lost,
                     Event::Message(..) | Event::Wanted => {}
                 }
@@ -280,6 +316,14 @@ impl<S: Shared> ReplicaThread<S> {
                     "{name} waits for process {pid} on node {node}, which does not respond"
                 );
             }
+        }
+    }
+
+    fn log_left_out(&mut self) {
+        let before = std::mem::replace(&mut self.left_out, self.replica.strict.left_out());
+        for &Member { node, pid } in self.left_out.iter().filter(|it| !before.contains(it)) {
+            let (name, pid) = (&self.name, announce(pid, 0));
+            warn!(node, "{name} continues without process {pid} on node {node}, which hangs");
         }
     }
 

@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 use client::tasks::Daemon;
 use client::{Change, Error};
 use common::now::Now;
-use common::replica::{Shared, Standing};
+use common::replica::{HANG_TIMEOUT, Shared, Standing};
 use common::runtime::{Event, Sources};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
@@ -107,6 +107,8 @@ type State = common::replica::State<Domain>;
 impl Shared for Domain {
     type Command = Command;
     const RULES: u32 = crate::domain::RULES;
+    /// Another node takes over a fencing only after the agents of the absent daemon have timed out.
+    const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
 
     fn on_rules(&mut self, rules: u32) {
         Self::on_rules(self, rules);

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use client::tasks::Daemon;
 use client::{Change, Error};
 use common::now::Now;
-use common::replica::Shared;
+use common::replica::{HANG_TIMEOUT, Shared};
 use common::runtime::{Event, Sources, boot_id};
 use common::service_marker;
 use fence::tools::HostPaths;
@@ -113,6 +113,8 @@ type State = common::replica::State<Services>;
 impl Shared for Services {
     type Command = Command;
     const RULES: u32 = crate::machine::RULES;
+    /// The services of an absent manager start elsewhere only with a proof of the fence domain.
+    const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
 
     fn on_rules(&mut self, rules: u32) {
         Self::on_rules(self, rules);

@@ -18,6 +18,7 @@ impl World {
         self.end_modes();
         self.heal();
         self.end_stall();
+        self.end_hang();
         for id in self.hosts.keys().copied().collect::<Vec<_>>() {
             let dead = self.dead == Some(id);
             let host = self.hosts.get_mut(&id).expect("it exists");

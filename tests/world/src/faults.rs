@@ -130,6 +130,8 @@ impl World {
     pub(crate) fn interfere(&mut self, peace: bool) {
         if !peace && self.crashes && self.rng.u32(0..3) == 0 {
             self.crash_daemon();
+        } else if !peace && self.hangs && self.hang.is_none() && self.rng.u32(0..3) == 0 {
+            self.begin_hang();
         } else if !peace && self.theme == Theme::Quiet {
             self.come_and_go();
         } else if !peace && self.theme == Theme::Stalls {

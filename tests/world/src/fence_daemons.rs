@@ -103,6 +103,9 @@ impl World {
     }
 
     pub(crate) fn step_fenced(&mut self, id: u32, input: Input) {
+        if self.fenced_hangs(id) {
+            return self.miss(input);
+        }
         let (now, time) = (self.now, self.time());
         let Some(manager) = self.fences.managers.get(&id) else { return };
         let host = self.hosts.get_mut(&id).expect("it exists");
@@ -111,6 +114,7 @@ impl World {
             return;
         };
         let acting = manager.standing == Standing::Acting;
+        node_agent.set_between_views(manager.standing == Standing::Outside);
         for action in node_agent.step(time, &manager.copy, acting, input) {
             match action {
                 Action::Send(command) => self.send_fence(id, command),
@@ -175,7 +179,11 @@ impl World {
 
     /// Requires that nodes that the domain counts as stopped do not run.
     pub(crate) fn expect_stopped(&self, id: u32) {
-        let Some(domain) = self.domain(id).filter(|_| self.is_new()) else { return };
+        let Some(domain) =
+            self.domain(id).filter(|_| self.is_new() && !self.fences.is_left_out(id))
+        else {
+            return;
+        };
         for (victim, node) in domain.nodes() {
             let host = &self.hosts[victim];
             let runs = host.powered && host.boot.to_string() == node.boot;

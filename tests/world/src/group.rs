@@ -51,6 +51,8 @@ pub(crate) struct Manager<S: Shared> {
     pub(crate) viewed: bool,
     /// The cluster daemon of the manager runs.
     connected: bool,
+    /// The manager hangs, and the views continue without it. It keeps its last state.
+    is_left_out: bool,
 }
 
 pub(crate) struct Group<S: Shared> {
@@ -101,6 +103,7 @@ where
             changed: true,
             viewed: true,
             connected: true,
+            is_left_out: false,
         };
         self.managers.insert(host, manager);
     }
@@ -114,6 +117,29 @@ where
     pub(crate) fn disconnect(&mut self, host: u32) {
         if let Some(manager) = self.managers.get_mut(&host) {
             (manager.connected, manager.standing) = (false, Standing::Lost);
+            manager.in_transit.clear();
+        }
+    }
+
+    pub(crate) fn pid(&self, host: u32) -> Option<u32> {
+        self.managers.get(&host).map(|manager| manager.pid)
+    }
+
+    pub(crate) fn is_left_out(&self, host: u32) -> bool {
+        self.managers.get(&host).is_some_and(|manager| manager.is_left_out)
+    }
+
+    pub(crate) fn leave_out(&mut self, host: u32) {
+        self.managers.entry(host).and_modify(|manager| manager.is_left_out = true);
+    }
+
+    /// A manager that was left out notices that. Its commands until now are dropped.
+    pub(crate) fn rejoin(&mut self, host: u32) {
+        if let Some(manager) = self.managers.get_mut(&host).filter(|it| it.is_left_out) {
+            if manager.standing == Standing::Acting {
+                manager.standing = Standing::Outside;
+            }
+            (manager.is_left_out, manager.changed) = (false, true);
             manager.in_transit.clear();
         }
     }
@@ -141,10 +167,16 @@ where
     pub(crate) fn advance(&mut self, now: u64, rings: &[Ring], mut pause: impl FnMut() -> u64) {
         for (index, ring) in rings.iter().enumerate().filter(|(_, ring)| ring.whole) {
             let is_there = |(id, manager): &(&u32, &Manager<S>)| {
-                manager.connected && ring.members.contains(id)
+                manager.connected && !manager.is_left_out && ring.members.contains(id)
             };
             let there = self.managers.iter().filter(is_there);
             let there: BTreeMap<u32, u32> = there.map(|(id, manager)| (*id, manager.pid)).collect();
+            // A manager that hangs with the newest state is not left out.
+            let newest = there.keys().map(|id| self.managers[id].age).max();
+            let blocks = |it: &Manager<S>| it.is_left_out && Some(it.age) > newest;
+            if ring.members.iter().filter_map(|id| self.managers.get(id)).any(blocks) {
+                continue;
+            }
             let wanted = if ring.acts { Standing::Acting } else { Standing::Lost };
             let settled = |id: &u32| {
                 let manager = &self.managers[id];

@@ -182,7 +182,11 @@ impl World {
                 self.hosts.get_mut(&call.victim).expect("it exists").suspect = true;
             }
         }
-        // Results of this `fenced` that the domain has not received are lost too.
+        self.forget_results(id);
+    }
+
+    /// Results of this `fenced` that the domain has not received are lost.
+    pub(crate) fn forget_results(&mut self, id: u32) {
         let domains = self.fences.managers.values().map(|manager| &manager.copy);
         for (victim, node) in domains.flat_map(|domain| domain.nodes()) {
             if node.victim.is_some() && node.work.is_some_and(|work| work.by == id) {

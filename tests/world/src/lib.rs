@@ -1,6 +1,7 @@
 //! Simulates whole clusters with `fenced` and `rgmanager` in memory, on a virtual clock. Hosts
 //! crash, hang, lose their network and return. Each daemon can be killed alone, also the cluster
-//! daemon, and restarts or stays down. Fence devices and resource agents fail, respond late, or
+//! daemon, and restarts or stays down. In five of 43 worlds, single managers hang (`hangs.rs`).
+//! Fence devices and resource agents fail, respond late, or
 //! report a wrong result. Operators join and leave the fence domain, confirm that nodes are off,
 //! change the configuration, relocate services, and follow the advice of the managers. The
 //! simulation runs the production code of both managers.
@@ -31,6 +32,8 @@ mod faults;
 mod fence_daemons;
 #[cfg(test)]
 mod group;
+#[cfg(test)]
+mod hangs;
 #[cfg(test)]
 mod hosts;
 #[cfg(test)]

@@ -114,15 +114,16 @@ impl World {
         let known = domain.and_then(|domain| Some((domain.is_new(), domain.nodes().get(&id)?)));
         let known = known.map(|(new, node)| (node.weight, !new || node.weighed));
         let acts = self.standing(id) == Standing::Acting;
+        let listens = !self.fenced_hangs(id);
         let host = self.hosts.get_mut(&id).expect("it exists");
         let Some(node_agent) = &mut host.manager.node_agent else { return };
         node_agent.set_lost_nodes(gone);
         let weight = node_agent.weight();
-        let reweighed = known.is_some_and(|known| known != (weight, true));
+        let reweighed = listens && known.is_some_and(|known| known != (weight, true));
         if let Some(fenced) = host.fenced.node_agent.as_mut().filter(|_| reweighed) {
             fenced.set_weight(weight);
         }
-        let guards = acts && !nodes.is_empty() && now >= host.guards;
+        let guards = listens && acts && !nodes.is_empty() && now >= host.guards;
         if guards {
             host.guards = now + GUARD_AGAIN;
         }

@@ -106,14 +106,18 @@ impl World {
         }
     }
 
-    /// Resumes the stalled manager. It sees the newest state first, and then what it has missed.
     pub(crate) fn end_stall(&mut self) {
-        let Some(Stall { watcher, .. }) = self.stall.take() else { return };
-        let host = self.hosts.get_mut(&watcher).expect("it exists");
-        if let Some(missed) = host.stalled.take() {
-            self.log(format_args!("the manager of host {watcher} resumes"));
+        if let Some(Stall { watcher, .. }) = self.stall.take() {
+            self.resume_manager(watcher);
+        }
+    }
+
+    /// Resumes a stalled manager. It sees its newest state first, and then what it has missed.
+    pub(crate) fn resume_manager(&mut self, id: u32) {
+        if let Some(missed) = self.hosts.get_mut(&id).expect("it exists").stalled.take() {
+            self.log(format_args!("the manager of host {id} resumes"));
             for input in [Input::Nothing].into_iter().chain(missed) {
-                self.step_manager(watcher, input);
+                self.step_manager(id, input);
             }
         }
     }

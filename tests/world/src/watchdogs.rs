@@ -43,7 +43,7 @@ struct Service {
 #[derive(Default)]
 pub(crate) struct Watchdogs {
     services: BTreeMap<u32, Service>,
-    table: Group<Table>,
+    pub(crate) table: Group<Table>,
     /// Time when each running watchdog resets its host.
     expiries: BTreeMap<u32, u64>,
     requests: u64,
@@ -135,7 +135,7 @@ impl World {
         watchdogs.table.advance(self.now, &self.rings, || rng.u64(2..60));
         watchdogs.table.delivered.clear();
         for id in watchdogs.services.keys().copied().collect::<Vec<_>>() {
-            if self.hosts[&id].runs(self.now) {
+            if self.hosts[&id].runs(self.now) && !self.fenced_hangs(id) {
                 self.step_watchdog(id, &mut watchdogs);
             }
         }

@@ -15,6 +15,7 @@ use crate::configurations;
 use crate::devices::Call;
 use crate::faults::Theme;
 use crate::group::Group;
+use crate::hangs::{self, Hang};
 use crate::hosts::Host;
 use crate::managers::SETTLED;
 use crate::oracle::Ledger;
@@ -74,6 +75,9 @@ pub(crate) struct World {
     /// Host that never returns, and whose fence devices do not respond.
     pub(crate) dead: Option<u32>,
     pub(crate) stall: Option<Stall>,
+    /// Single managers hang while their hosts run, one at a time.
+    pub(crate) hangs: bool,
+    pub(crate) hang: Option<Hang>,
     /// Cluster daemons crash while their hosts run.
     pub(crate) crashes: bool,
     /// Configurations let services run together or apart.
@@ -137,6 +141,8 @@ impl World {
             forgotten: false,
             dead,
             stall: None,
+            hangs: hangs::are_used(seed) && theme != Theme::Stalls,
+            hang: None,
             crashes: seed % 48 == 23,
             colocated,
             log: logs.then(RefCell::default),
@@ -195,6 +201,7 @@ impl World {
     fn process_events(&mut self) {
         self.form();
         self.end_outages();
+        self.continue_hang();
         self.start();
         self.close();
         self.look();
@@ -290,7 +297,8 @@ impl World {
         let calls = self.calls.iter().flat_map(Call::event_times);
         let watchdogs = self.watchdogs.iter().flat_map(Watchdogs::event_times);
         let event_times = hosts.chain(groups).chain(rings).chain(calls).chain(watchdogs);
-        let event_times = event_times.chain([fault, FAULTS]);
+        let hang = self.hang.iter().flat_map(Hang::event_times);
+        let event_times = event_times.chain(hang).chain([fault, FAULTS]);
         let next = event_times.filter(|at| *at > self.now).min();
         next.unwrap_or(u64::MAX).min(self.now + MAX_STEP)
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use common::planted;
-use common::replica::Shared;
+use common::replica::{HANG_TIMEOUT, Shared};
 use serde::{Deserialize, Serialize};
 
 /// Time per request for which changes are collected: see [`Shared::snapshot_interval`].
@@ -106,6 +106,8 @@ pub struct Report {
 impl Shared for Table {
     type Command = Command;
     const RULES: u32 = 1;
+    /// The locks of an absent daemon stay, and none is granted until it returns or is fenced.
+    const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
 
     fn on_rules(&mut self, _: u32) {}
 

@@ -32,8 +32,8 @@ pub enum ControlRequest {
         node: u32,
         /// Source of the report.
         how: Proof,
-        /// The incarnation that was stopped, as returned by [`ControlRequest::Domain`] before; the present one
-        /// if absent.
+        /// The incarnation that was stopped, as returned by [`ControlRequest::Domain`] before; the
+        /// present one if absent.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         incarnation: Option<u64>,
     },

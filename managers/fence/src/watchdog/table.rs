@@ -2,9 +2,10 @@
 //! it expire.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use common::planted;
-use common::replica::Shared;
+use common::replica::{HANG_TIMEOUT, Shared};
 use serde::{Deserialize, Serialize};
 
 /// State that all replicas share.
@@ -60,6 +61,8 @@ pub enum Command {
 impl Shared for Table {
     type Command = Command;
     const RULES: u32 = 1;
+    /// An absent daemon gets no renewal, so it cannot feed its watchdog.
+    const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
 
     fn on_rules(&mut self, _: u32) {}
 

@@ -11,6 +11,7 @@ mod alerts;
 mod clones;
 mod forbidden;
 mod gaps;
+mod hangs;
 mod lost;
 mod many;
 mod names;
