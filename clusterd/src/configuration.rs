@@ -50,8 +50,30 @@ impl Configuration {
         configuration.text().is_ok_and(|own| own.as_bytes() == text).then_some(configuration)
     }
 
+    /// Finds mistakes in the list of voters, which `confdb` would report by a line of the text.
+    fn check_voters(&self) -> Result<(), Error> {
+        let mut ids = BTreeMap::new();
+        for (id, host) in &self.voters {
+            let shown = text::printable(host);
+            if host.matches(':').count() == 1 || host.starts_with('[') {
+                return Err(invalid(format!(
+                    "voter {id} is {shown}: give only a name or an IP address. All nodes use the \
+                     same port, see Builder::port"
+                )));
+            }
+            if let Some(other) = ids.insert(host, id) {
+                return Err(invalid(format!(
+                    "voters {other} and {id} are both {shown}: each needs its own address. On one \
+                     machine, use 127.0.0.1, 127.0.0.2 and so on"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// A node takes over any later version of the text from the cluster.
     pub(crate) fn text(&self) -> Result<String, Error> {
+        self.check_voters()?;
         let escaped = |value: &str| confdb::edit::escaped(value).map_err(invalid);
         let (name, version, port) = (escaped(&self.cluster)?, self.version, self.port);
         let token = self.failure_timeout.as_millis();

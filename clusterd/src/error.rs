@@ -6,7 +6,7 @@ use thiserror::Error;
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The request has timed out. It has no effect, now or later, and can be repeated.
+    /// The request has timed out or cannot begin. It has no effect, now or later, and can be repeated.
     #[error("not available: {0}")]
     Unavailable(Wait),
     /// The command was sent and has no result. It may have been applied, may be applied later, or
@@ -44,11 +44,18 @@ pub enum Wait {
     /// Another process on this node uses the same application name.
     #[error("another process on this node uses the same application name")]
     InUse,
-    /// A majority of the voters must be reachable, and must have opened this name.
-    #[error("no majority of the voters responds under this name")]
+    /// A majority of the voters must be members, and must have opened this name. The log names the
+    /// others.
+    #[error(
+        "no majority of the voters responds: they must have opened this name, have the same key \
+         and settings, and answer within failure_timeout"
+    )]
     Majority,
     /// No reachable replica has a state. An absent one might, so the first start needs all voters.
-    #[error("the first start needs all voters: start the others, or call accept_loss")]
+    #[error(
+        "the first start needs all voters: start the others with the same key and settings, and \
+         open this name there. If one is gone for good, call accept_loss"
+    )]
     FirstStart,
     /// Too few of the reachable replicas have kept their state. Writes may be missing in it.
     #[error("too few voters have kept their state: start the others, or call accept_loss")]
@@ -59,4 +66,7 @@ pub enum Wait {
     /// This replica is receiving the state, or the vote of its node.
     #[error("this replica is catching up")]
     CatchUp,
+    /// The voters cannot be changed during another change of the voters or the members.
+    #[error("the voters or the members are changing")]
+    Change,
 }

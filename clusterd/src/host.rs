@@ -5,6 +5,7 @@
 
 mod courier;
 mod database;
+mod journal;
 mod socket;
 pub(crate) mod system;
 mod voters;

@@ -10,7 +10,7 @@ use crate::leader::table::Table;
 use crate::replica::Place;
 use crate::replication::REQUEST_TIMEOUT;
 use crate::{
-    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, Views,
+    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, Views, Wait,
     configuration, leader, lock,
 };
 
@@ -161,7 +161,8 @@ impl Node {
     /// Without one, add the voter to the settings for later starts, too.
     ///
     /// # Errors
-    /// [`Error::Invalid`] if the cluster refuses the change, or has daemons as members.
+    /// [`Error::Unavailable`] without quorum or during another change. [`Error::Invalid`] if the
+    /// cluster refuses the change for another reason, or has daemons as members.
     /// [`Error::OutcomeUnknown`] without a reply; the call can be repeated. [`Error::Io`] if the
     /// change is in force, and this node cannot store it.
     pub async fn add_voter(&self, id: u32, host: &str) -> Result<(), Error> {
@@ -178,10 +179,16 @@ impl Node {
 
     async fn set_voter(&self, id: u32, name: Option<&str>) -> Result<(), Error> {
         let (host, _changing) = (&self.0.registry.host, self.0.changing.lock().await);
-        match configuration::with_voter(&host.configuration().await?, id, name)? {
-            Some(proposal) => host.reconfigure(proposal).await,
-            None => Ok(()),
+        let Some(proposal) = configuration::with_voter(&host.configuration().await?, id, name)?
+        else {
+            return Ok(());
+        };
+        let (needs_quorum, result) = (!proposal.force, host.reconfigure(proposal).await);
+        let is_refused = needs_quorum && matches!(result, Err(Error::Invalid(_)));
+        if is_refused && self.views().next().await.is_some_and(|view| !view.quorate) {
+            return Err(Error::Unavailable(Wait::Majority));
         }
+        result
     }
 
     /// Stops all replicas of this node and closes its files. An embedded node leaves the cluster,

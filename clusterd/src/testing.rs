@@ -33,7 +33,7 @@ use self::world::{Shared, World};
 use crate::replication::Limits;
 use crate::{Node, lock};
 
-/// A test fails after this much virtual time, because it would never end.
+/// Default of [`Simulation::time_limit`].
 const TIME_LIMIT: Duration = Duration::from_secs(3600);
 
 /// Settings of a simulated cluster.
@@ -43,13 +43,20 @@ pub struct Simulation {
     voters: u32,
     seed: u64,
     is_durable: bool,
+    time_limit: Duration,
     pub(crate) limits: Limits,
 }
 
 impl Simulation {
     /// A cluster whose voters have the ids from 1 to `voters`.
     pub fn new(voters: u32) -> Self {
-        Self { voters, seed: 0, is_durable: false, limits: Limits::default() }
+        Self {
+            voters,
+            seed: 0,
+            is_durable: false,
+            time_limit: TIME_LIMIT,
+            limits: Limits::default(),
+        }
     }
 
     /// Selects the delays of packets and disks, and the packets and writes that are lost. A test
@@ -65,10 +72,17 @@ impl Simulation {
         self
     }
 
+    /// Sets the virtual time after which the test fails, by default an hour. With a `tracing`
+    /// subscriber, the log shows what each replica waits for.
+    pub const fn time_limit(mut self, limit: Duration) -> Self {
+        self.time_limit = limit;
+        self
+    }
+
     /// Starts all voters, and runs the test on its own runtime. Call it from a plain `#[test]`.
     ///
     /// # Panics
-    /// The test panics, a task of a node panics, or an hour of virtual time has passed.
+    /// The test panics, a task of a node panics, or the time limit has passed.
     pub fn run<T>(self, test: impl AsyncFnOnce(&Cluster) -> T) -> T {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_time().start_paused(true).build();
@@ -83,10 +97,10 @@ impl Simulation {
             let result = tokio::select! {
                 biased;
                 () = cluster.shared.run() => panic!("a task of a node has panicked"),
-                result = tokio::time::timeout(TIME_LIMIT, test) => result,
+                result = tokio::time::timeout(self.time_limit, test) => result,
             };
             (1..=self.voters).for_each(|id| cluster.crash(id));
-            result.expect("the test still runs after an hour of virtual time")
+            result.expect("the test still runs at the limit of Simulation::time_limit")
         })
     }
 }
@@ -167,7 +181,9 @@ impl Cluster {
         self.shared.world().resume(id);
     }
 
-    /// Cuts the power of a node. Its tasks end, and a write in progress may be lost.
+    /// Cuts the power of a node. Its tasks end, and a write in progress may be lost. Handles that
+    /// the test still has from that node see this late: a command has an unknown outcome, and a
+    /// lease lasts until its end. Code in [`Cluster::spawn`] ends with the node.
     pub fn crash(&self, id: u32) {
         self.shared.world().crash(id);
         lock(&self.nodes).remove(&id);

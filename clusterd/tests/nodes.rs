@@ -245,3 +245,24 @@ fn the_readme_shows_the_example() {
     let (_, example) = include_str!("../examples/leader.rs").split_once("\n\n").unwrap();
     assert!(include_str!("../../README.md").contains(example));
 }
+
+#[tokio::test]
+async fn mistakes_in_the_settings_are_named() {
+    let dir = tempfile::tempdir().unwrap();
+    let error = async |builder: Builder, id| {
+        limited(builder.state_dir(dir.path()).start(id)).await.unwrap_err().to_string()
+    };
+    let with = |host: &str| builder(10, 1).voters([(2, host)]);
+    assert!(error(with("127.0.0.1:7000"), 2).await.ends_with("see Builder::port"));
+    assert!(error(with(&host(10, 1)), 1).await.starts_with("voters 1 and 2 are both"));
+    assert!(error(builder(10, 2), 4).await.ends_with("the ids are [1, 2]"));
+    let node = builder(10, 2).state_dir(dir.path()).start(1).await.unwrap();
+    assert!(error(builder(10, 2), 2).await.contains("another node uses this state_dir"));
+    let taken = builder(10, 2).start(1).await.unwrap_err().to_string();
+    assert!(taken.contains("Builder::port"), "{taken}");
+    assert!(matches!(node.add_voter(3, &host(10, 3)).await, Err(Error::Unavailable(_))));
+    node.leave().await;
+    assert!(error(builder(10, 2), 2).await.contains("belongs to node 1, not 2"));
+    let other = Node::builder("other", KEY).voters([(1, host(10, 1))]);
+    assert!(error(other, 1).await.contains("belongs to cluster tests, not other"));
+}

@@ -28,13 +28,15 @@ use crate::configuration::{Configuration, NOT_EMBEDDED, Proposal};
 use crate::replication::wire::Ticket;
 use crate::replication::{Stored, Write};
 use crate::view::Publisher;
-use crate::{Error, Views, lock};
+use crate::{Error, Views, Wait, lock};
 
 /// Delay before the next attempt to connect to the daemon.
 const RECONNECT_DELAY: Duration = Duration::from_millis(200);
 
 /// Timeout for a request to the daemon, including a change of the configuration on all nodes.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+
+const PORT_HINT: &str = ". Each node needs its own address; Builder::port selects other ports";
 
 /// Settings that may differ between the nodes.
 #[derive(Clone, Debug, Default)]
@@ -110,9 +112,12 @@ impl System {
             info!("using the voters in the state directory: {:?}", configuration.voters);
         }
         let Some(name) = configuration.voters.get(&id).cloned() else {
-            return Err(Error::Invalid(format!("no voter has the id {id}")));
+            let ids = configuration.voters.keys();
+            return Err(Error::Invalid(format!("no voter has the id {id}: the ids are {ids:?}")));
         };
         let text = configuration.text()?.into_bytes().into();
+        claim(database.clone(), "cluster", configuration.cluster).await?;
+        claim(database.clone(), "node", id.to_string()).await?;
         let setup = embedded::Setup { text, name, key, state_dir, run_dir };
         let (stop, stopped) = oneshot::channel();
         let (shell, handle) = embedded::start(setup, stopped).await.map_err(|why| {
@@ -120,7 +125,12 @@ impl System {
                 why,
                 StartError::Configuration(_) | StartError::Local(_) | StartError::Settings(_)
             );
-            if is_invalid { Error::Invalid(why.to_string()) } else { Error::Io(why.to_string()) }
+            let hint = if matches!(why, StartError::Net(_)) { PORT_HINT } else { "" };
+            if is_invalid {
+                Error::Invalid(why.to_string())
+            } else {
+                Error::Io(format!("{why}{hint}"))
+            }
         })?;
         let mut system = Self::new(Endpoint::Embedded(handle), id, database, transfer_port);
         system.voters.clone_from(&voters);
@@ -151,6 +161,7 @@ impl System {
         };
         let me = status.me.ok_or_else(|| failed(Failure::Unexpected))?;
         let database = open(local.state_dir).await?;
+        claim(database.clone(), "node", me.id.to_string()).await?;
         Ok((Self::new(endpoint, me.id, database, local.transfer_port), me.id))
     }
 
@@ -222,10 +233,22 @@ async fn open(dir: Option<PathBuf>) -> Result<Option<Arc<Database>>, Error> {
     blocking(move || Database::open(&dir)).await.map(|database| Some(Arc::new(database)))
 }
 
+async fn claim(file: Option<Arc<Database>>, kind: &'static str, name: String) -> Result<(), Error> {
+    let Some(file) = file else { return Ok(()) };
+    blocking(move || file.claim(kind, &name)).await
+}
+
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
     tokio::task::spawn_blocking(work).await.unwrap_or(Err(Error::Stopped))
+}
+
+pub(super) fn random() -> Result<u64, Error> {
+    let mut bytes = [0; 8];
+    let filled = getrandom(&mut bytes, GetRandomFlags::empty());
+    filled.map_err(|why| Error::Io(format!("cannot get random bytes: {why}")))?;
+    Ok(u64::from_ne_bytes(bytes))
 }
 
 impl Host for System {
@@ -242,10 +265,7 @@ impl Host for System {
     }
 
     fn random(&self) -> Result<u64, Error> {
-        let mut bytes = [0; 8];
-        let filled = getrandom(&mut bytes, GetRandomFlags::empty());
-        filled.map_err(|why| Error::Io(format!("cannot get random bytes: {why}")))?;
-        Ok(u64::from_ne_bytes(bytes))
+        random()
     }
 
     fn spawn(&self, task: Task<'static, ()>) {
@@ -306,6 +326,9 @@ impl Host for System {
                     Some(file) => store_voters(&self.endpoint, file).await,
                     None => Ok(()),
                 },
+                Err(Failure::Refused(why)) if why.reason() == proto::Reason::TryAgain => {
+                    Err(Error::Unavailable(Wait::Change))
+                }
                 Err(Failure::Refused(why)) => Err(Error::Invalid(why.text)),
                 Err(_) => Err(Error::OutcomeUnknown),
             }
@@ -342,6 +365,6 @@ impl Storage for Tables {
 
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>> {
         let Self { database, group } = self.clone();
-        Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.write(&group, &write)))
+        Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.write(&group, write)))
     }
 }

@@ -17,7 +17,7 @@ use super::{Machine, Place, Shared, Status};
 use crate::host::{Event, Link, Storage, Task};
 use crate::replication::wire::Position;
 use crate::replication::{Core, Outcome, Output};
-use crate::{Error, Views, Wait, lock};
+use crate::{Error, Member, View, Views, Wait, lock};
 
 /// Resolution of the timeouts, and delay before the next attempt to join the group.
 const TICK: Duration = Duration::from_millis(100);
@@ -46,6 +46,9 @@ pub(super) struct Driver<M: Machine> {
     requests: mpsc::Receiver<Request<M::Reply>>,
     callers: BTreeMap<u64, Caller<M::Reply>>,
     views: Views,
+    /// The last view, and the nodes with a replica in the group, for the log.
+    view: Option<View>,
+    members: Vec<u32>,
     link: Option<Link>,
     /// Why this replica is not in its group, and the details for the log.
     outside: Option<(Wait, String)>,
@@ -79,6 +82,8 @@ impl<M: Machine> Driver<M> {
             requests,
             callers: BTreeMap::new(),
             views: host.views().subscribe(),
+            view: None,
+            members: Vec::new(),
             link: Some(host.join(&place.group)),
             outside: None,
             storage,
@@ -113,7 +118,7 @@ impl<M: Machine> Driver<M> {
             tokio::select! {
                 biased;
                 view = self.views.next() => {
-                    let voters = view.ok_or(Error::Stopped)?.voters;
+                    let voters = &self.view.insert(view.ok_or(Error::Stopped)?).voters;
                     self.core.set_nodes(voters.iter().map(|voter| voter.id).collect());
                 }
                 result = finished(&mut self.write) => {
@@ -152,6 +157,7 @@ impl<M: Machine> Driver<M> {
         match event {
             Event::Members(members) => {
                 self.outside = None;
+                self.members.clone_from(&members);
                 self.core.set_members(members);
             }
             Event::Interrupted => self.core.interrupt(),
@@ -271,10 +277,22 @@ impl<M: Machine> Driver<M> {
             self.waiting_since = now;
         }
         if now >= self.waiting_since + LOG_DELAY && self.logged.replace(wait) != Some(wait) {
-            let cause = self.outside.as_ref().map(|(_, why)| why.as_str());
+            let missing = || self.view.as_ref().and_then(|view| missing(view, &self.members));
+            let cause = self.outside.as_ref().map(|(_, why)| why.clone()).or_else(missing);
             warn!(group, cause, "the replica is waiting: {wait}");
         }
     }
+}
+
+/// Names the voters that have no replica in the group.
+fn missing(view: &View, replicas: &[u32]) -> Option<String> {
+    let voters = view.voters.iter().filter(|voter| !replicas.contains(&voter.id));
+    let reason = |voter: &Member| {
+        let is_member = view.members.contains(voter);
+        let why = if is_member { "has not opened this name" } else { "is not a member" };
+        format!("node {} {why}", voter.id)
+    };
+    Some(voters.map(reason).collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
 }
 
 /// Also runs after a panic of the state machine, and when the runtime shuts down.

@@ -16,7 +16,7 @@ pub(super) const KEEP_LOG: Duration = Duration::from_secs(70);
 const MAX_KEPT_LOG: usize = 256 << 20;
 
 /// Everything that a replica has stored.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Stored {
     pub(crate) meta: Option<Meta>,
     pub(crate) snapshot: Option<Snapshot>,
@@ -25,7 +25,7 @@ pub(crate) struct Stored {
 }
 
 /// Changes that must reach stable storage completely or not at all.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Write {
     pub(crate) meta: Meta,
     /// Replaces the previous snapshot, and the entries up to its position.

@@ -163,20 +163,22 @@ impl Storage for Disk {
         Box::pin(async move {
             sleep(delay + Duration::from_millis(before)).await;
             host.check()?;
-            store(host.shared.peek().disk(host.id, &group), write);
+            host.shared.peek().disk(host.id, &group).apply(write);
             sleep(Duration::from_millis(after)).await;
             Ok(())
         })
     }
 }
 
-fn store(stored: &mut Stored, write: Write) {
-    let covered = |it: &Stored| it.snapshot.as_ref().map_or(0, |snapshot| snapshot.position.index);
-    let first = covered(stored) + 1;
-    stored.meta = Some(write.meta);
-    stored.snapshot = write.snapshot.or(stored.snapshot.take());
-    let (kept, mut indexes) = (covered(stored) + 1..write.from, first..);
-    stored.entries.retain(|_| indexes.next().is_some_and(|index| kept.contains(&index)));
-    assert_eq!(stored.entries.len(), kept.count(), "a write leaves a gap in the log");
-    stored.entries.extend(write.entries);
+impl Stored {
+    pub(crate) fn apply(&mut self, write: Write) {
+        let covered = |it: &Self| it.snapshot.as_ref().map_or(0, |it| it.position.index);
+        let first = covered(self) + 1;
+        self.meta = Some(write.meta);
+        self.snapshot = write.snapshot.or(self.snapshot.take());
+        let (kept, mut indexes) = (covered(self) + 1..write.from, first..);
+        self.entries.retain(|_| indexes.next().is_some_and(|index| kept.contains(&index)));
+        assert_eq!(self.entries.len(), kept.count(), "a write leaves a gap in the log");
+        self.entries.extend(write.entries);
+    }
 }
