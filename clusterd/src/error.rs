@@ -6,7 +6,8 @@ use thiserror::Error;
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The request has timed out or cannot begin. It has no effect, now or later, and can be repeated.
+    /// The request has timed out or cannot begin. It has no effect, now or later, and can be
+    /// repeated.
     #[error("not available: {0}")]
     Unavailable(Wait),
     /// The command was sent and has no result. It may have been applied, may be applied later, or

@@ -67,8 +67,8 @@ pub struct Domain {
 /// domain also fences nodes outside of it that run services ([`guard`]).
 const RULES_1: u32 = 1;
 
-/// Since this version of the rules, a fencing that ends after its victim has returned does not cover
-/// the boot that the domain learns next.
+/// Since this version of the rules, a fencing that ends after its victim has returned does not
+/// cover the boot that the domain learns next.
 const RULES_2: u32 = 2;
 
 /// Newest version of the rules that this release supports.
