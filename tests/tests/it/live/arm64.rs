@@ -9,7 +9,9 @@ use lab::{Lab, Setup};
 
 use super::cman::{begin, compiled, output, until};
 
-const CONF: &str = "<cluster name=\"mixed\" config_version=\"1\"><clusternodes>\
+/// With unicast, because the emulator lacks the socket option `IP_MULTICAST_IF`.
+const CONF: &str = "<cluster name=\"mixed\" config_version=\"1\">\
+                    <cman transport=\"udpu\"/><clusternodes>\
                     <clusternode name=\"iscsi1\" nodeid=\"1\"/>\
                     <clusternode name=\"iscsi2\" nodeid=\"2\"/></clusternodes></cluster>";
 

@@ -22,9 +22,14 @@ fn await_votes(hosts: &Machines, votes: u32) {
     hosts.until(0, &format!("corosync-quorumtool -s | grep 'Total votes: *{votes}$'"));
 }
 
+/// Waits until the resource runs on a host whose name matches this pattern.
+fn await_resource(hosts: &Machines, host: &str) {
+    run(hosts, 0, &format!("until crm_resource -WQr work | grep -x '{host}'; do sleep 2; done"));
+}
+
 /// Gives a host the address of link 1.
 fn add_address(hosts: &Machines, host: usize) {
-    run(hosts, host, &format!("ip address add 192.168.20.{}/24 dev eth0", 11 + host));
+    run(hosts, host, &format!("ip address replace 192.168.20.{}/24 dev eth0", 11 + host));
 }
 
 fn set_up(hosts: &mut Machines) {
@@ -49,6 +54,9 @@ fn set_up(hosts: &mut Machines) {
     await_votes(hosts, 5);
     hosts.until(0, "crm_attribute -n stonith-watchdog-timeout -v 30");
     hosts.until(0, "crm_mon -1 | grep 'Online: . iscsi1 iscsi2 iscsi3 '");
+    run(hosts, 0, "pcs resource create work ocf:pacemaker:Dummy");
+    run(hosts, 0, "pcs constraint location work prefers iscsi3");
+    await_resource(hosts, "iscsi3");
 }
 
 #[test]
@@ -79,14 +87,14 @@ fn a_cluster_with_sbd_and_a_witness_keeps_its_quorum_from_adoption_to_the_way_ba
     let _ = hosts.run(2, "systemctl reboot --force --force");
     await_votes(&hosts, 4);
     // Pacemaker would end on a node that returns before its fencing is complete.
-    run(&hosts, 0, "until crm_mon -1 | grep 'OFFLINE: . iscsi3 '; do sleep 1; done");
+    await_resource(&hosts, "iscsi[12]");
     hosts.heal(2);
     hosts.boot_again(2);
     add_address(&hosts, 2);
     // It joins only if the others use the new key and the remaining link.
     run(&hosts, 2, "systemctl start ssh corosync-qdevice pacemaker");
     await_votes(&hosts, 5);
-    run(&hosts, 0, "until crm_mon -1 | grep 'Online: . iscsi1 iscsi2 iscsi3 '; do sleep 1; done");
+    await_resource(&hosts, "iscsi3");
 
     let (status, printed) = adopt(&hosts, "--back");
     assert_eq!(status, 0, "{printed}");
