@@ -218,7 +218,8 @@ impl Session<'_, '_, '_> {
         if !source::connects_hosts(here.report.corosync_conf.as_deref().unwrap_or_default())
             && here.report.conf.is_none()
         {
-            let what = "its corosync.conf connects no hosts, like the example that Debian installs";
+            let what =
+                "it has no cluster: its corosync.conf connects no hosts, like Debian's example";
             return Err(Finding::problem([hostname()], what, NO_CLUSTER));
         }
         let what = "this cluster is configured in corosync.conf, which this command cannot change";

@@ -189,7 +189,7 @@ impl Assessment {
         let mut problems = health::problems(&facts);
         if let Some(picture) = sources.picture.filter(|_| sources.away.is_none()) {
             if let Ok(view) = sources.fencing {
-                problems.iter_mut().for_each(|problem| explain_fencing(problem, view));
+                problems.iter_mut().for_each(|problem| explain_fencing(problem, view, picture));
             }
             problems.extend(unknowns(sources, &picture.status.me, &missing));
             problems.extend(sources.services.ok().and_then(|view| locks(view, picture)));
@@ -221,8 +221,12 @@ fn problem(kind: Kind, names: Vec<String>, [what, why, remedy]: [String; 3]) -> 
 }
 
 /// Replaces the cause of a missing node if an operator has fenced it: nothing has to be diagnosed.
-fn explain_fencing(problem: &mut Problem, view: &FenceView) {
+fn explain_fencing(problem: &mut Problem, view: &FenceView, picture: &Picture) {
     let (Kind::NodeMissing, [name]) = (problem.kind, &problem.names[..]) else { return };
+    let has_left = |node: &Node| node.departure == Some(client::proto::Departure::Left);
+    if picture.nodes.iter().any(|node| node.name == *name && has_left(node)) {
+        return;
+    }
     let last = view.domain.history().iter().rev().find(|it| it.name == *name);
     let Some(last) = last.map(FenceRecord::with_reason) else { return };
     let is_off = view.domain.nodes().get(&last.victim).is_some_and(|node| node.is_safe());

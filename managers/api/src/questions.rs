@@ -2,6 +2,7 @@
 //! functions block, and each call of an agent has a timeout.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 pub use fence::tools::check::Checked as DeviceCheck;
@@ -30,13 +31,15 @@ pub fn fence_devices(client: &str) -> io::Result<Vec<DeviceCheck>> {
 /// # Errors
 /// The process has too many open files.
 pub fn resource_changes(old: &[u8], new: &[u8]) -> io::Result<Vec<String>> {
-    let plan = async |text: &[u8]| {
-        let (tree, mut types) = (confdb::load::xml::load("cluster.conf", text).tree, Types::new());
-        // Without its metadata, an agent counts as one that every change restarts.
-        drop(types.learn(&tree, &Folders::default()).await);
-        Plan::read(&tree, &types)
-    };
-    block_on(async { rg_test::changes(&plan(old).await, &plan(new).await) })
+    // Without its metadata, an agent counts as one that every change restarts.
+    block_on(async { rg_test::changes(&read_plan(old).await.0, &read_plan(new).await.0) })
+}
+
+/// The services of a `cluster.conf`, and the errors of agents whose metadata cannot be read.
+async fn read_plan(text: &[u8]) -> (Plan, Vec<String>) {
+    let (tree, mut types) = (confdb::load::xml::load("cluster.conf", text).tree, Types::new());
+    let faults = types.learn(&tree, &Folders::default()).await;
+    (Plan::read(&tree, &types), faults)
 }
 
 /// The resources of a service in a `cluster.conf`, each as `type:name`, in their start order.
@@ -56,9 +59,7 @@ pub fn resources_of(text: &[u8], service: &str) -> Vec<String> {
 /// The process has too many open files.
 pub fn start_obstacles(text: &[u8], services: &[String]) -> io::Result<Vec<(String, Vec<String>)>> {
     block_on(async {
-        let (tree, mut types) = (confdb::load::xml::load("cluster.conf", text).tree, Types::new());
-        let faults = types.learn(&tree, &Folders::default()).await;
-        let (plan, mut found) = (Plan::read(&tree, &types), Vec::new());
+        let ((plan, faults), mut found) = (read_plan(text).await, Vec::new());
         let roots = plan
             .services
             .iter()
@@ -82,6 +83,25 @@ pub fn start_obstacles(text: &[u8], services: &[String]) -> io::Result<Vec<(Stri
             }
         }
         found
+    })
+}
+
+/// Whether the critical resources of a service in a `cluster.conf` run on this host. The probe
+/// keeps its files in the directory `scratch`, apart from those of `rgmanager`.
+///
+/// # Errors
+/// The process has too many open files.
+pub fn is_up(text: &[u8], service: &str, scratch: &Path) -> io::Result<bool> {
+    block_on(async {
+        let (plan, _) = read_plan(text).await;
+        let Some(service) = plan.services.iter().find(|it| it.name == service) else {
+            return false;
+        };
+        let host = Host { work: scratch.join("agents"), ..Host::default() };
+        let found = Runner::new(host, Arc::new(|_| {})).probe(service).await;
+        // A service without resources of its own is never up.
+        found.is_up
+            || found.stopped.is_empty() && found.unsure.is_empty() && found.unanswered.is_empty()
     })
 }
 

@@ -84,7 +84,7 @@ impl Session<'_, '_, '_> {
             ..NewCluster::default()
         };
         if self.remote(&new_cluster.nodes).own().is_none() {
-            let (what, remedy) = ("it is no node of the description", "run this on one of them");
+            let (what, remedy) = ("it is not in the description", "run this on one of them");
             return Err(Finding::problem([hostname()], what, remedy).into());
         }
         let NodeChange { mut plan, remote, hosts, .. } = self.plan_setup(&new_cluster)?;

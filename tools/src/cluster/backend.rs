@@ -99,6 +99,8 @@ impl RealCluster {
         let mut daemon = Connection::open(&self.environment.socket, NAME).map_err(|why| {
             let remedy = if uses_corosync_conf(&self.environment) {
                 "its cluster is configured in corosync.conf: use pcs, crm or ha-manager"
+            } else if !self.environment.file().exists() && !uses_directory(&self.environment) {
+                super::NO_CLUSTER
             } else {
                 "run this on a member of the cluster; to start this one: cluster start"
             };

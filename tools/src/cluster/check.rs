@@ -21,7 +21,8 @@ use super::diagnosis::{self, has_known_cause};
 use super::edit::finding_of;
 use super::finding::{Finding, News, list};
 use super::host_report::{Host, ReportRequest};
-use super::remote::Remote;
+use super::question::Question;
+use super::remote::{Remote, in_parallel};
 use super::{gate, live, node_names, question, service};
 
 /// Time for services that are starting or moving, before they count as a problem.
@@ -53,6 +54,7 @@ impl Report<'_> {
         self.add(super::adopt::findings(hosts, conf));
         self.add(diagnosis::safety::safety(hosts, &conf.cluster, &conf.tree, &self.findings));
         self.add(ineffective_settings(hosts, conf));
+        self.add(hanging_managers(remote, hosts));
         self.add(services(remote, hosts));
         fence_devices(remote, hosts, conf, &mut self);
         self.findings
@@ -148,6 +150,28 @@ fn ineffective_settings(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
     let warnings =
         conf.warnings.iter().filter(|it| it.misspelled || it.path.starts_with("cluster.rm"));
     warnings.map(|it| finding_of(it.clone(), &host.name, false)).collect()
+}
+
+/// Managers that do not reply on their own host. The other nodes do not notice that.
+fn hanging_managers(remote: &Remote, hosts: &[Host]) -> Vec<Finding> {
+    let found = in_parallel(hosts, |Host { name, report, .. }| {
+        let runs = report.daemon.is_some() && (report.fenced || report.rgmanager);
+        let reply = runs.then(|| Question::HangingManagers.send::<Vec<String>>(remote, name));
+        let mut hanging = match reply.unwrap_or(Ok(None)) {
+            Ok(hanging) => hanging.unwrap_or_default(),
+            Err(why) => {
+                return vec![why.finding(name, "its managers were not checked").into_warning()];
+            }
+        };
+        // For this host, `stopped_services` reports that.
+        hanging.retain(|it| it != "rgmanager" || Some(name) != remote.own());
+        let finding = |it: String| {
+            let remedy = format!("its log may show the cause: /var/log/cluster/{it}.log");
+            Finding::problem([name], format!("{it} does not answer there"), remedy)
+        };
+        hanging.into_iter().map(finding).collect()
+    });
+    found.concat()
 }
 
 /// Services that are down, hosts that could not start a service, and hosts that would not start the

@@ -200,11 +200,13 @@ fn run_editor(text: &[u8]) -> io::Result<(tempfile::TempPath, Vec<u8>)> {
 pub(super) fn activations() -> Vec<(i64, String)> {
     let environment = Environment::from_env();
     let all = stored(environment.file(), &read_complete(environment.file()).unwrap_or_default());
-    // A version is saved when the next one replaces it.
+    let written = fs::metadata(environment.file()).and_then(|it| it.modified()).ok();
+    let written = written.and_then(|time| Timestamp::try_from(time).ok());
+    // A copy keeps the time at which its version was written.
     let activation = |pair: &[Stored]| {
         let [old, new] = pair else { return None };
         let changes = summary(&between(&old.configuration, &new.configuration).changes);
-        Some((old.saved?.as_second(), format!("version {}: {changes}", new.version())))
+        Some((new.saved.or(written)?.as_second(), format!("version {}: {changes}", new.version())))
     };
     all.windows(2).filter_map(activation).collect()
 }

@@ -29,7 +29,14 @@ impl FailedStep {
     /// A shell command that has failed.
     pub(super) fn of(host: &str, line: &str, why: &RemoteError) -> Self {
         let action = line.lines().next().unwrap_or_default().to_owned();
-        Self { action, ..Self::because(host, why.output().trim()) }
+        let output = Some(why.output().trim()).filter(|it| !it.is_empty());
+        Self {
+            action,
+            ..Self::because(
+                host,
+                output.unwrap_or("it was interrupted, or failed without a message"),
+            )
+        }
     }
 
     /// A step that these problems prevent.

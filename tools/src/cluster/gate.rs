@@ -133,8 +133,17 @@ fn refusal(facts: &Facts, view: &ServiceView, service: &str, code: Code) -> Find
         reasons = vec![describe(view, service)];
     }
     let remedy = view.services.remedy(service, &view.members);
-    let remedy = remedy.map_or_else(|| show_command(service), |it| it.to_string());
-    let what = format!("{service}: {} ({})", explain(code), reasons.join("; "));
+    let leader = view.services.policies().services.get(service).and_then(|it| it.with.as_ref());
+    let follows =
+        leader.filter(|_| code == Code::Depend).map(|it| format!("move {it}, which it follows"));
+    let remedy =
+        remedy.map(|it| it.to_string()).or(follows).unwrap_or_else(|| show_command(service));
+    let cause = match (code, view.services.policies().maintenance) {
+        (Code::Frozen, true) => "the cluster is in maintenance mode",
+        (Code::Frozen, false) => "it is frozen",
+        (_, _) => explain(code),
+    };
+    let what = format!("{service}: {cause} ({})", reasons.join("; "));
     Finding::problem([facts.here()], what, remedy)
 }
 
@@ -196,4 +205,12 @@ pub(super) fn await_earlier_run(facts: &Facts) -> Vec<Step> {
     } else {
         vec![Step::Wait(Condition::Applied), Step::later(move |it| Ok(wait(&it.facts()?)))]
     }
+}
+
+/// Warnings about services that no node could start. An earlier run may have moved them.
+pub(super) fn failed_starts(facts: &Facts, view: &ServiceView) -> Vec<Finding> {
+    let failed = view.services.services().iter().filter(|(_, it)| it.goal == api::Goal::Pause);
+    failed
+        .map(|(name, _)| Finding::warning([facts.here()], describe(view, name), show_command(name)))
+        .collect()
 }

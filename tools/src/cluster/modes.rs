@@ -90,11 +90,13 @@ pub(super) fn standby(
     let mut steps = Vec::from_iter(change.plan(cluster, facts.here())?);
     // The end of a standby only allows more.
     let effects = gate::check(cluster, facts, &[Change::Standby(node.id, on)], force || !on)?;
+    let mut findings = Vec::new();
     let mut result = format!("{name} is {}in standby", if on { "" } else { "not " });
     if let Ok(view) = &facts.services {
         let moving = if force { Vec::new() } else { gate::expected(&effects) };
         if steps.is_empty() && !force {
             steps = gate::await_earlier_run(facts);
+            findings = gate::failed_starts(facts, view);
         }
         if !on {
             steps.extend(gate::await_running(moving));
@@ -106,7 +108,15 @@ pub(super) fn standby(
         }
     }
     let recovery = RECOVERY.to_owned();
-    Ok(Plan { steps, effects, result, recovery, detail: Detail::Waits, ..Plan::default() })
+    Ok(Plan {
+        steps,
+        findings,
+        effects,
+        result,
+        recovery,
+        detail: Detail::Waits,
+        ..Plan::default()
+    })
 }
 
 /// `cluster maintenance`.

@@ -139,7 +139,7 @@ impl Session<'_, '_, '_> {
         // A node that is down can still be removed.
         let remedy = "it is removed anyway; if it comes back, stop its clusterd";
         let findings = unreached.into_iter().map(|it| Finding::warning(it.nodes, it.what, remedy));
-        let result = format!("{node} is no node of cluster {}", conf.cluster.name);
+        let result = format!("{node} is not in cluster {}", conf.cluster.name);
         let mut plan = plan_of(stages, findings.collect(), result);
         nodes.retain(|it| it != node);
         let reached = here.members().into_iter().chain(hosts.iter().map(|it| it.name.clone()));

@@ -205,6 +205,6 @@ fn fence_node(arguments: &[OsString]) -> Option<Options> {
     arguments.insert(arguments.iter().position(|it| it == "fence")? + 1, "node".into());
     let options = Options::try_parse_from(arguments).ok()?;
     let Command::Fence(FenceCommand::Node { node, .. }) = &options.command else { return None };
-    let text = read_file(Environment::from_env().file()).ok()?;
+    let text = read_file(Environment::from_env().file_in_use()).ok()?;
     confdb::load::configuration("", &text).ok()?.cluster.node(node).is_some().then_some(options)
 }

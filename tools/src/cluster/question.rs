@@ -1,11 +1,11 @@
-//! Tests that each host has to run itself: its fence devices, and whether services could start.
+//! Tests that each host has to run itself: of its fence devices, services and managers.
 //!
 //! This host calls the library. Another one receives the question as JSON in `cluster answer`.
-//! Releases up to 0.3 lack that command, and run `fence_tool` or `rg_test` instead.
+//! Releases up to 0.3 lack that command, and answer two of them with `fence_tool` and `rg_test`.
 
 use std::io;
 
-use api::questions;
+use api::{Managers, Unknown, questions};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -15,6 +15,7 @@ use super::host_report::FenceCheck;
 use super::inspect::is_installed;
 use super::plan::shell_quote;
 use super::remote::{NOT_FOUND, Remote, RemoteError, USAGE_ERROR};
+use crate::loader::Environment;
 
 /// Seconds. Each agent has a shorter timeout of its own.
 const TIMEOUT: u32 = 150;
@@ -28,6 +29,8 @@ type Obstacles = Vec<(String, Vec<String>)>;
 pub(super) enum Question {
     FenceDevices,
     StartObstacles { conf: String, services: Vec<String> },
+    IsUp { conf: String, service: String },
+    HangingManagers,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -40,6 +43,21 @@ impl Question {
     pub(super) fn answer(&self) -> io::Result<Value> {
         Ok(match self {
             Self::FenceDevices => json!(Devices { devices: questions::fence_devices(NAME)? }),
+            Self::IsUp { conf, service } => {
+                json!(questions::is_up(conf.as_bytes(), service, tempfile::tempdir()?.path())?)
+            }
+            Self::HangingManagers => {
+                let managers = Managers::beside(&Environment::from_env().socket);
+                let errors = [
+                    ("fenced", managers.fencing().err()),
+                    ("rgmanager", managers.services().err()),
+                ];
+                errors
+                    .into_iter()
+                    .filter(|it| it.1 == Some(Unknown::NoReply))
+                    .map(|it| it.0)
+                    .collect()
+            }
             Self::StartObstacles { .. } if !is_installed("rg_test") => Value::Null,
             Self::StartObstacles { conf, services } => {
                 json!(questions::start_obstacles(conf.as_bytes(), services)?)
@@ -48,7 +66,7 @@ impl Question {
     }
 
     /// The answer of a host; `None` if its release is too old.
-    fn send<T: DeserializeOwned>(
+    pub(super) fn send<T: DeserializeOwned>(
         &self,
         remote: &Remote,
         host: &str,

@@ -157,9 +157,10 @@ fn resume(cluster: &dyn Inspect) -> Checked<Vec<Step>> {
 
 impl Session<'_, '_, '_> {
     pub(super) fn stop(&mut self, scope: &Scope, options: &AbsenceOptions) -> Status {
-        live::require_own_units(
-            "pcs cluster stop; without pcs: systemctl stop pacemaker corosync on the node",
-        )?;
+        live::require_own_units(&format!(
+            "pcs cluster stop{}; without pcs: systemctl stop pacemaker corosync on the node",
+            scope.arguments()
+        ))?;
         self.command(options.steps, |cluster, facts| match scope.all {
             true => stop_all(cluster, facts, options.force),
             false => stop_node(cluster, facts, scope.node.as_deref(), options.force),
@@ -169,8 +170,10 @@ impl Session<'_, '_, '_> {
     pub(super) fn start(&mut self, scope: &Scope, options: StepOptions) -> Status {
         let (here, conf) = self.local_host(&[])?;
         if conf.tree.original().is_some() {
-            let remedy = "pcs cluster start; without pcs: systemctl start corosync pacemaker on \
-                          the node";
+            let remedy = format!(
+                "pcs cluster start{}; without pcs: systemctl start corosync pacemaker on the node",
+                scope.arguments()
+            );
             return Err(Finding::problem([&here.name], live::OTHER_UNITS, remedy).into());
         }
         let all = node_names(&conf);
@@ -278,6 +281,12 @@ impl Session<'_, '_, '_> {
 }
 
 impl Scope {
+    /// The same nodes for a command of `pcs`, after a blank.
+    fn arguments(&self) -> String {
+        let node = self.node.as_ref().map(|node| format!(" {}", quote(node)));
+        if self.all { " --all".to_owned() } else { node.unwrap_or_default() }
+    }
+
     fn nodes(&self, here: &str, all: &[String]) -> Result<Vec<String>, Finding> {
         match &self.node {
             _ if self.all => Ok(all.to_vec()),

@@ -95,7 +95,9 @@ impl Agent {
 
     /// The name of the argument that selects a port. CMAN's name is preferred.
     pub(super) fn port_key(&self) -> &'static str {
-        let is_new = self.parameter("port").is_none() && self.parameter("plug").is_some();
+        let (port, plug) = (self.parameter("port"), self.parameter("plug"));
+        let is_new =
+            plug.is_some_and(|plug| port.is_none_or(|port| port != plug && plug.is_required));
         if is_new { "plug" } else { "port" }
     }
 

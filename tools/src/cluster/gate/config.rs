@@ -22,6 +22,7 @@ use crate::cluster::draft::Draft;
 use crate::cluster::edit::{descendants, finding_of, findings, value};
 use crate::cluster::finding::{Finding, Level, any_problem};
 use crate::cluster::flags::EditOptions;
+use crate::cluster::question::Question;
 use crate::cluster::report::secrets::HIDDEN;
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, live};
@@ -158,11 +159,46 @@ fn await_services(
     awaited.extend(super::expected(&plan.effects));
     awaited.sort();
     awaited.dedup();
-    vec![
+    let mut steps = vec![
         Step::Wait(Condition::Applied),
         Step::Attempt(paused, Operation::Enable { target: None, only: false }),
-        Step::Wait(Condition::Running(awaited)),
-    ]
+    ];
+    let is_edited = |id: &&String| {
+        before.get(*id).zip(after.get(*id)).is_some_and(|(old, new)| old.resources != new.resources)
+    };
+    let parts = awaited.iter().filter(is_edited).flat_map(|id| live::parts(view, id));
+    // The agent of a promotable clone must not be called while it changes its role.
+    let has_roles = |name: &str| {
+        let short = live::whole(name).split_once(':').unwrap_or_default().1;
+        ["clone", "service"].iter().all(|kind| after.contains_key(&format!("{kind}:{short}")))
+    };
+    let parts = parts.filter(|(name, it)| {
+        live::is_running(view, name, it) && live::is_due(view, name, it) && !has_roles(name)
+    });
+    steps.extend(parts.map(|(name, it)| await_resources(draft, name, it.generation)));
+    steps.push(Step::Wait(Condition::Running(awaited)));
+    steps
+}
+
+/// Waits until the new resources of a running service are up, or it has left this `generation`
+/// because they have failed. `rgmanager` applies the change without a step of the service, so only
+/// its node can tell. The gate has warned if that node cannot be reached.
+fn await_resources(draft: &Draft, name: &str, generation: u64) -> Step {
+    let (cluster, name) = (RealCluster::new(draft.cluster.remote.clone()), name.to_owned());
+    let probe =
+        Question::IsUp { conf: draft.editor.text(), service: live::whole(&name).to_owned() };
+    let what = format!("the resources of {name} are changed");
+    let missing = move || {
+        let Ok(Ok(view)) = cluster.facts().map(|facts| facts.services) else {
+            return Some("the state of the services is unknown".to_owned());
+        };
+        let record =
+            view.services.services().get(&name).filter(|it| it.generation == generation)?;
+        let node = view.services.policies().name(record.owner?);
+        let is_down = probe.send(&cluster.remote, &node) == Ok(Some(false));
+        (is_down && live::is_due(&view, &name, record)).then(|| format!("they start on {node}"))
+    };
+    Step::Until(what, Box::new(missing))
 }
 
 /// Why the running nodes cannot use the new text.

@@ -80,7 +80,11 @@ pub(in crate::cluster) fn plan(
     // An earlier run may have ended before the services that follow this one have started.
     expected.extend(live::underway(view).into_iter().filter(|it| live::needs(view, it, &name)));
     plan.steps.extend(gate::await_running(expected));
-    let recovery = format!("{} explains its state", gate::show_command(&name));
+    let recovery = if plan.effects.iter().all(|it| whole(&it.service) == whole(&name)) {
+        format!("{} explains its state", gate::show_command(&name))
+    } else {
+        gate::SHOW_SERVICES.to_owned()
+    };
     Ok(Plan { recovery, ..with_closing(plan, name, verb) })
 }
 
