@@ -108,7 +108,7 @@ fn an_unmounted_disk_above_an_included_directory_removes_nothing() {
     hosts.ok(0, "cluster-files push");
     hosts.beside(0, &format!("cd {root} && umount above point"));
     hosts.write(0, "other", "1\n");
-    let pushed = hosts.expect(0, "cluster-files push --allow-removals", 0, "1 file distributed");
+    let pushed = hosts.expect(0, "cluster-files push", 0, "1 file distributed");
     assert_eq!(pushed.stdout.matches("is not mounted").count(), 2, "{pushed:?}");
     for name in ["../above/www/a", "../point/a"] {
         assert_eq!(hosts.contents(name), ["", "1\n", "1\n"], "{name}");
