@@ -95,7 +95,6 @@ pub mod strict;
 pub mod tasks;
 
 #[cfg(feature = "connection")]
-#[doc(hidden)]
 pub use self::renamed::cman::*;
 #[cfg(feature = "connection")]
 pub use self::{

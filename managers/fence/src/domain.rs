@@ -28,7 +28,6 @@ pub use self::evidence::{Ended, Evidence};
 pub use self::guard::STILL_MEMBER;
 pub use self::table::{FENCE_NODE, FenceReason, How, Node, Proof, Record, Safe, Victim, Work};
 pub use self::tasks::{Duty, Order, Wait};
-#[doc(hidden)]
 pub use crate::renamed::domain::*;
 
 /// Maximum number of fencing records in the history.

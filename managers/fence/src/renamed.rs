@@ -1,21 +1,19 @@
 //! Names of release 0.3.0, so that its programs still compile. Each module re-exports its part.
+//!
+//! They are not hidden from the documentation: `cargo-semver-checks` would count that as a removal.
 
-#[doc(hidden)]
 pub(crate) mod domain {
     pub use crate::domain::FenceAttempt as Shooting;
 }
 
-#[doc(hidden)]
 pub(crate) mod locks {
     pub use crate::locks::control::ControlRequest as Ask;
 }
 
-#[doc(hidden)]
 pub(crate) mod shell {
     pub use crate::shell::control::ControlRequest as Ask;
 }
 
-#[doc(hidden)]
 pub(crate) mod watchdog {
     pub use crate::watchdog::control::ControlRequest as Ask;
 }

@@ -35,7 +35,6 @@ pub use self::command::{
 pub use self::explain::{Condition, Explanation};
 pub use self::record::{Event, Goal, LocalState, Node, Phase, Service, Waiter};
 pub use self::tasks::{Job, Task};
-#[doc(hidden)]
 pub use crate::renamed::machine::*;
 
 /// Maximum number of stored events, and of stored replies.

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::table::Request;
-#[doc(hidden)]
 pub use crate::renamed::locks::*;
 
 /// Name of the socket in the run directory of the cluster daemon.

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::domain::{Domain, Proof};
-#[doc(hidden)]
 pub use crate::renamed::shell::*;
 
 /// A request.

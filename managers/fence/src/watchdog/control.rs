@@ -1,7 +1,6 @@
 //! Protocol between `fenced` and its fence agent `fenced_watchdog`: JSON lines on a socket of its
 //! own.
 
-#[doc(hidden)]
 pub use crate::renamed::watchdog::*;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::machine::{Code, Condition, Explanation, Operation, Services};
-#[doc(hidden)]
 pub use crate::renamed::shell::*;
 
 /// Request to `rgmanager`.
