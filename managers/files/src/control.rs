@@ -6,7 +6,6 @@ use common::control::{Answer as AnswerExt, Question};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-#[doc(hidden)]
 pub use crate::renamed::control::*;
 use crate::table::Refusal;
 
