@@ -100,6 +100,8 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
         "useradd --system --uid 701 worker && install -d -o worker /var/lib/work && \
          systemctl start ssh",
     );
+    // A daemon that starts during the checks looks like another program on the ports.
+    hosts.until(2, "cman_tool status");
     // The service cannot run yet, which the check at the end reports once its start has failed.
     let replaced = hosts.run_within(0, "cluster replace iscsi3", Duration::from_secs(180));
     let mut problems = replaced.stdout.lines().filter(|line| line.starts_with("PROBLEM"));
