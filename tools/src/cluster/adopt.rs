@@ -16,9 +16,11 @@ mod watchdogs;
 
 use std::fs::File;
 use std::io::{self, Write};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use confdb::load::{Configuration, configuration};
+use health::{Kind, Problem, Severity};
 use nix::sys::signal::{SigSet, Signal};
 use rustix::fs::FlockOperation::NonBlockingLockExclusive;
 use rustix::fs::flock;
@@ -28,7 +30,7 @@ use text::printable_lines;
 use self::hosts::{Failure, Hosts, Reports};
 use self::step::Step;
 use self::transaction::Outcome;
-use super::engine::{COROSYNC_CONF, Engine, PACEMAKER};
+use super::engine::{COROSYNC_CONF, Engine, JOURNAL, PACEMAKER};
 use super::finding::{Finding, News, any_problem, print};
 use super::host_report::{Host, ReportRequest};
 use super::remote::{Remote, RemoteError, hostname, in_parallel};
@@ -38,6 +40,8 @@ use super::{EXIT_PROBLEM, NAME, Session, collect, diagnosis, node_names};
 const LOCK: &str = "/run/cluster-adopt.lock";
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+const UNFINISHED: &str = "a switch of the engine is unfinished, so services may not fail over";
 
 const HOW_TO_FINISH: &str = "finish it: cluster adopt; or return to Corosync: cluster adopt --back";
 
@@ -53,10 +57,22 @@ pub(super) fn findings(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
     let mut findings = watchdogs::findings(hosts, &conf.cluster.ring.timers);
     let nodes = with_journal(hosts);
     if !nodes.is_empty() {
-        let what = "a switch of the engine is unfinished, so services may not fail over";
-        findings.push(Finding::problem(nodes, what, HOW_TO_FINISH));
+        findings.push(Finding::problem(nodes, UNFINISHED, HOW_TO_FINISH));
     }
     findings
+}
+
+/// The problem for `cluster status` if this host has the journal of a switch.
+pub(super) fn unfinished_here() -> Option<Problem> {
+    Path::new(JOURNAL).exists().then(|| Problem {
+        kind: Kind::Maintenance,
+        severity: Severity::Critical,
+        names: vec![hostname()],
+        what: UNFINISHED.to_owned(),
+        why: "cluster adopt is still running, or was interrupted".to_owned(),
+        remedy: HOW_TO_FINISH.to_owned(),
+        since: None,
+    })
 }
 
 fn with_journal(hosts: &[Host]) -> Vec<&String> {
@@ -134,7 +150,8 @@ fn unfinished() -> String {
 /// The reports of all nodes, and the obstacles to a switch.
 fn inspect(remote: &Remote, conf: &Configuration, to: Engine) -> (Vec<Host>, Vec<Finding>) {
     let nodes = node_names(conf);
-    let (mut hosts, mut findings) = collect::reports(remote, &nodes, &collect::request(conf));
+    let request = ReportRequest { keeps_engine: false, ..collect::request(conf) };
+    let (mut hosts, mut findings) = collect::reports(remote, &nodes, &request);
     collect::apply_corosync_conf(&mut hosts, conf);
     findings.extend(diagnosis::programs(&hosts));
     findings.extend(diagnosis::names::names(&hosts, &nodes));

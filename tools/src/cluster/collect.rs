@@ -188,7 +188,7 @@ fn start_probe(remote: &Remote, plan: &ProbePlan) -> Option<Conversation> {
 pub(super) fn request(conf: &Configuration) -> ReportRequest {
     let names = conf.cluster.nodes.iter().map(|node| node.host().to_owned()).collect();
     let next_key = conf.cluster.ring.next_key.clone();
-    ReportRequest { names, engine: conf.tree.original().is_some(), next_key }
+    ReportRequest { names, engine: conf.tree.original().is_some(), keeps_engine: true, next_key }
 }
 
 /// Prepares reports of a cluster with a `corosync.conf`. Its node names need not resolve: the

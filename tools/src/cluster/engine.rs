@@ -114,8 +114,9 @@ pub(super) fn runs_proxmox_ha() -> bool {
     is_active("pve-ha-lrm.service") || is_active("pve-ha-crm.service")
 }
 
-/// Collects the facts for moving this host to the other engine.
-pub(super) fn report(environment: &Environment) -> EngineReport {
+/// Collects the facts for moving this host to the other engine. With `keeps_engine`, it does not
+/// test whether that one could start.
+pub(super) fn report(environment: &Environment, keeps_engine: bool) -> EngineReport {
     let files = this_host();
     let unit = files.selection().unit();
     let running = host::running(unit);
@@ -127,7 +128,8 @@ pub(super) fn report(environment: &Environment) -> EngineReport {
     let links = links.and_then(Result::ok).unwrap_or_default();
     let is_broken = |line: &&str| line.contains("LINK:") && !line.contains(" connected");
     let other = running.map(|engine| selection(engine.other(), environment));
-    let unready = other.and_then(|other| ready(&files, other, true).err());
+    let unready =
+        other.filter(|_| !keeps_engine).and_then(|other| ready(&files, other, true).err());
     let read = |path| fs::read(path).map(|text| String::from_utf8_lossy(&text).into_owned());
     EngineReport {
         votes: now.votes,

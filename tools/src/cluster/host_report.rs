@@ -21,6 +21,8 @@ pub(super) struct ReportRequest {
     pub(super) names: BTreeSet<String>,
     /// Whether to report the engine.
     pub(super) engine: bool,
+    /// Whether to leave out the test of the other engine. Corosync logs it like a shutdown.
+    pub(super) keeps_engine: bool,
     /// Path of the next key that the cluster is about to use.
     pub(super) next_key: Option<String>,
 }

@@ -74,7 +74,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         dlm_tcp: super::diagnosis::dlm::uses_tcp(),
         fencing: Vec::new(),
         memory_root: api::questions::memory_root(),
-        engine: request.engine.then(|| engine::report(environment)),
+        engine: request.engine.then(|| engine::report(environment, request.keeps_engine)),
         unwritable: DIRECTORIES.iter().filter_map(|path| unwritable(path)).collect(),
         // Read last, because the other values may take a while. The clock offset is measured with
         // it.

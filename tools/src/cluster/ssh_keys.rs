@@ -178,9 +178,9 @@ impl Session<'_, '_, '_> {
 
     /// `cluster key ssh`.
     pub(super) fn exchange_all_keys(&mut self, options: StepOptions) -> Status {
-        let (_, conf) = self.editable_host(&[])?;
+        let (_, conf) = self.local_host(&[])?;
         let nodes = node_names(&conf);
-        let cluster = RealCluster::new(self.remote(&nodes));
+        let cluster = RealCluster::new(self.remote(&nodes).with_addresses(&conf.cluster.nodes));
         let outputs = live::query(&cluster, &nodes, READ)?;
         let has_no_server =
             |(_, output): &(&String, &String)| HostKeys::parse(output).host.is_none();

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use super::inspect::is_disabled_at_boot;
 use super::source::{uses_corosync_conf, uses_directory};
-use super::{EXIT_PROBLEM, NAME, NO_CLUSTER, engine};
+use super::{EXIT_PROBLEM, NAME, NO_CLUSTER, adopt, engine};
 use crate::cman::cluster_view::{ClusterView, problem_lines};
 use crate::cman::{Environment, local_time, top};
 use crate::loader;
@@ -29,15 +29,18 @@ const MAX_PROBLEMS: usize = 3;
 /// Rows for nodes.
 const MAX_ROWS: usize = 4;
 
+const BY_PACEMAKER: &str = "not checked here; Pacemaker shows its state: crm_mon -1";
+
 /// Prints the state. The exit status is 1 if something is wrong.
 pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8> {
     let socket = Environment::from_env().socket();
     let view = Connection::open(&socket, NAME)
         .and_then(|mut daemon| ClusterView::with_problems(&mut daemon, &socket));
-    let (view, problems) = match view.or_else(|why| corosync().ok_or(why)) {
+    let (view, mut problems) = match view.or_else(|why| corosync().ok_or(why)) {
         Ok((view, problems)) => (Some(view), problems),
         Err(why) => (None, without_daemon(&why)),
     };
+    problems.splice(..0, adopt::unfinished_here());
     if json {
         writeln!(out, "{}", object(view.as_ref(), &problems))?;
     } else {
@@ -60,6 +63,11 @@ fn corosync() -> Option<(ClusterView, Vec<Problem>)> {
         status.cluster != "debian" || uses_corosync_conf(&loader::Environment::from_env())
     };
     ClusterView::corosync_with_problems().filter(is_cluster)
+}
+
+/// Whether Pacemaker takes the place of `rgmanager` and `fenced`.
+fn is_pacemaker_host() -> bool {
+    uses_corosync_conf(&loader::Environment::from_env()) && engine::will_run(engine::PACEMAKER)
 }
 
 fn without_daemon(why: &Error) -> Vec<Problem> {
@@ -163,6 +171,9 @@ fn rows(mut rows: Vec<(Severity, [String; 4])>, max: usize) -> Vec<String> {
 
 fn services(view: &ClusterView, times: &Times, now: i64) -> Vec<String> {
     let Some(services) = &view.managers.services else {
+        if is_pacemaker_host() {
+            return vec![BY_PACEMAKER.to_owned()];
+        }
         let state = if engine::will_run("rgmanager.service") {
             "does not answer yet"
         } else {
@@ -249,6 +260,7 @@ fn fencing(view: &ClusterView, zone: &TimeZone) -> Vec<String> {
     let managers = &view.managers;
     let mut rows = Vec::new();
     match &managers.fencing {
+        None if is_pacemaker_host() => rows.push(BY_PACEMAKER.to_owned()),
         None => rows.push("fenced does not answer here".to_owned()),
         Some(nodes) => {
             let joined = nodes.iter().filter(|node| node.joined).count();

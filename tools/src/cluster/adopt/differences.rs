@@ -45,7 +45,7 @@ pub(super) fn of_configuration(conf: &Configuration, here: &str) -> Vec<Finding>
 /// the file removes them.
 pub(super) fn general(conf: &Configuration) -> Vec<String> {
     let general = applying(conf).into_iter().filter(|it| it.is_general());
-    general.map(|it| format!("difference: {it}")).collect()
+    general.map(|it| format!("difference in every cluster, if this case occurs: {it}")).collect()
 }
 
 /// The lines of a `corosync.conf` that have an effect, with their numbers. If the nodes have

@@ -44,8 +44,10 @@ fn run_until(hosts: &Machines, words: &str, host: usize, step: &str) {
 }
 
 fn assert_unfinished(hosts: &Machines) {
-    let check = hosts.run(0, "cluster check");
-    assert!(check.code == Some(1) && check.stdout.contains(UNFINISHED), "{check:?}");
+    for command in ["cluster check", "cluster status"] {
+        let ran = hosts.run(0, command);
+        assert!(ran.code == Some(1) && ran.stdout.contains(UNFINISHED), "{ran:?}");
+    }
 }
 
 /// Runs the command, and checks that everything is as before on the other engine.
@@ -64,6 +66,7 @@ fn finish(hosts: &Machines, words: &str, engine: &str, service: &[(usize, String
     let mode = hosts.run(0, "crm_attribute -t crm_config -n maintenance-mode --query --quiet");
     assert_eq!(mode.stdout, "", "maintenance has ended");
     assert!(hosts.run_ok(0, "cluster check").contains(" 0 problems"));
+    let _ = hosts.run_ok(0, "cluster status | grep 'crm_mon -1' && crm_mon -1");
 }
 
 #[test]
