@@ -370,11 +370,7 @@ impl Quorum {
             return Err(Refused::Zero);
         }
         self.check_member()?;
-        let mut trial = self.electorate.clone();
-        trial.force_expected(votes);
-        if !self.only_replaces_expected() {
-            self.check_votes(&trial)?;
-        }
+        self.check_expected(votes)?;
         self.outputs.push_back(Output::Multicast(Message::SetExpected(votes)));
         Ok(())
     }
@@ -469,16 +465,21 @@ impl Quorum {
         Ok(())
     }
 
-    /// Applies a request of an operator, if it is still possible. With a `cluster.conf` this also
-    /// ends `wait_for_all`: an operator who sets votes has decided which nodes will not return.
+    /// Applies a request of an operator, if it is still possible.
     fn apply_request(&mut self, change: impl Fn(&mut Electorate)) -> Result<(), Refused> {
         let mut trial = self.electorate.clone();
         change(&mut trial);
         self.check_votes(&trial)?;
-        self.electorate = trial;
+        self.apply_change(change);
+        Ok(())
+    }
+
+    /// Applies a checked request. With a `cluster.conf` this also ends `wait_for_all`: an operator
+    /// who sets votes has decided which nodes will not return.
+    fn apply_change(&mut self, change: impl Fn(&mut Electorate)) {
+        change(&mut self.electorate);
         self.mode.waiting &= self.follows_corosync();
         self.recount(Lowering::Allowed);
-        Ok(())
     }
 
     fn check_known(&self, node: NodeId) -> Result<(), Refused> {

@@ -18,7 +18,7 @@ use alloc::collections::BTreeMap;
 
 use totem::{NodeId, NodeSet};
 
-use super::{Lowering, Output, Quorum};
+use super::{Output, Quorum};
 use crate::electorate::Electorate;
 use crate::error::Refused;
 use crate::message::{Message, State};
@@ -149,19 +149,21 @@ impl Quorum {
         }
     }
 
-    /// Whether a new number of expected votes only replaces the old one. Corosync accepts a number
-    /// that is too high from members without quorum, and continues to wait for all votes.
-    pub(super) const fn only_replaces_expected(&self) -> bool {
-        self.follows_corosync() && !self.verdict.quorate
+    /// Checks a number of expected votes from an operator. Corosync refuses it only if it would
+    /// cost the members their quorum.
+    pub(super) fn check_expected(&self, votes: Votes) -> Result<(), Refused> {
+        let mut trial = self.electorate.clone();
+        trial.force_expected(votes);
+        self.check_votes(&trial).or_else(|why| {
+            let costs_quorum = self.verdict.quorate && matches!(why, Refused::TooMany { .. });
+            if self.follows_corosync() && !costs_quorum { Ok(()) } else { Err(why) }
+        })
     }
 
     /// Applies a number of expected votes from an operator.
     pub(super) fn on_expected(&mut self, votes: Votes) -> Result<(), Refused> {
-        if !self.only_replaces_expected() {
-            return self.apply_request(|electorate| electorate.force_expected(votes));
-        }
-        self.electorate.force_expected(votes);
-        self.recount(Lowering::Allowed);
+        self.check_expected(votes)?;
+        self.apply_change(|electorate| electorate.force_expected(votes));
         Ok(())
     }
 }

@@ -80,6 +80,17 @@ fn only_a_cancellation_ends_the_wait_for_all() {
 }
 
 #[test]
+fn two_node_mode_accepts_any_expected_votes() {
+    let mut cluster = started(2, true, None, &Rules::default());
+    cluster.divide(&[0, 0], &NodeSet::new());
+    assert_eq!(cluster.counters[0].force_votes(node(1), Votes::new(3)), Ok(()));
+    deliver(&mut cluster, 0);
+    assert_eq!(cluster.counters[0].set_expected(Votes::new(6)), Ok(()));
+    deliver(&mut cluster, 0);
+    assert_eq!(cluster.counters[1].verdict().expected, Votes::new(6));
+}
+
+#[test]
 fn a_node_that_only_two_node_mode_keeps_quorate_is_not_the_last_man() {
     let window = Some(core::time::Duration::from_secs(1));
     let rules = Rules { last_man_standing: window, ..Rules::default() };
