@@ -185,7 +185,7 @@ pub const ALL: &[Difference] = &[
         name: "one-count",
         subject: "partitions with different expected votes merge",
         corosync: "each node keeps its own expected votes",
-        clusterd: "all members expect the highest number",
+        clusterd: "all members expect the number of the quorate side, or else the highest",
         reason: "the members agree on whether they are quorate",
         scope: Scope::All,
     },

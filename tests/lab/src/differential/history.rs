@@ -146,6 +146,9 @@ fn intended(
         expected(one) < expected(other)
     };
     let expects_more = |(theirs, ours)| expects_less((ours, theirs));
+    let expects_other = |(theirs, ours): (&View, &View)| {
+        expects_less((theirs, ours)) || theirs.is_quorate() && expects_more((theirs, ours))
+    };
     let wins_tie = |(theirs, ours): (&View, &View)| {
         let is_tie = theirs.number("Total votes") == theirs.number("Expected votes") / 2;
         is_tie && theirs.is_quorate() && !ours.is_quorate()
@@ -171,7 +174,7 @@ fn intended(
         }
         _ if now.conf.witness.is_some() && differing().all(expects_less) => "device-votes-expected",
         _ if merges && differing().all(wins_tie) => "tie-is-only-kept",
-        _ if merges && now.has_runtime_votes && differing().all(expects_less) => "one-count",
+        _ if merges && now.has_runtime_votes && differing().all(expects_other) => "one-count",
         Some(Step::Resume(_)) if differing().all(waits) => "stale-quorum",
         Some(_) | None => return None,
     };
