@@ -145,7 +145,7 @@ fn intended(
             |view: &View| ["Highest expected", "Expected votes"].map(|it| view.number(it));
         expected(one) < expected(other)
     };
-    let expects_more = |(theirs, ours)| expects_less((ours, theirs));
+    let expects_more = |(theirs, ours): (&View, &View)| expects_less((ours, theirs));
     let expects_other = |(theirs, ours): (&View, &View)| {
         expects_less((theirs, ours)) || theirs.is_quorate() && expects_more((theirs, ours))
     };
