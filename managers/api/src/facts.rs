@@ -14,6 +14,7 @@ use health::{
     FencedNode, Headline, Kind, ManagerView, MissingProgram, Problem, Program, Programs, Service,
     Times,
 };
+use services::machine::LocalState;
 use text::{printable, quote};
 
 use crate::{FenceRecord, FenceView, Managers, ServiceView, Unknown};
@@ -205,6 +206,15 @@ impl Assessment {
 #[must_use]
 pub fn services_of(view: &ServiceView) -> Vec<Service> {
     let mut services = view.facts();
+    // A frozen service keeps its phase, even after its node was fenced.
+    for service in services.iter_mut().filter(|it| it.frozen && it.is_running()) {
+        let record = view.services.services().get(&service.name);
+        if record.and_then(|it| it.local_states.get(&it.owner?)) == Some(&LocalState::Clean) {
+            "stopped".clone_into(&mut service.state);
+            "it has ended on its node while it was frozen".clone_into(&mut service.reason);
+            service.last_owner = service.owner.take();
+        }
+    }
     for service in services.iter_mut().filter(|it| !it.next.is_empty()) {
         let Some(remedy) = view.services.remedy(&service.name, &view.members) else { continue };
         if let Some(reason) = service.summary.strip_suffix(&service.next) {

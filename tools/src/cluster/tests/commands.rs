@@ -247,6 +247,16 @@ fn nothing_stops_while_the_state_of_the_services_is_unknown() {
 }
 
 #[test]
+fn a_frozen_service_does_not_run_after_its_node_has_crashed() {
+    let model = cluster();
+    model.command(Typed::Service("service:only3", Verb::Freeze), 9);
+    assert!(model.is_ok());
+    model.0.borrow_mut().crash(3);
+    model.command(Typed::StartAll, u32::MAX);
+    assert!(!model.is_ok());
+}
+
+#[test]
 fn remedies_can_be_pasted_into_a_shell() {
     let model = cluster();
     model.command(Typed::Service(HOSTILE, Verb::Freeze), 9);
