@@ -5,8 +5,8 @@
 //!
 //! **A file that was edited before a start**, as by Puppet or Ansible. The node joins with the text
 //! of the cluster, keeps its file, and proposes it like a reload. If the cluster has changed its
-//! text since this node shared it, the edit is outdated, unless its `config_version` is higher. As in
-//! Corosync, votes that the file adds are expected only when they are present: otherwise the
+//! text since this node shared it, the edit is outdated, unless its `config_version` is higher. As
+//! in Corosync, votes that the file adds are expected only when they are present: otherwise the
 //! restart of the next node could cost the quorum.
 
 use std::path::PathBuf;

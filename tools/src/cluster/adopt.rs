@@ -69,7 +69,7 @@ pub(super) fn unfinished_here() -> Option<Problem> {
         severity: Severity::Critical,
         names: vec![hostname()],
         what: UNFINISHED.to_owned(),
-        why: "cluster adopt is still running, or was interrupted".to_owned(),
+        why: "the switch is still running, or was interrupted".to_owned(),
         remedy: HOW_TO_FINISH.to_owned(),
         since: None,
     })
