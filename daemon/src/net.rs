@@ -3,8 +3,8 @@
 //!
 //! Each link has two sockets, so that tokens and data can be read in the order that the ring
 //! requests. Data arrives at the configured port and tokens at the port below it. All packets are
-//! sent from the token socket, which is bound to the address of this node. A packet is encrypted
-//! once, even if it is sent over several links; [`totem::links`] selects them.
+//! sent from the token socket, which is bound to the address of this node. [`totem::Transport`]
+//! encrypts them, and selects links and relays.
 //!
 //! Multicast frames are collected and sent in one system call. A unicast packet first flushes the
 //! frames before it, so the order on the wire is the order of the ring's outputs.
@@ -33,7 +33,6 @@ mod netlink;
 mod path_discovery;
 mod receive;
 mod receive_statistics;
-mod relays;
 mod route;
 mod sending;
 mod socket;
@@ -46,14 +45,15 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use nix::errno::Errno;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::io::unix::AsyncFd;
 use tokio::io::{Interest, Ready};
-use totem::links::{LinkSet, Links};
-use totem::paths::{PacketOrigin, Paths, Port};
-use totem::seal::{self, Refusals, Seal};
+use totem::links::{LinkSet, Links, RelayPeers, Relayed};
+use totem::paths::{Paths, Port};
+use totem::seal::{Refusals, Seal, SealError};
+use totem::transport::Origin;
 use totem::{Instant, NodeId, NodeSet};
 use tracing::info;
 
@@ -136,18 +136,16 @@ pub struct Net {
     configured_links: usize,
     /// The links of release 0.3.0, whether open or not.
     former: Vec<LinkConfig>,
-    choice: Links,
+    transport: totem::Transport<Quick>,
     /// Sockets of all links except the first.
     bundle: Option<LinkPoller>,
     /// Whether the sockets of the other links are read before those of the first link.
     turn: bool,
     /// Whether the `aside` socket of the first link may be readable.
     aside_ready: bool,
-    seal: Seal<Quick>,
     burst: Burst,
     /// Links that will carry the collected frames.
-    bound: LinkSet,
-    single: BytesMut,
+    burst_links: LinkSet,
     receiver: Receiver,
     arrived: VecDeque<Sealed>,
     /// Link and port where these packets arrived.
@@ -199,14 +197,12 @@ impl Net {
             links: vec![first],
             configured_links: 1,
             former: Vec::new(),
-            choice: Links::new(paths),
+            transport: totem::Transport::new(Links::new(paths), seal),
             bundle: None,
             turn: false,
             aside_ready: false,
-            seal,
             burst: Burst::default(),
-            bound: LinkSet::NONE,
-            single: BytesMut::new(),
+            burst_links: LinkSet::NONE,
             receiver: Receiver::new(),
             arrived: VecDeque::new(),
             port: (0, Port::Data),
@@ -242,7 +238,7 @@ impl Net {
     /// sent to the old addresses.
     pub fn readdress(&mut self, addresses: Addresses) {
         self.flush();
-        self.choice.set_nodes(0, &addresses.nodes());
+        self.transport.links.set_nodes(0, &addresses.nodes());
         if let Some(link) = self.links.first_mut() {
             link.readdress(addresses);
         }
@@ -262,15 +258,20 @@ impl Net {
                 homes.entry(node).or_default().push(address);
             }
         }
-        self.seal.set_addresses(homes);
-        self.seal.expect_redundant(self.links.len() > 1);
+        self.transport.seal.set_addresses(homes);
+        self.transport.seal.expect_redundant(self.links.len() > 1);
     }
 
     /// Sets the members of the current ring.
     pub fn set_members(&mut self, members: &NodeSet) {
-        self.seal.set_members(members);
+        self.transport.seal.set_members(members);
         self.admission.set_members(members);
         self.is_alone = members.len() <= 1;
+    }
+
+    /// Sets the nodes that relay packets for each other.
+    pub fn set_relay_peers(&mut self, peers: RelayPeers) {
+        self.transport.links.set_relay_peers(peers);
     }
 
     /// Waits until [`Net::fetch`] may have something to read. Cancel safe.
@@ -363,34 +364,36 @@ impl Net {
             return Some(Arrival::Refused(node));
         }
         loop {
-            while let Some(sealed) = self.choice.next_relayed() {
-                if let Some(arrival) = self.open_relayed(now, &sealed) {
-                    return Some(arrival);
+            let (origin, source, packet) = if let Some(packet) = self.transport.next_relayed() {
+                (Origin::Relayed, None, packet)
+            } else {
+                let Sealed { source, bytes } = self.arrived.pop_front()?;
+                let ((link, port), address) = (self.port, source.map(|source| source.ip()));
+                if !self.admits(now, &bytes, address) {
+                    continue;
                 }
-            }
-            let Sealed { source, bytes } = self.arrived.pop_front()?;
-            let size = bytes.len();
-            let known = self.seal.keys().current().id();
-            let arrival = seal::Arrival { now, source: source.map(|source| source.ip()) };
-            if !self.admits(now, &bytes, arrival.source) {
-                continue;
-            }
-            self.follow_cluster_id(&bytes, arrival.source);
-            let opened = self.seal.open_at(bytes, arrival);
-            self.note_key(known);
+                self.follow_cluster_id(&bytes, address);
+                (Origin::Direct { link, port, source: address }, source, bytes)
+            };
+            let (size, key) = (packet.len(), self.keys().current().id());
+            let (transport, mut outgoing) = self.split();
+            let opened = transport.open(now, origin, packet, &mut outgoing);
+            self.note_key(key);
             match opened {
                 Ok(opened) => {
-                    let (from, source) = (opened.from, source.map(|source| source.ip()));
-                    let (link, port) = self.port;
-                    self.locate(link, from, source);
-                    self.admission.accept(now, from, &opened.bytes);
-                    let origin = PacketOrigin { from, source, port };
-                    if let Some(bytes) = self.choice.receive(now, link, origin, opened.bytes) {
-                        self.count_received(link, from, &bytes);
+                    let from = opened.from;
+                    if let Origin::Direct { link, source, .. } = origin {
+                        self.locate(link, from, source);
+                        self.admission.accept(now, from, &opened.bytes);
+                    }
+                    if let Some(bytes) = self.transport.receive(now, origin, opened) {
+                        if let Origin::Direct { link, .. } = origin {
+                            self.count_received(link, from, &bytes);
+                        }
                         return Some(Arrival::Packet { from, bytes });
                     }
                 }
-                Err(seal::SealError::RestartRequested { above, .. }) => {
+                Err(SealError::RestartRequested { above, .. }) => {
                     if let Some(above) = self.outdated(now, above) {
                         return Some(Arrival::Outdated(above));
                     }
@@ -412,10 +415,16 @@ impl Net {
         &self.inward.received
     }
 
+    /// Counters of relayed packets.
+    #[must_use]
+    pub const fn relayed(&self) -> Relayed {
+        self.transport.links.relayed()
+    }
+
     /// Statistics of rejected packets.
     #[must_use]
     pub const fn refused(&self) -> &Refusals {
-        self.seal.refused()
+        self.transport.seal.refused()
     }
 
     fn read(&mut self, at: usize, which: Which, look: Look, now: Instant) {
@@ -474,7 +483,7 @@ impl Net {
         for address in errors::refusals(sockets.token.socket(), most) {
             self.inward.received.refused += 1;
             if let Some(node) = link.config.addresses.node(address)
-                && self.choice.refused(at, node)
+                && self.transport.links.refused(at, node)
                 && !self.inward.refused.contains(&node)
             {
                 self.inward.refused.push_back(node);

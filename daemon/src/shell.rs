@@ -377,7 +377,9 @@ impl Shell {
         self.sources.net.begin(now);
         loop {
             match self.stack.poll() {
-                Effect::Send { to, packet } => self.sources.net.send(to, &packet),
+                Effect::Send { to, packet } => {
+                    self.sources.net.send_marked(to, &packet, self.stack.attempt());
+                }
                 Effect::Store(seq) => self.sources.disk.store(seq),
                 Effect::Reply { to: corosync::PROPOSAL, reply } => {
                     self.on_edit_proposed(now, &reply);

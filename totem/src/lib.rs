@@ -13,7 +13,7 @@
 //! The crate does no I/O. The caller passes packets and timeouts as [`Input`] together with the
 //! current [`Instant`], and executes each [`Output`]. There is no clock, socket, thread or random
 //! number generator inside, so a simulator can run the code that ships and reproduce every run from
-//! its seed.
+//! its seed. [`Transport`] carries the packets of a [`Ring`] over real networks.
 //!
 //! # Wire format
 //!
@@ -110,6 +110,7 @@ pub mod seal;
 mod stats;
 mod timers;
 mod token_visit;
+pub mod transport;
 mod tuning;
 mod window;
 pub mod wire;
@@ -126,7 +127,7 @@ pub use ids::{NodeId, RingId, RingSeq, Seq};
 pub use input::Input;
 pub use instant::Instant;
 pub use node_set::NodeSet;
-pub use output::{Deadline, Destination, Event, Guarantee, Lane, Message, Output};
+pub use output::{Attempt, Deadline, Destination, Event, Guarantee, Lane, Message, Output};
 pub use pause::PauseEvent;
 pub use planted::Plant;
 #[cfg(feature = "planted")]
@@ -134,3 +135,4 @@ pub use planted::Planted;
 pub use ring::{Ring, Status};
 pub use stats::{Gauges, Stats, Traffic};
 pub use timers::Timer;
+pub use transport::Transport;

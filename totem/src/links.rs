@@ -3,8 +3,8 @@
 //! New frames use the smallest set of links that reaches all nodes. A token that follows frames
 //! uses the same links. Over another link it would overtake them and request retransmissions, which
 //! a slow link cannot carry. Retransmissions, joins and tokens of an idle ring use every link.
-//! After a loss, everything uses every link until the links have been probed. So a failed link
-//! costs one retransmission and no timeout.
+//! After a lost frame, everything uses every link until the links have been probed. So a failed
+//! link costs one retransmission and no timeout.
 //!
 //! If no link reaches a node, other members relay its packets (`relay.rs`).
 //!
@@ -19,6 +19,7 @@ mod failover;
 mod loss;
 mod relay;
 mod set;
+mod unmarked;
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -32,9 +33,11 @@ pub(crate) use self::relay::MAX_NODES as MAX_RELAY_NODES;
 use self::relay::Relay;
 pub use self::relay::{RelayPeers, Relayed};
 pub use self::set::LinkSet;
+use self::unmarked::LastPacket;
 use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::node_set::NodeSet;
+use crate::output::{Attempt, Destination};
 use crate::paths::{self, PacketOrigin, PathStatus, Paths};
 use crate::planted;
 use crate::planted::Plant;
@@ -51,9 +54,6 @@ const REFUSAL_EXPIRY: Duration = Duration::from_secs(1);
 /// After a false alarm, losses are ignored for this many times the duration of the check. If
 /// receivers are too slow, sending packets twice would make it worse.
 const CALM_FACTOR: u32 = 4;
-
-/// Number of tokens that use every link after a token was lost.
-const REDUNDANT_TOKENS: u32 = 64;
 
 /// A node that answers on another link for this long should answer on all links.
 const SETTLED: Duration = Duration::from_millis(500);
@@ -120,10 +120,8 @@ pub struct Links {
     calm_until: Instant,
     /// Frames have been sent since the last token.
     frames_sent: bool,
-    /// When the last token was sent.
-    token_sent_at: Instant,
-    /// Number of tokens that will still use every link.
-    redundant_tokens: u32,
+    last_multicast: LastPacket,
+    last_token: LastPacket,
     relay: Relay,
     actions: VecDeque<Action>,
     plant: Plant,
@@ -144,8 +142,8 @@ impl Links {
             unprobed: LinkSet::NONE,
             calm_until: Instant::ORIGIN,
             frames_sent: false,
-            token_sent_at: Instant::ORIGIN,
-            redundant_tokens: 0,
+            last_multicast: LastPacket::default(),
+            last_token: LastPacket::default(),
             relay,
             actions: VecDeque::new(),
             plant: Plant::default(),
@@ -338,11 +336,22 @@ impl Links {
 
     // -- selection of links -----------------------------------------------------------------
 
-    /// Selects the links for a multicast packet. Must be called once for each packet.
-    pub fn links_for_all(&mut self, packet: &[u8]) -> LinkSet {
-        let Some(first) = self.links.first_mut() else { return LinkSet::NONE };
-        let again = first.paths.note_multicast(packet);
-        self.relay_to_all(packet, again);
+    /// Selects the links for a packet of the ring, and relays it if necessary.
+    pub(crate) fn select(&mut self, to: Destination, packet: &[u8], attempt: Attempt) -> LinkSet {
+        match to {
+            Destination::Everyone => self.select_for_all(packet, attempt),
+            Destination::Node(node) => self.select_for(node, packet, attempt, false),
+            Destination::Fallback(node) => self.select_for(node, packet, attempt, true),
+        }
+    }
+
+    fn select_for_all(&mut self, packet: &[u8], attempt: Attempt) -> LinkSet {
+        let again = attempt.is_retransmission() && packet.first() == Some(&KIND_FRAME);
+        // Multicast may be lost on some path.
+        if again && let Some(paths) = self.paths_mut(0) {
+            paths.request_round();
+        }
+        self.relay_to_all(packet, attempt);
         if self.links.len() == 1 {
             return LinkSet::FIRST;
         }
@@ -365,32 +374,32 @@ impl Links {
         }
     }
 
-    /// Selects the links for a unicast packet. `fallback` means that it goes to the data port. Must
-    /// be called once for each packet.
-    pub fn links_for(&mut self, node: NodeId, packet: &[u8], fallback: bool) -> LinkSet {
+    fn select_for(
+        &mut self,
+        node: NodeId,
+        packet: &[u8],
+        attempt: Attempt,
+        fallback: bool,
+    ) -> LinkSet {
         if fallback {
             for link in &mut self.links {
                 link.paths.note_fallback(node, packet);
             }
         }
-        self.relay_to(node, packet, fallback);
+        self.relay_to(node, packet, attempt, fallback);
         if self.links.len() == 1 {
             return LinkSet::FIRST;
         }
         match packet.first() {
             Some(&KIND_TOKEN) if fallback => {
-                // Some tokens are sent to both ports without being lost.
-                if self.now > self.token_sent_at {
-                    self.count_packet(true);
-                    self.suspect_loss(false);
-                    self.redundant_tokens = REDUNDANT_TOKENS;
+                if planted!(self.plant, TokensAgainAsBefore) {
+                    self.cover
+                } else {
+                    self.all()
                 }
-                if planted!(self.plant, TokensAgainAsBefore) { self.cover } else { self.all() }
             }
             Some(&KIND_TOKEN) => {
-                self.token_sent_at = self.now;
-                let follows = core::mem::take(&mut self.frames_sent) && self.redundant_tokens == 0;
-                self.redundant_tokens = self.redundant_tokens.saturating_sub(1);
+                let follows = core::mem::take(&mut self.frames_sent);
                 let chosen = if follows { self.cover_links() } else { self.all() };
                 let chosen = if self.suspected_since.is_some() {
                     chosen

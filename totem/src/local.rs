@@ -15,7 +15,7 @@ use crate::ids::{NodeId, RingSeq};
 use crate::instant::Instant;
 use crate::negotiation::Negotiation;
 use crate::node_set::NodeSet;
-use crate::output::{Destination, Event, Message, Output};
+use crate::output::{Attempt, Destination, Event, Message, Output};
 use crate::pause::Pauses;
 use crate::peers::{PeerTimeouts, Peers, Suspects};
 use crate::planted;
@@ -31,6 +31,8 @@ pub(crate) struct Local {
     pub(crate) config: Config,
     pub(crate) timers: Timers,
     pub(crate) outbox: VecDeque<Output>,
+    /// The marks of the packets in the outbox, in the same order.
+    pub(crate) attempts: VecDeque<Attempt>,
     pub(crate) backlog: Backlog,
     /// Largest plain packet that reaches all members, in bytes.
     pub(crate) mtu: usize,
@@ -120,6 +122,7 @@ impl Local {
         Self {
             timers: Timers::default(),
             outbox: VecDeque::new(),
+            attempts: VecDeque::new(),
             backlog: Backlog::new(&config.limits),
             mtu: config.limits.packet,
             expects_relays: false,
@@ -157,7 +160,18 @@ impl Local {
     }
 
     pub(crate) fn send_bytes(&mut self, to: Destination, packet: Bytes) {
+        self.send_marked(to, packet, Attempt::FIRST);
+    }
+
+    pub(crate) fn send_marked(&mut self, to: Destination, packet: Bytes, attempt: Attempt) {
         self.outbox.push_back(Output::Send { to, packet });
+        self.attempts.push_back(attempt);
+    }
+
+    /// Sends a packet to both ports of a node, because a firewall may close one.
+    pub(crate) fn send_to_both_ports(&mut self, node: NodeId, packet: Bytes, attempt: Attempt) {
+        self.send_marked(Destination::Node(node), packet.clone(), attempt);
+        self.send_marked(Destination::Fallback(node), packet, attempt.copy());
     }
 
     pub(crate) fn event(&mut self, event: Event) {
@@ -289,11 +303,12 @@ impl Local {
             .max(self.config.timing.retransmit)
     }
 
-    /// Sends a signal to both ports of a node, because a firewall may close one.
+    /// Sends a signal to both ports of a node.
     pub(crate) fn send_signal(&mut self, node: NodeId, signal: Signal) {
-        for to in [Destination::Node(node), Destination::Fallback(node)] {
-            self.send(to, &Packet::Signal(signal));
-        }
+        let packet = Packet::Signal(signal);
+        self.stats.sent.count(&packet);
+        self.stats.sent.count(&packet);
+        self.send_to_both_ports(node, packet.encode(), Attempt::FIRST);
     }
 
     pub(crate) fn probe(&mut self, node: NodeId) {
@@ -341,10 +356,9 @@ impl Local {
     /// Sends a join to each of these nodes by unicast.
     pub(crate) fn send_join_to(&mut self, nodes: &NodeSet, sets: JoinSets) {
         let join = Packet::Join(self.next_join(sets));
-        for &node in nodes.iter().filter(|&&node| node != self.config.identity.me) {
-            self.stats.sent.count(&join);
-            self.outbox
-                .push_back(Output::Send { to: Destination::Node(node), packet: join.encode() });
+        let me = self.me();
+        for &node in nodes.iter().filter(|&&node| node != me) {
+            self.send(Destination::Node(node), &join);
         }
     }
 

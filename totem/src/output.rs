@@ -56,6 +56,40 @@ impl Destination {
     }
 }
 
+/// Marks a packet of the ring as new or as a retransmission, see [`crate::Ring::attempt`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Attempt {
+    /// Number of earlier copies of the packet that seem to be lost.
+    pub(crate) lost: u32,
+    /// The same packet has just been sent to the other port of the receiver.
+    pub(crate) is_copy: bool,
+}
+
+impl Attempt {
+    /// A packet that is sent for the first time.
+    pub const FIRST: Self = Self::after(0);
+
+    pub(crate) const fn after(lost: u32) -> Self {
+        Self { lost, is_copy: false }
+    }
+
+    /// The same attempt at the second port.
+    pub(crate) const fn copy(self) -> Self {
+        Self { is_copy: true, ..self }
+    }
+
+    /// Whether the packet is sent again because it seems to be lost.
+    #[must_use]
+    pub const fn is_retransmission(self) -> bool {
+        self.lost > 0
+    }
+
+    /// Whether two copies seem to be lost, which random loss rarely explains.
+    pub(crate) const fn suggests_broken_path(self) -> bool {
+        self.lost >= 2
+    }
+}
+
 /// The next timeout and its reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Deadline {

@@ -19,7 +19,7 @@ use crate::instant::Instant;
 use crate::invariants::Invariants;
 use crate::local::Local;
 use crate::node_set::NodeSet;
-use crate::output::{Destination, Guarantee, Lane, Output};
+use crate::output::{Attempt, Destination, Guarantee, Lane, Output};
 use crate::pause::{ClockReading, PauseEvent, PauseReport};
 use crate::phase::gather::Gather;
 use crate::phase::{OldRing, Phase, PhaseEvent};
@@ -35,6 +35,7 @@ pub struct Ring {
     /// `None` only during a protocol step.
     pub(crate) phase: Option<Phase>,
     invariants: Invariants,
+    attempt: Attempt,
 }
 
 /// State of a ring for monitoring.
@@ -65,7 +66,12 @@ impl Ring {
         local.reserve_seq(now, last.next());
         let old = OldRing::none(now);
         let phase = Gather::enter(&mut local, now, old, Cause::Started, &NodeSet::new());
-        Self { local, phase: Some(phase), invariants: Invariants::default() }
+        Self {
+            local,
+            phase: Some(phase),
+            invariants: Invariants::default(),
+            attempt: Attempt::FIRST,
+        }
     }
 
     // -- inputs -----------------------------------------------------------------------------
@@ -105,7 +111,7 @@ impl Ring {
         self.local.stats.received.count(&packet);
         let event = match packet {
             Packet::Token(token) => PhaseEvent::Token(token),
-            Packet::Frame(frame) => PhaseEvent::Frame(Stored { frame, packet: bytes.clone() }),
+            Packet::Frame(frame) => PhaseEvent::Frame(Stored::new(frame, bytes.clone())),
             Packet::Join(join) => {
                 let boot = join.boot;
                 self.step(now, PhaseEvent::Join(from, join));
@@ -358,7 +364,17 @@ impl Ring {
     /// Removes the next output. The last one is [`Output::Wait`], which further calls repeat.
     #[must_use]
     pub fn poll(&mut self) -> Output {
+        if let Some(Output::Send { .. }) = self.local.outbox.front() {
+            self.attempt = self.local.attempts.pop_front().unwrap_or_default();
+        }
         self.local.outbox.pop_front().unwrap_or_else(|| Output::Wait(self.local.timers.next()))
+    }
+
+    /// The mark of the packet that [`Ring::poll`] has returned last, for
+    /// [`crate::Transport::send`].
+    #[must_use]
+    pub const fn attempt(&self) -> Attempt {
+        self.attempt
     }
 
     /// Removes the next report about paused members.

@@ -17,6 +17,14 @@ use crate::wire::{Frame, Range};
 pub(crate) struct Stored {
     pub(crate) frame: Frame,
     pub(crate) packet: Bytes,
+    /// Number of retransmissions by this node.
+    resends: u32,
+}
+
+impl Stored {
+    pub(crate) const fn new(frame: Frame, packet: Bytes) -> Self {
+        Self { frame, packet, resends: 0 }
+    }
 }
 
 /// Result of [`Window::insert`].
@@ -93,6 +101,14 @@ impl Window {
     /// The frame at `seq`, if it is stored.
     pub(crate) fn get(&self, seq: Seq) -> Option<&Stored> {
         self.slots.get(self.slot(seq)?)?.as_ref()
+    }
+
+    /// Counts a retransmission of the frame at `seq`. Returns its packet and the new count.
+    pub(crate) fn resend(&mut self, seq: Seq) -> Option<(Bytes, u32)> {
+        let slot = self.slot(seq)?;
+        let stored = self.slots.get_mut(slot)?.as_mut()?;
+        stored.resends = stored.resends.saturating_add(1);
+        Some((stored.packet.clone(), stored.resends))
     }
 
     /// Stores a frame.

@@ -55,7 +55,7 @@ impl Net {
         }
         let to = tried().next()?;
         if self.silent().contains(&(at, node))
-            && let Some(paths) = self.choice.paths_mut(at)
+            && let Some(paths) = self.transport.links.paths_mut(at)
         {
             paths.note_resolved_address(node, to);
         }
@@ -97,8 +97,8 @@ impl Net {
         link.update_addresses();
         let (from, nodes) = (before.own(), link.config.addresses.nodes());
         info!(subsystem = "TOTEM", link = at, "this node has moved from {from} to {own}");
-        self.choice.set_nodes(at, &nodes);
-        if let Some(paths) = self.choice.paths_mut(at) {
+        self.transport.links.set_nodes(at, &nodes);
+        if let Some(paths) = self.transport.links.paths_mut(at) {
             paths.note_own_move();
         }
         self.use_link(at);

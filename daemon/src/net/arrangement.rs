@@ -25,7 +25,7 @@ impl Net {
 
     /// Sets the priorities of all links, by position.
     pub fn set_priorities(&mut self, priorities: [u8; MAX_LINKS]) {
-        self.choice.set_priorities(priorities);
+        self.transport.links.set_priorities(priorities);
     }
 
     /// Sets the differentiated services code point of all packets, 0 to 63.
@@ -53,7 +53,7 @@ impl Net {
         // Any host could forge a packet with a public key.
         let source = source.filter(|_| !self.has_no_key());
         if let Some(source) = source
-            && let Some(id) = self.seal.follow_cluster_id(packet, source)
+            && let Some(id) = self.transport.seal.follow_cluster_id(packet, source)
         {
             self.admission.set_cluster_id(id);
             info!(
@@ -127,7 +127,7 @@ impl Net {
         // Closes the other links first: new sockets may use the same ports.
         let staying_link = |(at, link)| origins.contains(&Some(at)).then_some(link);
         let mut old: Vec<_> = self.links.drain(..).enumerate().map(staying_link).collect();
-        self.choice.rearrange(paths);
+        self.transport.links.rearrange(paths);
         self.configured_links = configured;
         for (at, (config, origin)) in links.into_iter().zip(&origins).enumerate() {
             let watcher = self.bundle.as_ref().filter(|_| at > 0).map(|bundle| (bundle, at));
@@ -144,7 +144,7 @@ impl Net {
             }
             let nodes = link.config.addresses.nodes();
             link.traffic.retain(&nodes);
-            self.choice.set_nodes(at, &nodes);
+            self.transport.links.set_nodes(at, &nodes);
             self.links.push(link);
         }
         self.largest = size - self.first().config.headers();

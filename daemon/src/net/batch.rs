@@ -39,21 +39,12 @@ pub(super) struct Run {
 }
 
 impl Burst {
-    /// Appends the output of `seal` as one frame, or nothing if it fails.
-    pub(super) fn push<E>(
-        &mut self,
-        seal: impl FnOnce(&mut BytesMut) -> Result<(), E>,
-    ) -> Result<(), E> {
+    /// Appends the output of `write` as one frame, unless it is empty.
+    pub(super) fn push(&mut self, write: impl FnOnce(&mut BytesMut)) {
         let before = self.sealed.len();
-        match seal(&mut self.sealed) {
-            Ok(()) => {
-                self.sizes.push(self.sealed.len() - before);
-                Ok(())
-            }
-            Err(error) => {
-                self.sealed.truncate(before);
-                Err(error)
-            }
+        write(&mut self.sealed);
+        if self.sealed.len() > before {
+            self.sizes.push(self.sealed.len() - before);
         }
     }
 

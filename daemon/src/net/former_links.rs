@@ -30,7 +30,7 @@ impl Net {
         let is_needed = |former: &&LinkConfig| {
             let number = former.addresses.link_number(0);
             let twin = (0..self.configured_links).find(|at| self.number(*at) == number);
-            let paths = twin.into_iter().flat_map(|at| self.choice.status(at));
+            let paths = twin.into_iter().flat_map(|at| self.transport.links.status(at));
             let working = paths.filter(|path| path.answers && path.inbound).map(|path| path.node);
             let working: NodeSet = working.chain([former.addresses.me()]).collect();
             former.addresses.known().keys().any(|node| !working.contains(node))
@@ -65,6 +65,6 @@ impl Net {
     /// Whether a node answers on the twin of the link at this position.
     pub(super) fn answers_on_twin(&self, at: usize, node: NodeId) -> bool {
         let answers = |path: PathStatus| path.node == node && path.answers;
-        self.twin(at).is_some_and(|twin| self.choice.status(twin).any(answers))
+        self.twin(at).is_some_and(|twin| self.transport.links.status(twin).any(answers))
     }
 }

@@ -10,7 +10,7 @@ impl Net {
     /// Encryption keys of the cluster.
     #[must_use]
     pub const fn keys(&self) -> &Keyring {
-        self.seal.keys()
+        self.transport.seal.keys()
     }
 
     /// Applies the current and the next key of a new configuration.
@@ -24,7 +24,7 @@ impl Net {
     ) -> Result<(), KeyError> {
         let id = |key: Option<&ClusterKey>| key.map(ClusterKey::id);
         let (known, expected) = (self.keys().current().id(), id(self.keys().next()));
-        self.seal.apply_keys(current, next)?;
+        self.transport.seal.apply_keys(current, next)?;
         self.note_key(known);
         match (expected, id(self.keys().next())) {
             (before, Some(next)) if before != Some(next) => {
@@ -40,7 +40,7 @@ impl Net {
 
     /// Deletes the previous key once all `members` encrypt with the new one.
     pub fn retire_key(&mut self, members: &NodeSet) {
-        if self.seal.retire(members) {
+        if self.transport.seal.retire(members) {
             let current = self.keys().current().id();
             info!(target: "TOTEM", "all nodes encrypt with key {current}, deleted the old key");
         }

@@ -1,5 +1,5 @@
-//! Executes the actions of [`totem::paths`] and [`totem::links`] (probes, reports, address
-//! changes), and keeps the sockets of each link on the interface that has the address of this node.
+//! Applies and reports the changes that [`totem::Transport`] finds, and keeps the sockets of each
+//! link on the interface that has the address of this node.
 //!
 //! Sockets are reopened when an interface or address was removed, even if it is back already. The
 //! old ones would report no error, but receive no multicast.
@@ -10,8 +10,8 @@ use std::net::IpAddr;
 use rustix::rand::{GetRandomFlags, getrandom};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
-use totem::links::Action;
-use totem::paths::{self, PathChange, PathStatus};
+use totem::paths::{PathChange, PathStatus};
+use totem::transport::Change;
 use totem::{Instant, NodeId};
 use tracing::{info, warn};
 
@@ -125,7 +125,7 @@ pub(super) async fn changed(netlink: Option<&AsyncFd<Netlink>>) {
 impl Net {
     /// Sends collected frames, and maintains links and paths. Returns the time of the next call.
     pub fn maintain_paths(&mut self, now: Instant) -> Instant {
-        if now >= self.choice.due() {
+        if now >= self.transport.links.due() {
             for at in 0..self.links.len() {
                 if self.netlink.is_none() || self.links.get(at).is_some_and(|link| link.away) {
                     self.reopen_if_moved(at, false);
@@ -133,48 +133,33 @@ impl Net {
             }
         }
         self.confirm_warnings(now);
-        let has_round_ended = self.choice.tick(now);
+        let has_round_ended = self.transport.links.tick(now);
         self.judged |= has_round_ended;
-        while let Some(next) = self.choice.poll() {
-            match next {
-                Action::Path(link, action) => self.act(link, action),
-                Action::Report { link, node, .. } if self.answers_on_twin(link, node) => {}
-                Action::Report { link, node, up } => {
-                    let Some(config) = self.links.get(link).map(|link| &link.config) else {
-                        continue;
-                    };
-                    let between = (config.addresses.own(), config.addresses.of(node));
-                    self.report(PathEvent::Link { node, link: self.number(link), up, between });
-                }
-                Action::Relay { envelopes, packet } => self.relay(envelopes, &packet),
-                Action::Forward(neighbour, packet) => self.send_to_neighbour(neighbour, &packet),
-                Action::Detour { node, via } => self.report(PathEvent::Detour { node, via }),
-            }
+        while let Some(change) = {
+            let (transport, mut outgoing) = self.split();
+            transport.poll(&mut outgoing)
+        } {
+            self.apply(change);
         }
         if has_round_ended {
             self.update_former_links();
         }
         self.flush();
-        self.choice.due()
+        self.transport.links.due()
     }
 
-    fn act(&mut self, link: usize, action: paths::Action) {
-        match action {
-            paths::Action::ProbeAll(packet) => self.send_all([link].into_iter().collect(), &packet),
-            paths::Action::Probe(node, port, packet) => {
-                if let Some(at) = self.at(link, node, Some(port)) {
-                    self.send_one(link, at, &packet);
-                }
+    fn apply(&mut self, change: Change) {
+        match change {
+            Change::Moved { link, node, to } => self.moved(link, node, to),
+            Change::Detour { node, via } => self.report(PathEvent::Detour { node, via }),
+            Change::Link { link, node, .. } | Change::Path { link, node, .. }
+                if self.answers_on_twin(link, node) => {}
+            Change::Link { link, node, up } => {
+                let Some(config) = self.links.get(link).map(|link| &link.config) else { return };
+                let between = (config.addresses.own(), config.addresses.of(node));
+                self.report(PathEvent::Link { node, link: self.number(link), up, between });
             }
-            paths::Action::ProbeAt(_, at, packet) => {
-                let addresses = self.links.get(link).map(|link| &link.config.addresses);
-                if let Some(at) = addresses.map(|it| it.at(at, it.token_port())) {
-                    self.send_one(link, at, &packet);
-                }
-            }
-            paths::Action::Moved(node, to) => self.moved(link, node, to),
-            paths::Action::Report(node, _) if self.answers_on_twin(link, node) => {}
-            paths::Action::Report(node, news) => {
+            Change::Path { link, node, change: news } => {
                 let Some(config) = self.links.get(link).map(|link| &link.config) else { return };
                 let unicast = config.transport == Transport::Unicast;
                 let (port, headers) = (config.addresses.port(), config.headers());
@@ -201,7 +186,7 @@ impl Net {
     /// Largest plain packet in bytes that reaches all nodes without fragmentation.
     #[must_use]
     pub fn path_mtu(&self) -> usize {
-        self.choice.mtu()
+        self.transport.links.mtu()
     }
 
     /// State of the paths on the first link. The MTU is that of whole IP packets in bytes.
@@ -229,13 +214,13 @@ impl Net {
     fn rows_at(&self, link: usize) -> impl Iterator<Item = Row> {
         self.links.get(link).into_iter().flat_map(move |it| {
             let (addresses, headers) = (&it.config.addresses, it.config.headers());
-            self.choice.status(link).map(move |way| Row {
+            self.transport.links.status(link).map(move |way| Row {
                 link,
-                carries: self.choice.carries(link),
-                dead: self.choice.is_dead(link, way.node),
+                carries: self.transport.links.carries(link),
+                dead: self.transport.links.is_dead(link, way.node),
                 here: addresses.own(),
                 there: addresses.of(way.node),
-                via: self.choice.via(way.node),
+                via: self.transport.links.via(way.node),
                 way: PathStatus { mtu: way.mtu + headers, ..way },
             })
         })
@@ -255,13 +240,13 @@ impl Net {
         match link.config.addresses.of(node) {
             Some(known) if known == source => {}
             Some(_) => {
-                if let Some(paths) = self.choice.paths_mut(at) {
+                if let Some(paths) = self.transport.links.paths_mut(at) {
                     paths.note_source_address(node, source);
                 }
             }
             None => {
                 link.config.addresses.learn(node, source);
-                self.choice.set_nodes(at, &link.config.addresses.nodes());
+                self.transport.links.set_nodes(at, &link.config.addresses.nodes());
                 if at > 0 {
                     self.update_expected_addresses();
                 }
@@ -346,6 +331,6 @@ impl Net {
         // The name lookup must learn of a lost address immediately.
         self.judged = true;
         let away = self.links.get(at).is_none_or(|link| link.away);
-        self.choice.open(at, !away || self.links.len() == 1);
+        self.transport.links.open(at, !away || self.links.len() == 1);
     }
 }

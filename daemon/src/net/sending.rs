@@ -1,142 +1,102 @@
-//! Encrypts packets once and sends them over the links that [`totem::links`] selects.
+//! Sends the datagrams of [`totem::Transport`] through the sockets.
 //!
-//! Multicast frames are collected in a burst. It is flushed before every unicast packet, so the
-//! order of the ring's outputs is kept.
+//! Multicast frames are collected in a burst. It is flushed before every unicast packet of the ring,
+//! so the order of the ring's outputs is kept.
 
-use std::net::SocketAddr;
-
-use totem::links::{LinkSet, is_answer};
-use totem::paths::Port;
-use totem::seal::Unsealable;
-use totem::{Destination, NodeId};
-use tracing::error;
+use bytes::BytesMut;
+use rustix::rand::{GetRandomFlags, getrandom};
+use totem::links::LinkSet;
+use totem::seal::epoch;
+use totem::transport::{Network, Target};
+use totem::{Attempt, Destination, Instant};
 
 use super::Net;
+use super::batch::Burst;
+use super::cipher::Quick;
 use super::link::Link;
 
+/// The sockets of all links, and the frames that wait for them.
+pub(super) struct Outgoing<'a> {
+    links: &'a mut [Link],
+    burst: &'a mut Burst,
+    burst_links: &'a mut LinkSet,
+}
+
 impl Net {
-    /// Encrypts and sends a packet. Multicast packets are collected until [`Net::flush`], the next
-    /// unicast packet, or a full burst.
+    /// Encrypts and sends a packet with its mark from the ring. Multicast packets are collected
+    /// until [`Net::flush`], the next unicast packet, or a full burst.
+    pub fn send_marked(&mut self, to: Destination, packet: &[u8], attempt: Attempt) {
+        let (transport, mut outgoing) = self.split();
+        if to != Destination::Everyone {
+            outgoing.flush();
+        }
+        let links = transport.send(to, packet, attempt, &mut outgoing);
+        self.count_sent(links, to.node(), packet);
+    }
+
+    /// The same without a mark. Retransmissions are recognized by their content.
     pub fn send(&mut self, to: Destination, packet: &[u8]) {
-        match to {
-            Destination::Everyone => {
-                let links = self.choice.links_for_all(packet);
-                self.count_sent(links, None, packet);
-                self.send_all(links, packet);
-                for link in links.iter() {
-                    for node in self.choice.copies(link, links, packet.len()) {
-                        self.fitted(link, node, None, packet);
-                    }
-                }
-            }
-            Destination::Node(node) => {
-                self.flush();
-                let links = self.choice.links_for(node, packet, false);
-                self.count_sent(links, Some(node), packet);
-                self.send_to(links, node, None, packet);
-            }
-            Destination::Fallback(node) => {
-                self.flush();
-                let links = self.choice.links_for(node, packet, true);
-                self.count_sent(links, Some(node), packet);
-                self.send_to(links, node, Some(Port::Data), packet);
-            }
-        }
-    }
-
-    /// Address of a node on a link, with this port or the one that is reachable.
-    pub(super) fn at(&self, link: usize, node: NodeId, port: Option<Port>) -> Option<SocketAddr> {
-        let open = || self.choice.paths(link).map_or(Port::Token, |paths| paths.port(node));
-        self.links.get(link)?.at(node, port.unwrap_or_else(open))
-    }
-
-    /// Sends the same encrypted packet to one node over all these links. Links whose path MTU is
-    /// too small for it get fragments.
-    pub(super) fn send_to(
-        &mut self,
-        links: LinkSet,
-        node: NodeId,
-        port: Option<Port>,
-        packet: &[u8],
-    ) {
-        let mut sealed = false;
-        for link in links.iter() {
-            let Some(at) = self.at(link, node, port) else { continue };
-            if !self.choice.paths(link).is_some_and(|paths| paths.is_unrestricted(packet.len())) {
-                self.fitted(link, node, port, packet);
-                sealed = false;
-                continue;
-            }
-            if !sealed || is_answer(packet) {
-                self.encrypt_single(packet);
-                sealed = true;
-            }
-            self.send_single(link, at);
-        }
-    }
-
-    /// Sends a packet to one node, in fragments if it exceeds the path MTU.
-    pub(super) fn fitted(&mut self, link: usize, node: NodeId, port: Option<Port>, packet: &[u8]) {
-        let Some(at) = self.at(link, node, port) else { return };
-        let parts = self.choice.paths_mut(link).map(|paths| paths.fragment(node, packet));
-        for part in parts.unwrap_or_default() {
-            self.send_one(link, at, &part);
-        }
-    }
-
-    pub(super) fn send_all(&mut self, links: LinkSet, packet: &[u8]) {
-        if links != self.bound {
-            self.flush();
-            self.bound = links;
-        }
-        self.renew_epoch_after_pause();
-        let sealed = self.burst.push(|out| self.seal.seal(packet, out));
-        note_unsealed(packet, sealed);
-        if self.burst.is_full() {
-            self.flush();
-        }
-    }
-
-    pub(super) fn send_one(&mut self, link: usize, at: SocketAddr, packet: &[u8]) {
-        self.encrypt_single(packet);
-        self.send_single(link, at);
-    }
-
-    pub(super) fn encrypt_single(&mut self, packet: &[u8]) {
-        self.renew_epoch_after_pause();
-        self.single.clear();
-        let sealed = self.seal.seal(packet, &mut self.single);
-        note_unsealed(packet, sealed);
-    }
-
-    /// Sends the packet that was encrypted last, unless the encryption failed.
-    fn send_single(&mut self, link: usize, at: SocketAddr) {
-        if let Some(link) = self.links.get_mut(link)
-            && !self.single.is_empty()
-        {
-            link.send(&self.single, at);
-        }
+        let attempt = self.transport.links.guess_attempt(to, packet);
+        self.send_marked(to, packet, attempt);
     }
 
     /// Sends the collected frames.
     pub fn flush(&mut self) {
+        self.split().1.flush();
+    }
+
+    pub(super) fn split(&mut self) -> (&mut totem::Transport<Quick>, Outgoing<'_>) {
+        let Self { transport, links, burst, burst_links, .. } = self;
+        (transport, Outgoing { links, burst, burst_links })
+    }
+}
+
+impl Outgoing<'_> {
+    fn flush(&mut self) {
         if self.burst.is_empty() {
             return;
         }
-        for at in self.bound.iter() {
-            let Some(Link { sockets: Some(sockets), transmitter, .. }) = self.links.get_mut(at)
-            else {
-                continue;
-            };
-            transmitter.burst(sockets.token.socket(), &self.burst, &sockets.everyone);
+        for at in self.burst_links.iter() {
+            if let Some(Link { sockets: Some(sockets), transmitter, .. }) = self.links.get_mut(at) {
+                transmitter.burst(sockets.token.socket(), self.burst, &sockets.everyone);
+            }
         }
         self.burst.clear();
     }
 }
 
-fn note_unsealed(packet: &[u8], sealed: Result<(), Unsealable>) {
-    if let Err(error) = sealed {
-        // Happens only after 2^64 packets, or for a packet that the ring never creates.
-        error!(target: "TOTEM", "packet of {} bytes not sent: {error}", packet.len());
+impl Network for Outgoing<'_> {
+    fn multicast(&mut self, links: LinkSet, write: impl FnOnce(&mut BytesMut)) {
+        if links != *self.burst_links {
+            self.flush();
+            *self.burst_links = links;
+        }
+        self.burst.push(write);
+        if self.burst.is_full() {
+            self.flush();
+        }
+    }
+
+    fn unicast(&mut self, link: usize, to: Target, datagram: &[u8]) {
+        let Some(link) = self.links.get_mut(link) else { return };
+        let addresses = &link.config.addresses;
+        let at = match to {
+            Target::Node(node, port) => link.at(node, port),
+            Target::Address(_, address) => Some(addresses.at(address, addresses.token_port())),
+        };
+        if let Some(at) = at {
+            link.send(datagram, at);
+        }
+    }
+
+    fn random(&mut self, now: Instant) -> [u8; epoch::RENEWAL] {
+        let mut random = [0; epoch::RENEWAL];
+        // If no random bytes are available, the clock has to suffice. If the kernel's generator
+        // repeats its state after a snapshot, the clock still differs in nanoseconds.
+        let _ = getrandom(&mut random, GetRandomFlags::empty());
+        for (byte, clock) in random.iter_mut().zip(now.as_nanos().to_le_bytes()) {
+            *byte ^= clock;
+        }
+        random
     }
 }

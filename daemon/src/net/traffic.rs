@@ -52,7 +52,7 @@ impl Net {
     pub fn traffic(&self) -> Vec<LinkTraffic> {
         let mut all = Vec::new();
         for (at, link) in self.links.iter().take(self.configured_links).enumerate() {
-            let Some(paths) = self.choice.paths(at) else { continue };
+            let Some(paths) = self.transport.links.paths(at) else { continue };
             let Traffic { to_all, nodes } = &link.traffic;
             for node in paths.status().map(|status| status.node) {
                 let (sent, received) = nodes.get(&node).copied().unwrap_or_default();

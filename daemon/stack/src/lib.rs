@@ -137,6 +137,13 @@ impl Stack {
         self.outbox.poll().unwrap_or_else(|| Effect::Wait(self.earliest()))
     }
 
+    /// The mark of the packet that [`Stack::poll`] has returned last, for
+    /// [`totem::Transport::send`].
+    #[must_use]
+    pub const fn attempt(&self) -> totem::Attempt {
+        self.outbox.attempt
+    }
+
     fn earliest(&mut self) -> Option<Deadline> {
         if self.members.has_left() {
             return None;
@@ -167,7 +174,7 @@ impl Stack {
     fn drain(&mut self, now: Instant) -> bool {
         loop {
             match self.ring.poll() {
-                Output::Send { to, packet } => self.outbox.push(Effect::Send { to, packet }),
+                Output::Send { to, packet } => self.outbox.send(to, packet, self.ring.attempt()),
                 Output::Store(seq) => self.outbox.push(Effect::Store(seq)),
                 Output::Event(Event::Configuration(change)) => self.on_configuration(now, &change),
                 Output::Event(Event::Message(message)) => self.on_message(now, message),

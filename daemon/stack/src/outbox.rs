@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use totem::{Guarantee, Lane, RingId};
+use totem::{Attempt, Destination, Guarantee, Lane, RingId};
 
 use super::command::{RequestId, SessionId};
 use super::effect::{Effect, Notice, Reply, Report};
@@ -19,6 +19,9 @@ const MAX_WAITING: usize = 1024;
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     effects: VecDeque<Effect>,
+    /// The marks of the packets among the effects, and of the packet that was removed last.
+    attempts: VecDeque<Attempt>,
+    pub(crate) attempt: Attempt,
     /// One queue per lane. The data lane opens after the state exchange, so its messages must not
     /// delay those of the exchange.
     sync: VecDeque<Pending>,
@@ -42,6 +45,11 @@ impl Outbox {
     /// Queues an effect for the shell.
     pub(crate) fn push(&mut self, effect: Effect) {
         self.effects.push_back(effect);
+    }
+
+    pub(crate) fn send(&mut self, to: Destination, packet: Bytes, attempt: Attempt) {
+        self.push(Effect::Send { to, packet });
+        self.attempts.push_back(attempt);
     }
 
     pub(crate) fn reply(&mut self, to: RequestId, reply: Reply) {
@@ -143,6 +151,9 @@ impl Outbox {
 
     /// Takes the oldest effect.
     pub(crate) fn poll(&mut self) -> Option<Effect> {
+        if let Some(Effect::Send { .. }) = self.effects.front() {
+            self.attempt = self.attempts.pop_front().unwrap_or_default();
+        }
         self.effects.pop_front()
     }
 

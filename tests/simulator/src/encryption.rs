@@ -4,13 +4,12 @@
 //! world records which packets are genuine, so it reports a violation when a forged packet is
 //! accepted, and when a genuine one is accepted twice.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use totem::seal::{Arrival, ClusterKey, Opened, Seal, SealError, Sealer, epoch};
-use totem::{Instant, NodeId, NodeSet, Plant};
+use totem::seal::{ClusterKey, Seal, Sealer, epoch};
+use totem::{NodeId, NodeSet};
 
 use crate::plan::AttackRates;
 use crate::rng::Rng;
@@ -57,6 +56,25 @@ impl Keys {
             KeyStep::Retire => {}
         }
     }
+
+    /// Creates the encryption of a daemon that starts with these keys.
+    #[must_use]
+    pub fn seal(self, me: NodeId, epoch: u64) -> Seal {
+        let mut seal = Seal::new(key(self.current), CLUSTER, me, epoch);
+        if let Some(next) = self.next {
+            seal.learn(key(next)).expect("the keys have different numbers");
+        }
+        seal
+    }
+
+    /// Takes a step in a running daemon. Returns whether it had an effect.
+    pub fn apply(self, step: KeyStep, seal: &mut Seal, members: &NodeSet) -> bool {
+        match step {
+            KeyStep::Learn => self.next.is_some_and(|next| seal.learn(key(next)).is_ok()),
+            KeyStep::Use => seal.activate(),
+            KeyStep::Retire => seal.retire(members),
+        }
+    }
 }
 
 fn key(number: u32) -> ClusterKey {
@@ -65,161 +83,37 @@ fn key(number: u32) -> ClusterKey {
     ClusterKey::new(&secret).expect("it is not empty")
 }
 
-/// Encrypts and decrypts the packets of one process.
-#[derive(Debug)]
-pub struct PacketCrypto {
-    seal: Seal,
-    accepted: BTreeSet<Vec<u8>>,
-    /// Number of replies so far; makes each challenge unique.
-    asked: u64,
-    now: Instant,
-    /// When the last packet was encrypted.
-    sealed: Instant,
-    /// Number of epoch renewals, and number of rollbacks of this node's stored epoch.
-    renewals: u64,
-    forgot: u32,
-}
-
-/// The epoch is renewed after a pause of this length, as in the daemon.
-const MIN_PAUSE: Duration = Duration::from_millis(20);
-
 /// Converts the number of a start to the epoch in its packets.
-const fn packet_epoch(start: u64) -> u64 {
+#[must_use]
+pub const fn packet_epoch(start: u64) -> u64 {
     start << 32
 }
 
-impl PacketCrypto {
-    /// Creates the encryption state for one start of a node. `forgot` counts the rollbacks of its
-    /// stored epoch.
+/// Source of the bytes that renew the epoch of one daemon.
+#[derive(Debug, Default)]
+pub struct Epochs {
+    renewals: u64,
+    /// Number of rollbacks of the stored epoch of the node.
+    forgot: u32,
+}
+
+impl Epochs {
     #[must_use]
-    pub fn new(me: NodeId, boot: u64, forgot: u32, keys: Keys, plant: Plant) -> Self {
-        let boot = packet_epoch(boot);
-        let seal = Seal::new(key(keys.current), CLUSTER, me, boot).with_planted(plant);
-        let (now, sealed) = (Instant::ORIGIN, Instant::ORIGIN);
-        let accepted = BTreeSet::new();
-        let mut crypto = Self { seal, accepted, asked: boot, now, sealed, renewals: 0, forgot };
-        crypto.renew();
-        if let Some(next) = keys.next {
-            crypto.seal.learn(key(next)).expect("the keys have different numbers");
-        }
-        crypto
+    pub const fn new(forgot: u32) -> Self {
+        Self { renewals: 0, forgot }
     }
 
-    /// Prepares for packets that arrive once per link.
-    #[must_use]
-    pub fn with_redundant_links(mut self) -> Self {
-        self.seal.expect_redundant(true);
-        self
-    }
-
-    /// Takes a step of a key rotation. Returns whether it had an effect.
-    pub fn step(&mut self, step: KeyStep, keys: Keys, members: &NodeSet) -> bool {
-        match (step, keys.next) {
-            (KeyStep::Learn, Some(next)) => self.seal.learn(key(next)).is_ok(),
-            (KeyStep::Learn, None) => false,
-            (KeyStep::Use, _) => self.seal.activate(),
-            (KeyStep::Retire, _) => self.seal.retire(members),
-        }
-    }
-
-    /// Sets the current time.
-    pub const fn pass(&mut self, now: Instant) {
-        self.now = now;
-    }
-
-    /// Renews the epoch. The numbers differ as much as random ones would. After a rollback they are
-    /// far below the earlier epochs of the node.
-    fn renew(&mut self) {
+    /// The results differ as much as random ones would. After a rollback they lead to epochs far
+    /// below the earlier ones of the node.
+    pub fn random(&mut self) -> [u8; epoch::RENEWAL] {
         self.renewals += 1;
         let [.., high, low] = (0x8000_u32 >> self.forgot.min(15)).to_be_bytes();
         let number = self.renewals << 8 | u64::from(self.forgot);
         let mut random = [0; epoch::RENEWAL];
         random[..2].copy_from_slice(&[high, low]);
         random[2..].copy_from_slice(&number.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes());
-        self.seal.renew(random);
+        random
     }
-
-    /// Encrypts a packet.
-    pub fn seal(&mut self, plain: &[u8]) -> Bytes {
-        if self.now.since(self.sealed) >= MIN_PAUSE {
-            self.renew();
-        }
-        self.sealed = self.now;
-        let mut sealed = BytesMut::new();
-        self.seal.seal(plain, &mut sealed).expect("the ring respects the packet limit");
-        sealed.freeze()
-    }
-
-    /// Continues with a new boot epoch, as after a restart.
-    pub fn set_epoch(&mut self, boot: u64) {
-        self.seal.restart(packet_epoch(boot));
-        self.renew();
-    }
-
-    /// Decrypts a packet. If that is impossible, returns the reply to its claimed sender, if there
-    /// is one.
-    ///
-    /// # Errors
-    /// The packet should have been rejected.
-    pub fn open(&mut self, now: Instant, parcel: &Datagram) -> Result<Received, &'static str> {
-        let packet = BytesMut::from(parcel.bytes.as_ref());
-        let opened = match self.seal.open_at(packet, Arrival { now, source: None }) {
-            Ok(opened) => opened,
-            Err(SealError::Challenge { .. } | SealError::RestartRequested { .. })
-                if !parcel.genuine =>
-            {
-                return Err("a forged control packet was accepted");
-            }
-            Err(why) => return Ok(self.refuse(now, &why)),
-        };
-        if !parcel.genuine {
-            return Err("a forged packet was accepted");
-        }
-        // Bytes 8 to 28 are sender, boot epoch and counter (`totem::seal`).
-        let name = parcel.bytes.get(8..28).unwrap_or_default();
-        if !self.accepted.insert(name.to_vec()) {
-            return Err("a packet was accepted twice");
-        }
-        Ok(Received::Opened(opened))
-    }
-
-    fn refuse(&mut self, now: Instant, why: &SealError) -> Received {
-        self.asked += 1;
-        // Spreads the bits as a random number would.
-        let random = self.asked.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
-        let reply = self.seal.reply(now, why, random);
-        match *why {
-            SealError::Replayed { sender, .. }
-            | SealError::OldBoot { sender, .. }
-            | SealError::Challenge { sender, .. }
-            | SealError::StaleSender { sender, .. } => {
-                reply.map_or(Received::Refused, |packet| Received::Reply(sender, packet))
-            }
-            SealError::RestartRequested { above, .. } => Received::Outdated(above),
-            SealError::Truncated { .. }
-            | SealError::NotOurs { .. }
-            | SealError::ForeignCluster(_)
-            | SealError::UnknownKey { .. }
-            | SealError::Forged { .. }
-            | SealError::IdTaken { .. }
-            | SealError::UnexpectedAddress { .. }
-            | SealError::RedundantCopy { .. }
-            | SealError::Loopback
-            | SealError::DuplicateId { .. }
-            | SealError::TooManySenders { .. } => Received::Refused,
-        }
-    }
-}
-
-/// Result of receiving a packet.
-#[derive(Clone, Debug)]
-pub enum Received {
-    Opened(Opened),
-    /// A member requires this node to restart its protocol state with an epoch above this one.
-    Outdated(u64),
-    /// The packet was rejected. The reply is for its claimed sender.
-    Reply(NodeId, Bytes),
-    Refused,
 }
 
 /// A packet in transit.

@@ -10,7 +10,7 @@ pub mod links;
 mod versions;
 
 use core::time::Duration;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use confdb::replica::Ticket;
@@ -19,17 +19,17 @@ use daemon::stack::effect::{Address, Effect, Reply, Report};
 use daemon::stack::lookup::Shown;
 use daemon::stack::reconfigure::Reconfiguration;
 use daemon::stack::{Config, Stack, StoredConfiguration};
-use totem::links::Links;
 use totem::{
-    ConfigError, Deadline, Features, Identity, Input, Instant, NodeId, NodeSet, PacketError,
-    RingId, RingSeq, Tuning,
+    Attempt, ConfigError, Deadline, Features, Identity, Input, Instant, NodeId, NodeSet,
+    PacketError, RingId, RingSeq, Transport, Tuning,
 };
 
 use self::address_map::AddressMap;
 use self::clock::Clock;
+use self::links::Sockets;
 use crate::conf;
 use crate::disk::{Disk, Text};
-use crate::encryption::{Datagram, KeyStep, Keys, PacketCrypto};
+use crate::encryption::{Datagram, KeyStep, Keys};
 use crate::message::MessageId;
 use crate::network::{Port, Socket};
 use crate::plan::Plan;
@@ -90,20 +90,15 @@ pub struct Missed {
 pub struct Node {
     id: NodeId,
     stack: Option<Box<Stack>>,
-    crypto: Option<PacketCrypto>,
-    /// Redundant links, if the machine has several networks.
-    links: Option<Links>,
+    transport: Option<Box<Transport>>,
+    /// Whether the daemon probes its paths, and can use several networks.
+    has_links: bool,
+    /// Datagrams to be sent.
+    pub sockets: Sockets,
     /// Addresses of the machine, if the run simulates them.
     site: Option<AddressMap>,
     /// A ring was installed since the nodes that relay packets were determined.
     installed: bool,
-    /// Packets that this node has forwarded, with their receivers.
-    forwarded: BTreeSet<(NodeId, Vec<u8>)>,
-    /// This node has forwarded a packet to the same neighbour twice.
-    loops: bool,
-    /// Number of packets that took a known route since the last look, and of those that were
-    /// flooded.
-    relayed: [u64; 2],
     clock: Clock,
     boot: u64,
     /// Epoch of the daemon, which identifies its incarnation to other nodes.
@@ -143,13 +138,11 @@ impl Node {
         Self {
             id: machine.id,
             stack: None,
-            crypto: None,
-            links: None,
+            transport: None,
+            has_links: false,
+            sockets: Sockets::default(),
             site: None,
             installed: false,
-            forwarded: BTreeSet::new(),
-            loops: false,
-            relayed: [0; 2],
             clock: Clock { ppm: machine.clock_ppm, offset, stood: Duration::ZERO },
             boot: 0,
             epoch: 0,
@@ -212,12 +205,7 @@ impl Node {
         self.boot += 1;
         self.epoch += 1;
         self.session = Session::default();
-        let epoch = self.epoch;
-        self.links = links::open(plan, index, epoch);
-        self.crypto = plan.tamper.map(|_| {
-            let crypto = PacketCrypto::new(self.id, epoch, self.forgot, self.keys, plan.plant);
-            if self.links.is_some() { crypto.with_redundant_links() } else { crypto }
-        });
+        self.open_transport(plan, index);
         let mut config = self.config(plan, index);
         if self.disk.seq().is_none() {
             config.last = RingSeq::from_clock(YEAR + now.since(Instant::ORIGIN));
@@ -235,8 +223,7 @@ impl Node {
         self.stack = None;
         self.second_client.go();
         self.programs.end();
-        self.crypto = None;
-        self.links = None;
+        self.transport = None;
         self.site = None;
         self.paused = None;
         self.deadline = None;
@@ -374,7 +361,7 @@ impl Node {
         self.request(now, RequestId { session: SessionId(0), number: 0 }, list);
         let mut effects = Vec::new();
         let drained = self.drain(&mut effects);
-        let list = effects.into_iter().find_map(|effect| {
+        let list = effects.into_iter().find_map(|(effect, _)| {
             let Effect::Reply { reply: Reply::Groups(list), .. } = effect else { return None };
             Some(list.groups)
         });
@@ -396,7 +383,7 @@ impl Node {
     ///
     /// # Errors
     /// The stack does not stop producing effects.
-    pub fn drain(&mut self, effects: &mut Vec<Effect>) -> Result<(), &'static str> {
+    pub fn drain(&mut self, effects: &mut Vec<(Effect, Attempt)>) -> Result<(), &'static str> {
         let Some(stack) = &mut self.stack else { return Ok(()) };
         for _ in 0..1_000_000 {
             let effect = stack.poll();
@@ -405,14 +392,14 @@ impl Node {
                 return Ok(());
             }
             self.installed |= matches!(effect, Effect::Report(Report::Installed(_)));
-            effects.push(effect);
+            effects.push((effect, stack.attempt()));
         }
         Err("a million effects in one go")
     }
 
     /// Time of the next timeout of the daemon.
     fn due(&self) -> Option<Instant> {
-        let links = self.links.as_ref().map(|links| self.clock.world(links.due()));
+        let links = self.links().map(|links| self.clock.world(links.due()));
         self.deadline.into_iter().chain(links).min()
     }
 
@@ -499,7 +486,7 @@ impl Node {
     pub fn change_key(&mut self, step: KeyStep, members: &NodeSet) -> bool {
         self.keys.step(step);
         let keys = self.keys;
-        self.crypto.as_mut().is_some_and(|crypto| crypto.step(step, keys, members))
+        self.transport.as_mut().is_some_and(|it| keys.apply(step, &mut it.seal, members))
     }
 
     /// Whether this node is the one that proposes new versions from the directory.
@@ -525,11 +512,6 @@ impl Node {
     #[must_use]
     pub fn common(&self) -> Option<Features> {
         self.stack.as_ref().map(|stack| stack.common())
-    }
-
-    /// Returns the packet encryption layer.
-    pub const fn crypto(&mut self) -> Option<&mut PacketCrypto> {
-        self.crypto.as_mut()
     }
 }
 

@@ -9,7 +9,8 @@
 //! - `world/groups.rs` runs the programs in process groups.
 //! - `world/load.rs` simulates busy processors.
 //! - `world/places.rs` delivers packets by address.
-//! - `world/relays.rs` passes relayed packets to their receivers.
+//! - `world/receive.rs` passes packets through the transport to the stack.
+//! - `world/relays.rs` checks the connectivity that relaying promises.
 //! - `world/versions.rs` changes the configuration.
 //! - `world/witness.rs` simulates a witness with quorum devices.
 //! - `world/calm.rs`, `world/progress.rs` and `world/verdict.rs` check liveness: no needless
@@ -23,6 +24,7 @@ mod groups;
 mod load;
 mod places;
 pub mod progress;
+mod receive;
 mod relays;
 mod verdict;
 mod versions;
@@ -34,17 +36,16 @@ use std::collections::BinaryHeap;
 
 use daemon::stack::command::SessionId;
 use daemon::stack::effect::Effect;
-use totem::{Cause, ConfigError, Input, Instant, NodeId, RingId, Tuning};
+use totem::{Attempt, Cause, ConfigError, Input, Instant, NodeId, RingId, Tuning};
 
 use crate::check::history::{Seen, What};
 use crate::check::quorum::CountEvent;
 use crate::check::versions::Event;
 use crate::check::{Breach, Checks};
-use crate::encryption::{Attacker, Datagram, Received};
+use crate::encryption::{Attacker, Datagram};
 use crate::faults::{Fault, Trigger};
 use crate::network::{Network, Port, Socket};
 use crate::node::Node;
-use crate::node::links::Origin;
 use crate::places::Places;
 use crate::plan::{DurationRange, Plan};
 use crate::release_0_1_0;
@@ -183,7 +184,7 @@ pub struct World {
     checks: Checks,
     stage: Stage,
     /// Buffer for the effects of one event.
-    effects: Vec<Effect>,
+    effects: Vec<(Effect, Attempt)>,
     triggers: Vec<Trigger>,
     /// Time of the last fault or repair that may affect the ring.
     disturbed: Instant,
@@ -445,7 +446,7 @@ impl World {
 
     fn arrive(&mut self, to: usize, socket: Socket, parcel: &Datagram) {
         // Release 0.1.0 supports only one network.
-        let closed = socket.link > 0 && !self.nodes[to].has_links();
+        let closed = socket.link > 0 && self.nodes[to].links().is_none();
         if closed || !self.nodes[to].is_up() || !self.listens(to) {
             self.refuse(to, socket, parcel.from);
             return;
@@ -467,38 +468,6 @@ impl World {
             && let Some(after) = self.network.answer(link, from, to)
         {
             self.schedule(after, ScheduledEvent::Hint { to: from, link, about });
-        }
-    }
-
-    /// A running daemon reads a packet.
-    fn receive(&mut self, to: usize, socket: Socket, parcel: &Datagram) {
-        if !self.nodes[to].is_up() {
-            return;
-        }
-        let (from, bytes) = match self.nodes[to].crypto() {
-            None => (self.nodes[parcel.from].id(), parcel.bytes.clone()),
-            Some(crypto) => match crypto.open(self.now, parcel) {
-                Ok(Received::Opened(opened)) => (opened.from, opened.bytes),
-                Ok(Received::Refused) => return,
-                Ok(Received::Reply(sender, packet)) => return self.reply(to, sender, &packet),
-                Ok(Received::Outdated(above)) => return self.restart_above(to, above),
-                Err(what) => {
-                    let breach = Breach { nodes: vec![to, parcel.from], ..Breach::default() };
-                    self.fail("sealing", &breach, what);
-                    return;
-                }
-            },
-        };
-        self.trace.fine(self.now, Some(to), || apply::describe("from", from, &bytes));
-        if !self.triggers.is_empty() && self.fires_on_receipt(to, &bytes) {
-            return;
-        }
-        let bytes =
-            self.nodes[to].takes(self.now, socket, Origin { from, source: parcel.source }, bytes);
-        self.read_relayed(to, parcel);
-        let Some(bytes) = bytes else { return self.settle(to) };
-        if let Some(bytes) = self.heard(to, from, bytes) {
-            self.handle(to, Input::Packet { from, bytes });
         }
     }
 

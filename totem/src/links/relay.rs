@@ -17,9 +17,9 @@ mod envelope;
 mod forward;
 mod glue;
 mod pending;
-mod repeats;
 mod route;
 mod send;
+mod silence;
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -30,7 +30,7 @@ use bytes::Bytes;
 use self::check::{PathCheck, Step};
 use self::envelope::Envelope;
 use self::pending::Pending;
-use self::repeats::Repeats;
+use self::silence::Silence;
 use super::Action;
 use crate::ids::NodeId;
 use crate::instant::Instant;
@@ -129,7 +129,7 @@ pub(super) struct Relay {
     routes: BTreeMap<NodeId, NodeId>,
     /// The same for nodes with a broken path, without using that path.
     detours: BTreeMap<NodeId, NodeId>,
-    repeats: Repeats,
+    silence: Silence,
     /// When packets of a kind were last flooded for a node without a route.
     flooded: BTreeMap<(u8, NodeId), Instant>,
     /// Receivers of the last packets, by packet id.
@@ -154,7 +154,7 @@ impl Relay {
             check: PathCheck::new(me),
             routes: BTreeMap::new(),
             detours: BTreeMap::new(),
-            repeats: Repeats::new(),
+            silence: Silence::default(),
             flooded: BTreeMap::new(),
             seen: BTreeMap::new(),
             seen_order: VecDeque::new(),
@@ -168,7 +168,7 @@ impl Relay {
     pub(super) fn note_join(&mut self, now: Instant, from: NodeId) {
         self.outdated = true;
         let takes_part = from == self.me || self.known.contains_key(&from);
-        if takes_part && self.repeats.starts_gathering(now, from) {
+        if takes_part && self.silence.starts_gathering(now, from) {
             self.check.reset_backoff(now);
         }
     }
@@ -182,7 +182,7 @@ impl Relay {
     /// Evaluates a join of another node, which lists the nodes that its sender receives. A node
     /// that does not receive this one would form a ring without it.
     pub(super) fn note_receivers(&mut self, now: Instant, from: NodeId, heard: &NodeSet) {
-        if self.repeats.is_missed(self.me, from, heard) {
+        if self.silence.is_missed(self.me, from, heard) {
             self.doubt(now, from);
         }
     }
@@ -215,7 +215,7 @@ impl Relay {
         self.broken.retain(|node, _| nodes.contains(node));
         self.doubts.retain(|node, _| nodes.contains(node));
         self.flooded.retain(|(_, node), _| nodes.contains(node));
-        self.repeats.retain(|node| nodes.contains(&node));
+        self.silence.retain(|node| nodes.contains(&node));
         self.update_routes();
         is_new
     }
@@ -245,7 +245,7 @@ impl Relay {
     /// A packet of this node has arrived directly or through relays.
     pub(super) fn note_heard(&mut self, now: Instant, from: NodeId, is_answer: bool) {
         if is_answer {
-            self.repeats.answered(from);
+            self.silence.answered(from);
         }
         if let Some(broken) = self.broken.get_mut(&from) {
             broken.heard = Some(now);

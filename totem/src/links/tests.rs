@@ -137,8 +137,7 @@ fn the_token_follows_frames_or_uses_every_link() {
     assert_eq!(links.links_for(node(2), &token, false), set(&[0]));
     links.set_time(links.now + Duration::from_millis(2));
     assert_eq!(links.links_for(node(2), &token, true), set(&[0, 1]), "a retransmission");
-    links.links_for_all(&frame(2, 1));
-    assert_eq!(links.links_for(node(2), &token, false), set(&[0, 1]));
+    assert_eq!(links.links_for(node(2), &token, false), set(&[0, 1]), "without new frames");
 }
 
 #[test]

@@ -16,7 +16,7 @@ use crate::ids::{NodeId, RingId, RingSeq};
 use crate::instant::Instant;
 use crate::local::Local;
 use crate::node_set::NodeSet;
-use crate::output::Destination;
+use crate::output::{Attempt, Destination};
 use crate::pacing::Pacing;
 use crate::packing;
 use crate::phase::gather::Gather;
@@ -327,7 +327,9 @@ impl Operational {
     pub(crate) fn on_retransmit(&mut self, local: &mut Local, now: Instant) {
         self.state.retransmit(local, now);
         if self.hold_cancel_sent {
-            local.send(Destination::Everyone, &Packet::Signal(Signal::HoldCancel(self.state.ring)));
+            let cancel = Packet::Signal(Signal::HoldCancel(self.state.ring));
+            local.stats.sent.count(&cancel);
+            local.send_marked(Destination::Everyone, cancel.encode(), Attempt::after(1));
         }
     }
 

@@ -256,7 +256,7 @@ impl Recovery {
         let ours = Some(frame.ring) == self.old.id && self.old.members.contains(&frame.from);
         if ours || planted!(self.state.plant, AnyRingRecovered) {
             self.owed.remove(&frame.seq.get());
-            self.old.window.insert(Stored { frame, packet });
+            self.old.window.insert(Stored::new(frame, packet));
         }
     }
 

@@ -17,7 +17,7 @@ use crate::ids::{NodeId, RingId, Seq};
 use crate::instant::Instant;
 use crate::local::Local;
 use crate::node_set::NodeSet;
-use crate::output::Destination;
+use crate::output::{Attempt, Destination};
 use crate::planted;
 use crate::planted::Plant;
 use crate::timers::Timer;
@@ -79,8 +79,9 @@ pub(crate) struct RingState {
 struct Forwarded {
     packet: Bytes,
     hop: u64,
-    /// Number of retransmissions.
-    resends: u32,
+    /// Number of copies that were sent, and whether some of them were retransmissions.
+    copies: u32,
+    is_resent: bool,
     interval: Duration,
     /// When the token was sent, until the successor shows that it has the token. `None` on an idle
     /// ring, where the successor may hold the token.
@@ -201,8 +202,8 @@ impl RingState {
         self.lap = (!self.is_idle()).then_some(now);
         self.note_ack(local, now);
         self.hop = token.hop;
-        let resends = self.forwarded.take().map_or(0, |forwarded| forwarded.resends);
-        if resends > 0 && !self.is_idle() {
+        let is_resent = self.forwarded.take().is_some_and(|forwarded| forwarded.is_resent);
+        if is_resent && !self.is_idle() {
             self.redundant_tokens = REDUNDANT_TOKENS;
         }
         local.timers.disarm(Timer::TokenRetransmit);
@@ -232,8 +233,8 @@ impl RingState {
         let max = if skips { 0 } else { limits.window };
         let fill = repair(&token.holes, &self.window, max);
         for &seq in &fill.resend {
-            let packet = self.window.get(seq).expect("just found").packet.clone();
-            local.send_bytes(Destination::Everyone, packet);
+            let (packet, lost) = self.window.resend(seq).expect("just found");
+            local.send_marked(Destination::Everyone, packet, Attempt::after(lost));
         }
         let resent = u32::try_from(fill.resend.len()).unwrap_or(u32::MAX);
         local.stats.frames_resent += u64::from(resent);
@@ -279,7 +280,7 @@ impl RingState {
         self.last_assigned = Some(token.seq);
         let seq = token.seq;
         let (frame, packet) = draft.place(self.ring, seq, me, token.hop);
-        let insertion = self.window.insert(Stored { frame, packet: packet.clone() });
+        let insertion = self.window.insert(Stored::new(frame, packet.clone()));
         assert_eq!(insertion, Insertion::New, "the token assigned place {seq} twice");
         packet
     }
@@ -331,11 +332,14 @@ impl RingState {
         let idle = self.is_idle();
         let unacked_since = (!idle && matches!(packet, Packet::Token(_))).then_some(now);
         let packet = packet.encode();
-        local.send_bytes(Destination::Node(self.successor), packet.clone());
-        if self.redundant_tokens > 0 {
+        let copies = if self.redundant_tokens > 0 {
             self.redundant_tokens -= 1;
-            local.send_bytes(Destination::Fallback(self.successor), packet.clone());
-        }
+            local.send_to_both_ports(self.successor, packet.clone(), Attempt::FIRST);
+            2
+        } else {
+            local.send_bytes(Destination::Node(self.successor), packet.clone());
+            1
+        };
         let timing = &local.config.timing;
         // The successor may hold the token, and clocks are not exact.
         let rest = hold_after(self.idle_visits + IDLE_VISITS, timing) * 5 / 4;
@@ -343,7 +347,8 @@ impl RingState {
             if idle { rest + local.token_overdue() } else { local.token_retransmit_timeout() };
         let interval = interval.min(timing.token / 8);
         local.timers.arm(Timer::TokenRetransmit, now + interval);
-        self.forwarded = Some(Forwarded { packet, hop, resends: 0, interval, unacked_since });
+        self.forwarded =
+            Some(Forwarded { packet, hop, copies, is_resent: false, interval, unacked_since });
     }
 
     /// Whether the packet with this hop is still waiting for an acknowledgement.
@@ -367,10 +372,9 @@ impl RingState {
         planted!(self.plant, NoTokenRetransmit => return);
         let Some(forwarded) = &mut self.forwarded else { return };
         local.stats.token_retransmits += 1;
-        forwarded.resends = forwarded.resends.wrapping_add(1);
-        for to in [Destination::Node, Destination::Fallback] {
-            local.send_bytes(to(self.successor), forwarded.packet.clone());
-        }
+        let attempt = Attempt::after(forwarded.copies);
+        local.send_to_both_ports(self.successor, forwarded.packet.clone(), attempt);
+        (forwarded.copies, forwarded.is_resent) = (forwarded.copies.saturating_add(2), true);
         forwarded.interval = (2 * forwarded.interval).min(local.config.timing.token / 8);
         local.timers.arm(Timer::TokenRetransmit, now + forwarded.interval);
     }

@@ -23,7 +23,7 @@ fn window(present: &[u32]) -> Window {
         let body = Body::Data(Bytes::new());
         let (seq, from) = (Seq::new(seq), node(1));
         let frame = Frame { ring, seq, from, turn: 0, safe: false, body };
-        window.insert(Stored { packet: frame.encode(), frame });
+        window.insert(Stored::new(frame.clone(), frame.encode()));
     }
     window
 }

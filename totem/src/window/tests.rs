@@ -14,7 +14,7 @@ fn stored(offset: u32, safe: bool) -> Stored {
     let body = Body::Data(Bytes::from_static(b"x"));
     let seq = FIRST.add(offset);
     let frame = Frame { ring, seq, from: representative, turn: 0, safe, body };
-    Stored { packet: frame.encode(), frame }
+    Stored::new(frame.clone(), frame.encode())
 }
 
 fn delivered(window: &mut Window) -> Vec<u32> {

@@ -23,13 +23,9 @@ fn a_run_is_bounded_in_frames_and_bytes() {
 }
 
 #[test]
-fn a_frame_that_fails_to_encrypt_is_removed_from_the_burst() {
+fn a_failed_encryption_adds_no_frame() {
     let mut burst = Burst::default();
-    let seal = |out: &mut BytesMut| {
-        out.extend_from_slice(b"half");
-        Err("no")
-    };
-    assert_eq!(burst.push(seal), Err("no"));
+    burst.push(|_| ());
     assert!(burst.is_empty() && burst.bytes().is_empty());
 }
 
@@ -38,11 +34,7 @@ fn a_burst_is_full_before_it_exceeds_a_single_run() {
     let mut burst = Burst::default();
     let mut frames = 0;
     while !burst.is_full() {
-        let seal = |out: &mut BytesMut| -> Result<(), ()> {
-            out.extend_from_slice(&[0; 1450]);
-            Ok(())
-        };
-        burst.push(seal).expect("sealing works");
+        burst.push(|out| out.extend_from_slice(&[0; 1450]));
         frames += 1;
     }
     assert_eq!(burst.runs().len(), 1, "all {frames} frames are sent in one call");

@@ -20,11 +20,7 @@ fn burst_of(sizes: &[usize]) -> (Burst, Vec<Vec<u8>>) {
     let mut frames = Vec::new();
     for (index, &size) in sizes.iter().enumerate() {
         let frame = vec![u8::try_from(index % 251).expect("below 251"); size];
-        let push = |out: &mut bytes::BytesMut| -> Result<(), ()> {
-            out.extend_from_slice(&frame);
-            Ok(())
-        };
-        burst.push(push).expect("always works");
+        burst.push(|out| out.extend_from_slice(&frame));
         frames.push(frame);
     }
     (burst, frames)

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 
 use daemon::names::{LinkNode, SuspectedMoves, candidates};
 use daemon::net::address::Addresses;
+use totem::paths::Paths;
 use totem::{NodeId, NodeSet};
 
 use super::Node;
@@ -41,6 +42,11 @@ impl AddressMap {
         let addresses = Addresses::new(me, PORT, of).expect("all are of one kind and differ");
         Self { addresses, doubts: SuspectedMoves::default(), nodes, away: false }
     }
+
+    /// A node answers from a new address instead of its old one.
+    pub(super) fn relocate(&mut self, node: NodeId, to: IpAddr) {
+        self.addresses.relocate(node, to);
+    }
 }
 
 impl Node {
@@ -52,7 +58,7 @@ impl Node {
     }
 
     fn know_nodes(&mut self, known: &NodeSet) {
-        if let Some(links) = &mut self.links {
+        if let Some(links) = self.links_mut() {
             links.set_nodes(0, known);
         }
     }
@@ -96,7 +102,7 @@ impl Node {
         match site.addresses.of(node) {
             Some(known) if known == source => {}
             Some(_) => {
-                if let Some(paths) = self.links.as_mut().and_then(|links| links.paths_mut(0)) {
+                if let Some(paths) = self.links_mut().and_then(|links| links.paths_mut(0)) {
                     paths.note_source_address(node, source);
                 }
             }
@@ -108,18 +114,12 @@ impl Node {
         }
     }
 
-    /// A node answers from a new address instead of its old one.
-    pub(super) fn relocate(&mut self, node: NodeId, to: IpAddr) {
-        if let Some(site) = &mut self.site {
-            site.addresses.relocate(node, to);
-        }
-    }
-
     /// Nodes whose names are resolved in this round.
     pub fn doubts(&mut self) -> Vec<LinkNode> {
-        let (Some(site), Some(links)) = (&mut self.site, &self.links) else { return Vec::new() };
+        let Some(links) = self.links() else { return Vec::new() };
         let silent = links.status(0).filter(|path| !path.answers && !path.inbound);
         let mut silent: BTreeSet<LinkNode> = silent.map(|way| (0, way.node)).collect();
+        let Some(site) = &mut self.site else { return Vec::new() };
         let known = site.addresses.nodes();
         silent.extend(site.nodes.difference(&known).map(|node| (0, *node)));
         if site.away {
@@ -138,13 +138,13 @@ impl Node {
             let Some(own) = tried().find(|address| Some(*address) == at) else { return false };
             site.addresses = site.addresses.come_to(own);
             site.away = false;
-            if let Some(paths) = self.links.as_mut().and_then(|links| links.paths_mut(0)) {
-                paths.note_own_move();
+            if let Some(transport) = &mut self.transport {
+                transport.links.paths_mut(0).into_iter().for_each(Paths::note_own_move);
             }
         } else {
             let Some(to) = tried().next() else { return false };
             if site.addresses.of(node).is_some() {
-                if let Some(paths) = self.links.as_mut().and_then(|links| links.paths_mut(0)) {
+                if let Some(paths) = self.links_mut().and_then(|links| links.paths_mut(0)) {
                     paths.note_resolved_address(node, to);
                 }
                 return false;

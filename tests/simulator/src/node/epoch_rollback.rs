@@ -6,6 +6,7 @@
 use totem::Instant;
 
 use super::Node;
+use crate::encryption::packet_epoch;
 
 impl Node {
     /// Lets the next start use the epoch of an earlier one.
@@ -17,8 +18,9 @@ impl Node {
     /// Restarts the protocol state of the running daemon with an epoch above this one.
     pub fn restart_above(&mut self, now: Instant, above: u64) {
         self.epoch = (above >> 32) + 1;
-        if let (Some(crypto), Some(stack)) = (&mut self.crypto, &mut self.stack) {
-            crypto.set_epoch(self.epoch);
+        if let (Some(transport), Some(stack)) = (&mut self.transport, &mut self.stack) {
+            transport.seal.restart(packet_epoch(self.epoch));
+            transport.seal.renew(self.sockets.epochs.random());
             stack.restart_ring(self.clock.read(now), self.epoch);
         }
     }

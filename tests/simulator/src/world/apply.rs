@@ -8,7 +8,9 @@ use bytes::Bytes;
 use daemon::stack::command::Command;
 use daemon::stack::effect::{Effect, MembershipEvent, Notice, Refusal, Reply, Report};
 use totem::wire::Packet;
-use totem::{Configuration, Destination, Guarantee, Kind, NodeId, NodeSet, PauseEvent, RingSeq};
+use totem::{
+    Attempt, Configuration, Destination, Guarantee, Kind, NodeId, NodeSet, PauseEvent, RingSeq,
+};
 
 use super::relays::describe_check;
 use super::{ScheduledEvent, World};
@@ -44,20 +46,20 @@ impl World {
         if let Err(what) = self.nodes[node].drain(&mut effects) {
             self.fail("bounded work", &Breach::of(node), what);
         }
-        for effect in effects.drain(..) {
+        for (effect, attempt) in effects.drain(..) {
             if self.found.is_some() || !self.nodes[node].is_up() {
                 continue;
             }
-            self.apply(node, effect);
+            self.apply(node, effect, attempt);
         }
         self.effects = effects;
         if self.nodes[node].is_up() {
             let told = self.nodes[node].second_client.check();
             self.sessions(node, told);
-            let letters = self.nodes[node].tend(self.now);
-            self.post(node, letters);
+            self.nodes[node].maintain_paths(self.now);
+            self.post(node);
             self.note_relayed(node);
-            if self.nodes[node].loops() {
+            if self.nodes[node].sockets.has_loop {
                 self.fail("relayed packets do not loop", &Breach::of(node), "forwarded twice");
             }
             self.observe(node, What::Settled);
@@ -66,9 +68,9 @@ impl World {
         }
     }
 
-    fn apply(&mut self, node: usize, effect: Effect) {
+    fn apply(&mut self, node: usize, effect: Effect, attempt: Attempt) {
         match effect {
-            Effect::Send { to, packet } => self.send(node, to, &packet),
+            Effect::Send { to, packet } => self.send(node, to, &packet, attempt),
             Effect::Store(seq) => self.store(node, seq),
             Effect::Reply { to, reply } => {
                 self.answered_device(to, &reply);
@@ -185,7 +187,7 @@ impl World {
         self.observe(node, What::Answered { message, accepted });
     }
 
-    fn send(&mut self, from: usize, to: Destination, packet: &Bytes) {
+    fn send(&mut self, from: usize, to: Destination, packet: &Bytes, attempt: Attempt) {
         self.trace.fine(self.now, Some(from), || match to {
             Destination::Everyone => describe("to", "all", packet),
             Destination::Node(node) => describe("to", node, packet),
@@ -200,17 +202,10 @@ impl World {
         if self.plan.old_nodes.contains(&from) && release_0_1_0::is_feature_probe(packet) {
             return self.presume(from, to);
         }
-        let letters = self.nodes[from].send(self.now, to, packet);
-        self.post(from, letters);
+        self.nodes[from].send(self.now, to, packet, attempt);
+        self.post(from);
         if !self.triggers.is_empty() && self.is_telling(from, packet) {
             self.fires_on(from, RingState::ExchangingStates);
-        }
-    }
-
-    /// Replies to a node whose packets are refused. Release 0.1.0 does not reply.
-    pub(super) fn reply(&mut self, from: usize, to: NodeId, packet: &Bytes) {
-        if !self.plan.old_nodes.contains(&from) {
-            self.send(from, Destination::Node(to), packet);
         }
     }
 
@@ -272,7 +267,7 @@ impl World {
             Heard::Packet => Some(bytes),
             Heard::Answer(sign) => Some(sign),
             Heard::Probe(answer) => {
-                self.send(node, Destination::Node(from), &answer);
+                self.send(node, Destination::Node(from), &answer, Attempt::FIRST);
                 Some(answer)
             }
             Heard::Refused => {

@@ -27,7 +27,8 @@ const RECOVERY_MARGIN: Duration = Duration::from_millis(500);
 
 impl World {
     /// Sends the encrypted packets of a node.
-    pub(super) fn post(&mut self, from: usize, letters: Vec<OutgoingPacket>) {
+    pub(super) fn post(&mut self, from: usize) {
+        let letters = core::mem::take(&mut self.nodes[from].sockets.outgoing);
         if self.places.is_some() {
             return self.post_by_address(from, letters);
         }

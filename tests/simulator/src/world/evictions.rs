@@ -91,7 +91,7 @@ impl World {
 
     /// Counts the packets that a node has relayed while nothing changed and no packet was lost.
     pub(super) fn note_relayed(&mut self, node: usize) {
-        let relayed = self.nodes[node].take_relayed();
+        let relayed = core::mem::take(&mut self.nodes[node].sockets.relayed);
         if self.plan.relays
             && relayed != [0; 2]
             && self.now.since(self.absences.changed) >= SETTLED

@@ -1,12 +1,9 @@
 //! Relayed packets, and the connectivity that relaying promises: as long as packets can get from
 //! every running node to every other one, no node may notice a broken path.
 
-use totem::{Input, planted};
-
 use super::World;
 use crate::check::Breach;
 use crate::check::group::NodeIndexSet;
-use crate::encryption::{Datagram, Received};
 
 /// Formats a packet of the path check.
 pub(super) fn describe_check(bytes: &[u8]) -> Option<String> {
@@ -22,32 +19,6 @@ pub(super) fn describe_check(bytes: &[u8]) -> Option<String> {
 }
 
 impl World {
-    /// Decrypts the relayed packets that have arrived with this one.
-    pub(super) fn read_relayed(&mut self, to: usize, parcel: &Datagram) {
-        while let Some(bytes) = self.nodes[to].next_relayed() {
-            let parcel = Datagram { bytes, source: None, ..parcel.clone() };
-            let Some(crypto) = self.nodes[to].crypto() else { return };
-            match crypto.open(self.now, &parcel) {
-                Ok(Received::Opened(opened)) => {
-                    self.figures.count("relayed packet");
-                    let is_forged = planted!(self.plan.plant, RelayTakenForSender);
-                    let from = if is_forged { self.nodes[parcel.from].id() } else { opened.from };
-                    if let Some(text) = describe_check(&opened.bytes) {
-                        self.trace.fine(self.now, Some(to), || format!("from {from}: {text}"));
-                    }
-                    let bytes = self.nodes[to].takes_relayed(self.now, from, opened.bytes);
-                    if let Some(bytes) = bytes {
-                        let text = || super::apply::describe("relayed from", from, &bytes);
-                        self.trace.fine(self.now, Some(to), text);
-                        self.handle(to, Input::Packet { from, bytes });
-                    }
-                }
-                Ok(Received::Refused | Received::Reply(..) | Received::Outdated(_)) => {}
-                Err(what) => self.fail("sealing", &Breach::of(to), what),
-            }
-        }
-    }
-
     /// Number of packets that were sent or forwarded through relays.
     #[must_use]
     pub fn relayed(&self) -> u64 {

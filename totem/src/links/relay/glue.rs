@@ -7,11 +7,12 @@ use super::{RelayPeers, Relayed};
 use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::links::{LinkSet, Links, MAX_LINKS};
+use crate::output::Attempt;
 use crate::paths::{Paths, is_answer_to_ring};
 use crate::planted;
 use crate::wire::{
-    KIND_BEACON, KIND_COMMIT, KIND_JOIN, KIND_PATH, KIND_RELAY, KIND_SIGNAL, KIND_TOKEN, Packet,
-    Signal,
+    KIND_BEACON, KIND_COMMIT, KIND_FRAME, KIND_JOIN, KIND_PATH, KIND_RELAY, KIND_SIGNAL,
+    KIND_TOKEN, Packet, Signal,
 };
 
 impl Links {
@@ -111,38 +112,60 @@ impl Links {
     }
 
     /// Relays a multicast packet to the nodes that it does not reach.
-    pub(in crate::links) fn relay_to_all(&mut self, packet: &[u8], again: bool) {
+    pub(in crate::links) fn relay_to_all(&mut self, packet: &[u8], attempt: Attempt) {
         match packet {
             [KIND_JOIN, ..] => self.relay.note_join(self.now, self.relay.me),
             [KIND_SIGNAL, Signal::HOLD_CANCEL, ..] => {
-                self.relay.note_hold_cancel(self.now, packet);
+                self.relay.note_hold_cancel(self.now, packet, attempt);
+            }
+            [KIND_FRAME, ..] if attempt.suggests_broken_path() => {
+                return self.relay.flood_frame(self.now, packet, &mut self.actions);
             }
             _ => {}
         }
-        if again && self.relay.repeats.is_resent(packet) {
-            self.relay.flood_frame(self.now, packet, &mut self.actions);
-        } else if !self.relay.is_idle() {
+        if !self.relay.is_idle() {
             let room = self.paths(0).map_or(0, Paths::max_packet);
-            let packet = Multicast { packet, again, room };
+            let packet = Multicast { packet, again: attempt.is_retransmission(), room };
             self.relay.send_to_all(self.now, &packet, &mut self.actions);
         }
     }
 
     /// Relays a unicast packet if its path is broken or in doubt.
-    pub(in crate::links) fn relay_to(&mut self, node: NodeId, packet: &[u8], fallback: bool) {
-        if !fallback && matches!(packet.first(), Some(&(KIND_TOKEN | KIND_COMMIT))) {
-            self.relay.pending.note_token(self.now, node, packet);
-            self.relay.flood_on_new_paths(self.now, node, packet, &mut self.actions);
-        }
-        if fallback {
-            self.relay.note_fallback(self.now, node, packet);
-            if self.relay.repeats.is_repeated(node, packet) {
-                self.doubt(node);
-                self.relay.repeats.forget_copy();
+    pub(in crate::links) fn relay_to(
+        &mut self,
+        node: NodeId,
+        packet: &[u8],
+        attempt: Attempt,
+        fallback: bool,
+    ) {
+        let (relay, now) = (&mut self.relay, self.now);
+        // The copy for the second port would take the same route as the first one.
+        let mut is_copy = attempt.is_copy && relay.is_relayed(node);
+        let is_lost = match packet {
+            [KIND_TOKEN | KIND_COMMIT, ..] if fallback => {
+                if attempt.is_retransmission() {
+                    relay.note_resent_token(now, node);
+                }
+                attempt.suggests_broken_path()
             }
+            [KIND_TOKEN | KIND_COMMIT, ..] => {
+                if !attempt.is_retransmission() {
+                    relay.pending.note_token(now, node, packet);
+                }
+                relay.flood_on_new_paths(now, node, packet, &mut self.actions);
+                false
+            }
+            [KIND_SIGNAL, Signal::PROBE, ..] if fallback => relay.silence.note_probe(node, packet),
+            _ => false,
+        };
+        if is_lost {
+            relay.doubt(now, node);
+            is_copy = false;
         }
-        if !self.relay.is_idle() {
-            self.relay.send_to(self.now, node, packet, &mut self.actions);
+        // After a loss the ring sends each token twice. A route loses more than a direct path does.
+        is_copy &= packet.first() != Some(&KIND_TOKEN) || relay.doubts.contains_key(&node);
+        if !is_copy {
+            relay.send_to(now, node, packet, &mut self.actions);
         }
     }
 

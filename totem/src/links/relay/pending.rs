@@ -16,6 +16,7 @@ use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::links::Action;
 use crate::node_set::NodeSet;
+use crate::output::Attempt;
 use crate::seal::OVERHEAD;
 
 /// The ring replies to a token, or to a request for it, within this time unless packets are lost.
@@ -56,11 +57,8 @@ impl Pending {
         }
     }
 
-    /// A token is sent to this node, for the first time or again.
+    /// A token is sent to this node, for the first time.
     pub(super) fn note_token(&mut self, now: Instant, node: NodeId, packet: &[u8]) {
-        if self.token == packet {
-            return;
-        }
         (self.to, self.sent, self.resent, self.stalled) = (Some(node), now, None, false);
         self.hold_cancel.clear();
         self.token.clear();
@@ -69,8 +67,8 @@ impl Pending {
 
     /// The token of an idle ring is requested. Returns whether the request is repeated so late that
     /// packets were lost.
-    fn note_hold_cancel(&mut self, now: Instant, packet: &[u8]) -> bool {
-        if self.hold_cancel == packet {
+    fn note_hold_cancel(&mut self, now: Instant, packet: &[u8], attempt: Attempt) -> bool {
+        if attempt.is_retransmission() && !self.hold_cancel.is_empty() {
             return now.since(self.requested) >= OVERDUE;
         }
         self.requested = now;
@@ -79,16 +77,8 @@ impl Pending {
         false
     }
 
-    /// Whether this is a late retransmission of the last token.
-    fn is_overdue(&self, now: Instant, packet: &[u8]) -> bool {
-        now.since(self.sent) >= OVERDUE && self.token == packet
-    }
-
     /// Whether this is the first retransmission of the last token after the time `limit`.
-    fn begins_stall(&mut self, now: Instant, packet: &[u8], limit: Duration) -> bool {
-        if self.token != packet || now == self.sent {
-            return false;
-        }
+    fn begins_stall(&mut self, now: Instant, limit: Duration) -> bool {
         let is_stalled = now.since(*self.resent.get_or_insert(now)) >= limit;
         is_stalled && !core::mem::replace(&mut self.stalled, true)
     }
@@ -149,7 +139,7 @@ impl Relay {
         if broken.is_empty() {
             return;
         }
-        let probes = self.repeats.unanswered().filter(|(node, _)| broken.contains(node));
+        let probes = self.silence.unanswered().filter(|(node, _)| broken.contains(node));
         let mut lost: Vec<(NodeSet, Vec<u8>)> =
             probes.map(|(node, probe)| (NodeSet::from([node]), probe.into())).collect();
         if let Some(node) = self.pending.to.filter(|node| broken.contains(node)) {
@@ -164,22 +154,22 @@ impl Relay {
     }
 
     /// The token of an idle ring is requested.
-    pub(super) fn note_hold_cancel(&mut self, now: Instant, packet: &[u8]) {
-        let overdue = self.pending.note_hold_cancel(now, packet);
+    pub(super) fn note_hold_cancel(&mut self, now: Instant, packet: &[u8], attempt: Attempt) {
+        let overdue = self.pending.note_hold_cancel(now, packet, attempt);
         if overdue && self.known.len() >= 2 {
             self.check.request_urgently(now);
         }
     }
 
-    /// A packet is sent to the data port of a node. If there are broken paths already, a single
+    /// The last token is retransmitted to a node. If there are broken paths already, a single
     /// late token is a reason to check them again. A small cluster also floods it. Earlier false
     /// alarms do not postpone the check of a stalled ring.
-    pub(super) fn note_fallback(&mut self, now: Instant, node: NodeId, packet: &[u8]) {
+    pub(super) fn note_resent_token(&mut self, now: Instant, node: NodeId) {
         let limit = if self.is_tiny() { STALLED } else { LARGE_RING_STALLED };
-        if self.pending.begins_stall(now, packet, limit) {
+        if self.pending.begins_stall(now, limit) {
             self.check.reset_backoff(now);
         }
-        if !self.broken.is_empty() && self.pending.is_overdue(now, packet) {
+        if !self.broken.is_empty() && now.since(self.pending.sent) >= OVERDUE {
             self.check.request_urgently(now);
             if self.is_tiny() {
                 self.doubt(now, node);

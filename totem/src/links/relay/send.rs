@@ -77,12 +77,14 @@ impl Relay {
         packet: &[u8],
         actions: &mut VecDeque<Action>,
     ) {
-        let is_relayed = self.broken.contains_key(&node) || self.doubts.contains_key(&node);
-        // After a loss the ring sends each token twice. A route loses more than a direct path does.
-        let is_redundant = packet.first() == Some(&KIND_TOKEN) && !self.doubts.contains_key(&node);
-        if is_relayed && (!self.repeats.is_copy(now, node, packet) || is_redundant) {
+        if self.is_relayed(node) {
             self.relay(now, &NodeSet::from([node]), packet, actions);
         }
+    }
+
+    /// Whether the path to a node is broken or in doubt.
+    pub(super) fn is_relayed(&self, node: NodeId) -> bool {
+        !self.is_idle() && (self.broken.contains_key(&node) || self.doubts.contains_key(&node))
     }
 
     /// Sends a frame that was retransmitted before to all nodes through all neighbours, unless all

@@ -1,6 +1,9 @@
 use bytes::BytesMut;
 
 use super::*;
+use crate::links::Links;
+use crate::output::{Attempt, Destination};
+use crate::paths::Paths;
 use crate::seal::{ClusterKey, OVERHEAD, Sealer};
 use crate::wire::{KIND_SIGNAL, KIND_TOKEN, Signal};
 
@@ -215,11 +218,11 @@ fn a_node_that_starts_to_gather_ends_the_backoff() {
 fn a_stalled_token_ends_the_backoff() {
     let (mut relay, token) = (after_false_alarms(), [KIND_TOKEN, 1]);
     relay.pending.note_token(at(2_600), node(2), &token);
-    for now in [2_600, 2_660, 2_670] {
-        relay.note_fallback(at(now), node(2), &token);
+    for now in [2_660, 2_670] {
+        relay.note_resent_token(at(now), node(2));
     }
     assert!(relay.due() > Some(at(3_000)), "a held token and a few lost copies are no stall");
-    relay.note_fallback(at(2_680), node(2), &token);
+    relay.note_resent_token(at(2_680), node(2));
     assert_eq!(relay.due(), Some(at(2_680)));
 }
 
@@ -277,18 +280,26 @@ fn a_broken_path_is_reported_with_its_relay_only_if_the_node_is_alive() {
 }
 
 #[test]
-fn nothing_is_relayed_until_the_second_copy_of_a_token() {
-    let (mut relay, mut actions) = (relay(&[2, 3]), VecDeque::new());
-    let token = [KIND_TOKEN, 1, 2, 3];
-    assert!(!relay.repeats.is_repeated(node(2), &token));
-    assert!(relay.is_idle());
-    assert!(relay.repeats.is_repeated(node(2), &token));
-    relay.doubt(at(0), node(2));
-    relay.send_to(at(0), node(2), &token, &mut actions);
-    relay.send_to(at(0), node(2), &token, &mut actions);
-    let Some(Action::Relay { envelopes, .. }) = actions.pop_front() else { panic!("{actions:?}") };
-    assert_eq!(envelopes.iter().map(|(to, _)| *to).collect::<Vec<_>>(), [node(3)]);
-    assert_eq!(actions, [], "the copy for the other port takes the same route");
+fn nothing_is_relayed_until_two_copies_of_a_token_are_lost() {
+    for is_marked in [true, false] {
+        let mut links = Links::new(Paths::new(node(1), 0, 1_400));
+        links.set_relay_peers(peers(&[2, 3]));
+        let token = [KIND_TOKEN, 1, 2, 3];
+        let mut send = |to: Destination, attempt| {
+            if is_marked {
+                links.select(to, &token, attempt);
+            } else {
+                links.links_for(node(2), &token, to == Destination::Fallback(node(2)));
+            }
+            relayed(core::mem::take(&mut links.actions)).len()
+        };
+        assert_eq!(send(Destination::Node(node(2)), Attempt::FIRST), 0);
+        for (lost, relayed) in [(1, [0, 0]), (3, [0, 1])] {
+            let first = send(Destination::Node(node(2)), Attempt::after(lost));
+            let second = send(Destination::Fallback(node(2)), Attempt::after(lost).copy());
+            assert_eq!([first, second], relayed, "{lost} lost, marked: {is_marked}");
+        }
+    }
 }
 
 /// Receivers of relayed packets, and the packets.
@@ -308,15 +319,15 @@ fn relayed(actions: VecDeque<Action>) -> Vec<(NodeSet, Bytes)> {
 fn a_request_for_the_token_that_remains_unanswered_starts_a_path_check() {
     let mut relay = relay(&[2, 3]);
     let (request, mut actions) = ([KIND_SIGNAL, Signal::HOLD_CANCEL], VecDeque::new());
-    relay.note_hold_cancel(at(1_000), &request);
-    relay.note_hold_cancel(at(1_003), &request);
+    relay.note_hold_cancel(at(1_000), &request, Attempt::FIRST);
+    relay.note_hold_cancel(at(1_003), &request, Attempt::after(1));
     relay.tick(at(1_003), &mut actions);
     assert_eq!(actions, [], "the token may be on its way");
     relay.pending.note_token(at(1_004), node(2), &[KIND_TOKEN, 1]);
-    relay.note_hold_cancel(at(1_020), &request);
+    relay.note_hold_cancel(at(1_020), &request, Attempt::FIRST);
     relay.tick(at(1_020), &mut actions);
     assert_eq!(actions, [], "a request for the next token");
-    relay.note_hold_cancel(at(1_030), &request);
+    relay.note_hold_cancel(at(1_030), &request, Attempt::after(1));
     relay.tick(at(1_030), &mut actions);
     assert!(matches!(actions.front(), Some(Action::Forward(..))), "{actions:?}");
 }
@@ -327,8 +338,8 @@ fn lost_packets_are_repeated_as_soon_as_a_route_is_known() {
     let (token, request) = ([KIND_TOKEN, 1], [KIND_SIGNAL, Signal::HOLD_CANCEL]);
     let probe = [KIND_SIGNAL, Signal::PROBE, 1];
     relays[0].pending.note_token(at(900), node(2), &token);
-    relays[0].note_hold_cancel(at(900), &request);
-    relays[0].repeats.is_repeated(node(2), &probe);
+    relays[0].note_hold_cancel(at(900), &request, Attempt::FIRST);
+    relays[0].silence.note_probe(node(2), &probe);
     let repeated = |relay: &mut Relay| {
         let mut actions = VecDeque::new();
         relay.repeat_pending(&mut actions);
