@@ -37,6 +37,8 @@ impl Features {
     pub const OWN_FILES: Self = Self(16);
     /// Members relay packets for nodes that cannot reach each other.
     pub const RELAY: Self = Self(32);
+    /// Relaying in clusters with more than 16 nodes, where only the two ends check a broken path.
+    pub const PAIR_RELAY: Self = Self(64);
     /// All features of this release.
     pub const ALL: Self = Self(
         Self::NEGOTIATION.0
@@ -44,7 +46,8 @@ impl Features {
             | Self::GRACE.0
             | Self::GUARDED_CHANGES.0
             | Self::OWN_FILES.0
-            | Self::RELAY.0,
+            | Self::RELAY.0
+            | Self::PAIR_RELAY.0,
     );
 
     /// Whether all features in `these` are supported.

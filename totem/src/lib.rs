@@ -80,6 +80,7 @@ extern crate std;
 
 mod backlog;
 mod clique;
+mod cluster_size;
 mod config;
 mod configuration;
 mod error;

@@ -29,7 +29,6 @@ use bytes::Bytes;
 
 use self::damping::Damping;
 use self::loss::LossRate;
-pub(crate) use self::relay::MAX_NODES as MAX_RELAY_NODES;
 use self::relay::Relay;
 pub use self::relay::{RelayPeers, Relayed};
 pub use self::set::LinkSet;

@@ -23,9 +23,8 @@ const MAX_PROBES: u32 = 8;
 /// After this time of silence, a node is probed immediately when it sends again.
 const SILENCE_RESET: Duration = Duration::from_millis(500);
 
-/// In larger clusters, each additional node extends the probe interval by this time. All nodes
+/// In large clusters, each additional node extends the probe interval by this time. All nodes
 /// answer at the same time, and repeated probes would delay the answers further.
-const SMALL_CLUSTER: usize = 16;
 const DELAY_PER_NODE: Duration = Duration::from_millis(2);
 
 /// Exponential backoff: maximum number of times that the probe interval doubles.
@@ -151,9 +150,9 @@ impl Negotiation {
         (probe_now, next)
     }
 
-    /// Number of nodes above `SMALL_CLUSTER`.
+    /// Number of nodes above a small cluster.
     pub(crate) fn excess_nodes(&self) -> u32 {
-        u32::try_from(self.0.len().saturating_sub(SMALL_CLUSTER)).unwrap_or(u32::MAX)
+        crate::cluster_size::excess(self.0.len() + 1)
     }
 
     /// Announced software of a node.

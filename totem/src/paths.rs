@@ -49,9 +49,8 @@ const ROUND_INTERVAL_PER_NODE: Duration = Duration::from_millis(100);
 const MIN_ROUND_INTERVAL: Duration = Duration::from_millis(500);
 /// How long to wait for an answer before the next probe.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(100);
-/// Each node above this number extends both times, because all nodes probe all others and the
+/// Each node above a small cluster extends both times, because all nodes probe all others and the
 /// answers arrive together.
-const SMALL_CLUSTER: usize = 16;
 const REPLY_TIMEOUT_PER_NODE: Duration = Duration::from_millis(5);
 const MIN_ROUND_INTERVAL_PER_NODE: Duration = Duration::from_millis(50);
 /// Maximum number of probes to a node in one round.
@@ -439,7 +438,7 @@ impl Paths {
     }
 
     fn excess_nodes(&self) -> u32 {
-        u32::try_from(self.peers.len().saturating_sub(SMALL_CLUSTER)).unwrap_or(u32::MAX)
+        crate::cluster_size::excess(self.peers.len() + 1)
     }
 
     fn begin_round(&mut self) {

@@ -308,11 +308,15 @@ impl Peers {
     }
 
     /// Nodes whose multicast has arrived recently, and those that they receive or have on their
-    /// ring.
-    pub(crate) fn recent(&self, now: Instant) -> (NodeSet, NodeSet) {
+    /// ring. All lists of a large cluster would take n² steps, so only the longest one is read.
+    pub(crate) fn recent(&self, now: Instant, is_large: bool) -> (NodeSet, NodeSet) {
         let since = now - self.timeouts.heard;
         let heard = self.known.iter().filter(|(_, peer)| peer.heard >= since);
-        let mentioned = heard.clone().flat_map(|(_, peer)| peer.hears.iter().chain(&peer.ring));
+        let peers = heard.clone().map(|(_, peer)| peer);
+        let longest =
+            peers.clone().filter(|_| is_large).max_by_key(|it| (it.hears.len(), it.heard));
+        let read = peers.filter(|_| !is_large).chain(longest);
+        let mentioned = read.flat_map(|peer| peer.hears.iter().chain(&peer.ring));
         let mentioned = mentioned.copied().collect();
         (heard.map(|(&node, _)| node).collect(), mentioned)
     }

@@ -3,10 +3,11 @@
 //! All members must support it. Joining nodes take part as well, because a node may be able to
 //! reach only some of the members.
 
+use crate::cluster_size::is_small;
 use crate::features::Features;
 use crate::ids::NodeId;
 use crate::instant::Instant;
-use crate::links::{MAX_RELAY_NODES, RelayPeers};
+use crate::links::RelayPeers;
 use crate::node_set::NodeSet;
 use crate::phase::Phase;
 use crate::ring::Ring;
@@ -21,17 +22,31 @@ impl Ring {
     /// Nodes that may relay packets for each other: the members, and nodes that are joining.
     #[must_use]
     pub fn relay_peers(&self, now: Instant) -> RelayPeers {
-        let (me, members) = (self.local.me(), self.relay_members());
-        let supports = |node: &NodeId| {
-            self.software(*node).map(|software| software.features.contains(Features::RELAY))
-        };
-        // The search for hidden nodes grows with the square of the number of nodes.
-        let is_large = members.len().max(self.local.peers.recent_count(now)) > MAX_RELAY_NODES;
-        if is_large || members.iter().any(|node| supports(node) == Some(false)) {
+        let (members, peers) = (self.relay_members(), &self.local.peers);
+        let is_large = !is_small(members.len().max(peers.recent_count(now)));
+        let (heard, mentioned) = peers.recent(now, is_large);
+        let with = |feature| self.peers_with(feature, &members, &heard, &mentioned);
+        let fits = |peers: &RelayPeers| is_small(peers.able.len() + peers.hidden.len() + 1);
+        let small = if is_large { None } else { Some(with(Features::RELAY)).filter(fits) };
+        // The links select the kind of check by the number of peers.
+        let large = || Some(with(Features::PAIR_RELAY)).filter(|peers| !fits(peers));
+        small.or_else(large).unwrap_or_default()
+    }
+
+    /// The nodes that support a feature or may do so. Empty if a member does not.
+    fn peers_with(
+        &self,
+        feature: Features,
+        members: &NodeSet,
+        heard: &NodeSet,
+        mentioned: &NodeSet,
+    ) -> RelayPeers {
+        let me = self.local.me();
+        let supports = |node: &NodeId| self.software(*node).map(|it| it.features.contains(feature));
+        if members.iter().any(|node| supports(node) == Some(false)) {
             return RelayPeers::default();
         }
-        let (heard, mentioned) = self.local.peers.recent(now);
-        let others = members.union(&heard).copied().filter(|node| *node != me);
+        let others = members.union(heard).copied().filter(|node| *node != me);
         let able: NodeSet = others.filter(|node| supports(node) == Some(true)).collect();
         let others = mentioned.iter().filter(|node| **node != me && !able.contains(node));
         let hidden = others.filter(|node| supports(node) != Some(false));

@@ -1,7 +1,7 @@
 //! Sends the datagrams of [`totem::Transport`] through the sockets.
 //!
-//! Multicast frames are collected in a burst. It is flushed before every unicast packet of the ring,
-//! so the order of the ring's outputs is kept.
+//! Multicast frames are collected in a burst. It is flushed before every unicast packet of the
+//! ring, so the order of the ring's outputs is kept.
 
 use bytes::BytesMut;
 use rustix::rand::{GetRandomFlags, getrandom};

@@ -95,6 +95,11 @@ const SEEDS: &[(Kind, u64, &str)] = &[
     (Kind::Relays, 14_827, "a ring that became idle lost its token on a new broken path"),
     (Kind::Relays, 16_403, "the same during a path check"),
     (Kind::Relays, 17_513, "the second copy of a token was not relayed after a loss"),
+    (
+        Kind::Large,
+        9,
+        "a repaired path looked broken when a relayed request overtook the direct one",
+    ),
     (Kind::Switches, 21, "floods of lost frames overloaded busy hosts"),
     (Kind::Moving, 100_973, "two nodes that had both moved ignored lookups after a failed trial"),
     (Kind::Moving, 102_690, "a node without an address gave up the new address of another one"),

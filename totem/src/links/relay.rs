@@ -5,6 +5,9 @@
 //! graph ([`route`]). While the check runs, packets are flooded: two lost copies of a token are
 //! sufficient evidence, so a broken path costs milliseconds and no timeout.
 //!
+//! The packets of that check grow with the square of the number of nodes. In a large cluster, only
+//! the two ends check a path, and one member relays between them ([`pair`]).
+//!
 //! Relayed copies are sent in addition to the direct ones. A wrong decision thus costs packets, but
 //! cannot disconnect anybody. New frames that do not fit into one packet with the envelope are not
 //! relayed, because all members retransmit missing frames.
@@ -14,8 +17,10 @@
 
 mod check;
 mod envelope;
+mod flood;
 mod forward;
 mod glue;
+mod pair;
 mod pending;
 mod route;
 mod send;
@@ -29,9 +34,11 @@ use bytes::Bytes;
 
 use self::check::{PathCheck, Step};
 use self::envelope::Envelope;
+use self::pair::Pair;
 use self::pending::Pending;
 use self::silence::Silence;
 use super::Action;
+use crate::cluster_size;
 use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::node_set::NodeSet;
@@ -68,11 +75,6 @@ const ALIVE: Duration = Duration::from_secs(1);
 
 /// Maximum number of relays between two nodes.
 const MAX_HOPS: u8 = 7;
-
-/// Clusters with more nodes do not relay. The packets of a path check grow with the square of the
-/// number of nodes. If busy hosts delay them, paths look broken, and the checks and relayed packets
-/// that follow keep the hosts busy.
-pub(crate) const MAX_NODES: usize = 16;
 
 /// Number of stored packet ids. Copies of a packet arrive within milliseconds.
 const MAX_SEEN: usize = 4096;
@@ -125,6 +127,11 @@ pub(super) struct Relay {
     doubts: BTreeMap<NodeId, Instant>,
     pending: Pending,
     check: PathCheck,
+    /// Pair checks of a large cluster, the number of their last request, and the position of the
+    /// members that were last asked to relay one.
+    pairs: BTreeMap<NodeId, Pair>,
+    request_number: u64,
+    relay_offset: usize,
     /// Next neighbour on the route to each node, according to the last path check.
     routes: BTreeMap<NodeId, NodeId>,
     /// The same for nodes with a broken path, without using that path.
@@ -152,6 +159,9 @@ impl Relay {
             doubts: BTreeMap::new(),
             pending: Pending::new(),
             check: PathCheck::new(me),
+            pairs: BTreeMap::new(),
+            request_number: 0,
+            relay_offset: 0,
             routes: BTreeMap::new(),
             detours: BTreeMap::new(),
             silence: Silence::default(),
@@ -197,14 +207,11 @@ impl Relay {
     }
 
     /// Sets the nodes that take part. Returns whether there is a new one.
-    pub(super) fn set_peers(&mut self, now: Instant, mut peers: RelayPeers) -> bool {
-        // This node takes part as well.
-        if (&peers.able | &peers.hidden).len() >= MAX_NODES {
-            peers = RelayPeers::default();
-        }
+    pub(super) fn set_peers(&mut self, now: Instant, peers: RelayPeers) -> bool {
         if self.peers == peers {
             return false;
         }
+        let was_large = self.is_large();
         self.peers = peers;
         let nodes = &self.peers.able | &self.peers.hidden;
         self.known.retain(|node, _| nodes.contains(node));
@@ -216,8 +223,37 @@ impl Relay {
         self.doubts.retain(|node, _| nodes.contains(node));
         self.flooded.retain(|(_, node), _| nodes.contains(node));
         self.silence.retain(|node| nodes.contains(&node));
-        self.update_routes();
+        self.pairs.retain(|node, _| nodes.contains(node));
+        if self.is_large() != was_large {
+            self.change_checks(now);
+        }
+        if self.is_large() {
+            let able = &self.peers.able;
+            self.detours.retain(|node, via| nodes.contains(node) && able.contains(via));
+        } else {
+            self.update_routes();
+        }
         is_new
+    }
+
+    /// Whether pair checks replace the check of all paths.
+    pub(super) fn is_large(&self) -> bool {
+        !cluster_size::is_small(self.known.len() + 1)
+    }
+
+    /// The cluster has become large or small. The other kind of check takes over the broken paths.
+    fn change_checks(&mut self, now: Instant) {
+        self.check.reset();
+        self.pairs.clear();
+        self.routes.clear();
+        self.doubts.clear();
+        for node in self.broken.keys().copied().collect::<Vec<_>>() {
+            if self.is_large() {
+                self.check_pair(now, node);
+            } else {
+                self.check.request_urgently(now);
+            }
+        }
     }
 
     // -- detection --------------------------------------------------------------------------
@@ -231,6 +267,9 @@ impl Relay {
     pub(super) fn doubt(&mut self, now: Instant, node: NodeId) {
         if !self.known.contains_key(&node) || self.known.len() < 2 {
             return;
+        }
+        if self.is_large() {
+            return self.suspect_silent(now, node);
         }
         planted!(self.plant, LossesNotChecked => return);
         self.check.request_urgently(now);
@@ -257,16 +296,28 @@ impl Relay {
         let is_lost = |(&node, &known): (&NodeId, &Instant)| {
             !answers(node) && now.since(known) >= KNOWN && !self.broken.contains_key(&node)
         };
-        if self.known.iter().any(is_lost) {
+        let lost: Vec<NodeId> =
+            self.known.iter().filter(|it| is_lost(*it)).map(|it| *it.0).collect();
+        if self.is_large() {
+            self.suspect(now, &lost);
+        } else if !lost.is_empty() {
             self.check.request_urgently(now);
         }
+    }
+
+    /// Nodes that have been hidden for this long, and whose path does not count as broken yet.
+    fn late_hidden(&self, now: Instant, delay: Duration) -> Vec<NodeId> {
+        let is_late =
+            |node: &NodeId| self.known.get(node).is_some_and(|at| now.since(*at) >= delay);
+        let hidden = self.peers.hidden.iter().copied();
+        hidden.filter(|node| is_late(node) && !self.broken.contains_key(node)).collect()
     }
 
     // -- path check -------------------------------------------------------------------------
 
     /// When to call [`Relay::tick`] next.
     pub(super) fn due(&self) -> Option<Instant> {
-        self.check.due()
+        if self.is_large() { self.pairs_due() } else { self.check.due() }
     }
 
     /// Continues the path check.
@@ -274,19 +325,15 @@ impl Relay {
         if !self.doubts.is_empty() {
             self.doubts.retain(|_, until| now < *until);
         }
+        if self.is_large() {
+            return self.tick_pairs(now, actions);
+        }
         if !self.peers.hidden.is_empty() {
-            let is_late = |node: &&NodeId| {
-                self.known.get(*node).is_some_and(|known| now.since(*known) >= HIDDEN)
-            };
-            let late = self.peers.hidden.iter().filter(is_late);
-            let late = late.filter(|node| !self.broken.contains_key(*node)).copied();
-            for node in late.collect::<Vec<_>>() {
-                self.doubt(now, node);
-            }
+            self.late_hidden(now, HIDDEN).into_iter().for_each(|node| self.doubt(now, node));
         }
         while let Some(step) = self.check.tick(now) {
             match step {
-                Step::Hello => self.greet_all(actions),
+                Step::Hello => self.greet_all(now, actions),
                 Step::List => {
                     planted!(self.plant, ListsNotSent => continue);
                     self.send_list(actions);
@@ -296,11 +343,11 @@ impl Relay {
         }
     }
 
-    fn greet_all(&mut self, actions: &mut VecDeque<Action>) {
+    fn greet_all(&mut self, now: Instant, actions: &mut VecDeque<Action>) {
         let hello = envelope::hello(self.check.number());
         let able = self.peers.able.iter();
         actions.extend(able.map(|&node| Action::Forward(node, hello.clone())));
-        self.flood_pending(actions);
+        self.relay_pending(now, actions);
     }
 
     /// Sends the nodes whose hello has arrived to all others. If all paths work, one packet for
@@ -321,24 +368,44 @@ impl Relay {
 
     /// Updates the broken paths of this node, and reports them to the operator.
     fn evaluate(&mut self, now: Instant, actions: &mut VecDeque<Action>) {
-        for (&node, &known) in &self.known {
+        for (node, known) in self.known.clone() {
             if self.check.is_open(self.me, node) {
-                if let Some(broken) = self.broken.get_mut(&node)
-                    && !planted!(self.plant, RepairsIgnored)
-                {
-                    broken.repaired.get_or_insert(now);
-                }
+                self.note_working(now, node);
             } else if now.since(known) >= if self.check.has_list(node) { CHECKED } else { KNOWN }
                 || self.peers.hidden.contains(&node)
             {
-                let new = Broken { since: now, repaired: None, heard: None, reported: false };
-                let broken = self.broken.entry(node).or_insert(new);
-                if broken.repaired.take().is_some() {
-                    broken.since = now;
-                }
+                self.note_broken(now, node);
             }
         }
         self.doubts.clear();
+        self.forget_repaired(now, actions);
+        self.update_routes();
+        self.repeat_pending(actions);
+        self.report(now, actions);
+        if !self.broken.is_empty() && !planted!(self.plant, BrokenPathsNotChecked) {
+            self.check.request(now, REFRESH);
+        }
+    }
+
+    /// A check has shown that packets arrive directly at a node.
+    fn note_working(&mut self, now: Instant, node: NodeId) {
+        planted!(self.plant, RepairsIgnored => return);
+        if let Some(broken) = self.broken.get_mut(&node) {
+            broken.repaired.get_or_insert(now);
+        }
+    }
+
+    /// A check has shown that they do not.
+    fn note_broken(&mut self, now: Instant, node: NodeId) {
+        let new = Broken { since: now, repaired: None, heard: None, reported: false };
+        let broken = self.broken.entry(node).or_insert(new);
+        if broken.repaired.take().is_some() {
+            broken.since = now;
+        }
+    }
+
+    /// Ends the relaying for paths that have worked for [`STABLE`].
+    fn forget_repaired(&mut self, now: Instant, actions: &mut VecDeque<Action>) {
         self.broken.retain(|&node, broken| {
             let over = broken.repaired.is_some_and(|since| now.since(since) >= STABLE);
             if over && broken.reported {
@@ -346,12 +413,7 @@ impl Relay {
             }
             !over
         });
-        self.update_routes();
-        self.repeat_pending(actions);
-        self.report(now, actions);
-        if !self.broken.is_empty() && !planted!(self.plant, BrokenPathsNotChecked) {
-            self.check.request(now, REFRESH);
-        }
+        self.detours.retain(|node, _| self.broken.contains_key(node));
     }
 
     fn report(&mut self, now: Instant, actions: &mut VecDeque<Action>) {
@@ -377,7 +439,7 @@ impl Relay {
         packet: &[u8],
         actions: &mut VecDeque<Action>,
     ) {
-        if !self.known.contains_key(&from) {
+        if !self.known.contains_key(&from) || self.is_large() {
             return;
         }
         let from = if planted!(self.plant, ListsOfOthers) { self.me } else { from };

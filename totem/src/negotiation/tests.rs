@@ -31,7 +31,7 @@ fn a_node_is_probed_until_it_answers_and_after_its_restart() {
 
 #[test]
 fn only_the_first_answer_in_a_large_cluster_uses_one_port() {
-    for (nodes, expected) in [(16, [true, true]), (17, [false, true])] {
+    for (nodes, expected) in [(15, [true, true]), (16, [false, true])] {
         let mut known = Negotiation::default();
         for id in 1..=nodes {
             known.on_heard(at(0), node(id), 1, false);

@@ -32,10 +32,9 @@ use crate::wire::{CommitToken, Departure, Join};
 /// Number of repetitions of a goodbye.
 const GOODBYES: u32 = 2;
 
-/// Additional delay of evaluations and joins for each candidate above `SMALL_RING`. All nodes have
-/// news at the same time, and each must process the joins of all others.
+/// Additional delay of evaluations and joins for each candidate above a small cluster. All nodes
+/// have news at the same time, and each must process the joins of all others.
 const PER_CANDIDATE: Duration = Duration::from_micros(50);
-const SMALL_RING: usize = 8;
 
 /// A node that is looking for the members of the next ring.
 #[derive(Debug)]
@@ -320,8 +319,7 @@ impl Gather {
 
     /// Additional delay for a large number of candidates.
     fn crowd_delay(&self) -> Duration {
-        let excess = self.candidates.len().saturating_sub(SMALL_RING);
-        PER_CANDIDATE.saturating_mul(u32::try_from(excess).unwrap_or(u32::MAX))
+        PER_CANDIDATE.saturating_mul(crate::cluster_size::excess(self.candidates.len()))
     }
 
     /// Schedules an evaluation. Joins that arrive together are evaluated once, because that costs

@@ -11,6 +11,7 @@ use alloc::boxed::Box;
 use core::time::Duration;
 
 use crate::clique::{nameable, weight};
+use crate::cluster_size::excess;
 use crate::configuration::{Cause, Evidence};
 use crate::ids::{NodeId, RingId, RingSeq};
 use crate::instant::Instant;
@@ -29,9 +30,8 @@ use crate::timers::Timer;
 use crate::window::Stored;
 use crate::wire::{Beacon, Departure, FRAME_HEADER, Join, MIN_PACKET_LIMIT, Packet, Signal, Token};
 
-/// Joining nodes are admitted only after `ADMISSION_DELAY_PER_MEMBER` for each member above
-/// `SMALL_RING`. If many nodes start, they thus join together and not one by one.
-const SMALL_RING: usize = 10;
+/// Joining nodes are admitted only after this time for each member above a small cluster. If many
+/// nodes start, they thus join together and not one by one.
 const ADMISSION_DELAY_PER_MEMBER: Duration = Duration::from_millis(25);
 
 /// The search for a better ring compares all pairs of nodes. After each search, a large cluster
@@ -39,7 +39,7 @@ const ADMISSION_DELAY_PER_MEMBER: Duration = Duration::from_millis(25);
 const SEARCH_DELAY_PER_NODE: Duration = Duration::from_millis(1);
 
 /// Every member answers a new node with a beacon, which every node has to process. The answer is
-/// delayed by this time for each member above `SMALL_RING`, so that it serves several new nodes.
+/// delayed by this time for each member above a small cluster, so that it serves several nodes.
 const BEACON_DELAY_PER_MEMBER: Duration = Duration::from_millis(2);
 
 /// An installed ring.
@@ -115,7 +115,7 @@ impl Operational {
         }
         let at = now + local.short_delay();
         local.timers.arm(Timer::Beacon, at);
-        let admits_from = now + ADMISSION_DELAY_PER_MEMBER * excess_members(&state);
+        let admits_from = now + ADMISSION_DELAY_PER_MEMBER * excess(state.members.len());
         let mut phase = Self {
             state,
             admits_from,
@@ -441,7 +441,7 @@ impl Operational {
             return Gather::enter(local, now, old, Cause::Joining(joining), &better);
         }
         if !self.is_member(from) && !heard.contains(&local.me()) {
-            let crowd = BEACON_DELAY_PER_MEMBER * excess_members(&self.state);
+            let crowd = BEACON_DELAY_PER_MEMBER * excess(self.state.members.len());
             let at = now + local.short_delay() + crowd.min(local.config.timing.beacon);
             local.arm_sooner(Timer::Beacon, at);
         } else if local.peers.has_non_members(now, &self.state.members) {
@@ -500,11 +500,6 @@ impl Operational {
         let old = self.leave_ring(local, now, cause);
         Gather::enter(local, now, old, cause, &NodeSet::new())
     }
-}
-
-/// Number of members above `SMALL_RING`.
-fn excess_members(state: &RingState) -> u32 {
-    u32::try_from(state.members.len().saturating_sub(SMALL_RING)).unwrap_or(u32::MAX)
 }
 
 /// Payload size of new frames in bytes. If a frame has to be recovered, it must fit into a frame of

@@ -6,16 +6,16 @@ use core::fmt;
 
 /// A set of node indices below [`NodeIndexSet::MAX_COUNT`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub struct NodeIndexSet(u32);
+pub struct NodeIndexSet(u128);
 
 impl NodeIndexSet {
     pub const EMPTY: Self = Self(0);
     /// Upper bound of the indices.
-    pub const MAX_COUNT: usize = 32;
+    pub const MAX_COUNT: usize = 128;
 
     #[must_use]
     pub fn of(node: usize) -> Self {
-        assert!(node < Self::MAX_COUNT, "plans have fewer than {} nodes", Self::MAX_COUNT);
+        assert!(node < Self::MAX_COUNT, "plans have at most {} nodes", Self::MAX_COUNT);
         Self(1 << node)
     }
 
@@ -60,7 +60,8 @@ impl NodeIndexSet {
 
     /// The members in ascending order.
     pub fn iter(self) -> impl Iterator<Item = usize> {
-        (0..Self::MAX_COUNT).filter(move |node| self.has(*node))
+        let end = Self::MAX_COUNT - usize::try_from(self.0.leading_zeros()).unwrap_or(0);
+        (0..end).filter(move |node| self.has(*node))
     }
 }
 

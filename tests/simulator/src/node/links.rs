@@ -1,5 +1,5 @@
-//! The [`Transport`] of a simulated node: the code of the daemon encrypts its packets, selects links
-//! and relays, and passes the datagrams to the simulated network.
+//! The [`Transport`] of a simulated node: the code of the daemon encrypts its packets, selects
+//! links and relays, and passes the datagrams to the simulated network.
 //!
 //! In worlds without probes, and on nodes of release 0.1.0, the transport has no peers and only
 //! encrypts. Worlds without encryption have no transport.

@@ -11,6 +11,7 @@ pub mod deaf;
 pub mod disks;
 mod epoch_rollback;
 mod graphs;
+pub mod large;
 pub mod links;
 pub mod moving;
 mod operator_requests;

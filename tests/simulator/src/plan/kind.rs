@@ -2,7 +2,7 @@
 //! function below `draw/`.
 
 use super::Plan;
-use super::draw::{deaf, disks, draw, links, moving, paused, relays, switches, torn, votes};
+use super::draw::{deaf, disks, draw, large, links, moving, paused, relays, switches, torn, votes};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
@@ -12,6 +12,8 @@ pub enum Kind {
     Deaf,
     /// Disks are slow, stuck, full or lossy.
     Disks,
+    /// Paths break in clusters of 17 to 40 nodes.
+    Large,
     /// Redundant networks fail one by one.
     Links,
     /// Addresses and host names change, arrive late, or are missing.
@@ -38,10 +40,11 @@ pub enum Kind {
 
 impl Kind {
     /// All kinds, with their names on the command line.
-    pub const ALL: [(&str, Self); 14] = [
+    pub const ALL: [(&str, Self); 15] = [
         ("usual", Self::Usual),
         ("deaf", Self::Deaf),
         ("disks", Self::Disks),
+        ("large", Self::Large),
         ("links", Self::Links),
         ("moving", Self::Moving),
         ("paused", Self::Paused),
@@ -66,6 +69,7 @@ impl Kind {
             Self::Usual => draw(seed),
             Self::Deaf => deaf::deaf(seed),
             Self::Disks => disks::disks(seed),
+            Self::Large => large::large(seed),
             Self::Links => links::links(seed),
             Self::Moving => moving::moving(seed),
             Self::Paused => paused::paused(seed),

@@ -35,6 +35,9 @@ const MAX_FAILOVER: Duration = Duration::from_millis(100);
 /// The same for busy hosts.
 const MAX_BUSY_FAILOVER: Duration = Duration::from_millis(200);
 
+/// The same for clusters with more than 16 nodes.
+const MAX_LARGE_FAILOVER: Duration = Duration::from_millis(500);
+
 /// Time to merge after the network was repaired. Each partition may have failed to merge before,
 /// and waits a few token timeouts between two attempts.
 const TOKENS_TO_MERGE: u32 = 7;
@@ -111,11 +114,16 @@ impl World {
         let busy = !self.plan.packet_cost.is_zero();
         let failover = if busy { MAX_BUSY_FAILOVER } else { MAX_FAILOVER };
         let brief = if redundant { brief.min(failover) } else { brief };
+        let brief = if self.is_large() { MAX_LARGE_FAILOVER } else { brief };
         let group = if self.now < settled { NodeIndexSet::of(node) } else { group };
         // A node that joins later does not get the message.
         let group = self.concerned(group, node);
         let due = Due { message, group, since: self.disturbed, extended: false };
         self.schedule_at(settled.max(self.now) + brief, ScheduledEvent::Due(due));
+    }
+
+    const fn is_large(&self) -> bool {
+        self.nodes.len() > 16
     }
 
     /// Checks that a message has arrived.
@@ -133,7 +141,7 @@ impl World {
         if let Some(node) = group.iter().find(|node| !history.has_delivered(*node, message)) {
             // Each fault has its own time. One extension shows that the ring gets ahead of them.
             let detected = self.path_failed() + MAX_FAILOVER;
-            if self.plan.relays && !extended && self.now < detected {
+            if self.plan.relays && !self.is_large() && !extended && self.now < detected {
                 let due = Due { extended: true, ..due };
                 return self.schedule_at(detected, ScheduledEvent::Due(due));
             }
@@ -170,7 +178,10 @@ impl World {
         };
         let running: Vec<usize> = (0..self.nodes.len()).filter(runs).collect();
         let relayed = self.is_connected_by_relays() && self.can_merge();
-        let whole = |a, b| relayed || (0..self.network.links()).any(|link| self.joins(link, a, b));
+        if relayed && !running.is_empty() {
+            return Some(running.into_iter().collect());
+        }
+        let whole = |a, b| (0..self.network.links()).any(|link| self.joins(link, a, b));
         let mut groups: Vec<NodeIndexSet> = vec![NodeIndexSet::EMPTY];
         for &node in &running {
             let joined = groups.iter().filter(|group| group.iter().all(|other| whole(node, other)));

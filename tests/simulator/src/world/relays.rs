@@ -1,5 +1,7 @@
-//! Relayed packets, and the connectivity that relaying promises: as long as packets can get from
+//! The connectivity that relaying promises: as long as packets can get from
 //! every running node to every other one, no node may notice a broken path.
+
+use std::collections::BTreeSet;
 
 use super::World;
 use crate::check::Breach;
@@ -7,6 +9,10 @@ use crate::check::group::NodeIndexSet;
 
 /// Formats a packet of the path check.
 pub(super) fn describe_check(bytes: &[u8]) -> Option<String> {
+    if let [8, kind @ (4 | 5), rest @ ..] = bytes {
+        let name = if *kind == 4 { "request" } else { "reply" };
+        return Some(format!("{name} of a pair check: {rest:02x?}"));
+    }
     let (&[8, kind @ (2 | 3)], rest) = bytes.split_first_chunk()? else { return None };
     let (number, nodes) = rest.split_first_chunk()?;
     let number = u64::from_be_bytes(*number);
@@ -44,7 +50,8 @@ impl World {
     pub(super) fn are_rings_connected(&self) -> bool {
         let history = self.checks.history();
         let rings = (0..self.nodes.len()).filter_map(|node| history.local_ring(node));
-        let mut rings = rings.filter_map(|local| history.rings.get(&local.ring));
+        let rings: BTreeSet<_> = rings.map(|local| local.ring).collect();
+        let mut rings = rings.iter().filter_map(|ring| history.rings.get(ring));
         let is_open = |link, from, to| self.network.is_open(link, from, to);
         rings.all(|ring| self.is_connected(ring.members, is_open))
     }
@@ -71,18 +78,19 @@ impl World {
     ) -> bool {
         let runs = |node: &usize| self.nodes[*node].is_up() && !self.nodes[*node].is_paused();
         let all: NodeIndexSet = nodes.iter().filter(runs).collect();
-        let reached = |from: usize| {
-            let mut reached = NodeIndexSet::of(from);
-            loop {
-                let next = all.iter().find(|&to| {
-                    let reaches =
-                        |from| (0..self.network.links()).any(|link| is_open(link, from, to));
-                    !reached.has(to) && reached.iter().any(reaches)
-                });
-                let Some(next) = next else { break reached };
-                reached.insert(next);
-            }
-        };
-        all.iter().all(|from| all.within(reached(from)))
+        let has_path = |from, to| (0..self.network.links()).any(|link| is_open(link, from, to));
+        reaches_all(all, has_path) && reaches_all(all, |from, to| has_path(to, from))
     }
+}
+
+/// Whether a chain of paths leads from the first of these nodes to all others.
+fn reaches_all(nodes: NodeIndexSet, has_path: impl Fn(usize, usize) -> bool) -> bool {
+    let mut queue: Vec<usize> = nodes.iter().take(1).collect();
+    let mut rest = nodes.without(queue.iter().copied().collect());
+    while let Some(from) = queue.pop() {
+        let reached: NodeIndexSet = rest.iter().filter(|&to| has_path(from, to)).collect();
+        queue.extend(reached.iter());
+        rest = rest.without(reached);
+    }
+    rest.is_empty()
 }

@@ -1,6 +1,10 @@
-//! Two of three hosts cannot reach each other, in one or both directions: the third one relays
-//! their packets, nobody leaves, and messages are hardly delayed.
+//! Two hosts cannot reach each other, in one or both directions: a third one relays their
+//! packets, nobody leaves, and messages are hardly delayed.
 
+use std::io::{self, Write};
+use std::time::Duration;
+
+use lab::old_release::built;
 use lab::{Lab, Setup};
 
 use super::THREE;
@@ -49,4 +53,50 @@ fn a_host_that_restarts_joins_through_another_one() {
     lab.agree(&[0, 1]);
     lab.start(2, &[]);
     lab.agree(&[0, 1, 2]);
+}
+
+/// The host with the last release is first one end of the broken path, and then the relay.
+#[test]
+fn nodes_of_two_releases_relay_for_each_other() {
+    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let Some(former) = built("0.3.0") else { return };
+    lab.install(2, &former.programs);
+    let both = |lab: &Lab, [a, b]: [usize; 2], broken| {
+        [[a, b], [b, a]].into_iter().for_each(|ends| cut(lab, ends, broken));
+    };
+    both(&lab, [1, 2], true);
+    lab.start_all();
+    let mut watch = lab.watch(0);
+    lab.logged(1, "packets to node 3 (iscsi3) do not arrive, node 1 (iscsi1) relays them");
+    lab.logged(2, "packets to node 2 (iscsi2) do not arrive, node 1 (iscsi1) relays them");
+    both(&lab, [1, 2], false);
+    both(&lab, [0, 1], true);
+    lab.logged(0, "packets to node 2 (iscsi2) do not arrive, node 3 (iscsi3) relays them");
+    assert!(watch.is_quiet(Duration::ZERO), "{}", lab.log(0));
+    lab.agree(&[0, 1, 2]);
+}
+
+#[test]
+fn neighbours_in_a_large_cluster_find_a_relay() {
+    let Ok(hosts) = std::env::var("RELAY_HOSTS") else {
+        let _ = writeln!(io::stderr(), "SKIPPED relaying in a large cluster: set RELAY_HOSTS=40");
+        return;
+    };
+    let hosts: usize = hosts.parse().expect("RELAY_HOSTS is a number");
+    let node = |id| format!("<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"/>");
+    let nodes: String = (1..=hosts).map(node).collect();
+    let nodes = format!("<clusternodes>{nodes}</clusternodes>");
+    let text = format!("<cluster name=\"large\" config_version=\"1\">{nodes}</cluster>");
+    let Some(mut lab) = Lab::new(&Setup::new(&text, hosts)) else { return };
+    lab.start_all();
+    let both = |lab: &Lab, broken| {
+        [[1, 2], [2, 1]].into_iter().for_each(|ends| cut(lab, ends, broken));
+    };
+    under_load(&lab, 3, &[("two neighbours do not reach each other", &|it| both(&lab, it))]);
+    both(&lab, true);
+    lab.logged(1, "packets to node 3 (iscsi3) do not arrive, node ");
+    lab.terminate(2);
+    assert!(lab.ended(2).success());
+    lab.start(2, &[]);
+    lab.agree(&(0..hosts).collect::<Vec<_>>());
 }

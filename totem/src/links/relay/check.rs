@@ -111,6 +111,11 @@ impl PathCheck {
         }
     }
 
+    /// Forgets all results and requests. The numbers continue.
+    pub(super) fn reset(&mut self) {
+        *self = Self { number: self.number, ..Self::new(self.me) };
+    }
+
     /// Number of the current check.
     pub(super) const fn number(&self) -> u64 {
         self.number

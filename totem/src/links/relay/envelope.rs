@@ -8,8 +8,17 @@
 //! | 1 | hop limit: number of further relays | | | 2 + 4n | nodes whose hello has arrived |
 //! | 2 + 4n | receivers | | | | |
 //! | rest | the packet, as its sender has encrypted it | | | | |
+//!
+//! The packets of a pair check need [`crate::Features::PAIR_RELAY`]:
+//!
+//! | bytes | field |
+//! |---|---|
+//! | 1 | type 4 for a request, 5 for a reply |
+//! | 8 | number of the request |
+//! | 4 | node that relays the request and its reply, or 0 |
+//! | 8 | in a reply: number of the last request that has arrived directly, or 0 |
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::ids::NodeId;
 use crate::node_set::NodeSet;
@@ -19,6 +28,8 @@ use crate::wire::{KIND_RELAY, MAX_MEMBERS};
 const ENVELOPE: u8 = 1;
 const HELLO: u8 = 2;
 const LIST: u8 = 3;
+const REQUEST: u8 = 4;
+const REPLY: u8 = 5;
 const FLOODED: u8 = 1;
 
 /// Header of a relayed packet.
@@ -59,6 +70,38 @@ impl Envelope {
         let sealed = packet.slice(4 + length..);
         (sealed.len() >= seal::OVERHEAD)
             .then_some((Self { flooded: flags == FLOODED, hops, receivers }, sealed))
+    }
+}
+
+/// A request or a reply of a pair check.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct PairPacket {
+    pub(super) number: u64,
+    /// The relay; `None` for the direct path.
+    pub(super) via: Option<NodeId>,
+    /// Number of the last request that has arrived directly; `None` in a request.
+    pub(super) received: Option<u64>,
+}
+
+impl PairPacket {
+    pub(super) fn encode(self) -> Bytes {
+        let mut bytes = BytesMut::with_capacity(22);
+        bytes.put_u8(KIND_RELAY);
+        bytes.put_u8(if self.received.is_some() { REPLY } else { REQUEST });
+        bytes.put_u64(self.number);
+        bytes.put_u32(self.via.map_or(0, NodeId::get));
+        self.received.into_iter().for_each(|received| bytes.put_u64(received));
+        bytes.freeze()
+    }
+
+    pub(super) fn decode(packet: &[u8]) -> Option<Self> {
+        let (&[KIND_RELAY, kind @ (REQUEST | REPLY)], mut rest) = packet.split_first_chunk()?
+        else {
+            return None;
+        };
+        let (number, via) = (rest.try_get_u64().ok()?, NodeId::new(rest.try_get_u32().ok()?));
+        let received = if kind == REPLY { Some(rest.try_get_u64().ok()?) } else { None };
+        rest.is_empty().then_some(Self { number, via, received })
     }
 }
 

@@ -5,7 +5,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 
 use super::check::Greeting;
-use super::envelope::{self, Envelope};
+use super::envelope::{self, Envelope, PairPacket};
 use super::{MAX_ARRIVED, MAX_HOPS, MAX_SEEN, Relay, route};
 use crate::ids::NodeId;
 use crate::instant::Instant;
@@ -26,6 +26,9 @@ impl Relay {
     ) {
         if let Some(number) = envelope::read_hello(packet) {
             return self.receive_hello(now, from, number, actions);
+        }
+        if let Some(pair) = PairPacket::decode(packet) {
+            return self.receive_pair(now, from, pair, actions);
         }
         let Some((Envelope { flooded, hops, mut receivers }, sealed)) = Envelope::decode(packet)
         else {
@@ -72,11 +75,11 @@ impl Relay {
         number: u64,
         actions: &mut VecDeque<Action>,
     ) {
-        if !self.peers.able.contains(&from) {
+        if !self.peers.able.contains(&from) || self.is_large() {
             return;
         }
         match self.check.greeted(now, from, number) {
-            Some(Greeting::All) => self.greet_all(actions),
+            Some(Greeting::All) => self.greet_all(now, actions),
             Some(Greeting::One) => {
                 let hello = envelope::hello(self.check.number());
                 actions.push_back(Action::Forward(from, hello));

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use super::envelope::PairPacket;
 use super::send::Multicast;
 use super::{RelayPeers, Relayed};
 use crate::ids::NodeId;
@@ -18,7 +19,7 @@ use crate::wire::{
 impl Links {
     /// Sets the nodes that relay packets for each other, see [`crate::Ring::relay_peers`].
     pub fn set_relay_peers(&mut self, peers: RelayPeers) {
-        if self.relay.set_peers(self.now, peers) {
+        if self.relay.set_peers(self.now, peers) && !self.relay.is_large() {
             // Its path may be broken from the beginning.
             self.request_rounds();
         }
@@ -37,7 +38,10 @@ impl Links {
         self.relay.note_heard(now, from, is_answer_to_ring(&packet));
         match packet.first() {
             Some(&KIND_RELAY) => {
-                self.relay.note_list(now, from, &packet, &mut self.actions);
+                match PairPacket::decode(&packet) {
+                    Some(pair) => self.relay.receive_pair(now, from, pair, &mut self.actions),
+                    None => self.relay.note_list(now, from, &packet, &mut self.actions),
+                }
                 None
             }
             Some(&KIND_PATH) | None => None,
@@ -95,9 +99,8 @@ impl Links {
         if !matches!(packet.first(), Some(&(KIND_JOIN | KIND_BEACON))) {
             return;
         }
-        // The lists of nodes matter only to a cluster that relays, and are long in one that does
-        // not.
-        if self.relay.known.is_empty() {
+        // The lists of nodes are long in a large cluster, and pair checks do not need them.
+        if self.relay.known.is_empty() || self.relay.is_large() {
             self.relay.outdated = true;
             return;
         }
@@ -119,7 +122,7 @@ impl Links {
                 self.relay.note_hold_cancel(self.now, packet, attempt);
             }
             [KIND_FRAME, ..] if attempt.suggests_broken_path() => {
-                return self.relay.flood_frame(self.now, packet, &mut self.actions);
+                return self.relay.relay_lost_frame(self.now, packet, &mut self.actions);
             }
             _ => {}
         }
@@ -152,7 +155,6 @@ impl Links {
                 if !attempt.is_retransmission() {
                     relay.pending.note_token(now, node, packet);
                 }
-                relay.flood_on_new_paths(now, node, packet, &mut self.actions);
                 false
             }
             [KIND_SIGNAL, Signal::PROBE, ..] if fallback => relay.silence.note_probe(node, packet),

@@ -1,14 +1,12 @@
 //! The last packets of this node that the ring may be waiting for.
 //!
-//! An idle ring retransmits a lost token only after a while. So a node floods its last token with
+//! An idle ring retransmits a lost token only after a while. So a node relays its last token with
 //! the hellos of a path check. If it finds a broken path, it repeats the packets that were lost
 //! there, as soon as it has a route.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
-
-use bytes::Bytes;
 
 use super::envelope::Envelope;
 use super::{MAX_HOPS, Relay};
@@ -25,7 +23,7 @@ const OVERDUE: Duration = Duration::from_millis(8);
 /// Random losses rarely stop a token for this long after its first retransmission.
 const STALLED: Duration = Duration::from_millis(20);
 
-/// The same in larger clusters, where a rotation on busy hosts takes longer.
+/// The same with more neighbours, where a rotation on busy hosts takes longer.
 const LARGE_RING_STALLED: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
@@ -101,34 +99,14 @@ impl Relay {
         header.encode().len() + OVERHEAD
     }
 
-    /// Floods the last token and the request for it, because either may have been lost on a path
-    /// that has just failed. Larger clusters wait for the routes.
-    pub(super) fn flood_pending(&mut self, actions: &mut VecDeque<Action>) {
-        if !self.is_tiny() {
-            return;
-        }
+    /// Relays the last token and the request for it, because either may have been lost on a path
+    /// that has just failed.
+    pub(super) fn relay_pending(&mut self, now: Instant, actions: &mut VecDeque<Action>) {
         if let Some(node) = self.pending.to.filter(|node| self.known.contains_key(node)) {
-            let token = Bytes::copy_from_slice(&self.pending.token);
-            self.flood(NodeSet::from([node]), token, actions);
+            self.relay_lost(now, Some(node), &self.pending.token.clone(), actions);
         }
         if !self.pending.hold_cancel.is_empty() {
-            let request = Bytes::copy_from_slice(&self.pending.hold_cancel);
-            self.flood(self.peers.able.clone(), request, actions);
-        }
-    }
-
-    /// Floods a token while the routes are new. Each outdated one would cost a retransmission
-    /// timeout.
-    pub(super) fn flood_on_new_paths(
-        &mut self,
-        now: Instant,
-        node: NodeId,
-        token: &[u8],
-        actions: &mut VecDeque<Action>,
-    ) {
-        let is_relayed = !self.broken.is_empty() && self.known.contains_key(&node);
-        if is_relayed && self.is_tiny() && self.check.is_unconfirmed(now) {
-            self.flood(NodeSet::from([node]), Bytes::copy_from_slice(token), actions);
+            self.relay_lost(now, None, &self.pending.hold_cancel.clone(), actions);
         }
     }
 
@@ -162,16 +140,19 @@ impl Relay {
     }
 
     /// The last token is retransmitted to a node. If there are broken paths already, a single
-    /// late token is a reason to check them again. A small cluster also floods it. Earlier false
-    /// alarms do not postpone the check of a stalled ring.
+    /// late token is a reason to check them again. With few neighbours it is flooded. Earlier
+    /// false alarms do not postpone the check of a stalled ring.
     pub(super) fn note_resent_token(&mut self, now: Instant, node: NodeId) {
-        let limit = if self.is_tiny() { STALLED } else { LARGE_RING_STALLED };
+        if self.is_large() {
+            return self.check_pair(now, node);
+        }
+        let limit = if self.has_few_neighbours() { STALLED } else { LARGE_RING_STALLED };
         if self.pending.begins_stall(now, limit) {
             self.check.reset_backoff(now);
         }
         if !self.broken.is_empty() && now.since(self.pending.sent) >= OVERDUE {
             self.check.request_urgently(now);
-            if self.is_tiny() {
+            if self.has_few_neighbours() {
                 self.doubt(now, node);
             }
         }

@@ -1,9 +1,8 @@
-//! Sends packets of this node through relays: along the known routes, or flooded while a path is in
-//! doubt.
+//! Sends packets of this node through relays: along the known routes, or flooded while a route is
+//! in doubt (`flood.rs`).
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use bytes::Bytes;
 
@@ -14,19 +13,7 @@ use crate::instant::Instant;
 use crate::links::Action;
 use crate::node_set::NodeSet;
 use crate::planted;
-use crate::wire::{KIND_FRAME, KIND_JOIN, KIND_RELAY, KIND_TOKEN};
-
-/// Without a route, packets of one kind for a node are flooded at this interval.
-const FLOOD_INTERVAL: Duration = Duration::from_millis(40);
-
-/// In larger clusters, flooded lists go to this many neighbours, which forward them only to the
-/// receivers.
-const SMALL_CLUSTER: usize = 8;
-
-/// In larger clusters, flooded packets of the ring go to `FLOOD_NEIGHBOURS` neighbours, which
-/// forward them only to the receivers. They follow the routes a moment later.
-const TINY_CLUSTER: usize = 6;
-const FLOOD_NEIGHBOURS: usize = 3;
+use crate::wire::{KIND_FRAME, KIND_JOIN, KIND_TOKEN};
 
 /// A packet for all nodes.
 #[derive(Clone, Copy, Debug)]
@@ -57,7 +44,7 @@ impl Relay {
                 }
                 return;
             }
-            Some(&KIND_FRAME) if !self.is_tiny() => {
+            Some(&KIND_FRAME) if !self.has_few_neighbours() => {
                 self.send_routed(&receivers, packet, actions);
                 return;
             }
@@ -77,19 +64,20 @@ impl Relay {
         packet: &[u8],
         actions: &mut VecDeque<Action>,
     ) {
-        if self.is_relayed(node) {
+        let is_doubted =
+            || self.known.contains_key(&node) && self.must_flood(now, node, packet, false);
+        if !self.is_idle() && (self.broken.contains_key(&node) || is_doubted()) {
             self.relay(now, &NodeSet::from([node]), packet, actions);
         }
     }
 
-    /// Whether the path to a node is broken or in doubt.
+    /// Whether the path to a node is broken, or has lost packets since the last check.
     pub(super) fn is_relayed(&self, node: NodeId) -> bool {
-        !self.is_idle() && (self.broken.contains_key(&node) || self.doubts.contains_key(&node))
+        self.broken.contains_key(&node) || self.doubts.contains_key(&node)
     }
 
-    /// Sends a frame that was retransmitted before to all nodes through all neighbours, unless all
-    /// paths work.
-    pub(super) fn flood_frame(
+    /// Relays a frame that was retransmitted before, unless all paths work.
+    pub(super) fn relay_lost_frame(
         &mut self,
         now: Instant,
         frame: &[u8],
@@ -98,20 +86,31 @@ impl Relay {
         if self.known.is_empty() {
             return;
         }
+        if self.is_large() {
+            self.check_predecessor(now);
+        }
         self.check.request_urgently(now);
-        if !self.is_tiny() {
-            let receivers = self.broken.keys().copied().collect();
-            self.send_routed(&receivers, frame, actions);
-        } else if !self.broken.is_empty() || !self.check.is_postponed(now) {
-            self.flood(self.peers.able.clone(), Bytes::copy_from_slice(frame), actions);
+        if !self.broken.is_empty() || !self.check.is_postponed(now) {
+            self.relay_lost(now, None, frame, actions);
         }
     }
 
-    /// Whether the cluster is so small that retransmitted frames are flooded. Larger ones wait for
-    /// the routes, because a flood for each lost frame would overload busy hosts when a network
-    /// fails.
-    pub(super) fn is_tiny(&self) -> bool {
-        self.peers.able.len() < TINY_CLUSTER
+    /// Relays a packet for one node, or for all, that may have been lost on an unknown path.
+    pub(super) fn relay_lost(
+        &mut self,
+        now: Instant,
+        node: Option<NodeId>,
+        packet: &[u8],
+        actions: &mut VecDeque<Action>,
+    ) {
+        let only = node.map(|node| NodeSet::from([node]));
+        if self.must_flood(now, node.unwrap_or(self.me), packet, true) {
+            let receivers = only.unwrap_or_else(|| self.peers.able.clone());
+            self.flood(receivers, Bytes::copy_from_slice(packet), actions);
+        } else {
+            let receivers = only.unwrap_or_else(|| self.broken.keys().copied().collect());
+            self.send_routed(&receivers, packet, actions);
+        }
     }
 
     fn relay(
@@ -121,27 +120,17 @@ impl Relay {
         packet: &[u8],
         actions: &mut VecDeque<Action>,
     ) {
-        if planted!(self.plant, TokensNotRelayed) && packet.first() == Some(&KIND_TOKEN) {
+        let kind = packet.first().copied().unwrap_or_default();
+        if planted!(self.plant, TokensNotRelayed) && kind == KIND_TOKEN {
             return;
         }
-        let doubted = receivers.iter().any(|node| self.doubts.contains_key(node));
-        let routed =
-            if doubted { NodeSet::new() } else { self.send_routed(receivers, packet, actions) };
-        let kind = packet.first().copied().unwrap_or_default();
-        let mut rest = receivers - &routed;
-        if !doubted {
-            rest.retain(|&node| {
-                // The only path to the node has been repaired.
-                if self.broken.get(&node).is_some_and(|broken| broken.repaired.is_some()) {
-                    return false;
-                }
-                let last = self.flooded.get(&(kind, node));
-                last.is_none_or(|last| now.since(*last) >= FLOOD_INTERVAL)
-            });
-            self.flooded.extend(rest.iter().map(|&node| ((kind, node), now)));
+        let mut flooded = receivers.clone();
+        if !receivers.iter().any(|&node| self.must_flood(now, node, packet, false)) {
+            flooded = receivers - &self.send_routed(receivers, packet, actions);
+            flooded.retain(|&node| self.may_search(now, node, kind));
         }
-        if !rest.is_empty() {
-            self.flood(rest, Bytes::copy_from_slice(packet), actions);
+        if !flooded.is_empty() {
+            self.flood(flooded, Bytes::copy_from_slice(packet), actions);
         }
     }
 
@@ -167,30 +156,6 @@ impl Relay {
         let packet = Bytes::copy_from_slice(packet);
         self.wrap(routes.into_iter().map(envelope).collect(), packet, actions);
         routed
-    }
-
-    pub(super) fn flood(
-        &mut self,
-        receivers: NodeSet,
-        packet: Bytes,
-        actions: &mut VecDeque<Action>,
-    ) {
-        let able = &self.peers.able;
-        // The lists of the path check must reach every node.
-        let is_list = packet.first() == Some(&KIND_RELAY);
-        let small = able.len() < if is_list { SMALL_CLUSTER } else { TINY_CLUSTER };
-        // Different receivers use different neighbours.
-        let start = receivers.first().copied().unwrap_or(self.me);
-        let (before, after) = able.as_slice().split_at(able.rank(start));
-        let neighbours = after.iter().chain(before);
-        let only = receivers.first().copied().filter(|_| receivers.len() == 1);
-        let neighbours = neighbours.filter(|node| Some(**node) != only);
-        let hops = if small { MAX_HOPS } else { 1 };
-        let header = Envelope { flooded: true, hops, receivers }.encode().freeze();
-        let count = if small || is_list { SMALL_CLUSTER } else { FLOOD_NEIGHBOURS };
-        let count = if planted!(self.plant, FloodsUseOneNeighbour) { 1 } else { count };
-        let envelopes = neighbours.take(count).map(|&node| (node, header.clone()));
-        self.wrap(envelopes.collect(), packet, actions);
     }
 
     pub(super) fn wrap(

@@ -253,11 +253,34 @@ fn no_route_leads_to_a_dead_node() {
 /// Otherwise 40 daemons on two processors never form a ring: the packets of the path checks delay
 /// each other, so that all paths look broken.
 #[test]
-fn large_clusters_do_not_relay() {
-    for (count, relays) in [(16, true), (17, false)] {
-        let mut cluster = cluster(count);
-        cluster[0].doubt(at(1_000), node(2));
-        assert_eq!(cluster[0].due().is_some(), relays, "{count} nodes");
+fn a_large_cluster_checks_only_the_suspected_path() {
+    for (count, hellos) in [(16, 15), (17, 1), (128, 1)] {
+        let (mut relay, mut actions) = (relay(&(2..=count).collect::<Vec<_>>()), VecDeque::new());
+        relay.doubt(at(1_000), node(2));
+        relay.tick(at(1_000), &mut actions);
+        assert_eq!(actions.len(), hellos, "{count} nodes");
+    }
+}
+
+#[test]
+fn a_large_cluster_limits_the_checks_of_silent_nodes() {
+    let (mut relay, mut actions) = (relay(&(2..=40).collect::<Vec<_>>()), VecDeque::new());
+    relay.on_round_end(at(1_000), |node| node.get() < 20);
+    assert_eq!(relay.due(), None, "half of the cluster is cut off");
+    (2..=40).for_each(|id| relay.doubt(at(1_000), node(id)));
+    (1_000..3_000).for_each(|now| relay.tick(at(now), &mut actions));
+    assert_eq!(actions.len(), 8 * (4 + 3 * 3), "eight nodes get four requests each");
+    assert!(relay.is_idle() && relay.due().is_none(), "nothing is relayed without a reply");
+}
+
+#[test]
+fn damaged_packets_of_a_pair_check_are_ignored() {
+    for received in [None, Some(6)] {
+        let packet = envelope::PairPacket { number: 7, via: Some(node(3)), received };
+        let (bytes, decode) = (packet.encode(), envelope::PairPacket::decode);
+        assert_eq!(decode(&bytes), Some(packet));
+        assert_eq!(decode(&[&bytes[..], &[0]].concat()), None);
+        assert!((0..bytes.len()).all(|length| decode(&bytes[..length]).is_none()));
     }
 }
 

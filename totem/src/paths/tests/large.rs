@@ -1,4 +1,4 @@
-//! Probes in clusters with more than 16 other nodes.
+//! Probes in clusters with more than 16 nodes.
 
 use super::*;
 
@@ -24,7 +24,7 @@ fn joins_postpone_a_round_for_a_limited_time() {
     let limit = Duration::from_secs(5);
     let waited = first_probe_during_joins(&mut Net::new(NODES, 0), limit);
     assert!(waited.is_some_and(|waited| waited >= Duration::from_secs(4)), "{waited:?}");
-    assert_eq!(first_probe_during_joins(&mut Net::new(17, 0), limit), Some(Duration::ZERO));
+    assert_eq!(first_probe_during_joins(&mut Net::new(16, 0), limit), Some(Duration::ZERO));
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn a_node_that_is_down_does_not_multiply_the_answers() {
 
 #[test]
 fn a_retransmitted_token_starts_no_round() {
-    for (nodes, is_probing) in [(17, true), (NODES, false)] {
+    for (nodes, is_probing) in [(16, true), (NODES, false)] {
         let mut net = Net::new(nodes, 0);
         net.run(Duration::from_secs(10));
         net.of(1).note_fallback(node(2), &[KIND_TOKEN]);

@@ -4,11 +4,13 @@
 //! found a route. This can take longer than the exchange of joins. A node that is dead, or that
 //! receives nobody, is not waited for.
 
+use alloc::vec;
+
 use super::Gather;
+use crate::cluster_size::is_small;
 use crate::features::Features;
 use crate::ids::NodeId;
 use crate::instant::Instant;
-use crate::links::MAX_RELAY_NODES;
 use crate::local::Local;
 use crate::node_set::NodeSet;
 
@@ -24,13 +26,14 @@ impl Gather {
     /// Whether relays may still connect these candidates: all of them can relay, and packets get
     /// from each one to every other one.
     pub(super) fn awaits_relays(&self, local: &Local, now: Instant, nodes: &NodeSet) -> bool {
+        let needed = if is_small(nodes.len()) { Features::RELAY } else { Features::PAIR_RELAY };
         let may_relay = |node: &NodeId| {
             let software = local.negotiation.software(*node);
-            software.is_none_or(|software| software.features.contains(Features::RELAY))
+            software.is_none_or(|software| software.features.contains(needed))
         };
         if !local.expects_relays
             || now >= self.relay_deadline(local)
-            || !(3..=MAX_RELAY_NODES).contains(&nodes.len())
+            || nodes.len() < 3
             || !nodes.iter().all(may_relay)
         {
             return false;
@@ -52,11 +55,13 @@ impl Gather {
 
 /// Whether a chain of edges leads from `start` to each of the `nodes`.
 fn reaches_all(start: NodeId, nodes: &NodeSet, has_edge: impl Fn(NodeId, NodeId) -> bool) -> bool {
-    let mut reached = NodeSet::from([start]);
-    while let Some(next) =
-        (nodes - &reached).into_iter().find(|&to| reached.iter().any(|&from| has_edge(from, to)))
-    {
-        reached.insert(next);
+    let (mut reached, mut rest) = (vec![start], nodes - &NodeSet::from([start]));
+    while let Some(from) = reached.pop() {
+        rest.retain(|&to| {
+            let is_reached = has_edge(from, to);
+            reached.extend(is_reached.then_some(to));
+            !is_reached
+        });
     }
-    reached.is_superset(nodes)
+    rest.is_empty()
 }

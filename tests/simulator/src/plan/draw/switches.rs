@@ -5,45 +5,31 @@
 
 use core::time::Duration;
 
-use quorum::Votes;
-use totem::{Limits, NodeId, Timing};
+use totem::Timing;
 
-use super::super::{AttackRates, DurationRange, NodePlan, Plan, Quality, Traffic, Voting};
-use super::{PERCENT, draw, ms};
+use super::super::{DurationRange, Plan, Traffic};
+use super::large::healthy;
+use super::{PERCENT, ms};
 use crate::check::group::NodeIndexSet;
 use crate::faults::Fault;
 use crate::network::{ALL, Cable};
 use crate::rng::Rng;
 
-const HOSTS: u32 = 8;
+const HOSTS: usize = 8;
 
 /// The world of this seed.
 #[must_use]
 pub fn switches(seed: u64) -> Plan {
     let mut rng = Rng::new(seed ^ 0x7377_6974_6368_6573);
-    let mut machine = |id| NodePlan {
-        id: NodeId::new(id).expect("ids start at one"),
-        votes: Votes::ONE,
-        clock_ppm: 0,
-        start: Some(rng.duration(ms(1), ms(50))),
-    };
-    let machines: Vec<NodePlan> = (1..=HOSTS).map(&mut machine).collect();
-    let calm = Quality::calm(DurationRange::micros(50, 300));
-    let plan = draw(seed);
+    let mut plan = healthy(seed, HOSTS);
+    for machine in &mut plan.machines {
+        machine.start = Some(rng.duration(ms(1), ms(50)));
+    }
     let at = ms(1_200) + rng.duration(ms(0), ms(100));
     let (faults, heal) = switch_faults(&mut rng, at);
     Plan {
-        machines,
-        two_node: false,
-        voting: Voting::default(),
         timing: Timing { token: ms(500), ..Timing::default() },
-        limits: Limits { first: plan.limits.first, ..Limits::for_packet(1_400) },
         links: 2,
-        relays: true,
-        rough: calm,
-        calm,
-        disk: DurationRange::micros(100, 500),
-        lateness: DurationRange::micros(0, 200),
         packet_cost: Duration::from_micros(rng.pick(&[20, 50, 100])),
         traffic: Traffic {
             pause: DurationRange::micros(2_000, 12_000),
@@ -52,21 +38,16 @@ pub fn switches(seed: u64) -> Plan {
             long: 100 * PERCENT,
             huge: 0,
         },
-        programs: None,
-        tamper: Some(AttackRates { flip: 0, truncate: 0, replay: 0, foreign: 0 }),
         demand: Some(ms(10)),
         faults,
         heal,
-        versions: Vec::new(),
-        old_nodes: Vec::new(),
-        dead: Vec::new(),
         ..plan
     }
 }
 
 /// Every host loses its link to one of the networks, and gets it back. Also returns the end.
 fn switch_faults(rng: &mut Rng, mut at: Duration) -> (Vec<(Duration, Fault)>, Duration) {
-    let hosts: NodeIndexSet = (0..8).collect();
+    let hosts: NodeIndexSet = (0..HOSTS).collect();
     let link = rng.size(0, 1);
     let gap = rng.pick(&[ms(0), ms(3), ms(20)]);
     let mut faults = Vec::new();
