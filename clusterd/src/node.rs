@@ -81,7 +81,7 @@ impl Node {
 
     /// Begins the settings of a node that uses the daemon of this host. Each application has its
     /// own leases, maps and state machines, and one process per host. A further process waits with
-    /// [`Wait::InUse`](crate::Wait::InUse).
+    /// [`Wait::InUse`].
     pub fn connect(application: &str) -> Connector {
         Connector::new(application)
     }
