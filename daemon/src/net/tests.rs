@@ -223,7 +223,7 @@ async fn a_node_restored_from_a_snapshot_recovers_with_a_new_epoch() {
     };
     assert_eq!((first.next_event(), first.next_event()), (Some(told), None));
     let Arrival::Outdated(above) = next(&mut second).await else { panic!() };
-    second.set_epoch(seal::epoch::next(above, 5).expect("the epoch limit is far away"));
+    second.set_epoch(totem::seal::epoch::next(above, 5).expect("the epoch limit is far away"));
     second.send(Destination::Node(node(1)), b"after");
     assert_eq!(next(&mut first).await, packet(2, b"after"));
 }
@@ -234,7 +234,7 @@ async fn invalid_and_foreign_packets_are_counted_and_dropped() {
     let stranger = loopback_socket();
     let to = SocketAddr::new(own_address(2).into(), 21_454);
     let key = ClusterKey::new(b"another").expect("not empty");
-    let mut forged = BytesMut::new();
+    let mut forged = bytes::BytesMut::new();
     Sealer::new(&key, 7, node(1), 1).seal(b"token", &mut forged).expect("small");
     for bytes in [&b"short"[..], &forged, &[0; 100]] {
         stranger.send_to(bytes, to).expect("loopback accepts packets");
