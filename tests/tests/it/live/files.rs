@@ -10,6 +10,7 @@ mod ring;
 mod speed;
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Instant;
@@ -17,6 +18,9 @@ use std::time::Instant;
 use lab::{Lab, Ran, Setup, TIMEOUT, programs};
 use testbed::process::Process;
 use testbed::scratch::Scratch;
+
+/// Directory with programs that fail, which comes first in the `PATH`.
+const ABSENT: &str = "absent";
 
 /// Three hosts, each with a directory for its files. The network namespaces of the lab share `/`.
 struct Hosts {
@@ -49,6 +53,11 @@ impl Hosts {
     fn start_with(change: impl FnOnce(String) -> String) -> Option<Self> {
         let programs = programs()?;
         let files = Scratch::new("files").expect("the temporary directory is writable");
+        // These hosts have no packages and units. Those of this machine take seconds to list.
+        fs::create_dir(files.path().join(ABSENT)).expect("the directory is ours");
+        for name in ["apt-mark", "systemctl"] {
+            symlink("/bin/false", files.path().join(ABSENT).join(name)).expect("it is ours");
+        }
         let mut lab = Lab::new(&Setup::new(&change(conf(&files)), 3))?;
         lab.start_all();
         lab.agree(&[0, 1, 2]);
@@ -66,6 +75,8 @@ impl Hosts {
         let mut command = Command::new("unshare");
         command.arg("--mount").arg(programs.join("cluster-files"));
         self.lab.home(host).settle(&mut command);
+        let path = std::env::var("PATH").unwrap_or_default();
+        command.env("PATH", format!("{}:{path}", self.files.path().join(ABSENT).display()));
         let command = command.arg("serve").stderr(Stdio::null());
         self.daemons[host] = Some(self.lab.spawn(host, command));
     }
@@ -112,7 +123,8 @@ impl Hosts {
     }
 
     fn ok(&self, host: usize, line: &str) -> String {
-        let ran = self.lab.run(host, line);
+        let absent = self.files.path().join(ABSENT);
+        let ran = self.lab.run(host, &format!("PATH={}:$PATH; {line}", absent.display()));
         assert_eq!(ran.code, Some(0), "{line}: {ran:?}");
         ran.stdout
     }
