@@ -122,18 +122,17 @@ pub struct Transport<C = Portable> {
     pub seal: Seal<C>,
     /// The packet that was last encrypted for unicast; empty if that failed.
     datagram: BytesMut,
-    /// Whether a packet was encrypted since the last [`Transport::set_time`].
-    has_sent: bool,
-    idle_since: Instant,
-    needs_epoch: bool,
+    /// The time of [`Transport::set_time`], and its value when a packet was last encrypted.
+    now: Instant,
+    last_sent: Instant,
 }
 
 impl<C: Cipher> Transport<C> {
     /// Joins the links and the encryption of one node.
     #[must_use]
     pub fn new(links: Links, seal: Seal<C>) -> Self {
-        let (datagram, idle_since) = (BytesMut::new(), Instant::ORIGIN);
-        Self { links, seal, datagram, has_sent: false, idle_since, needs_epoch: false }
+        let now = Instant::ORIGIN;
+        Self { links, seal, datagram: BytesMut::new(), now, last_sent: now }
     }
 
     // -- receiving --------------------------------------------------------------------------
@@ -165,6 +164,7 @@ impl<C: Cipher> Transport<C> {
         {
             let stored = Target::Node(sender, Port::Token);
             let to = source.map_or(stored, |source| Target::Address(sender, source));
+            self.set_time(now);
             self.unicast(link, to, &reply, network);
         }
         opened
@@ -193,11 +193,7 @@ impl<C: Cipher> Transport<C> {
     /// Sets the time for the packets that are sent next.
     pub fn set_time(&mut self, now: Instant) {
         self.links.set_time(now);
-        if core::mem::take(&mut self.has_sent) {
-            self.idle_since = now;
-        } else if now.since(self.idle_since) >= EPOCH_IDLE_TIME {
-            (self.idle_since, self.needs_epoch) = (now, true);
-        }
+        self.now = now;
     }
 
     /// Encrypts and sends a packet of the ring, marked with its [`crate::Ring::attempt`]. Returns
@@ -327,9 +323,8 @@ impl<C: Cipher> Transport<C> {
 
     /// Called before each encryption. Renews the epoch if there was a pause.
     fn renew_epoch(&mut self, network: &mut impl Network) {
-        self.has_sent = true;
-        if core::mem::take(&mut self.needs_epoch) {
-            self.seal.renew(network.random(self.idle_since));
+        if self.now.since(core::mem::replace(&mut self.last_sent, self.now)) >= EPOCH_IDLE_TIME {
+            self.seal.renew(network.random(self.now));
         }
     }
 }
@@ -341,3 +336,6 @@ fn append<C: Cipher>(seal: &mut Seal<C>, packet: &[u8], buffer: &mut BytesMut) {
         tracing::error!(target: "TOTEM", "packet of {} bytes not sent: {error}", packet.len());
     }
 }
+
+#[cfg(test)]
+mod tests;
