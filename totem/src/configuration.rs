@@ -107,7 +107,7 @@ pub enum Evidence {
     Restarted,
     /// The node does not receive data.
     Deaf,
-    /// The node was silent for longer than allowed.
+    /// The node was silent for longer than allowed, or was silent and reported to be off.
     Silent,
     /// Not all members can exchange packets with the node, and the other members were preferred.
     Unreachable,

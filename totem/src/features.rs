@@ -39,6 +39,8 @@ impl Features {
     pub const RELAY: Self = Self(32);
     /// Relaying in clusters with more than 16 nodes, where only the two ends check a broken path.
     pub const PAIR_RELAY: Self = Self(64);
+    /// Joins that name a silent member as departed, because it was reported to be off.
+    pub const REPORTED_OFF: Self = Self(128);
     /// All features of this release.
     pub const ALL: Self = Self(
         Self::NEGOTIATION.0
@@ -47,7 +49,8 @@ impl Features {
             | Self::GUARDED_CHANGES.0
             | Self::OWN_FILES.0
             | Self::RELAY.0
-            | Self::PAIR_RELAY.0,
+            | Self::PAIR_RELAY.0
+            | Self::REPORTED_OFF.0,
     );
 
     /// Whether all features in `these` are supported.

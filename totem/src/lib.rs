@@ -108,6 +108,7 @@ mod renamed;
 mod reserve;
 mod ring;
 pub mod seal;
+mod silent_members;
 mod stats;
 mod timers;
 mod token_visit;

@@ -253,20 +253,19 @@ impl Local {
         true
     }
 
-    /// Stores a proof that another node has sent. A refused port proves nothing once this node has
-    /// received joins from the node: a firewall refused the packet.
+    /// Stores a proof that another node has sent. A refutable one proves nothing once this node has
+    /// received joins from the node.
     pub(crate) fn note_reported_departure(&mut self, node: NodeId, departure: Departure) {
-        let refused = departure.evidence == Evidence::Refused;
-        if !refused || !self.peers.is_refuted(node, departure.boot) {
+        if !departure.is_refutable() || !self.peers.is_refuted(node, departure.boot) {
             self.note_departure(node, departure);
         }
     }
 
-    /// Clears a departure that was concluded from a refused port, because the node sends joins.
+    /// Clears a refutable departure, because the node sends joins.
     /// Otherwise two nodes that declared each other dead would exclude each other forever.
     pub(crate) fn refute_departure(&mut self, node: NodeId) {
-        let refused = |gone: &Departure| gone.evidence == Evidence::Refused;
-        if self.is_departed(node) && self.departures.get(&node).is_some_and(refused) {
+        if self.is_departed(node) && self.departures.get(&node).is_some_and(Departure::is_refutable)
+        {
             self.departures.remove(&node);
             self.peers.refute(node);
         }

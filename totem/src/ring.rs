@@ -23,6 +23,7 @@ use crate::output::{Attempt, Destination, Guarantee, Lane, Output};
 use crate::pause::{ClockReading, PauseEvent, PauseReport};
 use crate::phase::gather::Gather;
 use crate::phase::{OldRing, Phase, PhaseEvent};
+use crate::silent_members::SilenceProbes;
 use crate::stats::{Gauges, Stats};
 use crate::timers::Timer;
 use crate::window::Stored;
@@ -34,6 +35,7 @@ pub struct Ring {
     pub(crate) local: Local,
     /// `None` only during a protocol step.
     pub(crate) phase: Option<Phase>,
+    pub(crate) silence: SilenceProbes,
     invariants: Invariants,
     attempt: Attempt,
 }
@@ -69,6 +71,7 @@ impl Ring {
         Self {
             local,
             phase: Some(phase),
+            silence: SilenceProbes::default(),
             invariants: Invariants::default(),
             attempt: Attempt::FIRST,
         }
@@ -106,6 +109,7 @@ impl Ring {
         if self.local.suspects.clear(from) {
             self.local.stats.suspects_cleared += 1;
         }
+        self.silence.on_packet(from);
         let packet =
             Packet::decode(bytes).inspect_err(|_| self.local.stats.packets_refused += 1)?;
         self.local.stats.received.count(&packet);
@@ -265,7 +269,7 @@ impl Ring {
         }
     }
 
-    fn step(&mut self, now: Instant, event: PhaseEvent) {
+    pub(crate) fn step(&mut self, now: Instant, event: PhaseEvent) {
         let phase = self.phase.take().expect("steps do not nest");
         self.phase = Some(phase.step(&mut self.local, now, event));
     }

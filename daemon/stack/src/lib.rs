@@ -36,6 +36,7 @@ mod service;
 mod services;
 mod shell_interface;
 mod shutdown;
+mod silence;
 mod sync;
 mod voting;
 mod wire;
@@ -105,7 +106,11 @@ impl Stack {
                 service.on_time(context);
             }
         });
+        let is_timeout = matches!(input, Input::Timeout);
         let result = self.ring.handle(now, input);
+        if is_timeout {
+            self.services.lookup.probe_for_silence(now, &mut self.ring);
+        }
         self.settle(now);
         result
     }
@@ -148,11 +153,12 @@ impl Stack {
         if self.members.has_left() {
             return None;
         }
-        let members = self.members.deadline();
+        let own = [self.members.deadline(), self.services.lookup.silence.due];
         let services =
             self.services.in_order().into_iter().filter_map(|service| service.deadline());
         // Any timer type except those of the ring works here, because only the time matters.
-        let others = services.chain(members).map(|at| Deadline { at, why: Timer::Leave });
+        let others =
+            services.chain(own.into_iter().flatten()).map(|at| Deadline { at, why: Timer::Leave });
         self.deadline.into_iter().chain(others).min_by_key(|deadline| deadline.at)
     }
 

@@ -22,6 +22,7 @@ use super::outbox::Outbox;
 use super::reconfigure::Reconfiguration;
 pub use super::reconfigure::Shown;
 use super::service::{Context, RequestContext, Service};
+use super::silence::{self, Silence};
 
 /// Interval between two checks of the statistics for changes, while a client has subscribed to
 /// them.
@@ -42,6 +43,7 @@ pub(super) struct Lookup {
     shown: Option<(u64, u32)>,
     /// Next check of the statistics; `None` while no client has subscribed to them.
     count_at: Option<Instant>,
+    pub(super) silence: Silence,
 }
 
 impl Service for Lookup {
@@ -80,7 +82,7 @@ impl Service for Lookup {
         }
         self.shown = now;
         let keys = running::keys(&picture(members), &mut self.joins);
-        self.maps.show(Owner::Running, keys, outbox);
+        self.maps.show(Owner::Running, keys.into_iter().chain(self.silence.keys()), outbox);
         if self.objects.are_watched() {
             self.show_running(ring, members, outbox);
         }
@@ -95,6 +97,12 @@ impl Lookup {
         {
             return on_vote_effect(effect, context);
         }
+        if let MapCommand::Set { map: Which::Keys, key, value } = &command
+            && let Some(id) = key.strip_prefix(silence::OFF)
+        {
+            let reported = self.silence.report_off(context.now, context.ring, id, value);
+            return context.reply(Reply::Map(reported.map(|()| Found::Done)));
+        }
         if command.is_about_statistics() {
             self.count(context.ring, context.outbox);
         }
@@ -102,6 +110,18 @@ impl Lookup {
         context.reply(Reply::Map(found));
         if self.maps.statistics_tracked() {
             self.count_at.get_or_insert(context.now + STATISTICS_INTERVAL);
+        }
+        if self.maps.is_prefix_tracked(silence::SILENT) {
+            self.silence.due.get_or_insert(context.now);
+        }
+    }
+
+    /// Updates the keys of silent members, if that is due.
+    pub(super) fn probe_for_silence(&mut self, now: Instant, ring: &mut Ring) {
+        if self.silence.due.is_some_and(|due| due <= now)
+            && self.silence.probe(now, ring, self.maps.is_prefix_tracked(silence::SILENT))
+        {
+            self.shown = None;
         }
     }
 

@@ -78,6 +78,11 @@ impl Maps {
         self.tracks.has_subscribers(Which::Statistics)
     }
 
+    /// Whether a client has subscribed to exactly this prefix.
+    pub(crate) fn is_prefix_tracked(&self, prefix: &str) -> bool {
+        self.tracks.has_prefix(prefix)
+    }
+
     /// Removes the subscriptions of a client that has disconnected.
     pub(crate) fn remove_session(&mut self, session: SessionId) {
         self.tracks.remove_session(session);

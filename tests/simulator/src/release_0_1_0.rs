@@ -5,8 +5,8 @@
 //! on this release is defined. Only packets that the release really understood may return `true`.
 
 use bytes::Bytes;
-use totem::Software;
 use totem::wire::{Beacon, Body, CommitToken, Entry, Frame, Join, Origin, Packet, Signal, Token};
+use totem::{Evidence, Software};
 
 /// How a node of release 0.1.0 handles a packet.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -73,7 +73,14 @@ fn understands(packet: &Packet) -> bool {
             safe: _,
             body: Body::Data(_) | Body::Recovered(_),
         })
-        | Packet::Join(Join {
+        | Packet::Beacon(Beacon { boot: _, weight: _, ring: _, members: _, heard: _ })
+        | Packet::Signal(
+            Signal::HoldCancel(_)
+            | Signal::Probe(_)
+            | Signal::Answer(_)
+            | Signal::CommitReceived(..),
+        ) => true,
+        Packet::Join(Join {
             boot: _,
             serial: _,
             highest: _,
@@ -82,15 +89,8 @@ fn understands(packet: &Packet) -> bool {
             candidates: _,
             failed: _,
             heard: _,
-            departures: _,
-        })
-        | Packet::Beacon(Beacon { boot: _, weight: _, ring: _, members: _, heard: _ })
-        | Packet::Signal(
-            Signal::HoldCancel(_)
-            | Signal::Probe(_)
-            | Signal::Answer(_)
-            | Signal::CommitReceived(..),
-        ) => true,
+            departures,
+        }) => departures.values().all(|departure| departure.evidence != Evidence::Silent),
         Packet::Commit(CommitToken { ring: _, hop: _, first: _, entries }) => {
             entries.iter().all(|Entry { node: _, origin }| match origin {
                 None

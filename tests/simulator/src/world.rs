@@ -9,6 +9,7 @@
 //! - `world/groups.rs` runs the programs in process groups.
 //! - `world/load.rs` simulates busy processors.
 //! - `world/places.rs` delivers packets by address.
+//! - `world/power.rs` reports silent nodes as off.
 //! - `world/receive.rs` passes packets through the transport to the stack.
 //! - `world/relays.rs` checks the connectivity that relaying promises.
 //! - `world/versions.rs` changes the configuration.
@@ -23,6 +24,7 @@ mod faults;
 mod groups;
 mod load;
 mod places;
+mod power;
 pub mod progress;
 mod receive;
 mod relays;

@@ -170,6 +170,11 @@ impl Gather {
         &self.old.members
     }
 
+    /// When all of them were last known to be alive.
+    pub(crate) const fn last_alive(&self) -> Instant {
+        self.old.last_alive
+    }
+
     fn proposed(&self) -> NodeSet {
         &self.candidates - &self.failed
     }

@@ -54,6 +54,14 @@ pub struct Departure {
     pub evidence: Evidence,
 }
 
+impl Departure {
+    /// Whether joins of the node disprove it: a firewall may refuse packets, and a fence device may
+    /// be wrong.
+    pub(crate) const fn is_refutable(&self) -> bool {
+        matches!(self.evidence, Evidence::Refused | Evidence::Silent)
+    }
+}
+
 impl Join {
     /// Members that the sender proposes for the new ring.
     #[must_use]
@@ -102,6 +110,7 @@ fn read_departures(reader: &mut Reader<'_>) -> Result<BTreeMap<NodeId, Departure
             2 => Evidence::Refused,
             3 => Evidence::Restarted,
             4 => Evidence::Deaf,
+            5 => Evidence::Silent,
             other => return Err(reader.bad("evidence", other)),
         };
         if departures.last_key_value().is_some_and(|(&last, _)| last >= node) {
@@ -112,13 +121,15 @@ fn read_departures(reader: &mut Reader<'_>) -> Result<BTreeMap<NodeId, Departure
     Ok(departures)
 }
 
-/// Only proofs are sent. Observations of a single node are not (see [`Evidence::is_proof`]).
+/// Observations of a single node are not sent (see [`Evidence::is_proof`]). Silence is, if the node
+/// was also reported to be off: see [`crate::Features::REPORTED_OFF`].
 fn evidence_code(evidence: Evidence) -> u8 {
     match evidence {
         Evidence::Left => 1,
         Evidence::Refused => 2,
         Evidence::Restarted => 3,
         Evidence::Deaf => 4,
-        Evidence::Silent | Evidence::Unreachable => unreachable!("departures hold proofs only"),
+        Evidence::Silent => 5,
+        Evidence::Unreachable => unreachable!("an unreachable node has not departed"),
     }
 }

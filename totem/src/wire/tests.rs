@@ -77,6 +77,7 @@ fn any_evidence() -> impl Strategy<Value = Evidence> {
         Just(Evidence::Refused),
         Just(Evidence::Restarted),
         Just(Evidence::Deaf),
+        Just(Evidence::Silent),
     ]
 }
 

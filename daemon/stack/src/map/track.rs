@@ -48,6 +48,10 @@ impl Tracks {
         self.0.values().any(|filter| filter.map == map)
     }
 
+    pub(super) fn has_prefix(&self, prefix: &str) -> bool {
+        self.0.values().any(|filter| filter.prefix && filter.key == prefix)
+    }
+
     pub(super) fn remove_session(&mut self, session: SessionId) {
         self.0.retain(|(of, _), _| *of != session);
     }
