@@ -22,6 +22,8 @@ use crate::{FenceRecord, FenceView, Managers, ServiceView, Unknown};
 /// Longest time from a fencing by hand until the ring notices the loss, seconds.
 const FENCING_TO_LOSS: i64 = 60;
 
+const FIND_CAUSE: &str = "find the cause with: cluster check";
+
 /// Replies of the cluster daemon and the managers of one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -194,6 +196,7 @@ impl Assessment {
             }
             problems.extend(unknowns(sources, &picture.status.me, &missing));
             problems.extend(sources.services.ok().and_then(|view| locks(view, picture)));
+            problems.extend(sources.services.into_iter().flat_map(unresponsive));
             problems.extend_from_slice(sources.files);
             problems.sort_by_key(|problem| (problem.severity, problem.kind));
         }
@@ -254,9 +257,7 @@ fn unknowns(sources: &Sources<'_>, me: &Node, missing: &[MissingProgram]) -> Vec
         let (name, node) = (program.name(), quote(&me.name));
         let remedy = match why {
             Unknown::NotRunning => format!("if it does not start by itself: cluster start {node}"),
-            Unknown::NoReply | Unknown::Refused(_) | Unknown::Broken(_) => {
-                "find the cause with: cluster check".to_owned()
-            }
+            Unknown::NoReply | Unknown::Refused(_) | Unknown::Broken(_) => FIND_CAUSE.to_owned(),
         };
         let what = format!("the state of {subject} is unknown");
         problem(Kind::ProgramMissing, Vec::new(), [what, format!("{name} {why}"), remedy])
@@ -276,6 +277,16 @@ fn unknowns(sources: &Sources<'_>, me: &Node, missing: &[MissingProgram]) -> Vec
         Ok(_) => None,
     };
     services.into_iter().chain(fencing).collect()
+}
+
+/// Other nodes whose `rgmanager` hangs.
+fn unresponsive(view: &ServiceView) -> impl Iterator<Item = Problem> {
+    view.services.unresponsive().iter().map(|id| {
+        let name = view.services.policies().name(*id).to_string();
+        let what = format!("the state of the services on {name} is unknown");
+        let [why, remedy] = ["rgmanager does not answer there", FIND_CAUSE].map(str::to_owned);
+        problem(Kind::ProgramMissing, vec![name], [what, why, remedy])
+    })
 }
 
 /// Members on which no service may start, because of `cluster stop --all` or `clusvcadm -l`.

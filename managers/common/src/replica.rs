@@ -33,7 +33,8 @@
 //!   the call of a fence agent also the timeout of that agent, as when the whole host is paused.
 //! - It is [`Standing::Outside`] until it has the current state, and stops nothing for that.
 //!
-//! A process is not noticed before the next view, nor while only its main loop hangs.
+//! A process is not left out before the next view, nor while only its main loop hangs. Heartbeats
+//! find it then, but only for the operator ([`Shared::show_unresponsive`]).
 //!
 //! # Rolling upgrades
 //!
@@ -42,6 +43,8 @@
 //! group, in the upper 8 bits of its process id (Linux uses 22 of 32 bits). All replicas see the
 //! same members at the same position in the total order, and so agree on the version of each view
 //! ([`Shared::on_rules`]).
+
+mod heartbeat;
 
 use std::io::{Read, Write};
 use std::os::fd::AsFd;
@@ -58,6 +61,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tracing::warn;
+
+use self::heartbeat::{HEARTBEAT, HEARTBEAT_INTERVAL, Heartbeats};
 
 /// Capacity of the command queue to the thread.
 const COMMAND_QUEUE: usize = 1024;
@@ -86,6 +91,13 @@ pub trait Shared: Clone + Default + Serialize + DeserializeOwned + Send + Sync +
     /// Time after which a view is installed without a manager that hangs; `None` waits forever. It
     /// requires that the state never concludes from the absence of a manager that it has stopped.
     const FLUSH_TIMEOUT: Option<Duration> = None;
+
+    /// Whether the main loops of the managers exchange heartbeats.
+    const HAS_HEARTBEAT: bool = false;
+
+    /// Notes the nodes whose managers send no heartbeats. It is called on snapshots only, because
+    /// the replicas need not agree on it.
+    fn show_unresponsive(&mut self, _nodes: Vec<u32>) {}
 
     /// Sets the version of the rules that all members of the next view support. Also called after a
     /// state transfer, because an old manager drops fields that it does not support.
@@ -143,7 +155,9 @@ pub struct State<S> {
 
 /// Handle of the thread that maintains the replica. The thread exits when it is dropped.
 pub struct ReplicaHandle<S: Shared> {
-    commands: mpsc::SyncSender<S::Command>,
+    /// `None` is a heartbeat.
+    commands: mpsc::SyncSender<Option<S::Command>>,
+    next_heartbeat: Instant,
     wake: UnixStream,
     states: watch::Receiver<State<S>>,
 }
@@ -155,7 +169,8 @@ impl<S: Shared> ReplicaHandle<S> {
     /// # Errors
     /// The daemon is not running, or refuses the request.
     pub fn join(socket: &Path, group: &[u8], name: &str) -> Result<Self, Error> {
-        let connection = Connection::open(socket, name)?;
+        let mut connection = Connection::open(socket, name)?;
+        let node = if S::HAS_HEARTBEAT { connection.status()?.me.id } else { 0 };
         // Managers rebuild their state from the hosts, so the quorate partition always wins.
         let options = Options::default().accept_new_histories().flush_timeout(S::FLUSH_TIMEOUT);
         let pid = announce(std::process::id(), S::RULES);
@@ -171,6 +186,8 @@ impl<S: Shared> ReplicaHandle<S> {
             // After an error the channel closes, and the main loop notices that.
             let _ = ReplicaThread {
                 name,
+                me: Member { node, pid },
+                heartbeats: Heartbeats::default(),
                 delay: None,
                 left_out: Vec::new(),
                 replica,
@@ -185,11 +202,15 @@ impl<S: Shared> ReplicaHandle<S> {
             .keep();
         };
         thread::Builder::new().name("replica".to_owned()).spawn(keep)?;
-        Ok(Self { commands, wake, states })
+        Ok(Self { commands, next_heartbeat: Instant::now(), wake, states })
     }
 
     /// Broadcasts a command to all replicas, in total order.
     pub fn send(&self, command: S::Command) {
+        self.enqueue(Some(command));
+    }
+
+    fn enqueue(&self, command: Option<S::Command>) {
         // This fails if the thread has exited, which closes the state channel too. A full socket
         // buffer already wakes the thread.
         let _ = self.commands.try_send(command);
@@ -198,6 +219,17 @@ impl<S: Shared> ReplicaHandle<S> {
 
     /// Waits for the next state. Returns `None` after the connection to the daemon is lost.
     pub async fn next(&mut self) -> Option<State<S>> {
+        while S::HAS_HEARTBEAT && self.states.borrow().standing == Standing::Acting {
+            if Instant::now() >= self.next_heartbeat {
+                self.next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
+                self.enqueue(None);
+            }
+            let changed =
+                tokio::time::timeout_at(self.next_heartbeat.into(), self.states.changed());
+            if let Ok(changed) = changed.await {
+                return changed.ok().map(|()| self.states.borrow_and_update().clone());
+            }
+        }
         self.states.changed().await.ok()?;
         Some(self.states.borrow_and_update().clone())
     }
@@ -235,12 +267,15 @@ enum Queue {
 struct ReplicaThread<S: Shared> {
     /// Name of the manager, for the log.
     name: String,
+    /// This manager in its group, if it sends heartbeats.
+    me: Member,
+    heartbeats: Heartbeats,
     /// Set while a view waits for members: the time to log them, until that has happened.
     delay: Option<Option<Instant>>,
     /// Members that the last view has left out.
     left_out: Vec<Member>,
     replica: Replica<JsonMachine<S>>,
-    queue: mpsc::Receiver<S::Command>,
+    queue: mpsc::Receiver<Option<S::Command>>,
     wakes: UnixStream,
     publisher: watch::Sender<State<S>>,
     standing: Standing,
@@ -260,32 +295,14 @@ impl<S: Shared> ReplicaThread<S> {
                 && let Some(event) = self.replica.step(Some(Instant::now()))?
             {
                 events += 1;
-                self.is_changed = true;
-                if !matches!(event, Event::Message(..)) {
-                    self.next_snapshot = Instant::now();
-                }
-                match event {
-                    Event::View(view) => {
-                        self.standing = Standing::Acting;
-                        self.log_left_out();
-                        self.rules = common_rules(view.members.iter().map(|it| it.pid));
-                        let members = view.members.iter().map(|it| (it.node, it.pid));
-                        self.replica.machine.0.on_rules(self.rules);
-                        self.replica.machine.0.on_view(members);
-                    }
-                    Event::State(_) => self.replica.machine.0.on_rules(self.rules),
-                    Event::Suspended if self.replica.strict.is_left_out() => {
-                        warn!("{} did not respond in time, and joins its group again", self.name);
-                        self.standing = Standing::Outside;
-                    }
-                    Event::Suspended => self.standing = Standing::Lost,
-                    Event::Message(..) | Event::Wanted => {}
-                }
+                self.on_event(event);
             }
             if self.is_changed && Instant::now() >= self.next_snapshot {
                 self.is_changed = false;
                 self.next_snapshot = Instant::now() + self.replica.machine.0.snapshot_interval();
-                let shared = Arc::new(self.replica.machine.0.clone());
+                let mut shared = self.replica.machine.0.clone();
+                shared.show_unresponsive(self.heartbeats.unresponsive());
+                let shared = Arc::new(shared);
                 let waits = self.standing == Standing::Acting && !self.replica.strict.is_open();
                 let standing = if waits { Standing::Outside } else { self.standing };
                 if self.publisher.send(State { shared, standing }).is_err() {
@@ -300,6 +317,37 @@ impl<S: Shared> ReplicaThread<S> {
                 Queue::Empty if events == EVENT_BATCH => {}
                 Queue::Empty => self.wait()?,
             }
+        }
+    }
+
+    fn on_event(&mut self, event: Event) {
+        if let Event::Message(from, message) = &event
+            && message == HEARTBEAT
+        {
+            self.is_changed |= self.heartbeats.on_heartbeat(*from, *from == self.me);
+            return;
+        }
+        self.is_changed = true;
+        if !matches!(event, Event::Message(..)) {
+            self.next_snapshot = Instant::now();
+        }
+        match event {
+            Event::View(view) => {
+                self.standing = Standing::Acting;
+                self.log_left_out();
+                self.rules = common_rules(view.members.iter().map(|it| it.pid));
+                let members = view.members.iter().map(|it| (it.node, it.pid));
+                self.heartbeats.on_view(&view.members);
+                self.replica.machine.0.on_rules(self.rules);
+                self.replica.machine.0.on_view(members);
+            }
+            Event::State(_) => self.replica.machine.0.on_rules(self.rules),
+            Event::Suspended if self.replica.strict.is_left_out() => {
+                warn!("{} did not respond in time, and joins its group again", self.name);
+                self.standing = Standing::Outside;
+            }
+            Event::Suspended => self.standing = Standing::Lost,
+            Event::Message(..) | Event::Wanted => {}
         }
     }
 
@@ -337,7 +385,8 @@ impl<S: Shared> ReplicaThread<S> {
                 Err(mpsc::TryRecvError::Disconnected) => return Ok(Queue::Closed),
             };
             result = Queue::Sent;
-            let bytes = serde_json::to_vec(&command).expect("the command can be serialised");
+            let encode = |it| serde_json::to_vec(&it).expect("the command can be serialised");
+            let bytes = command.map_or_else(|| HEARTBEAT.to_vec(), encode);
             match self.replica.strict.send(&bytes) {
                 // Nothing can be sent during a view change. The command is dropped, because it may
                 // be obsolete in the next view.

@@ -72,6 +72,9 @@ pub struct Services {
     /// Reason for the next start of each service whose present reason will be false by then.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     start_reasons: BTreeMap<String, String>,
+    /// See [`Services::unresponsive`]. Always empty in the replicas themselves.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unresponsive: Vec<u32>,
     #[serde(skip)]
     index: LazyIndex,
     #[serde(skip)]
@@ -115,6 +118,12 @@ impl Services {
     /// Nodes whose managers are in the current view.
     pub fn present(&self) -> impl Iterator<Item = u32> {
         self.present.keys().copied()
+    }
+
+    /// Nodes whose managers hang, as the local manager sees it. Their services may have failed.
+    #[must_use]
+    pub fn unresponsive(&self) -> &[u32] {
+        &self.unresponsive
     }
 
     /// Recent events, oldest first.

@@ -115,6 +115,11 @@ impl Shared for Services {
     const RULES: u32 = crate::machine::RULES;
     /// The services of an absent manager start elsewhere only with a proof of the fence domain.
     const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
+    const HAS_HEARTBEAT: bool = true;
+
+    fn show_unresponsive(&mut self, nodes: Vec<u32>) {
+        self.unresponsive = nodes;
+    }
 
     fn on_rules(&mut self, rules: u32) {
         Self::on_rules(self, rules);

@@ -152,7 +152,7 @@ fn ineffective_settings(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
     warnings.map(|it| finding_of(it.clone(), &host.name, false)).collect()
 }
 
-/// Managers that do not reply on their own host. The other nodes do not notice that.
+/// Managers that do not reply on their own host.
 fn hanging_managers(remote: &Remote, hosts: &[Host]) -> Vec<Finding> {
     let found = in_parallel(hosts, |Host { name, report, .. }| {
         let runs = report.daemon.is_some() && (report.fenced || report.rgmanager);

@@ -148,6 +148,12 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     let down = all.filter(|(name, it)| is_due(view, name, it) && !is_running(view, name, it));
     let down: Vec<(&String, &ServiceRecord)> = down.collect();
     if down.is_empty() {
+        let mut owners =
+            names.iter().flat_map(|name| parts(view, name)).filter_map(|it| it.1.owner);
+        if let Some(id) = owners.find(|id| view.services.unresponsive().contains(id)) {
+            let node = view.services.policies().name(id);
+            return Err(Unmet::Pending(format!("rgmanager does not answer on {node}")));
+        }
         // Other instances of a clone may still stop.
         let instances = names.iter().flat_map(|name| view.services.instances(name));
         let instances: Vec<String> = instances.map(|(name, _)| name.clone()).collect();

@@ -71,6 +71,13 @@ fn managers_that_hang_are_left_behind_and_keep_their_services() {
     let before = events();
     fs::write(scratch.path().join("on3.log"), "").unwrap();
 
+    let third = server(&lab, 2, "rgmanager.sock");
+    kill_process(third, Signal::STOP).unwrap();
+    until(&lab, "cluster status | grep \"the services on iscsi3 is unknown\"");
+    assert_ne!(lab.run(1, "cluster status").code, Some(0));
+    kill_process(third, Signal::CONT).unwrap();
+    until(&lab, "! cluster status | grep \"is unknown\"");
+
     // The first node would report the loss, and fence.
     let managers = ["fenced", "rgmanager"].map(|name| server(&lab, 0, &format!("{name}.sock")));
     managers.iter().for_each(|pid| kill_process(*pid, Signal::STOP).unwrap());
