@@ -234,12 +234,15 @@ impl Session<'_, '_, '_> {
         let has_file = report.conf.is_some();
         let text = report.corosync_conf.or(report.conf).unwrap_or_default();
         let hostname = hostname();
-        let conf = configuration(CONF, text.as_bytes()).map_err(|_| {
+        let file = if is_corosync { "corosync.conf" } else { CONF };
+        let conf = configuration(file, text.as_bytes()).map_err(|problems| {
+            let first = problems.iter().find(|it| it.severity == confdb::Severity::Error);
+            let first = first.map(|it| format!(": {it}")).unwrap_or_default();
             let correct = "correct it; ccs_config_validate lists the errors";
             let (what, remedy) = if is_corosync {
-                ("the corosync.conf of this host is invalid".to_owned(), correct)
+                (format!("the corosync.conf of this host is invalid{first}"), correct)
             } else if has_file {
-                (format!("{CONF} is invalid on this host"), correct)
+                (format!("{CONF} is invalid on this host{first}"), correct)
             } else {
                 (format!("{CONF} is missing or unreadable on this host"), NO_CLUSTER)
             };
