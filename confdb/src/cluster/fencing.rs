@@ -4,6 +4,7 @@
 //! cluster that has run with it must still start.
 
 pub mod power_off;
+pub mod trust;
 mod typos;
 pub mod watchdog;
 
@@ -42,7 +43,8 @@ const ON_NODE_POWER: [&str; 24] = [
 ];
 
 /// Attributes that do not select the port or node to switch off.
-const NOT_A_TARGET: [&str; 5] = ["name", "action", "option", "delay", "nodename"];
+const NOT_A_TARGET: [&str; 6] =
+    ["name", "action", "option", "delay", "nodename", trust::TRUST_STATUS];
 
 /// A fence device as referenced by one node.
 struct DeviceUse {
@@ -103,6 +105,7 @@ pub(super) fn check(reader: &mut Reader<'_>, cluster: Handle) {
     all.take(typos::MAX_DEVICES).for_each(|device| typos::device(reader, device));
     typos::nodes(reader, cluster);
     shared_ports(reader);
+    trust::check(reader, &devices, &uses);
     only_on_node_power(reader, &uses);
     methods_without_power_off(reader, cluster, &devices);
 }

@@ -25,6 +25,14 @@ pub fn fence_devices(client: &str) -> io::Result<Vec<DeviceCheck>> {
     block_on(check::check_all(&HostPaths::of_process(), client))?.map_err(io::Error::other)
 }
 
+/// Requests the power state of silent nodes from the fence devices of Pacemaker, until the cluster
+/// daemon ends. Returns the reason of the end.
+#[must_use]
+pub fn watch_power() -> io::Error {
+    let ended = block_on(fence::power::pacemaker::serve(&HostPaths::of_process()));
+    ended.map_or_else(|why| why, |Err(why)| io::Error::other(why))
+}
+
 /// Describes which resources start and stop when one `cluster.conf` replaces another, one line for
 /// each effect on a service. Texts in other formats have no services.
 ///
@@ -109,6 +117,11 @@ pub fn is_up(text: &[u8], service: &str, scratch: &Path) -> io::Result<bool> {
 /// memory. Empty while the root in memory is off.
 #[must_use]
 pub fn memory_root() -> Vec<MemoryRootProblem> {
-    let setup = memroot::Setup::of_process();
-    setup.map(|setup| memroot::report::Report::now(&setup).problems).unwrap_or_default()
+    match memroot::Setup::of_process() {
+        Ok(setup) => memroot::report::Report::now(&setup).problems,
+        Err(why) => {
+            let what = format!("the root in memory was not checked: {why}");
+            vec![MemoryRootProblem { what, remedy: "correct that variable".to_owned() }]
+        }
+    }
 }

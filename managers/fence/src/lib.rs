@@ -11,6 +11,7 @@
 //! | [`dlm`] | proofs for `dlm_controld`, which recovers the locks of cluster file systems |
 //! | [`locks`] | cluster-wide locks for `cluster-lock` |
 //! | [`plan`] | fence methods and devices of the nodes, from the configuration |
+//! | [`power`] | faster failover: requests the power state of silent nodes |
 //! | [`shell`] | `fenced`: sockets, processes, files and clocks |
 //! | [`tools`] | `fence_tool`, `fence_node`, `dlm_fenced`, `cluster-lock` and `fenced_watchdog` |
 //! | [`fencing_sequence`] | selection of the next device while a node is being fenced |
@@ -22,6 +23,7 @@ pub mod fencing_sequence;
 pub mod locks;
 pub mod node_agent;
 pub mod plan;
+pub mod power;
 mod renamed;
 pub mod shell;
 pub mod tools;

@@ -123,6 +123,8 @@ pub struct NodeAgent {
     next: Option<Duration>,
     /// Problems that would keep fence devices from stopping a node, by node.
     troubles: BTreeMap<u32, String>,
+    /// Nodes that their fence devices have reported as off, and until when that counts.
+    off: BTreeMap<u32, Duration>,
     /// Fencing records that the other nodes do not have.
     recalled: Vec<Record>,
     seen: Option<Report>,
@@ -159,6 +161,7 @@ impl NodeAgent {
             unreported: None,
             next: None,
             troubles: BTreeMap::new(),
+            off: BTreeMap::new(),
             recalled: Vec::new(),
             seen: None,
             tasks: BTreeMap::new(),
@@ -209,6 +212,16 @@ impl NodeAgent {
     /// Stores the result of a check of a node's fence devices; `trouble` is empty if they work.
     pub fn checked(&mut self, node: u32, trouble: String) {
         self.troubles.insert(node, shorten(trouble));
+    }
+
+    /// Records that a silent node was removed because its fence device reported it as off. It is
+    /// still fenced, but gets no head start in a fence race.
+    pub fn reported_off(&mut self, node: u32, now: Duration) {
+        self.off.insert(node, now + self.delays.post_fail + self.delays.contest);
+        if planted!(OffIsProof) {
+            let claim = Claim { node, how: crate::domain::Proof::Acknowledged, incarnation: None };
+            self.claim(claim, Now { elapsed: now, unix: 0 });
+        }
     }
 
     /// Keeps the fencing records that are missing after this node's replica was replaced.
@@ -360,6 +373,8 @@ impl NodeAgent {
             if self.tasks.iter().any(busy) || self.manual.covers(shooting) {
                 continue;
             }
+            let is_off = self.off.get(&shooting.victim).is_some_and(|until| now < *until);
+            let wait = if wait == Wait::Contest && is_off { Wait::Failure } else { wait };
             let begun = domain.work(self.me, shooting);
             let task = match (begun, self.tasks.get(&shooting)) {
                 (_, Some(Task::Waiting { why: Wait::Startup, until }))

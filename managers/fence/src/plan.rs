@@ -8,7 +8,9 @@ mod agents;
 
 use std::collections::BTreeMap;
 
+use confdb::boolean::parse_bool;
 use confdb::cluster::fencing::power_off::method_flaw;
+use confdb::cluster::fencing::trust::TRUST_STATUS;
 use confdb::cluster::fencing::watchdog;
 use confdb::tree::{Handle, Tree};
 
@@ -142,6 +144,13 @@ impl Device {
         Self { name, agent, arguments, action }
     }
 
+    /// Whether a silent node is removed as soon as this device reports that it is off.
+    #[must_use]
+    pub fn trusts_status(&self) -> bool {
+        let value = self.arguments.iter().find(|(key, _)| key == TRUST_STATUS);
+        value.and_then(|(_, value)| parse_bool(value.trim())) == Some(true)
+    }
+
     /// Standard input for the agent: one `key=value` per line, with `action` if it is set. A line
     /// break in a value would inject another argument, so the value is cut off there.
     #[must_use]
@@ -151,6 +160,7 @@ impl Device {
             format!("{key}={value}\n")
         };
         let arguments = self.arguments.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        let arguments = arguments.filter(|(key, _)| *key != TRUST_STATUS);
         arguments.chain(action.map(|action| ("action", action))).map(line).collect()
     }
 }

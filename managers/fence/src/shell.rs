@@ -8,12 +8,13 @@
 pub mod agent_metadata;
 mod background_tasks;
 pub mod call;
-mod checks;
+pub(crate) mod checks;
 pub mod control;
 mod journal;
 mod manual;
 mod outage;
 mod overrides;
+mod power;
 mod requests;
 mod serve;
 mod settings;
@@ -36,6 +37,7 @@ use self::checks::Checks;
 use self::control::{Answer, View};
 use self::journal::{Journal, Target};
 use self::overrides::Overrides;
+use self::power::PowerWatch;
 pub(crate) use self::serve::RESERVE;
 pub use self::serve::serve;
 pub use self::settings::{Options, Settings};
@@ -74,6 +76,7 @@ pub struct Fenced {
     agents: BTreeMap<FenceAttempt, AbortHandle>,
     finished: (mpsc::UnboundedSender<Finished>, mpsc::UnboundedReceiver<Finished>),
     checks: Checks,
+    power: PowerWatch,
     /// Time of the next check of fence devices.
     check_at: Duration,
     /// Warnings that the cluster's tools show; `None` before they are first published.
@@ -198,6 +201,7 @@ impl Fenced {
             agents: BTreeMap::new(),
             finished: mpsc::unbounded_channel(),
             checks: Checks::default(),
+            power: PowerWatch::default(),
             check_at: Duration::MAX,
             shown: None,
             known: Agents::default(),
@@ -259,6 +263,7 @@ impl Fenced {
                 return End::ClusterDown("this node was fenced and still ran".to_owned());
             }
             self.check();
+            self.update_trust();
             self.show().await;
         }
     }

@@ -81,7 +81,17 @@ pub fn install(clusterd: &Path, into: &Path) -> Result<(), String> {
 /// Every scenario uses this program to observe the cluster.
 const QUORUMTOOL: (&str, &str) = ("corosync-quorumtool", "corosync");
 
-pub const SCENARIOS: [Scenario; 9] = [
+/// Pacemaker with a simulated BMC.
+const STONITH: &[(&str, &str)] = &[
+    QUORUMTOOL,
+    ("pacemakerd", "pacemaker"),
+    ("crm_mon", "pacemaker-cli-utils"),
+    ("fence_ipmilan", "fence-agents"),
+    ("ipmi_sim", "openipmi"),
+    ("ipmitool", "ipmitool"),
+];
+
+pub const SCENARIOS: [Scenario; 10] = [
     Scenario {
         name: "tools",
         needs: &[
@@ -163,18 +173,12 @@ pub const SCENARIOS: [Scenario; 9] = [
         shape: THREE_NODES,
         run: pacemaker::run,
     },
+    Scenario { name: "stonith", needs: STONITH, shape: THREE_NODES, run: pacemaker::stonith::run },
     Scenario {
-        name: "stonith",
-        needs: &[
-            QUORUMTOOL,
-            ("pacemakerd", "pacemaker"),
-            ("crm_mon", "pacemaker-cli-utils"),
-            ("fence_ipmilan", "fence-agents"),
-            ("ipmi_sim", "openipmi"),
-            ("ipmitool", "ipmitool"),
-        ],
+        name: "power-loss",
+        needs: STONITH,
         shape: THREE_NODES,
-        run: pacemaker::stonith::run,
+        run: pacemaker::power_loss::run,
     },
     Scenario {
         name: "www",

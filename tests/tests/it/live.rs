@@ -37,6 +37,7 @@ mod links;
 mod load;
 mod locks;
 mod logs;
+mod managers;
 mod memory_root;
 mod modes;
 mod object_votes;

@@ -3,7 +3,7 @@
 //!
 //! - `scenarios`, `random`, `voting`, `crash_points` and `regressions` run the simulator.
 //! - `planted` checks that the simulator finds deliberate bugs.
-//! - `live` and `managers` run real daemons in network namespaces.
+//! - `live` runs real daemons in network namespaces.
 //! - `directory` uses real LDAP servers.
 //! - `contract`, `numbers` and `tidy` check generated files and the source code.
 
@@ -12,7 +12,6 @@ mod crash_points;
 mod directory;
 mod hostile;
 mod live;
-mod managers;
 mod numbers;
 #[cfg(feature = "planted")]
 mod planted;

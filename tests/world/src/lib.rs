@@ -13,7 +13,7 @@
 //! stop follows the configured policy (`oracle.rs`). In every fifth world some hosts have managers
 //! with the rules of release 0.2.0-edec647: all copies stay alike. In some worlds, watchdogs are
 //! the only fence devices, and often fire late. In two of eleven worlds, services run together or
-//! apart.
+//! apart. In some, the power state of the fence devices is trusted although they lie (`power.rs`).
 //!
 //! `WORLD_SEEDS=20000 cargo test -p world worlds` simulates more clusters, and
 //! `WORLD_FROM=7 WORLD_SEEDS=1` a single one.
@@ -46,6 +46,8 @@ mod operators;
 mod oracle;
 #[cfg(test)]
 mod outages;
+#[cfg(test)]
+mod power;
 #[cfg(test)]
 mod ring;
 #[cfg(test)]

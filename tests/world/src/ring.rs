@@ -46,6 +46,8 @@ impl World {
             };
             let lost = self.rings[side].members.iter().any(silent);
             let after = if lost { self.rng.u64(1000..2500) } else { self.rng.u64(10..200) };
+            let is_new = self.rings[side].next.as_ref().is_none_or(|(_, next)| *next != alive);
+            let after = if lost && is_new { self.query_power(side, &alive, after) } else { after };
             let ring = &mut self.rings[side];
             ring.whole = ring.members == alive;
             if ring.whole {
@@ -55,7 +57,7 @@ impl World {
                 }
                 continue;
             }
-            if ring.next.as_ref().is_none_or(|(_, next)| *next != alive) {
+            if is_new {
                 ring.next = Some((now + after, alive));
             }
             if let Some((_, members)) = ring.next.take_if(|(at, _)| *at <= now) {

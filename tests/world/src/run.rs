@@ -80,7 +80,7 @@ fn simulated_worlds_violate_no_property() {
 /// Too rare for these worlds are `AdoptionForgotten`, `AnyBootOfWatchdog`, `ContestIgnored`,
 /// `NoPredecessor`, `PauseForEver`, `ProofNeverExpires` and `SameBootProves`, which unit tests
 /// cover.
-const BUGS: [(&str, u64); 50] = [
+const BUGS: [(&str, u64); 51] = [
     ("AbortForgotten", 1031),
     ("AbortProves", 29),
     ("AbsentForgotten", 2945),
@@ -107,6 +107,7 @@ const BUGS: [(&str, u64); 50] = [
     ("LookSkipped", 0),
     ("LossIgnored", 3),
     ("LostForgotten", 224),
+    ("OffIsProof", 28),
     ("OffOfAnyBoot", 47),
     ("OnBetweenOffs", 35),
     ("OneRestartMore", 21),

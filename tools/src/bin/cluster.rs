@@ -6,7 +6,8 @@ use std::process::ExitCode;
 use tools::ldif::Streams;
 
 fn main() -> ExitCode {
-    let (mut out, mut err) = (io::stdout().lock(), io::stderr().lock());
+    // Standard error is not locked, because a thread writes the log of `cluster fence watch`.
+    let (mut out, mut err) = (io::stdout().lock(), io::stderr());
     let arguments = std::env::args_os().collect();
     let code = tools::cluster::run(arguments, &mut Streams { out: &mut out, err: &mut err });
     ExitCode::from(code)

@@ -16,6 +16,7 @@ use std::path::Path;
 
 use confdb::Tree;
 use confdb::cluster::fencing::port_conflicts;
+use confdb::cluster::fencing::trust::{TRUST_STATUS, relies_on_watchdog};
 use confdb::error::MAX_VALUE_LEN;
 use serde_json::json;
 use text::quote;
@@ -25,7 +26,7 @@ use self::options::{DeviceOptions, FenceCommand};
 use self::plan::{Target, arguments, uses};
 use self::terminal::Terminal;
 use super::Session;
-use super::command::{Checked, Plan};
+use super::command::{Checked, Plan, Step};
 use super::draft::Draft;
 use super::edit::{find, value};
 use super::finding::{Finding, list};
@@ -52,7 +53,7 @@ impl Session<'_, '_, '_> {
         match command {
             FenceCommand::Add { name, agent, device } => self.edit(device.options, |draft| {
                 let request = add(draft, name, agent, device)?;
-                activate(draft, &request)
+                activate(draft, &request).map(|plan| offer_trust(plan, &request))
             }),
             FenceCommand::Change { name, device, without } => self.edit(device.options, |draft| {
                 let request = change(draft, name, device, without)?;
@@ -73,6 +74,7 @@ impl Session<'_, '_, '_> {
             }
             FenceCommand::Check => self.check_devices(),
             FenceCommand::History => self.fence_history(),
+            FenceCommand::Watch => Err(api::questions::watch_power().into()),
         }
     }
 
@@ -127,6 +129,18 @@ fn activate(draft: &Draft, request: &Request<'_>) -> Checked<Plan> {
     let nodes: Vec<String> = uses(draft.editor.tree(), name).into_iter().map(|it| it.0).collect();
     let nodes = if nodes.is_empty() { "no node".to_owned() } else { list(&nodes) };
     Ok(plan.with_result(format!("{name} fences {nodes}")))
+}
+
+/// Points to `--trust-status` for devices with ports, such as hypervisors and power strips. A BMC
+/// does not answer when its host has lost power.
+fn offer_trust(mut plan: Plan, request: &Request<'_>) -> Plan {
+    let is_decided = request.arguments.iter().any(|(name, _)| name == TRUST_STATUS);
+    let has_ports = request.targets.iter().any(|target| target.port.is_some());
+    if has_ports && !is_decided && !relies_on_watchdog(request.agent.name()) {
+        let command = format!("cluster fence change {} --trust-status", quote(request.name));
+        plan.steps.push(Step::Note(format!("for a faster failover after a power loss: {command}")));
+    }
+    plan
 }
 
 fn add<'a>(
@@ -212,6 +226,7 @@ fn given(device: &DeviceOptions, agent: &Agent) -> Result<Vec<(String, String)>,
         let text = text.lines().next().unwrap_or_default().to_owned();
         all.push(("password".to_owned(), text));
     }
+    all.extend(device.trust_status.then(|| (TRUST_STATUS.to_owned(), "1".to_owned())));
     agent.check_names(&all)?;
     Ok(all)
 }

@@ -144,3 +144,19 @@ fn node_without_a_fence_method_is_reported() {
     assert!(!found.iter().any(|it| it.contains("a has no fence method")), "{found:?}");
     assert_eq!(warnings("", "", strip), Vec::<String>::new(), "no services");
 }
+
+#[test]
+fn trust_status_without_effect_causes_a_warning() {
+    let devices = "<fencedevice name=\"s\" agent=\"fence_apc\" trust_status=\"1\"/>\
+                   <fencedevice name=\"d\" agent=\"fence_sbd\"/>";
+    let found = |first: String| warnings(&first, &method("\"s\" port=\"2\""), devices);
+    assert_eq!(found(method("\"s\" port=\"1\"")), [""; 0]);
+    for (first, expected) in [
+        (method("\"s\" port=\"1\" trust_status=\"sure\""), "1 or 0"),
+        (method("\"s\" port=\"1\"") + &method("\"d\""), "no trust_status, or no watchdog"),
+        (method("\"s\" port=\"2\" trust_status=\"0\""), "the port of this node"),
+    ] {
+        let found = found(first);
+        assert!(found.iter().any(|it| it.ends_with(expected)), "{expected}: {found:?}");
+    }
+}

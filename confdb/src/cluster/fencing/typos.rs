@@ -49,9 +49,9 @@ const ATTRIBUTES: &str = "\
     ssl_insecure ssl_secure stackdriver_logging status_file stonith_status_sleep store_path \
     suborg subscriptionId subsystem sudo sudo_path suppress_errors switch systems_uri target \
     telnet telnet_path tenantId tenant_name timeout tls1.0 tlscacert tlscert tlskey token \
-    token_file type uri use_cookies use_sudo use_uuid user_domain user_domain_name userid \
-    username uuid vboxmanage_path verbose verbose_level version vgs_path vmid vmmonitor vmtype \
-    vmware_datacenter vmware_type warntimeout web zone";
+    token_file trust_status type uri use_cookies use_sudo use_uuid user_domain user_domain_name \
+    userid username uuid vboxmanage_path verbose verbose_level version vgs_path vmid vmmonitor \
+    vmtype vmware_datacenter vmware_type warntimeout web zone";
 
 /// Maximum number of devices to check, since the search for similar names is slow.
 pub(super) const MAX_DEVICES: usize = 1000;

@@ -216,6 +216,11 @@ pub(super) const DEVICE: &[Attribute] = &[
 pub(super) const FENCEDEVICE: &[Attribute] = &[
     key("name", "text", "name of the device; required"),
     key("agent", "program", "the fence agent, such as fence_ipmilan; required"),
+    key(
+        "trust_status",
+        "0 or 1 (0)",
+        "remove a silent node as soon as the device reports it as off",
+    ),
 ];
 
 pub(super) const FENCE_DAEMON: &[Attribute] = &[

@@ -42,7 +42,7 @@ const FENCE: &str = "\
     blade vmware_type vmware_datacenter exec separator uuid domain hostname key devices aptpl \
     logfile use_uuid multicast_address multicast_interface serial_device serial_params hash uri \
     key_file family interface network_mask vmid userid server managed subsystem missing_as_off \
-    debug verbose self vmmonitor hmc_version partition";
+    debug verbose self vmmonitor hmc_version partition trust_status";
 const FENCE_DAEMON: &str = "\
     post_join_delay post_fail_delay override_path override_time clean_start skip_undefined";
 const FENCE_XVMD: &str = "\
@@ -140,7 +140,7 @@ pub(super) const ATTRIBUTES: &str = "\
     groupd_compat nodir uid gid realtime next_keyfile wait_for_all auto_tie_breaker \
     last_man_standing last_man_standing_window allow_downscale ldap_watch ldap_watch_interval \
     pause_grace standby maintenance nodes command local monitor backup_directory \
-    backup_generations url history_size receive_only conflicts auto_push host_files";
+    backup_generations url history_size receive_only conflicts auto_push host_files trust_status";
 
 pub(super) const CLASSES: &[Class] = &[
     class("cluster", 1, "config_version name", &[]),

@@ -225,3 +225,26 @@ fn a_returning_node_that_was_fenced_leaves_the_cluster() {
         assert_eq!(done.contains(&Action::Fall), fenced, "{done:?}");
     }
 }
+
+#[test]
+fn a_node_that_is_reported_off_gets_no_head_start_in_a_fence_race() {
+    for (reported, begins) in [(None, 13), (Some(10), 10), (Some(11), 11), (Some(5), 13)] {
+        let (mut node_agent, mut domain) = two();
+        domain.on_command(2, Command::Weigh { weight: 1, known: true });
+        let mut lost = Report { contest: true, ..report(&[1]) };
+        lost.nodes[1].silent = true;
+        let first = (5..20).find(|&second| {
+            if reported == Some(second) {
+                node_agent.reported_off(2, now(second).elapsed);
+            }
+            if second == 10 {
+                domain.on_view([(1, 1)]);
+                at(second, &mut node_agent, &mut domain, Input::Seen(lost.clone()));
+            }
+            let done = at(second, &mut node_agent, &mut domain, Input::Nothing);
+            done.iter().any(|it| matches!(it, Action::Send(Command::Begin(_))))
+        });
+        assert_eq!(first, Some(begins), "reported at {reported:?}");
+        assert!(!domain.is_safe(2, 1), "a report is no proof");
+    }
+}

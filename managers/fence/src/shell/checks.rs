@@ -15,10 +15,10 @@ use tokio::task::AbortHandle;
 use crate::domain::{Domain, shorten};
 
 /// Interval between checks of working devices.
-const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Interval between checks of failed devices.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
+pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Schedule of the health checks, and their last results.
 #[derive(Debug, Default)]

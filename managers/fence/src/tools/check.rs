@@ -9,6 +9,7 @@ use std::fmt;
 
 use agents::Ended;
 use confdb::cluster::fencing::power_off::{NEVER_OFF, can_power_off, switches_on};
+use confdb::cluster::fencing::trust::TRUST_STATUS;
 use health::fencing::NO_METHOD;
 use serde::{Deserialize, Serialize};
 
@@ -21,10 +22,10 @@ use crate::tools::HostPaths;
 use crate::watchdog::guest;
 
 /// Arguments that `fenced` adds or reads itself.
-const INTERNAL_ARGUMENTS: [&str; 4] = ["agent", "nodename", "name", "id"];
+const INTERNAL_ARGUMENTS: [&str; 5] = ["agent", "nodename", "name", "id", TRUST_STATUS];
 
 /// Arguments that do not identify the port.
-const NON_PORT_ARGUMENTS: [&str; 2] = ["nodename", "delay"];
+const NON_PORT_ARGUMENTS: [&str; 3] = ["nodename", "delay", TRUST_STATUS];
 
 /// Arguments that select a port or a device.
 const PORTS: [&str; 4] = ["port", "plug", "ip", "ipaddr"];

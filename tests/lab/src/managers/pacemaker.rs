@@ -11,6 +11,7 @@ use super::report::Report;
 
 mod failures;
 mod outputs;
+pub mod power_loss;
 pub mod stonith;
 
 /// A dummy resource, without fencing.

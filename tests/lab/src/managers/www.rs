@@ -70,7 +70,10 @@ pub fn run(place: &mut Hosts, report: &mut Report<'_>) -> Result<(), String> {
     report.took("its host loses its network: the page is elsewhere", before, there)?;
     returns(place)?;
 
-    let before = place.crash(PREFERRED_HOST)?;
+    if place.setup().engine == Engine::Clusterd {
+        stonith::until_trusted(place)?;
+    }
+    let before = stonith::power_off(place)?;
     let (fenced, there) = (self::fenced(place, 3)?, page(place, ALTERNATIVE_HOST)?);
     report.took("its host loses its power: fenced", before, fenced)?;
     report.took("its host loses its power: the page is elsewhere", before, there)

@@ -7,6 +7,7 @@ mod alarms;
 mod broken_paths;
 mod devices;
 mod once;
+mod power_status;
 mod proofs;
 mod race;
 mod units;

@@ -2,6 +2,7 @@
 //!
 //! Arguments are passed on standard input, as `fenced` does, so that `ps` does not show passwords.
 
+use confdb::cluster::fencing::trust::TRUST_STATUS;
 use confdb::{Handle, Tree};
 
 use crate::cluster::edit::value;
@@ -18,8 +19,8 @@ const OFF: i32 = 2;
 /// Beginning of an error message of the agents in Debian.
 const FAILED: &str = "Failed: ";
 
-/// Parameters of every agent that do not belong to the device.
-const GENERAL: [&str; 2] = ["action", "option"];
+/// Arguments that every device may have, and that a test does not pass to the agent.
+const GENERAL: [&str; 3] = ["action", "option", TRUST_STATUS];
 
 /// The metadata of an agent.
 #[derive(Debug)]

@@ -58,6 +58,11 @@ pub(in crate::cluster) enum FenceCommand {
     },
     /// Show which nodes were fenced, when and why.
     History,
+    /// For Pacemaker: remove a silent node as soon as its fence device reports that it is off.
+    ///
+    /// Uses the devices with the meta attribute trust_status=1. cluster-fence-watch.service runs
+    /// this command.
+    Watch,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Args)]
@@ -69,6 +74,10 @@ pub(in crate::cluster) struct DeviceOptions {
     /// All devices of a method are switched off together.
     #[arg(long)]
     pub(super) method: Option<String>,
+    /// Remove a silent node after a second if the device reports that it is off. It is still
+    /// fenced. The argument trust_status=0 turns this off.
+    #[arg(long)]
+    pub(super) trust_status: bool,
     /// File with the password; - for standard input.
     #[arg(long, value_name = "FILE")]
     pub(super) password_file: Option<PathBuf>,

@@ -21,7 +21,7 @@ const STATUS: &str = "ipmitool -I lan -R 20 -N 1 -H 192.168.10.11 -p 9001 -U fen
     chassis status";
 
 /// The same settings as for `fenced` in `cluster.conf`.
-const CONFIGURE: &str = "cibadmin --create -o resources -X '<primitive id=\"bmc\" \
+pub(super) const CONFIGURE: &str = "cibadmin --create -o resources -X '<primitive id=\"bmc\" \
     class=\"stonith\" type=\"fence_ipmilan\"><instance_attributes id=\"bmc-ia\">\
     <nvpair id=\"bmc-1\" name=\"pcmk_host_list\" value=\"node3\"/>\
     <nvpair id=\"bmc-2\" name=\"ip\" value=\"192.168.10.11\"/>\
@@ -71,6 +71,20 @@ pub(in super::super) fn bmc(place: &mut Hosts) -> Result<(), String> {
     let answers = place.machines[0].run(STATUS)?;
     let all = made.fine() && answers.fine();
     if all { Ok(()) } else { Err(format!("no BMC: {}{}", made.output, answers.output)) }
+}
+
+/// Waits until the first host would ask the BMC about a silent third host.
+pub(in super::super) fn until_trusted(place: &Hosts) -> Result<Instant, String> {
+    place.until("the power state of the BMC is trusted", |place| {
+        let ran = place.machines[0].run("corosync-cmapctl -g fenced.trusted")?;
+        Ok(Condition::when(ran.contains("= 3"), &ran.output))
+    })
+}
+
+/// Switches the third host off, so that its BMC reports that. Returns the time before.
+pub(in super::super) fn power_off(place: &mut Hosts) -> Result<Instant, String> {
+    place.machines[0].run("echo 0 >/run/bmc/power")?;
+    place.crash(VICTIM)
 }
 
 /// Waits until the host was fenced this many times.

@@ -15,7 +15,7 @@ const PACKAGED: [&str; 2] = ["sam", "companions"];
 /// The settings for a short run of a scenario.
 fn setup(name: &str, engine: Engine, clusterd: PathBuf, libraries: Option<PathBuf>) -> Setup {
     let transport = Transport::Udp;
-    let token = Some(1000);
+    let token = Some(if name == "power-loss" { 30_000 } else { 1000 });
     let package = engine == Engine::Clusterd && PACKAGED.contains(&name);
     Setup { engine, transport, clusterd, libraries, package, keep: false, token }
 }
@@ -23,7 +23,6 @@ fn setup(name: &str, engine: Engine, clusterd: PathBuf, libraries: Option<PathBu
 /// Runs a scenario, or prints why it is skipped.
 fn play(name: &str, engine: Engine) {
     let Some(programs) = lab::programs() else { return };
-    let _alone = lab::alone();
     let scenario = SCENARIOS.into_iter().find(|scenario| scenario.name == name);
     let scenario = scenario.expect("the scenario exists");
     let missing = scenario.missing();
@@ -90,4 +89,9 @@ fn a_web_server_survives_process_daemon_and_host_failures() {
 #[test]
 fn pacemaker_fences_a_lost_node() {
     play("stonith", Engine::Clusterd);
+}
+
+#[test]
+fn pacemaker_does_not_wait_for_a_host_that_is_off() {
+    play("power-loss", Engine::Clusterd);
 }

@@ -1,0 +1,56 @@
+//! The attribute `trust_status` of a fence device: a silent node is removed as soon as the device
+//! reports that it is off.
+
+use std::collections::BTreeMap;
+
+use super::{DeviceUse, descendants, text, watchdog};
+use crate::boolean::parse_bool;
+use crate::cluster::reader::Reader;
+use crate::error::Fault;
+use crate::tree::Handle;
+
+/// Name of the attribute. It is not passed to the agent.
+pub const TRUST_STATUS: &str = "trust_status";
+
+/// Whether this agent reports success when a watchdog must have reset the node. That does not stop
+/// a paused host, so such a node must keep its full timeout.
+#[must_use]
+pub fn relies_on_watchdog(agent: &str) -> bool {
+    let name = agent.rsplit('/').next().unwrap_or(agent);
+    [watchdog::AGENT, "fence_sbd", "fence_watchdog"].contains(&name)
+}
+
+/// Warns about attributes that have no effect.
+pub(super) fn check(
+    reader: &mut Reader<'_>,
+    devices: &BTreeMap<String, Handle>,
+    uses: &[DeviceUse],
+) {
+    let tree = reader.tree();
+    for device in devices.values().copied().chain(uses.iter().map(|it| it.device)) {
+        if text(tree, device, TRUST_STATUS).is_some_and(|value| parse_bool(&value).is_none()) {
+            let fault = Fault::new("the power state is not trusted").expected("1 or 0");
+            reader.warning(Some(device), Some(TRUST_STATUS), fault);
+        }
+    }
+    let agent = |device: Handle| {
+        let name = text(tree, device, "name")?;
+        let built_in = || (name == watchdog::DEVICE).then(|| watchdog::AGENT.to_owned());
+        devices.get(&name).map_or_else(built_in, |common| text(tree, *common, "agent"))
+    };
+    for it in uses {
+        let common = text(tree, it.device, "name").and_then(|name| devices.get(&name).copied());
+        let value =
+            text(tree, it.device, TRUST_STATUS).or_else(|| text(tree, common?, TRUST_STATUS));
+        let mut agents =
+            descendants(tree, it.node, &["fence", "method", "device"]).filter_map(agent);
+        if value.and_then(|it| parse_bool(&it)) == Some(true)
+            && agents.any(|agent| relies_on_watchdog(&agent))
+        {
+            let what = "trust_status is ignored, because a watchdog also fences this node, and \
+                        does not reset a paused host";
+            let fault = Fault::new(what).expected("no trust_status, or no watchdog");
+            reader.warning(Some(it.device), None, fault);
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! `cluster fence watch`: requests the power state of silent nodes from the fence devices of
+//! Pacemaker. It never fences: Pacemaker does that when the node has left the cluster.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use agents::{Call, run};
+use client::tasks::Daemon;
+use client::{Connection, Error, NodeState};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+use tracing::info;
+
+use super::cib::{self, Unusable};
+use super::{Trusted, configured, passed};
+use crate::plan::{Method, NodePlan, Plan};
+use crate::shell::checks::{CHECK_INTERVAL, RECHECK_INTERVAL};
+use crate::tools::HostPaths;
+use crate::tools::check::{check, trouble};
+
+/// Interval between two looks at the configuration of Pacemaker.
+const READ_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Maximum size of that configuration, in bytes.
+const MAX_CIB: usize = 16 << 20;
+
+/// What a check is valid for: the configuration of a node, and its incarnation in the cluster.
+#[derive(PartialEq, Eq)]
+struct Subject {
+    node: NodePlan,
+    incarnation: u64,
+}
+
+/// The last check of a node's devices.
+struct LastCheck {
+    subject: Subject,
+    passed: Vec<Method>,
+    next: Instant,
+}
+
+/// Runs until the cluster daemon ends, and logs to standard error.
+///
+/// # Errors
+/// The cluster daemon does not run, or has ended.
+pub async fn serve(paths: &HostPaths) -> Result<Infallible, Error> {
+    // Fails only if the program has a log of its own.
+    let _ = common::log::start("fence", None);
+    let trusted = watch::Sender::new(Trusted::new());
+    let removed = |node, method: &str| {
+        info!("node {node} is silent, and {method} reports that it is off: removed it");
+    };
+    tokio::select! {
+        ended = super::watch(&paths.socket, trusted.subscribe(), removed) => ended,
+        ended = follow(paths, &trusted) => ended,
+    }
+}
+
+/// Keeps the trusted methods up to date.
+async fn follow(paths: &HostPaths, trusted: &watch::Sender<Trusted>) -> Result<Infallible, Error> {
+    let daemon = Daemon::open(&paths.socket, "cluster fence watch").await?;
+    daemon.ask(|daemon| daemon.watch(true)).await?;
+    let (mut checks, mut problem) = (BTreeMap::<u32, LastCheck>::new(), None);
+    loop {
+        let plan = read_plan().await;
+        let now = plan.as_ref().err().copied();
+        if let Some(why) = now.filter(|_| now != problem) {
+            info!("no power state is trusted: {why}");
+        }
+        problem = now;
+        let plan = plan.unwrap_or_default();
+        let subject = |(id, incarnation)| {
+            let node = plan.by_id(id).filter(|it| !it.methods.is_empty())?.clone();
+            Some(Subject { node, incarnation })
+        };
+        let subjects: Vec<Subject> =
+            daemon.ask(duty).await?.into_iter().filter_map(subject).collect();
+        checks.retain(|_, last| subjects.contains(&last.subject));
+        publish(&checks, trusted);
+        for subject in subjects {
+            if checks.get(&subject.node.id).is_none_or(|last| last.next <= Instant::now()) {
+                checks.insert(subject.node.id, check_node(&plan, subject).await);
+                publish(&checks, trusted);
+            }
+        }
+        timeout(READ_INTERVAL, daemon.change()).await.ok().transpose()?;
+    }
+}
+
+/// The fence configuration of Pacemaker, reduced to the methods with `trust_status`.
+async fn read_plan() -> Result<Plan, Unusable> {
+    let arguments = ["--query", "--scope", "configuration"].map(Into::into).to_vec();
+    let outcome = run(&Call { arguments, keep: MAX_CIB, ..Call::new("cibadmin") }).await;
+    if !outcome.is_success() {
+        return Err(Unusable::Unreadable);
+    }
+    let mut plan = cib::read(outcome.stdout.text().as_bytes())?;
+    plan.nodes.iter_mut().for_each(|node| node.methods = configured(node));
+    Ok(plan)
+}
+
+/// The members whose devices this node checks, with their incarnations. As in `fenced`, that is the
+/// task of the other member with the lowest id.
+fn duty(daemon: &mut Connection) -> Result<Vec<(u32, u64)>, Error> {
+    let (me, mut members) = (daemon.status()?.me.id, daemon.nodes()?);
+    members.retain(|node| node.state == NodeState::Member);
+    let checker = |id| members.iter().map(|node| node.id).filter(|other| *other != id).min();
+    let mine = members.iter().filter(|node| checker(node.id) == Some(me));
+    Ok(mine.map(|node| (node.id, node.incarnation)).collect())
+}
+
+async fn check_node(plan: &Plan, subject: Subject) -> LastCheck {
+    let NodePlan { id, name, .. } = &subject.node;
+    let found = check(plan, &[*id], Some(*id)).await;
+    let (passed, trouble) = (passed(&subject.node, &found), trouble(&found));
+    for method in &passed {
+        info!("the power state of {name} on {} is trusted", method.name);
+    }
+    if !trouble.is_empty() {
+        info!("the power state of {name} is not trusted: {trouble}");
+    }
+    let next = Instant::now() + if trouble.is_empty() { CHECK_INTERVAL } else { RECHECK_INTERVAL };
+    LastCheck { subject, passed, next }
+}
+
+fn publish(checks: &BTreeMap<u32, LastCheck>, trusted: &watch::Sender<Trusted>) {
+    let passed = checks.iter().filter(|(_, last)| !last.passed.is_empty());
+    let new: Trusted = passed.map(|(id, last)| (*id, last.passed.clone())).collect();
+    trusted.send_if_modified(|old| std::mem::replace(old, new) != *old);
+}

@@ -1,0 +1,66 @@
+use super::{are_off, configured, passed};
+use crate::plan::{Device, NodePlan, Plan};
+use crate::tools::check::Checked;
+
+fn node(methods: &str) -> NodePlan {
+    let text = format!(
+        "<cluster><clusternodes><clusternode name=\"a\" nodeid=\"1\"><fence>{methods}</fence>\
+         </clusternode></clusternodes><fencedevices>\
+         <fencedevice name=\"left\" agent=\"fence_apc\" trust_status=\"1\"/>\
+         <fencedevice name=\"right\" agent=\"fence_apc\"/>\
+         <fencedevice name=\"disk\" agent=\"fence_sbd\"/></fencedevices></cluster>"
+    );
+    Plan::read(&confdb::load::xml::load("cluster.conf", text.as_bytes()).tree).nodes.remove(0)
+}
+
+fn method(devices: &[&str]) -> String {
+    let devices: String = devices.iter().map(|it| format!("<device name={it}/>")).collect();
+    format!("<method name=\"m\">{devices}</method>")
+}
+
+#[test]
+fn a_method_is_trusted_if_all_its_devices_are() {
+    let count = |devices: &[&str]| configured(&node(&method(devices))).len();
+    assert_eq!(count(&["'left'"]), 1);
+    assert_eq!(count(&["'left'", "'right'"]), 0);
+    assert_eq!(count(&["'left'", "'right' trust_status='yes'"]), 1);
+    assert_eq!(count(&["'left' trust_status='0'"]), 0, "the node overrides the device");
+    assert_eq!(count(&["'left' action='on'"]), 0, "it switches nothing off");
+    assert_eq!(count(&[]), 0);
+}
+
+#[test]
+fn a_node_with_a_watchdog_is_never_removed_early() {
+    for fallback in ["'watchdog'", "'disk'"] {
+        assert_eq!(configured(&node(&(method(&["'left'"]) + &method(&[fallback])))), []);
+    }
+}
+
+#[test]
+fn only_a_port_that_has_passed_its_check_counts() {
+    let node = node(&method(&["'left'"]));
+    let (name, method) = (node.name.clone(), "m".to_owned());
+    let on = Checked { node: name, method, works: true, checked: true, ..Checked::default() };
+    assert_eq!(passed(&node, std::slice::from_ref(&on)), node.methods);
+    assert_eq!(passed(&node, &[]), []);
+    assert_eq!(passed(&node, &[Checked { works: false, ..on.clone() }]), []);
+    assert_eq!(passed(&node, &[Checked { checked: false, ..on }]), []);
+}
+
+#[test]
+fn the_agent_does_not_receive_the_attribute() {
+    let input = node(&method(&["'left'"])).methods[0].devices[0].input(None);
+    assert_eq!(input, "nodename=a\nagent=fence_apc\n");
+}
+
+#[tokio::test]
+async fn a_host_is_off_only_if_every_device_says_so() {
+    // The shell executes the input of the agent, whose first line ends it with this status.
+    let device = |status: &u8| {
+        let arguments = vec![("x".to_owned(), format!("; exit {status}"))];
+        Device { name: String::new(), agent: "sh".to_owned(), arguments, action: None }
+    };
+    for (statuses, is_off) in [([2, 2], true), ([2, 0], false), ([0, 2], false), ([2, 1], false)] {
+        assert_eq!(are_off(&statuses.each_ref().map(device)).await, is_off, "{statuses:?}");
+    }
+}

@@ -1,0 +1,69 @@
+//! The fence devices whose power state `fenced` trusts, and the task that requests it: see
+//! [`crate::power`].
+
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::Fenced;
+use super::background_tasks::Finished;
+use crate::node_agent::Input;
+use crate::power::{self, Trusted};
+use crate::tools::check::Checked;
+
+#[derive(Default)]
+pub(super) struct PowerWatch {
+    /// Methods that have passed their last check by this daemon.
+    passed: Trusted,
+    /// Those of them that are still configured, and whose nodes this daemon still checks.
+    trusted: watch::Sender<Trusted>,
+    /// Started with the first trusted method, so that other clusters send no additional probes.
+    task: JoinSet<()>,
+}
+
+impl Fenced {
+    /// Records the result of a check of a running node.
+    pub(super) fn note_trust(&mut self, node: u32, found: &[Checked]) {
+        let passed = self.settings.plan.by_id(node).map(|node| power::passed(node, found));
+        match passed.filter(|passed| !passed.is_empty()) {
+            Some(passed) => self.power.passed.insert(node, passed),
+            None => self.power.passed.remove(&node),
+        };
+    }
+
+    /// Passes the trusted methods to the task, after any event.
+    pub(super) fn update_trust(&mut self) {
+        if !self.power.passed.is_empty() {
+            let duty = self.part.as_ref().map(|part| part.state.shared.duty(self.me).checks);
+            self.power.passed.retain(|node, methods| {
+                let configured = self.settings.plan.by_id(*node).map(power::configured);
+                methods.retain(|method| configured.as_ref().is_some_and(|it| it.contains(method)));
+                !methods.is_empty() && duty.as_ref().is_some_and(|duty| duty.contains(node))
+            });
+        }
+        if *self.power.trusted.borrow() == self.power.passed {
+            return;
+        }
+        self.power.trusted.send_replace(self.power.passed.clone());
+        if self.power.task.is_empty() {
+            let (socket, trusted) = (self.paths.socket.clone(), self.power.trusted.subscribe());
+            let (finished, journal) = (self.finished.0.clone(), self.journal.clone());
+            self.power.task.spawn(async move {
+                let removed =
+                    |node, method: &str| drop(finished.send(Finished::Off(node, method.into())));
+                let Err(why) = power::watch(&socket, trusted, removed).await;
+                journal.log(&format!("power states are no longer requested: {why}"));
+            });
+        }
+    }
+
+    /// The cluster daemon has removed a node because this method reported it as off.
+    pub(super) fn reported_off(&mut self, node: u32, method: &str) {
+        let name = self.settings.plan.by_id(node).map_or("", |node| node.name.as_str());
+        let text = format!("{name} is silent, and {method} reports that it is off: removed it");
+        self.journal.log_node(node, &text);
+        if let Some(part) = &mut self.part {
+            part.node_agent.reported_off(node, self.began.elapsed());
+        }
+        self.step(Input::Nothing);
+    }
+}
