@@ -14,7 +14,9 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use client::map::{Map, Track, Value};
 use client::tasks::Daemon;
+use fence::power::TRUSTED_KEY;
 use fence::shell::control::{Answer, Asker, ControlRequest};
 use testbed::home::ready;
 use testbed::scratch::Scratch;
@@ -22,7 +24,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-use crate::host::{Host, Paths, power_off};
+use crate::host::{Host, Paths, cut_power, power_off};
 use crate::{fence_agent, page, programs};
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -38,8 +40,8 @@ Three simulated hosts on this machine, each with clusterd, fenced and rgmanager,
 switch. The cluster keeps a web page running on one of them:";
 
 const CONCLUSION: &str = "\
-\nOn a single machine, the loss of a host is detected at once, because its ports are closed. A real
-host just stops responding, and the others wait for the token timeout first (10 s by default).";
+\nThe host just stopped responding. After a second, its power switch reported that it is off
+(trust_status). A host that is only paused stays a member for the token timeout, by default 10 s.";
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -125,21 +127,21 @@ impl Demo {
 
         let lost = self.hosts.iter().position(|host| host.name == serves);
         let lost = lost.ok_or_else(|| format!("{serves} is not one of the hosts"))?;
-        let witness = self.hosts.iter().find(|host| host.name != serves).ok_or(
-            "no other host is \
-                                                                                left",
-        )?;
+        // This is also the host that asks the power switch.
+        let witness = self.hosts.iter().find(|host| host.name != serves);
+        let witness = witness.ok_or("no other host is left")?;
         let (dir, id) = (witness.home.dir().to_owned(), u32::try_from(lost + 1)?);
         let daemon = Daemon::open(witness.home.socket(), "failover").await?;
         daemon.ask(|daemon| daemon.watch(true)).await?;
+        timeout(STEP_TIMEOUT, wait_until_trusted(&daemon, id)).await??;
 
         print_line(format_args!("\n{serves} loses its power:\n"))?;
         let before = Instant::now();
-        power_off(self.hosts[lost].home.dir())?;
+        cut_power(self.hosts[lost].home.dir())?;
         timeout(STEP_TIMEOUT, wait_for_ring(&daemon, |ring| !ring.contains(&id))).await??;
         self.step(before, "the other nodes have detected the loss")?;
         timeout(STEP_TIMEOUT, spawn_blocking(move || wait_until_fenced(&dir, id))).await???;
-        self.step(before, "the power switch has confirmed that it is off")?;
+        self.step(before, "the power switch has fenced it")?;
         let serves = self.wait_for_page(Some(&serves)).await?;
         self.step(before, format_args!("the page answers, served by {serves}"))?;
         print_line(CONCLUSION)
@@ -213,6 +215,21 @@ async fn wait_for_ring(
     }
 }
 
+/// Waits until `fenced` has tested the power switch of a node.
+async fn wait_until_trusted(daemon: &Daemon, node: u32) -> Result<(), client::Error> {
+    let (map, key) = (Map::Keys, TRUSTED_KEY.to_owned());
+    let track = Track { map, key, prefix: false, added: true, changed: true, deleted: false };
+    daemon.ask(move |daemon| daemon.map_track(0, &track)).await?;
+    loop {
+        let ids = daemon.ask(move |daemon| Ok(daemon.map_get(map, TRUSTED_KEY).ok())).await?;
+        let ids = ids.as_ref().and_then(Value::as_text).unwrap_or_default();
+        if ids.split(' ').any(|id| id.parse() == Ok(node)) {
+            return Ok(());
+        }
+        daemon.next().await?;
+    }
+}
+
 /// Joins the fence domain on the host with this directory.
 fn join(dir: &Path) -> io::Result<()> {
     let mut fenced = Asker::open_until(dir, Some(Instant::now() + STEP_TIMEOUT))?;
@@ -260,7 +277,8 @@ fn conf(names: &[&str], port: u16, script: &Path) -> String {
         "<cluster name=\"failover\" config_version=\"1\">\n  \
          <cman transport=\"udpu\" port=\"{port}\"/>\n  \
          <clusternodes>\n{nodes}  </clusternodes>\n  \
-         <fencedevices><fencedevice name=\"switch\" agent=\"{}\"/></fencedevices>\n  \
+         <fencedevices><fencedevice name=\"switch\" agent=\"{}\" trust_status=\"1\"/>\
+         </fencedevices>\n  \
          <rm><service name=\"web\" recovery=\"relocate\">\n    \
          <script name=\"page\" file=\"{}\"/></service></rm>\n</cluster>\n",
         fence_agent::AGENT,

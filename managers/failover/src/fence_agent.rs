@@ -1,6 +1,6 @@
 //! Fence agent for the simulated power switch of the demonstration. It reads its options from
-//! stdin, like the agents of real devices, and reports a host as off only if none of its processes
-//! is left.
+//! stdin, like the agents of real devices, and confirms that it has switched a host off only if
+//! none of its processes is left.
 
 use std::io::Read;
 use std::path::PathBuf;
@@ -57,7 +57,7 @@ fn act() -> Result<(&'static str, u8), String> {
             host::power_off(&dir).map_err(|why| why.to_string())?;
             Ok(("Success: Powered OFF", 0))
         }
-        Some("status" | "monitor") if host::running(&dir).is_empty() => Ok(("Status: OFF", 2)),
+        Some("status" | "monitor") if !host::has_power(&dir) => Ok(("Status: OFF", 2)),
         Some("status" | "monitor") => Ok(("Status: ON", 0)),
         Some(other) => Err(format!("unsupported action {other}")),
     }

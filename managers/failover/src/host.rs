@@ -9,13 +9,16 @@ use std::path::{Path, PathBuf};
 use std::process::{ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use rustix::process::Pid;
+use rustix::process::{Pid, Signal, kill_process};
 use testbed::home::Home;
 use testbed::process::kill;
 
 use crate::{fence_agent, page, programs};
 
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Name of the file that marks a host without power.
+const POWERLESS: &str = "powerless";
 
 /// Directories and addresses of the demonstration.
 #[derive(Clone, Debug)]
@@ -71,7 +74,21 @@ impl Host {
     }
 }
 
-/// Kills all processes of a host, like a loss of power.
+/// Halts all processes of a host, like a loss of power. If they ended, this machine would refuse
+/// packets for their ports, and the host would look like one whose daemon has crashed.
+pub(crate) fn cut_power(dir: &Path) -> io::Result<()> {
+    for pid in running(dir) {
+        // The process may have exited by itself.
+        let _ = kill_process(pid, Signal::STOP);
+    }
+    fs::write(dir.join(POWERLESS), "")
+}
+
+pub(crate) fn has_power(dir: &Path) -> bool {
+    !dir.join(POWERLESS).exists() && !running(dir).is_empty()
+}
+
+/// Kills all processes of a host.
 pub(crate) fn power_off(dir: &Path) -> io::Result<()> {
     let deadline = Instant::now() + KILL_TIMEOUT;
     loop {
@@ -90,7 +107,7 @@ pub(crate) fn power_off(dir: &Path) -> io::Result<()> {
 }
 
 /// Process ids of a host.
-pub(crate) fn running(dir: &Path) -> Vec<Pid> {
+fn running(dir: &Path) -> Vec<Pid> {
     let mark = format!("CLUSTER_RUN_DIR={}", dir.display());
     let is_of_host = |pid: &Pid| {
         let variables = fs::read(format!("/proc/{}/environ", pid.as_raw_nonzero()));
