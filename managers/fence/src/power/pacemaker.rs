@@ -22,8 +22,8 @@ use crate::tools::check::{check, trouble};
 /// Interval between two looks at the configuration of Pacemaker.
 const READ_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Maximum size of that configuration, in bytes.
-const MAX_CIB: usize = 16 << 20;
+/// Bytes of that configuration that are kept. The parser refuses much less than that.
+const KEPT_OUTPUT: usize = 4 << 20;
 
 /// What a check is valid for: the configuration of a node, and its incarnation in the cluster.
 #[derive(PartialEq, Eq)]
@@ -90,7 +90,7 @@ async fn follow(paths: &HostPaths, trusted: &watch::Sender<Trusted>) -> Result<I
 /// The fence configuration of Pacemaker, reduced to the methods with `trust_status`.
 async fn read_plan() -> Result<Plan, Unusable> {
     let arguments = ["--query", "--scope", "configuration"].map(Into::into).to_vec();
-    let outcome = run(&Call { arguments, keep: MAX_CIB, ..Call::new("cibadmin") }).await;
+    let outcome = run(&Call { arguments, keep: KEPT_OUTPUT, ..Call::new("cibadmin") }).await;
     if !outcome.is_success() {
         return Err(Unusable::Unreadable);
     }
