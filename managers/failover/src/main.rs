@@ -18,6 +18,10 @@ fn main() -> ExitCode {
     let name = Path::new(&called).file_name().and_then(|name| name.to_str());
     match name.and_then(programs::find) {
         Some(part) => part(),
+        None if std::env::args_os().len() > 1 => {
+            eprintln!("usage: failover\nShows a failover on three simulated hosts, without root.");
+            ExitCode::from(2)
+        }
         None => demo::main(),
     }
 }

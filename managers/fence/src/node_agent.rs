@@ -215,9 +215,16 @@ impl NodeAgent {
     }
 
     /// Records that a silent node was removed because its fence device reported it as off. It is
-    /// still fenced, but gets no head start in a fence race.
+    /// still fenced, but gets a shorter head start in a fence race. It needs one, because a device
+    /// that is shared may report both nodes as off.
     pub fn reported_off(&mut self, node: u32, now: Duration) {
-        self.off.insert(node, now + self.delays.post_fail + self.delays.contest);
+        self.off.insert(node, now + self.delays.contest);
+        let begins = now + self.short_contest();
+        for (_, task) in self.tasks.iter_mut().filter(|(attempt, _)| attempt.victim == node) {
+            if let Task::Waiting { why: Wait::Contest, until } = task {
+                *until = begins.min(*until);
+            }
+        }
         if planted!(OffIsProof) {
             let claim = Claim { node, how: crate::domain::Proof::Acknowledged, incarnation: None };
             self.claim(claim, Now { elapsed: now, unix: 0 });
@@ -373,8 +380,6 @@ impl NodeAgent {
             if self.tasks.iter().any(busy) || self.manual.covers(shooting) {
                 continue;
             }
-            let is_off = self.off.get(&shooting.victim).is_some_and(|until| now < *until);
-            let wait = if wait == Wait::Contest && is_off { Wait::Failure } else { wait };
             let begun = domain.work(self.me, shooting);
             let task = match (begun, self.tasks.get(&shooting)) {
                 (_, Some(Task::Waiting { why: Wait::Startup, until }))
@@ -394,6 +399,9 @@ impl NodeAgent {
                 // The attempt was begun by the previous daemon on this node.
                 (Some(call), None) => self.round(now, shooting, call + 1),
                 (None, Some(Task::Waiting { why, .. })) if *why == wait => continue,
+                (None, _) if wait == Wait::Contest && self.is_off(shooting.victim, now) => {
+                    Task::Waiting { why: wait, until: now + self.short_contest() }
+                }
                 (None, _) => {
                     let until = now + self.pause(wait, shooting);
                     Task::Waiting { why: wait, until }
@@ -401,6 +409,14 @@ impl NodeAgent {
             };
             self.tasks.insert(shooting, task);
         }
+    }
+
+    fn is_off(&self, node: u32, now: Duration) -> bool {
+        self.off.get(&node).is_some_and(|until| now < *until)
+    }
+
+    fn short_contest(&self) -> Duration {
+        self.delays.post_fail.max(self.delays.contest / 3)
     }
 
     fn round(&self, now: Duration, shooting: FenceAttempt, call: u32) -> Task {

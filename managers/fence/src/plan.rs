@@ -148,7 +148,7 @@ impl Device {
     #[must_use]
     pub fn trusts_status(&self) -> bool {
         let value = self.arguments.iter().find(|(key, _)| key == TRUST_STATUS);
-        value.and_then(|(_, value)| parse_bool(value.trim())) == Some(true)
+        value.is_some_and(|(_, it)| parse_bool(it) == Some(true) || it.trim().parse() == Ok(1_u8))
     }
 
     /// Standard input for the agent: one `key=value` per line, with `action` if it is set. A line

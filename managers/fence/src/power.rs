@@ -17,14 +17,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use agents::Ended;
+use client::Error;
 use client::map::{KeyChange, Map, Track, Value};
 use client::proto::notice;
 use client::tasks::Daemon;
-use client::{Connection, Error};
 use confdb::cluster::fencing::trust::relies_on_watchdog;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};
+use tracing::info;
 
 use crate::plan::{Agents, Device, Method, NodePlan};
 use crate::shell::call::call;
@@ -41,8 +42,8 @@ const OFF: &str = "runtime.off.";
 /// Minimum time between two requests to a device during one silence.
 const QUERY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Methods whose power state counts, by node id.
-pub(crate) type Trusted = BTreeMap<u32, Vec<Method>>;
+/// Nodes by id, each with only those methods whose power state counts.
+pub(crate) type Trusted = BTreeMap<u32, NodePlan>;
 
 /// The methods of a node whose devices all have `trust_status`. None if the node also relies on a
 /// watchdog, which does not reset a host that is only paused.
@@ -57,47 +58,53 @@ pub(crate) fn configured(node: &NodePlan) -> Vec<Method> {
     node.methods.iter().filter(trusts).cloned().collect()
 }
 
-/// The [`configured`] methods whose devices have all reported "on" in a check of the running node.
-pub(crate) fn passed(node: &NodePlan, found: &[Checked]) -> Vec<Method> {
+/// The node with those [`configured`] methods whose devices have all reported "on" in a check while
+/// it ran. `None` if there are none.
+pub(crate) fn passed(node: &NodePlan, found: &[Checked]) -> Option<NodePlan> {
     let has_passed = |method: &Method| {
         let its = found.iter().filter(|it| it.node == node.name && it.method == method.name);
         its.clone().count() >= method.devices.len() && its.clone().all(|it| it.works && it.checked)
     };
-    configured(node).into_iter().filter(has_passed).collect()
+    let methods: Vec<Method> = configured(node).into_iter().filter(has_passed).collect();
+    (!methods.is_empty()).then(|| NodePlan { methods, ..node.clone() })
 }
 
 /// Requests the power state of silent members, and reports those that are off. Calls `removed` with
-/// the node id and the name of the method if the daemon has accepted a report.
+/// the node id if the daemon has accepted a report.
 ///
 /// # Errors
 /// The connection to the daemon has ended.
 pub(crate) async fn watch(
     socket: &Path,
-    mut trusted: watch::Receiver<Trusted>,
-    removed: impl Fn(u32, &str),
+    mut updates: watch::Receiver<Trusted>,
+    removed: impl Fn(u32),
 ) -> Result<Infallible, Error> {
     let daemon = Daemon::open(socket, "power status").await?;
     let (key, map) = (SILENT.to_owned(), Map::Keys);
     let track = Track { map, key, prefix: true, added: true, changed: true, deleted: true };
     daemon.ask(move |daemon| daemon.map_track(0, &track)).await?;
     let mut queries = Queries::default();
-    trusted.mark_changed();
+    updates.mark_changed();
     loop {
         tokio::select! {
             notice = daemon.next() => {
                 if let notice::What::MapChange(change) = notice? {
-                    queries.on_change(&change.try_into()?, &trusted.borrow());
+                    queries.on_change(&change.try_into()?);
                 }
             }
-            Ok(()) = trusted.changed() => {
-                let trusted = trusted.borrow_and_update().clone();
-                queries.keep_trusted(&trusted);
-                daemon.ask(move |daemon| publish(daemon, &trusted)).await?;
+            Ok(()) = updates.changed() => {
+                queries.set_trusted(updates.borrow_and_update().clone());
+                let ids: Vec<String> = queries.trusted.keys().map(u32::to_string).collect();
+                let ids = Value::text(&ids.join(" "));
+                daemon.ask(move |daemon| daemon.map_set(map, TRUSTED_KEY, ids)).await?;
             }
-            Some(Ok(Off { node, silence, method })) = queries.tasks.join_next() => {
+            Some(Ok(Off { node, name, silence, devices })) = queries.tasks.join_next() => {
                 let key = format!("{OFF}{node}");
                 match daemon.ask(move |daemon| daemon.map_set(map, &key, silence)).await {
-                    Ok(()) => removed(node, &method),
+                    Ok(()) => {
+                        info!(node, "removed {name}: it is silent, and off according to {devices}");
+                        removed(node);
+                    }
                     // The node has answered in the meantime, or has been removed.
                     Err(Error::Refused { .. }) => {}
                     Err(why) => return Err(why),
@@ -107,71 +114,96 @@ pub(crate) async fn watch(
     }
 }
 
-fn publish(daemon: &mut Connection, trusted: &Trusted) -> Result<(), Error> {
-    let ids: Vec<String> = trusted.keys().map(u32::to_string).collect();
-    daemon.map_set(Map::Keys, TRUSTED_KEY, Value::text(&ids.join(" ")))
-}
-
 /// All devices of a method have reported "off" during one silence of a node.
 struct Off {
     node: u32,
+    name: String,
     /// The daemon's number of that silence.
     silence: Value,
-    method: String,
+    /// Names of the devices.
+    devices: String,
 }
 
 /// One task for each trusted method of each silent node. Aborting a task kills its agent, which
 /// frees the device for the fencing.
 #[derive(Default)]
 struct Queries {
+    trusted: Trusted,
     tasks: JoinSet<Off>,
-    running: Vec<(u32, Method, AbortHandle)>,
+    running: Vec<(u32, AbortHandle)>,
 }
 
 impl Queries {
-    fn on_change(&mut self, change: &KeyChange, trusted: &Trusted) {
+    fn on_change(&mut self, change: &KeyChange) {
         let id = change.key.strip_prefix(SILENT).and_then(|id| id.parse().ok());
         let Some(node) = id else { return };
-        self.abort(|of, _| of == node);
-        let Some(silence) = &change.new else { return };
-        for method in trusted.get(&node).into_iter().flatten() {
-            let (devices, name) = (method.devices.clone(), method.name.clone());
-            let off = Off { node, silence: silence.clone(), method: name };
+        self.abort(node);
+        let Some((silence, plan)) = change.new.as_ref().zip(self.trusted.get(&node)) else {
+            return;
+        };
+        for Method { devices, .. } in plan.methods.clone() {
+            let (name, silence) = (plan.name.clone(), silence.clone());
             let task = self.tasks.spawn(async move {
-                wait_until_off(&devices).await;
-                off
+                wait_until_off(&name, &devices).await;
+                Off { node, name, silence, devices: names(&devices) }
             });
-            self.running.push((node, method.clone(), task));
+            self.running.push((node, task));
         }
     }
 
-    fn keep_trusted(&mut self, trusted: &Trusted) {
-        self.abort(|node, method| !trusted.get(&node).is_some_and(|all| all.contains(method)));
+    fn set_trusted(&mut self, trusted: Trusted) {
+        let before = std::mem::replace(&mut self.trusted, trusted);
+        for (&node, old) in &before {
+            if self.trusted.get(&node) != Some(old) {
+                self.abort(node);
+                info!(node, "no longer watching the power state of {}", old.name);
+            }
+        }
+        for (node, new) in self.trusted.iter().filter(|(id, new)| before.get(id) != Some(new)) {
+            let devices = names(new.methods.iter().flat_map(|method| &method.devices));
+            info!(node, "watching the power state of {} with {devices}", new.name);
+        }
     }
 
-    fn abort(&mut self, ends: impl Fn(u32, &Method) -> bool) {
-        let ended = self.running.extract_if(.., |(node, method, _)| ends(*node, method));
-        ended.for_each(|(_, _, task)| task.abort());
+    fn abort(&mut self, node: u32) {
+        self.running.extract_if(.., |(of, _)| *of == node).for_each(|(_, task)| task.abort());
     }
 }
 
-async fn wait_until_off(devices: &[Device]) {
+fn names<'d>(devices: impl IntoIterator<Item = &'d Device>) -> String {
+    let mut names: Vec<&str> = devices.into_iter().map(|device| device.name.as_str()).collect();
+    names.sort_unstable();
+    names.dedup();
+    names.join(" and ")
+}
+
+async fn wait_until_off(name: &str, devices: &[Device]) {
+    let mut is_logged = false;
     loop {
         let next = Instant::now() + QUERY_INTERVAL;
-        if are_off(devices).await {
-            return;
+        match are_off(devices).await {
+            Ok(true) => return,
+            Err(why) if !std::mem::replace(&mut is_logged, true) => {
+                info!("{name} is silent, and its power state is unknown: {why}");
+            }
+            Ok(false) | Err(_) => {}
         }
         sleep_until(next).await;
     }
 }
 
-async fn are_off(devices: &[Device]) -> bool {
+/// Whether all devices report "off", or the error of the first one that fails.
+async fn are_off(devices: &[Device]) -> Result<bool, String> {
     for device in devices {
-        if call(device, Some("status"), &Agents::default()).await.0.ended != Ended::Exited(2) {
-            return false;
+        let called = call(device, Some("status"), &Agents::default()).await;
+        if called.worked() {
+            return Ok(false);
+        }
+        if called.0.ended != Ended::Exited(2) {
+            return Err(format!("{}: {}", device.name, called.reason()));
         }
     }
-    true
+    Ok(true)
 }
 
 #[cfg(test)]

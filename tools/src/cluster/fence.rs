@@ -226,6 +226,9 @@ fn given(device: &DeviceOptions, agent: &Agent) -> Result<Vec<(String, String)>,
         let text = text.lines().next().unwrap_or_default().to_owned();
         all.push(("password".to_owned(), text));
     }
+    if device.trust_status && all.iter().any(|(name, _)| name == TRUST_STATUS) {
+        return Err(Finding::new("trust_status is given twice", "omit --trust-status"));
+    }
     all.extend(device.trust_status.then(|| (TRUST_STATUS.to_owned(), "1".to_owned())));
     agent.check_names(&all)?;
     Ok(all)

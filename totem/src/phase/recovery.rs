@@ -384,7 +384,10 @@ impl Recovery {
         // A silent node that joined in the end is no reason for the change.
         let mut evidence = transition.evidence;
         evidence.retain(|node, evidence| evidence.is_proof() || !members.contains(node));
-        let silent = evidence.iter().filter(|(_, why)| **why == Evidence::Silent);
+        // A longer timeout would not have helped a node that was reported to be off.
+        let timed_out = |node| !local.departures.contains_key(node);
+        let silent =
+            evidence.iter().filter(|(node, why)| **why == Evidence::Silent && timed_out(node));
         for (&node, _) in silent.filter(|(node, _)| transition.before.contains(node)) {
             let boot = local.peers.boot(node);
             local.pauses.exclude(now, node, boot, self.old.last_alive);

@@ -154,9 +154,10 @@ fn trust_status_without_effect_causes_a_warning() {
     for (first, expected) in [
         (method("\"s\" port=\"1\" trust_status=\"sure\""), "1 or 0"),
         (method("\"s\" port=\"1\"") + &method("\"d\""), "no trust_status, or no watchdog"),
+        (method("\"s\" port=\"1\" trust-status=\"0\""), "trust_status"),
         (method("\"s\" port=\"2\" trust_status=\"0\""), "the port of this node"),
     ] {
         let found = found(first);
-        assert!(found.iter().any(|it| it.ends_with(expected)), "{expected}: {found:?}");
+        assert!(found.iter().any(|it| it.contains(expected)), "{expected}: {found:?}");
     }
 }

@@ -29,8 +29,15 @@ pub(super) fn check(
     let tree = reader.tree();
     for device in devices.values().copied().chain(uses.iter().map(|it| it.device)) {
         if text(tree, device, TRUST_STATUS).is_some_and(|value| parse_bool(&value).is_none()) {
-            let fault = Fault::new("the power state is not trusted").expected("1 or 0");
+            let fault = Fault::new("this value of trust_status counts as 0").expected("1 or 0");
             reader.warning(Some(device), Some(TRUST_STATUS), fault);
+        }
+        let is_meant = |name: &str| name.replace('-', "_").eq_ignore_ascii_case(TRUST_STATUS);
+        for key in
+            tree.keys(device).iter().filter(|it| it.name != TRUST_STATUS && is_meant(&it.name))
+        {
+            let fault = Fault::new(format!("{} has no effect", key.name)).meant(TRUST_STATUS);
+            reader.warning(Some(device), Some(&key.name), fault);
         }
     }
     let agent = |device: Handle| {

@@ -227,8 +227,8 @@ fn a_returning_node_that_was_fenced_leaves_the_cluster() {
 }
 
 #[test]
-fn a_node_that_is_reported_off_gets_no_head_start_in_a_fence_race() {
-    for (reported, begins) in [(None, 13), (Some(10), 10), (Some(11), 11), (Some(5), 13)] {
+fn a_node_that_is_reported_off_gets_a_short_head_start_in_a_fence_race() {
+    for (reported, begins) in [(None, 13), (Some(10), 11), (Some(11), 12), (Some(5), 13)] {
         let (mut node_agent, mut domain) = two();
         domain.on_command(2, Command::Weigh { weight: 1, known: true });
         let mut lost = Report { contest: true, ..report(&[1]) };

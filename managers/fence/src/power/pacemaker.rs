@@ -14,7 +14,7 @@ use tracing::info;
 
 use super::cib::{self, Unusable};
 use super::{Trusted, configured, passed};
-use crate::plan::{Method, NodePlan, Plan};
+use crate::plan::{NodePlan, Plan};
 use crate::shell::checks::{CHECK_INTERVAL, RECHECK_INTERVAL};
 use crate::tools::HostPaths;
 use crate::tools::check::{check, trouble};
@@ -35,7 +35,7 @@ struct Subject {
 /// The last check of a node's devices.
 struct LastCheck {
     subject: Subject,
-    passed: Vec<Method>,
+    passed: Option<NodePlan>,
     next: Instant,
 }
 
@@ -47,11 +47,8 @@ pub async fn serve(paths: &HostPaths) -> Result<Infallible, Error> {
     // Fails only if the program has a log of its own.
     let _ = common::log::start("fence", None);
     let trusted = watch::Sender::new(Trusted::new());
-    let removed = |node, method: &str| {
-        info!("node {node} is silent, and {method} reports that it is off: removed it");
-    };
     tokio::select! {
-        ended = super::watch(&paths.socket, trusted.subscribe(), removed) => ended,
+        ended = super::watch(&paths.socket, trusted.subscribe(), drop) => ended,
         ended = follow(paths, &trusted) => ended,
     }
 }
@@ -113,9 +110,6 @@ async fn check_node(plan: &Plan, subject: Subject) -> LastCheck {
     let NodePlan { id, name, .. } = &subject.node;
     let found = check(plan, &[*id], Some(*id)).await;
     let (passed, trouble) = (passed(&subject.node, &found), trouble(&found));
-    for method in &passed {
-        info!("the power state of {name} on {} is trusted", method.name);
-    }
     if !trouble.is_empty() {
         info!("the power state of {name} is not trusted: {trouble}");
     }
@@ -124,7 +118,7 @@ async fn check_node(plan: &Plan, subject: Subject) -> LastCheck {
 }
 
 fn publish(checks: &BTreeMap<u32, LastCheck>, trusted: &watch::Sender<Trusted>) {
-    let passed = checks.iter().filter(|(_, last)| !last.passed.is_empty());
-    let new: Trusted = passed.map(|(id, last)| (*id, last.passed.clone())).collect();
+    let new: Trusted =
+        checks.iter().filter_map(|(id, it)| Some((*id, it.passed.clone()?))).collect();
     trusted.send_if_modified(|old| std::mem::replace(old, new) != *old);
 }

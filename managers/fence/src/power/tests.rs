@@ -26,6 +26,7 @@ fn a_method_is_trusted_if_all_its_devices_are() {
     assert_eq!(count(&["'left'", "'right' trust_status='yes'"]), 1);
     assert_eq!(count(&["'left' trust_status='0'"]), 0, "the node overrides the device");
     assert_eq!(count(&["'left' action='on'"]), 0, "it switches nothing off");
+    assert_eq!(count(&["'right' trust_status='01'"]), 1, "as the validation reads it");
     assert_eq!(count(&[]), 0);
 }
 
@@ -41,10 +42,10 @@ fn only_a_port_that_has_passed_its_check_counts() {
     let node = node(&method(&["'left'"]));
     let (name, method) = (node.name.clone(), "m".to_owned());
     let on = Checked { node: name, method, works: true, checked: true, ..Checked::default() };
-    assert_eq!(passed(&node, std::slice::from_ref(&on)), node.methods);
-    assert_eq!(passed(&node, &[]), []);
-    assert_eq!(passed(&node, &[Checked { works: false, ..on.clone() }]), []);
-    assert_eq!(passed(&node, &[Checked { checked: false, ..on }]), []);
+    assert_eq!(passed(&node, std::slice::from_ref(&on)).as_ref(), Some(&node));
+    assert_eq!(passed(&node, &[]), None);
+    assert_eq!(passed(&node, &[Checked { works: false, ..on.clone() }]), None);
+    assert_eq!(passed(&node, &[Checked { checked: false, ..on }]), None);
 }
 
 #[test]
@@ -60,7 +61,8 @@ async fn a_host_is_off_only_if_every_device_says_so() {
         let arguments = vec![("x".to_owned(), format!("; exit {status}"))];
         Device { name: String::new(), agent: "sh".to_owned(), arguments, action: None }
     };
-    for (statuses, is_off) in [([2, 2], true), ([2, 0], false), ([0, 2], false), ([2, 1], false)] {
-        assert_eq!(are_off(&statuses.each_ref().map(device)).await, is_off, "{statuses:?}");
+    let (off, on) = (Some(true), Some(false));
+    for (statuses, is_off) in [([2, 2], off), ([2, 0], on), ([0, 2], on), ([2, 1], None)] {
+        assert_eq!(are_off(&statuses.each_ref().map(device)).await.ok(), is_off, "{statuses:?}");
     }
 }

@@ -41,8 +41,8 @@ pub(super) enum Finished {
     MembersReturned,
     /// Result of a check of a node's fence devices, and the configuration that it was made with.
     Checked(u32, Plan, Vec<Checked>),
-    /// The node with this id was removed, because the method with this name reported it as off.
-    Off(u32, String),
+    /// The node with this id was removed, because its fence devices reported it as off.
+    Off(u32),
 }
 
 impl Fenced {
@@ -66,7 +66,7 @@ impl Fenced {
             // A tool has joined or left the domain in the meantime.
             Finished::MembersReturned => {}
             Finished::Checked(node, plan, found) => self.checked(node, &plan, &found),
-            Finished::Off(node, method) => self.reported_off(node, &method),
+            Finished::Off(node) => self.reported_off(node),
         }
     }
 

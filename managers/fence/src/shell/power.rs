@@ -7,6 +7,7 @@ use tokio::task::JoinSet;
 use super::Fenced;
 use super::background_tasks::Finished;
 use crate::node_agent::Input;
+use crate::plan::NodePlan;
 use crate::power::{self, Trusted};
 use crate::tools::check::Checked;
 
@@ -23,8 +24,8 @@ pub(super) struct PowerWatch {
 impl Fenced {
     /// Records the result of a check of a running node.
     pub(super) fn note_trust(&mut self, node: u32, found: &[Checked]) {
-        let passed = self.settings.plan.by_id(node).map(|node| power::passed(node, found));
-        match passed.filter(|passed| !passed.is_empty()) {
+        let passed = self.settings.plan.by_id(node).and_then(|node| power::passed(node, found));
+        match passed {
             Some(passed) => self.power.passed.insert(node, passed),
             None => self.power.passed.remove(&node),
         };
@@ -34,7 +35,7 @@ impl Fenced {
     pub(super) fn update_trust(&mut self) {
         if !self.power.passed.is_empty() {
             let duty = self.part.as_ref().map(|part| part.state.shared.duty(self.me).checks);
-            self.power.passed.retain(|node, methods| {
+            self.power.passed.retain(|node, NodePlan { methods, .. }| {
                 let configured = self.settings.plan.by_id(*node).map(power::configured);
                 methods.retain(|method| configured.as_ref().is_some_and(|it| it.contains(method)));
                 !methods.is_empty() && duty.as_ref().is_some_and(|duty| duty.contains(node))
@@ -48,19 +49,15 @@ impl Fenced {
             let (socket, trusted) = (self.paths.socket.clone(), self.power.trusted.subscribe());
             let (finished, journal) = (self.finished.0.clone(), self.journal.clone());
             self.power.task.spawn(async move {
-                let removed =
-                    |node, method: &str| drop(finished.send(Finished::Off(node, method.into())));
+                let removed = |node| drop(finished.send(Finished::Off(node)));
                 let Err(why) = power::watch(&socket, trusted, removed).await;
                 journal.log(&format!("power states are no longer requested: {why}"));
             });
         }
     }
 
-    /// The cluster daemon has removed a node because this method reported it as off.
-    pub(super) fn reported_off(&mut self, node: u32, method: &str) {
-        let name = self.settings.plan.by_id(node).map_or("", |node| node.name.as_str());
-        let text = format!("{name} is silent, and {method} reports that it is off: removed it");
-        self.journal.log_node(node, &text);
+    /// The cluster daemon has removed a node that was reported as off.
+    pub(super) fn reported_off(&mut self, node: u32) {
         if let Some(part) = &mut self.part {
             part.node_agent.reported_off(node, self.began.elapsed());
         }

@@ -172,7 +172,10 @@ async fn check_node(plan: &Plan, node: &NodePlan, alive: bool, agents: &Agents) 
         let first = found.len();
         for (name, device) in devices(plan, node, method, agents) {
             let finding = match device {
-                Ok(device) => judge(device, alive, agents).await,
+                Ok(device) => match judge(device, alive, agents).await {
+                    Finding::Works(text) => Finding::Works(text + trust(node, method, device)),
+                    other @ (Finding::Unknown(_) | Finding::Fails(_)) => other,
+                },
                 Err(fault) => Finding::Fails(fault),
             };
             found.push((method, name, finding));
@@ -202,6 +205,17 @@ async fn check_node(plan: &Plan, node: &NodePlan, alive: bool, agents: &Agents) 
         return vec![checked((&none, "", Finding::Fails(NO_METHOD.to_owned())))];
     }
     found.into_iter().map(checked).collect()
+}
+
+/// Whether the `trust_status` of a device has an effect, as the end of a finding.
+fn trust(node: &NodePlan, method: &Method, device: &Device) -> &'static str {
+    match device.trusts_status() {
+        false => "",
+        true if crate::power::configured(node).contains(method) => " (trust_status is active)",
+        true => {
+            " (trust_status has no effect: the method has other devices, or the node a watchdog)"
+        }
+    }
 }
 
 /// Finds another node that uses the same port, and would be stopped too.

@@ -51,7 +51,7 @@ pub fn run(place: &mut Hosts, report: &mut Report<'_>) -> Result<(), String> {
     if is_ours && token > Duration::from_secs(5) {
         place.until("the report of the BMC has ended the wait", |place| {
             let log = place.machines[0].printed("watch");
-            Ok(Condition::when(log.contains("bmc reports that it is off"), &log))
+            Ok(Condition::when(log.contains("off according to bmc"), &log))
         })?;
     }
     Ok(())

@@ -45,11 +45,14 @@ fn a_host_without_power_is_fenced_without_the_token_timeout() {
         rack.on(&(0..nodes).collect::<Vec<_>>());
         all_in(&lab, nodes);
         until_trusted(&lab, asker, ids);
+        let environment = lab.home(asker).dir().join("environment");
+        let checked = lab.run(asker, &format!(". {} && fence_tool check", environment.display()));
+        assert!(checked.stdout.contains("on (trust_status is active)"), "{checked:?}");
         let before = rack.off(lost);
         let (_, proven) = until(&lab, asker, "the host is proven to have stopped", is_safe(lost));
         figure(&format!("power loss to proof, {nodes} nodes"), &[proven - before]);
         assert_eq!(rack.stopped_by(lost), ["switch"], "the report is no proof");
-        assert!(log(&lab, asker).contains("switch reports that it is off"), "{}", log(&lab, asker));
+        assert!(log(&lab, asker).contains("off according to switch"), "{}", log(&lab, asker));
     }
 }
 
@@ -70,7 +73,7 @@ fn a_host_with_power_keeps_its_timeout_unless_the_device_is_wrong() {
     rack.set_device(Some("dark=1"));
     lab.cut(1);
     let (domain, _) = until(&lab, 0, "a fencing has failed", |domain| domain.history().len() > 1);
-    assert!(log(&lab, 0).contains("iscsi2 is silent, and switch reports"), "{}", log(&lab, 0));
+    assert!(log(&lab, 0).contains("removed iscsi2: it is silent"), "{}", log(&lab, 0));
     assert!(!is_safe(1)(&domain), "the report is no proof");
     rack.set_device(None);
     let _ = until(&lab, 0, "iscsi2 is proven to have stopped", is_safe(1));

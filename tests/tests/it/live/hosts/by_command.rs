@@ -186,7 +186,7 @@ fn alerts(hosts: &mut Hosts) {
     // does not run there.
     let output = hosts.run(0, "cluster add node3 --verbose 2>&1").output;
     let warning = output.find("WARNING node3: there is no program /etc/notify");
-    assert!(warning.is_some_and(|at| Some(at) < output.find("corosync-objctl")), "{output}");
+    assert!(warning.is_some_and(|at| Some(at) < output.find("nodes use version")), "{output}");
     let _ = hosts.run(0, "cluster remove node3");
     let _ = hosts.fine(0, "! grep node3 /etc/cluster/cluster.conf");
     let output = hosts.fine(1, "cluster alert remove /etc/notify");
