@@ -367,11 +367,15 @@ impl Ring {
 
     /// Removes the next output. The last one is [`Output::Wait`], which further calls repeat.
     #[must_use]
+    #[inline]
     pub fn poll(&mut self) -> Output {
-        if let Some(Output::Send { .. }) = self.local.outbox.front() {
+        let Some(output) = self.local.outbox.pop_front() else {
+            return Output::Wait(self.local.timers.next());
+        };
+        if matches!(output, Output::Send { .. }) {
             self.attempt = self.local.attempts.pop_front().unwrap_or_default();
         }
-        self.local.outbox.pop_front().unwrap_or_else(|| Output::Wait(self.local.timers.next()))
+        output
     }
 
     /// The mark of the packet that [`Ring::poll`] has returned last, for
