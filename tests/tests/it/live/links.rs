@@ -160,8 +160,8 @@ pub(super) fn under_load(lab: &Lab, hosts: usize, faults: &[(&str, &dyn Fn(bool)
         }
         all.over.store(true, Ordering::Relaxed);
         let heard = talkers.into_iter().map(|it| it.join().expect("no thread panicked")).collect();
-        // A loaded machine slows down everything.
-        let limit = usual + MAX_ADDED_DELAY.max(3 * usual);
+        // A loaded machine slows down everything, and each host may have to relay every packet.
+        let limit = usual + MAX_ADDED_DELAY.max(usual * u32::try_from(hosts.max(3)).expect("few"));
         let slow: Vec<_> = worst.iter().filter(|(_, time)| *time > limit).collect();
         assert!(slow.is_empty(), "{slow:?}\n{}", lab.log(0));
         heard
