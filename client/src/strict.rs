@@ -273,8 +273,9 @@ impl Strict {
         self.core.has_conflict()
     }
 
-    /// Consents to the loss of this member's state after a conflict; [`Event::State`] follows. Does
-    /// nothing without a conflict.
+    /// Consents to the loss of this member's state after a conflict; [`Event::State`] follows. A
+    /// member that [was left out](Strict::is_left_out) may call this too, and reset its state to
+    /// the initial one, so that its outdated state never continues. Does nothing otherwise.
     ///
     /// # Errors
     /// As [`Connection::leave_group`].

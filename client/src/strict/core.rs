@@ -148,13 +148,13 @@ impl Core {
         is_due.then(|| Action::Send(timeout.encode())).into_iter().collect()
     }
 
-    /// Gives up the state after a conflict, and asks for that of the group.
+    /// Gives up the state after a conflict, and asks for that of the group. A member that was left
+    /// out is already rejoining.
     pub(super) fn discard_state(&mut self) -> Vec<Action> {
-        if !std::mem::take(&mut self.has_conflict) {
-            return Vec::new();
+        if self.has_conflict || self.is_left_out {
+            (self.state, self.is_written) = (None, false);
         }
-        (self.state, self.is_written) = (None, false);
-        self.rejoin()
+        if std::mem::take(&mut self.has_conflict) { self.rejoin() } else { Vec::new() }
     }
 
     /// Encodes the refusal of a snapshot of `size` bytes.

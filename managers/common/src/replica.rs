@@ -28,10 +28,10 @@
 //! fenced. Unlike a crashed manager it can resume:
 //!
 //! - Its commands carry an old view, and are dropped.
-//! - It may act once more on its last state. It could have begun that action just before a crash,
-//!   so the others assume already that it has. Only a stopped host ends that assumption, and for
-//!   the call of a fence agent also the timeout of that agent, as when the whole host is paused.
 //! - It is [`Standing::Outside`] until it has the current state, and stops nothing for that.
+//! - It may act once more on its last state, and that state continues if all others have ended.
+//!   Both could start a service twice, so `rgmanager` and the fence domain exclude them
+//!   ([`Shared::HAS_HEARTBEAT`]).
 //!
 //! A process is not left out before the next view, nor while only its main loop hangs. Heartbeats
 //! find it then, but only for the operator ([`Shared::show_unresponsive`]).
@@ -60,9 +60,10 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
+use tokio::time::timeout_at;
 use tracing::warn;
 
-use self::heartbeat::{HEARTBEAT, HEARTBEAT_INTERVAL, Heartbeats};
+use self::heartbeat::{Heartbeats, Pulse};
 
 /// Capacity of the command queue to the thread.
 const COMMAND_QUEUE: usize = 1024;
@@ -92,7 +93,8 @@ pub trait Shared: Clone + Default + Serialize + DeserializeOwned + Send + Sync +
     /// requires that the state never concludes from the absence of a manager that it has stopped.
     const FLUSH_TIMEOUT: Option<Duration> = None;
 
-    /// Whether the main loops of the managers exchange heartbeats.
+    /// Whether the main loops of the managers exchange heartbeats. A manager that has hung then
+    /// acts only after its heartbeat has returned, and discards its state if it was left out.
     const HAS_HEARTBEAT: bool = false;
 
     /// Notes the nodes whose managers send no heartbeats. It is called on snapshots only, because
@@ -155,11 +157,23 @@ pub struct State<S> {
 
 /// Handle of the thread that maintains the replica. The thread exits when it is dropped.
 pub struct ReplicaHandle<S: Shared> {
-    /// `None` is a heartbeat.
-    commands: mpsc::SyncSender<Option<S::Command>>,
-    next_heartbeat: Instant,
+    commands: mpsc::SyncSender<Outgoing<S::Command>>,
+    pulse: Pulse,
     wake: UnixStream,
-    states: watch::Receiver<State<S>>,
+    states: watch::Receiver<Snapshot<S>>,
+}
+
+enum Outgoing<C> {
+    Command(C),
+    /// With the number of times that the main loop has hung.
+    Heartbeat(u64),
+}
+
+#[derive(Default)]
+struct Snapshot<S> {
+    state: State<S>,
+    /// The state includes everything that happened before the main loop had hung this many times.
+    confirmed: u64,
 }
 
 impl<S: Shared> ReplicaHandle<S> {
@@ -180,7 +194,7 @@ impl<S: Shared> ReplicaHandle<S> {
         wakes.set_nonblocking(true)?;
         wake.set_nonblocking(true)?;
         let (commands, queue) = mpsc::sync_channel(COMMAND_QUEUE);
-        let (publisher, states) = watch::channel(State::default());
+        let (publisher, states) = watch::channel(Snapshot::default());
         let name = name.to_owned();
         let keep = move || {
             // After an error the channel closes, and the main loop notices that.
@@ -188,6 +202,7 @@ impl<S: Shared> ReplicaHandle<S> {
                 name,
                 me: Member { node, pid },
                 heartbeats: Heartbeats::default(),
+                confirmed: 0,
                 delay: None,
                 left_out: Vec::new(),
                 replica,
@@ -202,15 +217,15 @@ impl<S: Shared> ReplicaHandle<S> {
             .keep();
         };
         thread::Builder::new().name("replica".to_owned()).spawn(keep)?;
-        Ok(Self { commands, next_heartbeat: Instant::now(), wake, states })
+        Ok(Self { commands, pulse: Pulse::new(Instant::now()), wake, states })
     }
 
     /// Broadcasts a command to all replicas, in total order.
     pub fn send(&self, command: S::Command) {
-        self.enqueue(Some(command));
+        self.enqueue(Outgoing::Command(command));
     }
 
-    fn enqueue(&self, command: Option<S::Command>) {
+    fn enqueue(&self, command: Outgoing<S::Command>) {
         // This fails if the thread has exited, which closes the state channel too. A full socket
         // buffer already wakes the thread.
         let _ = self.commands.try_send(command);
@@ -219,19 +234,34 @@ impl<S: Shared> ReplicaHandle<S> {
 
     /// Waits for the next state. Returns `None` after the connection to the daemon is lost.
     pub async fn next(&mut self) -> Option<State<S>> {
-        while S::HAS_HEARTBEAT && self.states.borrow().standing == Standing::Acting {
-            if Instant::now() >= self.next_heartbeat {
-                self.next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
-                self.enqueue(None);
+        if !S::HAS_HEARTBEAT {
+            self.states.changed().await.ok()?;
+            return Some(self.current());
+        }
+        let mut is_changed = false;
+        loop {
+            let now = Instant::now();
+            is_changed |= self.pulse.has_hung(now);
+            if self.pulse.is_due(now, self.states.borrow().confirmed) {
+                self.enqueue(Outgoing::Heartbeat(self.pulse.hangs));
             }
-            let changed =
-                tokio::time::timeout_at(self.next_heartbeat.into(), self.states.changed());
-            if let Ok(changed) = changed.await {
-                return changed.ok().map(|()| self.states.borrow_and_update().clone());
+            if is_changed {
+                return Some(self.current());
+            }
+            if let Ok(changed) = timeout_at(self.pulse.next.into(), self.states.changed()).await {
+                changed.ok()?;
+                is_changed = true;
             }
         }
-        self.states.changed().await.ok()?;
-        Some(self.states.borrow_and_update().clone())
+    }
+
+    fn current(&mut self) -> State<S> {
+        let snapshot = self.states.borrow_and_update();
+        let mut state = snapshot.state.clone();
+        if snapshot.confirmed < self.pulse.hangs && state.standing == Standing::Acting {
+            state.standing = Standing::Outside;
+        }
+        state
     }
 }
 
@@ -270,14 +300,16 @@ struct ReplicaThread<S: Shared> {
     /// This manager in its group, if it sends heartbeats.
     me: Member,
     heartbeats: Heartbeats,
+    /// See [`Snapshot::confirmed`].
+    confirmed: u64,
     /// Set while a view waits for members: the time to log them, until that has happened.
     delay: Option<Option<Instant>>,
     /// Members that the last view has left out.
     left_out: Vec<Member>,
     replica: Replica<JsonMachine<S>>,
-    queue: mpsc::Receiver<Option<S::Command>>,
+    queue: mpsc::Receiver<Outgoing<S::Command>>,
     wakes: UnixStream,
-    publisher: watch::Sender<State<S>>,
+    publisher: watch::Sender<Snapshot<S>>,
     standing: Standing,
     /// Version of the rules that all members of the view support.
     rules: u32,
@@ -295,7 +327,7 @@ impl<S: Shared> ReplicaThread<S> {
                 && let Some(event) = self.replica.step(Some(Instant::now()))?
             {
                 events += 1;
-                self.on_event(event);
+                self.on_event(event)?;
             }
             if self.is_changed && Instant::now() >= self.next_snapshot {
                 self.is_changed = false;
@@ -305,7 +337,8 @@ impl<S: Shared> ReplicaThread<S> {
                 let shared = Arc::new(shared);
                 let waits = self.standing == Standing::Acting && !self.replica.strict.is_open();
                 let standing = if waits { Standing::Outside } else { self.standing };
-                if self.publisher.send(State { shared, standing }).is_err() {
+                let (state, confirmed) = (State { shared, standing }, self.confirmed);
+                if self.publisher.send(Snapshot { state, confirmed }).is_err() {
                     return Ok(());
                 }
             }
@@ -320,12 +353,15 @@ impl<S: Shared> ReplicaThread<S> {
         }
     }
 
-    fn on_event(&mut self, event: Event) {
+    fn on_event(&mut self, event: Event) -> Result<(), Error> {
         if let Event::Message(from, message) = &event
-            && message == HEARTBEAT
+            && let Some(hangs) = heartbeat::decode(message)
         {
             self.is_changed |= self.heartbeats.on_heartbeat(*from, *from == self.me);
-            return;
+            if *from == self.me && hangs > self.confirmed {
+                (self.confirmed, self.is_changed) = (hangs, true);
+            }
+            return Ok(());
         }
         self.is_changed = true;
         if !matches!(event, Event::Message(..)) {
@@ -337,18 +373,24 @@ impl<S: Shared> ReplicaThread<S> {
                 self.log_left_out();
                 self.rules = common_rules(view.members.iter().map(|it| it.pid));
                 let members = view.members.iter().map(|it| (it.node, it.pid));
-                self.heartbeats.on_view(&view.members);
+                let sends = |it: &Member| S::HAS_HEARTBEAT && common_rules([it.pid]) >= S::RULES;
+                self.heartbeats.on_view(&view.members, sends);
                 self.replica.machine.0.on_rules(self.rules);
                 self.replica.machine.0.on_view(members);
             }
             Event::State(_) => self.replica.machine.0.on_rules(self.rules),
             Event::Suspended if self.replica.strict.is_left_out() => {
                 warn!("{} did not respond in time, and joins its group again", self.name);
+                if S::HAS_HEARTBEAT {
+                    self.replica.strict.discard_state()?;
+                    self.replica.machine.0 = S::default();
+                }
                 self.standing = Standing::Outside;
             }
             Event::Suspended => self.standing = Standing::Lost,
             Event::Message(..) | Event::Wanted => {}
         }
+        Ok(())
     }
 
     fn log_delay(&mut self) {
@@ -385,8 +427,10 @@ impl<S: Shared> ReplicaThread<S> {
                 Err(mpsc::TryRecvError::Disconnected) => return Ok(Queue::Closed),
             };
             result = Queue::Sent;
-            let encode = |it| serde_json::to_vec(&it).expect("the command can be serialised");
-            let bytes = command.map_or_else(|| HEARTBEAT.to_vec(), encode);
+            let bytes = match command {
+                Outgoing::Command(it) => serde_json::to_vec(&it).expect("it can be serialised"),
+                Outgoing::Heartbeat(hangs) => heartbeat::encode(hangs),
+            };
             match self.replica.strict.send(&bytes) {
                 // Nothing can be sent during a view change. The command is dropped, because it may
                 // be obsolete in the next view.

@@ -112,6 +112,7 @@ impl Shared for Domain {
     const RULES: u32 = crate::domain::RULES;
     /// Another node takes over a fencing only after the agents of the absent daemon have timed out.
     const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
+    const HAS_HEARTBEAT: bool = true;
 
     fn on_rules(&mut self, rules: u32) {
         Self::on_rules(self, rules);

@@ -158,6 +158,9 @@ impl World {
                     Outcome::Broken("it does not answer".to_owned())
                 };
                 self.make_sure(id, &service, &outcome);
+                if matches!(outcome, Outcome::NotStopped(_)) {
+                    self.ledger.stop_failed(id);
+                }
                 self.log(format_args!("host {id}: {service} {outcome:?}"));
                 if matches!(outcome, Outcome::Broken(_) | Outcome::Partly(_)) {
                     self.broke(id, &service);

@@ -53,6 +53,8 @@ pub(crate) struct Manager<S: Shared> {
     connected: bool,
     /// The manager hangs, and the views continue without it. It keeps its last state.
     is_left_out: bool,
+    /// A view was installed without it, so it will discard that state.
+    has_missed_view: bool,
 }
 
 pub(crate) struct Group<S: Shared> {
@@ -104,6 +106,7 @@ where
             viewed: true,
             connected: true,
             is_left_out: false,
+            has_missed_view: false,
         };
         self.managers.insert(host, manager);
     }
@@ -141,6 +144,9 @@ where
             }
             (manager.is_left_out, manager.changed) = (false, true);
             manager.in_transit.clear();
+            if std::mem::take(&mut manager.has_missed_view) && S::HAS_HEARTBEAT {
+                (manager.copy, manager.age) = (Rc::default(), Age::default());
+            }
         }
     }
 
@@ -189,7 +195,13 @@ where
             }
             let pending = self.pending[index].take().filter(|(_, next)| *next == there);
             match pending {
-                Some((at, next)) if at <= now => self.install(now, &next, ring.acts),
+                Some((at, next)) if at <= now => {
+                    self.install(now, &next, ring.acts);
+                    for (_, it) in self.managers.iter_mut().filter(|it| ring.members.contains(it.0))
+                    {
+                        it.has_missed_view |= it.is_left_out && ring.acts && !next.is_empty();
+                    }
+                }
                 Some(pending) => self.pending[index] = Some(pending),
                 None => self.pending[index] = Some((now + pause(), there)),
             }

@@ -1,5 +1,5 @@
 //! A `fenced` or `rgmanager` whose process hangs while its host stays a member. The views leave it
-//! out. Its agents and services continue. When it resumes, it first acts on its old state.
+//! out. Its agents and services continue. When it resumes, it does not act on its old state.
 //!
 //! Real views leave a process out only under the conditions in `client::strict`. Here that can
 //! happen whenever another member has a state that is as new, which includes all real cases.
@@ -25,6 +25,8 @@ pub(crate) struct Hang {
     host: u32,
     program: Program,
     pid: u32,
+    /// When the `rgmanager` of the host notices a `fenced` that hangs.
+    noticed_at: u64,
     left_out_at: u64,
     until: u64,
     /// Events that `fenced` has missed.
@@ -32,8 +34,8 @@ pub(crate) struct Hang {
 }
 
 impl Hang {
-    pub(crate) const fn event_times(&self) -> [u64; 2] {
-        [self.left_out_at, self.until]
+    pub(crate) const fn event_times(&self) -> [u64; 3] {
+        [self.noticed_at, self.left_out_at, self.until]
     }
 }
 
@@ -46,7 +48,9 @@ impl World {
         let left_out_at = self.now + self.rng.u64(1..12_000);
         let until = self.now + self.rng.u64(1000..80_000);
         self.log(format_args!("{program:?} of host {host} hangs until {until}"));
-        self.hang = Some(Hang { host, program, pid, left_out_at, until, missed: Vec::new() });
+        let noticed_at = self.now + 4000;
+        self.hang =
+            Some(Hang { host, program, pid, noticed_at, left_out_at, until, missed: Vec::new() });
         if program == Program::Manager {
             let host = self.hosts.get_mut(&host).expect("it exists");
             (host.stalled, host.lost) = (Some(Vec::new()), None);
@@ -67,6 +71,11 @@ impl World {
         })
     }
 
+    /// Whether the `rgmanager` of a host has noticed that its view of the fence domain is outdated.
+    pub(crate) fn distrusts_fenced(&self, host: u32) -> bool {
+        self.fenced_hangs(host) && self.hang.as_ref().is_some_and(|it| self.now >= it.noticed_at)
+    }
+
     /// Keeps an event for the `fenced` that hangs.
     pub(crate) fn miss(&mut self, input: Input) {
         if let Some(hang) = self.hang.as_mut().filter(|_| !matches!(input, Input::Nothing)) {
@@ -78,6 +87,9 @@ impl World {
         let Some(&Hang { host, program, pid, left_out_at, until, .. }) = self.hang.as_ref() else {
             return;
         };
+        if self.distrusts_fenced(host) && self.hosts[&host].manages(self.now) {
+            self.fences_of(host);
+        }
         if self.pid(host, program) != Some(pid) {
             self.hang = None;
         } else if self.now >= until && self.hosts[&host].paused <= self.now {
@@ -106,15 +118,15 @@ impl World {
         self.log(format_args!("{program:?} of host {host} resumes"));
         match program {
             Program::Fenced => {
+                self.fences.rejoin(host);
                 for input in [Input::Nothing].into_iter().chain(missed) {
                     self.step_fenced(host, input);
                 }
-                self.fences.rejoin(host);
                 self.watchdogs.iter_mut().for_each(|it| it.table.rejoin(host));
             }
             Program::Manager => {
-                self.resume_manager(host);
                 self.services.rejoin(host);
+                self.resume_manager(host);
             }
         }
     }

@@ -187,14 +187,19 @@ impl World {
 
     /// Results of this `fenced` that the domain has not received are lost.
     pub(crate) fn forget_results(&mut self, id: u32) {
+        self.forget_work(id);
+        let lost = self.hosts.values_mut().filter(|host| host.daemon > self.now || !host.powered);
+        lost.for_each(|host| host.suspect = true);
+    }
+
+    /// Hosts that this `fenced` is fencing may be fenced again.
+    pub(crate) fn forget_work(&mut self, id: u32) {
         let domains = self.fences.managers.values().map(|manager| &manager.copy);
         for (victim, node) in domains.flat_map(|domain| domain.nodes()) {
             if node.victim.is_some() && node.work.is_some_and(|work| work.by == id) {
                 self.hosts.get_mut(victim).expect("it exists").suspect = true;
             }
         }
-        let lost = self.hosts.values_mut().filter(|host| host.daemon > self.now || !host.powered);
-        lost.for_each(|host| host.suspect = true);
     }
 
     /// Restores the power of a host, unless a fence agent is switching it off.

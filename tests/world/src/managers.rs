@@ -1,7 +1,7 @@
 //! Runs `rgmanager` on each simulated host, with the fencing proofs that it gets from `fenced`.
 
 use common::replica::Standing;
-use services::machine::{Operation, Phase, Request, Services, Ticket};
+use services::machine::{LocalState, Operation, Phase, Request, Services, Ticket};
 use services::node_agent::{Action, Input, NodeAgent};
 use services::proof::{lost, proofs, unguarded};
 
@@ -106,7 +106,7 @@ impl World {
             return;
         }
         let settled = now >= host.changed + SETTLED;
-        let domain = self.domain(id);
+        let domain = self.domain(id).filter(|_| !self.distrusts_fenced(id));
         let (found, nodes, gone) = match domain {
             Some(domain) => (proofs(domain, copy, settled), unguarded(domain, copy), lost(domain)),
             None => Default::default(),
@@ -169,7 +169,10 @@ impl World {
             let excused = copy.services().get(*name).map_or_else(
                 // Other nodes have no record of this service, and the manager has tried to stop it.
                 || host.stopped.contains(*name),
-                |it| copy.is_held(name) || it.phase == Phase::Failed,
+                |it| {
+                    let is_stuck = matches!(it.local_states.get(&id), Some(LocalState::Stuck(_)));
+                    copy.is_held(name) || it.phase == Phase::Failed || is_stuck
+                },
             );
             !excused && !host.strays.contains(*name) && !unknown(name)
         };

@@ -89,6 +89,10 @@ impl World {
             // `fenced`.
             return self.start_daemons(id);
         }
+        if self.fenced_hangs(id) {
+            // The command times out.
+            return;
+        }
         self.power_off(victim);
         let known = self.domain(id).and_then(|domain| domain.nodes().get(&victim));
         let refused = known.is_none_or(|node| node.member);

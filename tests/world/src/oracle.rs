@@ -81,6 +81,13 @@ impl Ledger {
         }
     }
 
+    /// A stop has failed on this host. For a while it may get no services.
+    pub(crate) fn stop_failed(&mut self, id: u32) {
+        let expecting =
+            self.services.values_mut().filter(|it| it.expects == Some(Expected::On(id)));
+        expecting.for_each(|account| (account.expects, account.blurred) = (None, true));
+    }
+
     /// Clears the history. The managers have lost their state, or the network was split or healed.
     pub(crate) fn forget(&mut self) {
         self.services.clear();

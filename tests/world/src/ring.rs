@@ -97,6 +97,10 @@ impl World {
         let there: BTreeSet<u32> = self.hosts.keys().copied().filter(|_| self.rng.bool()).collect();
         self.log(format_args!("{there:?} do not hear the others"));
         self.ledger.forget();
+        // The result of a fencing may stay on one side.
+        for id in self.hosts.keys().copied().collect::<Vec<_>>() {
+            self.forget_work(id);
+        }
         self.divide(&there);
     }
 

@@ -117,6 +117,9 @@ impl World {
         if let Some(missed) = self.hosts.get_mut(&id).expect("it exists").stalled.take() {
             self.log(format_args!("the manager of host {id} resumes"));
             for input in [Input::Nothing].into_iter().chain(missed) {
+                if let Input::Request(request) = &input {
+                    self.ledger.requested(&request.service, request.wish, false, self.now);
+                }
                 self.step_manager(id, input);
             }
         }

@@ -1,29 +1,83 @@
-//! Finds managers whose main loop hangs, by heartbeats in their process group.
+//! Heartbeats of the main loops in their process group. They show which other managers hang, and
+//! when the state of this one is current again after a hang.
 //!
-//! Time is counted in the delivered heartbeats of this manager, so a stalled ring or a pause of
-//! this host blames nobody. Managers before release 0.4 send none, and ignore them like every
-//! command that they cannot parse.
+//! For the others, time is counted in the delivered heartbeats of this manager, so a stalled ring
+//! or a pause of this host blames nobody. Managers before release 0.4 send none, and ignore them
+//! like every command that they cannot parse.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use client::Member;
 
-pub(super) const HEARTBEAT: &[u8] = b"heartbeat";
+const MARK: &[u8] = b"heartbeat";
 
-pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Interval while the state is in doubt. A heartbeat is dropped if a view changes.
+const RESEND_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A main loop that has not waited for events for this long has hung. This is more than
+/// [`INTERVAL`], and less than the time after which the others leave it out.
+const MAX_GAP: Duration = Duration::from_secs(8);
+
+/// Encodes a heartbeat. `hangs` is the number of times that its sender has hung.
+pub(super) fn encode(hangs: u64) -> Vec<u8> {
+    [MARK, &hangs.to_be_bytes()].concat()
+}
+
+pub(super) fn decode(message: &[u8]) -> Option<u64> {
+    Some(u64::from_be_bytes(message.strip_prefix(MARK)?.try_into().ok()?))
+}
+
+/// The timing of one main loop.
+#[derive(Debug)]
+pub(super) struct Pulse {
+    last_look: Instant,
+    /// When the next heartbeat is due.
+    pub(super) next: Instant,
+    pub(super) hangs: u64,
+}
+
+impl Pulse {
+    pub(super) const fn new(now: Instant) -> Self {
+        Self { last_look: now, next: now, hangs: 0 }
+    }
+
+    /// Called whenever the main loop runs. Returns whether it has just hung.
+    pub(super) fn has_hung(&mut self, now: Instant) -> bool {
+        let has_hung = now.duration_since(std::mem::replace(&mut self.last_look, now)) > MAX_GAP;
+        if has_hung {
+            (self.hangs, self.next) = (self.hangs + 1, now);
+        }
+        has_hung
+    }
+
+    /// Whether to send a heartbeat now. `confirmed` is the content of the last one that returned.
+    pub(super) fn is_due(&mut self, now: Instant, confirmed: u64) -> bool {
+        let is_due = now >= self.next;
+        if is_due {
+            self.next = now + if confirmed < self.hangs { RESEND_INTERVAL } else { INTERVAL };
+        }
+        is_due
+    }
+}
 
 /// A manager is unresponsive after this many heartbeats of this one without one of its own.
 const MAX_MISSED: u32 = 3;
 
-/// Missed heartbeats of the managers that have sent any.
+/// Missed heartbeats of the managers that send them.
 #[derive(Debug, Default)]
 pub(super) struct Heartbeats(BTreeMap<Member, u32>);
 
 impl Heartbeats {
     /// All members of a new view have just answered, unless they were unresponsive before: the
-    /// answer does not come from the main loop.
-    pub(super) fn on_view(&mut self, members: &[Member]) {
+    /// answer does not come from the main loop. `sends` is whether a member is known to send
+    /// heartbeats; the others are watched from their first one on.
+    pub(super) fn on_view(&mut self, members: &[Member], sends: impl Fn(&Member) -> bool) {
+        for member in members.iter().filter(|it| sends(it)) {
+            self.0.entry(*member).or_default();
+        }
         self.0.retain(|member, _| members.contains(member));
         self.0.values_mut().filter(|missed| **missed < MAX_MISSED).for_each(|missed| *missed = 0);
     }
@@ -47,15 +101,29 @@ impl Heartbeats {
 
 #[cfg(test)]
 mod tests {
-    use super::{Heartbeats, Member};
+    use super::*;
+
+    #[test]
+    fn a_loop_that_has_hung_repeats_its_heartbeat_until_it_returns() {
+        let start = Instant::now();
+        let mut pulse = Pulse::new(start);
+        assert!(pulse.is_due(start, 0) && !pulse.is_due(start + RESEND_INTERVAL, 0));
+        assert!(!pulse.has_hung(start + INTERVAL), "an idle loop waits this long");
+        let resumed = start + INTERVAL + crate::replica::HANG_TIMEOUT;
+        assert!(pulse.has_hung(resumed) && !pulse.has_hung(resumed));
+        // A heartbeat from before the hang confirms nothing.
+        assert!(pulse.is_due(resumed, 0) && pulse.is_due(resumed + RESEND_INTERVAL, 0));
+        let returned = decode(&encode(pulse.hangs)).unwrap();
+        assert!(pulse.is_due(resumed + 2 * RESEND_INTERVAL, returned));
+        assert!(!pulse.is_due(resumed + 3 * RESEND_INTERVAL, returned));
+    }
 
     #[test]
     fn a_manager_is_unresponsive_until_it_sends_again_or_leaves() {
         let [own, other, old] = [1, 2, 3].map(|node| Member { node, pid: 10 });
         let mut heartbeats = Heartbeats::default();
-        heartbeats.on_view(&[own, other, old]);
+        heartbeats.on_view(&[own, other, old], |it| *it != old);
         let miss = |heartbeats: &mut Heartbeats| {
-            heartbeats.on_heartbeat(other, false);
             assert_eq!(heartbeats.unresponsive(), [0; 0]);
             let changes = [(); 4].map(|()| heartbeats.on_heartbeat(own, true));
             assert_eq!(
@@ -64,10 +132,11 @@ mod tests {
             );
         };
         miss(&mut heartbeats);
+        heartbeats.on_heartbeat(other, false);
         miss(&mut heartbeats);
-        heartbeats.on_view(&[own, other]);
+        heartbeats.on_view(&[own, other], |_| true);
         assert_eq!(heartbeats.unresponsive(), [2]);
-        heartbeats.on_view(&[own, Member { pid: 11, ..other }]);
+        heartbeats.on_view(&[own, Member { pid: 11, ..other }], |_| true);
         assert_eq!(heartbeats.unresponsive(), [0; 0]);
     }
 }

@@ -116,6 +116,27 @@ fn a_hanging_replica_is_left_behind_and_gets_the_state_when_it_resumes() {
 }
 
 #[test]
+fn a_discarded_state_does_not_continue_when_all_others_have_restarted() {
+    for (discards, continues) in [(false, "1old"), (true, "1")] {
+        let mut cluster = three();
+        cluster.send(1, b"old");
+        cluster.settle(&[1, 2, 3]);
+        cluster.in_flight = flush_without_the_third(&mut cluster);
+        cluster.settle(&[3]);
+        if discards {
+            assert_eq!(cluster.core(3).discard_state(), []);
+        }
+        cluster.start(1);
+        cluster.start(2);
+        cluster.core(3).is_leaving = false;
+        cluster.in_flight.clear();
+        cluster.ring(&[1, 2, 3], &[1, 2, 3], &[], true);
+        cluster.settle(&[1, 2, 3]);
+        assert_eq!(logs(&cluster), [continues; 3]);
+    }
+}
+
+#[test]
 fn later_views_do_not_wait_for_a_replica_that_was_left_behind() {
     let mut cluster = three();
     flush_without_the_third(&mut cluster);
