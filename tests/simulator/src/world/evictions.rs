@@ -22,8 +22,9 @@ const MARGIN: Duration = Duration::from_millis(100);
 /// Time after which all nodes should have the same routes.
 const SETTLED: Duration = Duration::from_secs(1);
 
-/// A token may be late without a loss, and this many packets are then flooded.
-const MIN_FLOODED: u64 = 40;
+/// A token may be late without a loss. Both ends of a broken path then flood for 50 ms, each up to
+/// 40 packets.
+const MIN_FLOODED: u64 = 80;
 
 /// Valid reasons to evict nodes.
 #[derive(Debug)]
