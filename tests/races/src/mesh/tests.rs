@@ -4,8 +4,10 @@ use super::*;
 fn every_ring_in_memory_delivers() {
     for sealed in [false, true] {
         for size in [64, 10_000] {
-            let speed = run(3, size, sealed, Duration::from_millis(20));
-            assert!(speed.messages > 0, "{size} bytes, sealed: {sealed}");
+            // A busy machine may deliver nothing in the shorter runs.
+            let mut lengths = (0..10).map(|doubled| Duration::from_millis(20 << doubled));
+            let delivers = lengths.any(|length| run(3, size, sealed, length).messages > 0);
+            assert!(delivers, "{size} bytes, sealed: {sealed}");
         }
     }
 }

@@ -145,7 +145,17 @@ fn next_version(lab: &Lab, host: usize, text: &str, version: u32) {
     let text = text.replace("config_version=\"5\"", &format!("config_version=\"{version}\""));
     std::fs::write(lab.home(host).config(), text).expect("the directory is ours");
     assert_eq!(output(lab, host, "cman_tool version -r"), "");
+    wait_for_files(lab, version);
+}
+
+/// Waits until all nodes use this version and have stored it. They write their files in the
+/// background, so an earlier edit or restart would race with that.
+fn wait_for_files(lab: &Lab, version: u32) {
     lab.wait_for_version(&ALL, version.into());
+    let attribute = format!("config_version=\"{version}\"");
+    for host in ALL {
+        lab.written(host, lab.home(host).config(), |text| text.contains(&attribute));
+    }
 }
 
 fn upgrade(transport: &str) {

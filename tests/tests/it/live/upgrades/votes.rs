@@ -52,7 +52,7 @@ fn members_of_two_releases_agree_on_a_change_of_votes() {
         let first = version - 1;
         let ran = reload(host, &text(version, 3, first));
         assert_eq!((ran.code, ran.stderr.as_str()), (Some(0), ""), "{}", lab.log(host));
-        lab.wait_for_version(&[0, 1, 2], version.into());
+        super::wait_for_files(&lab, version);
         let (all, needed) = (first + 2, (first + 2) / 2 + 1);
         let shown = format!("Expected votes: {all}\nTotal votes: {all}\nQuorum: {needed}  \n");
         assert_eq!(votes(&lab), shown);
