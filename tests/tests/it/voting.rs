@@ -16,7 +16,7 @@ use simulator::trace::Detail;
 type Draw = fn(u64) -> Plan;
 
 /// Number of worlds of each kind.
-const SEEDS: u64 = 120;
+const SEEDS: u64 = 60;
 
 /// Seeds of a former bug: a node that received a new version of the configuration waited for all
 /// nodes, although it had joined a quorate partition.

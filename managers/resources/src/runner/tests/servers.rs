@@ -73,7 +73,7 @@ fn every_type_runs_the_server_of_debians_package() {
     let there = there && others.iter().all(|path| Path::new(path).exists());
     if !there || !rustix::process::geteuid().is_root() {
         // Written to stderr directly, because the test harness captures `eprintln!`.
-        let _ = writeln!(std::io::stderr(), "SKIPPED servers: root, and the packages of tests/run");
+        let _ = writeln!(std::io::stderr(), "SKIPPED: servers; as root, run tests/run --all");
         return;
     }
     let spaces = ["--mount", "--net", "--pid", "--ipc", "--uts", "--fork", "--kill-child"];
