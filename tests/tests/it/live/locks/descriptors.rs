@@ -44,8 +44,13 @@ fn clients_cannot_use_up_the_descriptors_of_fenced() {
         client
     };
     let mut clients: Vec<UnixStream> = (0..260).map(request).collect();
-    let refused = lab.run(0, "cluster-lock job true");
-    assert!(refused.code == Some(69) && refused.stderr.contains("LimitNOFILE"), "{refused:?}");
+    // The check of the fence devices may have ended since, and freed its descriptors.
+    let is_refused = (1..10).any(|round| {
+        let ran = lab.run(0, "cluster-lock --wait 1 job true");
+        clients.extend((0..20).map(|number| request(1000 * round + number)));
+        ran.code == Some(69) && ran.stderr.contains("LimitNOFILE")
+    });
+    assert!(is_refused, "the lock server admits every client");
     run_ok(0, "fence_tool ls");
     clients.extend((0..100).map(|_| connect("fenced.sock")));
     let _ = rack.crash(2);
