@@ -128,6 +128,15 @@ fn talk(talk: &Talk, mut node: Connection, me: u32) -> (u64, u64, usize) {
     (order, count, configurations)
 }
 
+/// Ends the messages when it is dropped, so that a failed assertion does not wait for them forever.
+struct EndOfTalk<'a>(&'a AtomicBool);
+
+impl Drop for EndOfTalk<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
 /// Injects each fault for some time while the first `hosts` hosts send messages. No fault may delay
 /// them for long.
 pub(super) fn under_load(lab: &Lab, hosts: usize, faults: &[(&str, &dyn Fn(bool))]) {
@@ -140,6 +149,7 @@ pub(super) fn under_load(lab: &Lab, hosts: usize, faults: &[(&str, &dyn Fn(bool)
             scope.spawn(move || talk(all, node, me))
         };
         let talkers: Vec<_> = (1..=hosts).map(talker).collect();
+        let end = EndOfTalk(&all.over);
         let longest = || Duration::from_nanos(all.longest.swap(0, Ordering::Relaxed));
         // The wait for an unwanted membership change also measures the time.
         let mut watch = lab.watch(0);
@@ -158,7 +168,7 @@ pub(super) fn under_load(lab: &Lab, hosts: usize, faults: &[(&str, &dyn Fn(bool)
             super::figure(&format!("longest way of a message, {what}, and its repair"), &times);
             worst.extend(times.map(|time| (*what, time)));
         }
-        all.over.store(true, Ordering::Relaxed);
+        drop(end);
         let heard = talkers.into_iter().map(|it| it.join().expect("no thread panicked")).collect();
         // A loaded machine slows down everything, and each host may have to relay every packet.
         let limit = usual + MAX_ADDED_DELAY.max(usual * u32::try_from(hosts.max(3)).expect("few"));
