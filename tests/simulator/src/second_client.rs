@@ -42,9 +42,9 @@ impl SecondClient {
         self.session.take()
     }
 
-    /// The first client received this notice.
+    /// The first client received this notice. Changes of keys go only to clients that track them.
     pub fn expect(&mut self, notice: &Notice) {
-        if self.session.is_some() {
+        if self.session.is_some() && !matches!(notice, Notice::Key(_)) {
             self.owed.push_back(notice.clone());
         }
     }
