@@ -2,6 +2,7 @@
 //! Debian's package `corosync`.
 
 mod effects;
+mod startup;
 
 use std::fs;
 use std::path::{Path, PathBuf};

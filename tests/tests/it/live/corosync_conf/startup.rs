@@ -1,0 +1,58 @@
+//! Programs that start as soon as the daemon is ready. Corosync is a member of its own ring by
+//! then, so they do not expect to be refused. `clusterd` first waits for other nodes that start.
+
+use super::{Cluster, PCS_TWO};
+use crate::live::cman::begin;
+
+/// Two hosts with these lines in `quorum`. No daemon runs yet.
+fn pair(quorum: &str) -> Option<Cluster> {
+    Cluster::new(&PCS_TWO.replace("two_node: 1", quorum), 2)
+}
+
+#[test]
+fn corosync_qdevice_registers_before_the_first_ring() {
+    let device = "device {\nvotes: 1\nmodel: net\nnet {\nhost: 192.168.10.12\ntls: off\n}\n}";
+    let Some(mut cluster) = pair(device) else { return };
+    let start = |cluster: &Cluster, host: usize, program: &str, options: &str| {
+        let (dir, libraries) = (cluster.lab.scratch(), cluster.libraries.display());
+        let own = dir.join(program);
+        let files = format!("lock_file={0}.pid,local_socket_file={0}.sock", own.display());
+        let line = format!("LD_LIBRARY_PATH={libraries} {program} -f -S {files} {options}");
+        begin(&cluster.lab, host, &line, &own.with_extension("log"));
+    };
+    start(&cluster, 1, "corosync-qnetd", "-s off");
+    cluster.lab.start(0, &[]);
+    start(&cluster, 0, "corosync-qdevice", "");
+    cluster.lab.shows(&[0], "the vote of the witness", |status| status.quorum.device == 1);
+}
+
+#[test]
+fn the_tools_work_before_the_first_ring() {
+    let Some(mut cluster) = pair("") else { return };
+    let mut failed = Vec::new();
+    for (line, printed) in [
+        ("corosync-quorumtool -e 1 && corosync-quorumtool -s", "Quorate:          Yes"),
+        ("corosync-quorumtool -v 3 && corosync-quorumtool -s", "Total votes:      3"),
+        ("corosync-quorumtool -l", "node1 (local)"),
+        ("corosync-cfgtool -R", "Done"),
+        ("corosync-cfgtool -s", "localhost"),
+        ("corosync-cmapctl runtime.members.1.status", "joined"),
+    ] {
+        cluster.lab.start(0, &[]);
+        let libraries = cluster.libraries.display();
+        let ran = cluster.lab.run(0, &format!("export LD_LIBRARY_PATH={libraries}; {line}"));
+        failed.extend((!ran.stdout.contains(printed)).then_some((line, ran)));
+        cluster.lab.kill(0);
+    }
+    assert!(failed.is_empty(), "{failed:#?}");
+}
+
+#[test]
+fn a_node_that_restarts_with_an_edited_file_accepts_votes_at_once() {
+    let Some(mut cluster) = pair("") else { return };
+    cluster.lab.start_all();
+    cluster.lab.terminate(0);
+    cluster.edit(0, &cluster.text(0).replace("version: 2", "version: 2\ntoken: 4000"));
+    cluster.lab.start(0, &[]);
+    cluster.output(0, "corosync-quorumtool -v 2");
+}
