@@ -85,7 +85,7 @@ pub unsafe extern "C-unwind" fn corosync_cfg_initialize(
         unsafe {
             let shutdown = read(callbacks).and_then(|callbacks| callbacks.shutdown);
             instance::begin(&HANDLES, handle, || {
-                let session = Session::open_with_events("libcfg")?;
+                let session = Session::open_as_member("libcfg")?.with_events()?;
                 let base = Base::new(session, std::ptr::null_mut());
                 Ok(Cfg { base, shutdown })
             })

@@ -112,7 +112,7 @@ fn call(handle: Handle, body: impl FnOnce(&Cman) -> Result<c_int, Errno>) -> c_i
 fn open(private: *mut c_void, admin: bool) -> Handle {
     let opened = guarded(|| {
         let session =
-            if admin { Session::open("libcman") } else { Session::open_with_events("libcman") };
+            Session::open("libcman").and_then(|it| if admin { Ok(it) } else { it.with_events() });
         // `EHOSTDOWN` means that the socket is missing or nobody listens on it. The original
         // returns `ECONNREFUSED`.
         let session =

@@ -165,7 +165,7 @@ unsafe fn optional_name<'a>(at: *const c_char) -> Result<&'a str, Cs> {
 
 fn make(map: Map) -> Result<Cmap, Cs> {
     Ok(Cmap {
-        base: Base::new(Session::open("libcmap")?, ptr::null_mut()),
+        base: Base::new(Session::open_as_member("libcmap")?, ptr::null_mut()),
         map,
         tracks: Mutex::new(BTreeMap::new()),
         iterators: Mutex::new(Vec::new()),

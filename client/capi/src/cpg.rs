@@ -229,7 +229,7 @@ fn lock<T>(what: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 fn make(model: Model, context: *mut c_void) -> Result<Cpg, Cs> {
-    let session = Session::open_with_events("libcpg")?;
+    let session = Session::open_as_member("libcpg")?.with_events()?;
     if model.ring_changed.is_some() {
         session.ask(|daemon| daemon.watch_ring(true))?;
     }

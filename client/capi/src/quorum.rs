@@ -190,7 +190,7 @@ pub(crate) fn untrack(session: &Session, tracking: &AtomicBool) -> Result<(), Cs
 }
 
 fn make(model: Model, context: *mut c_void) -> Result<Quorum, Cs> {
-    let base = Base::new(Session::open_with_events("libquorum")?, context);
+    let base = Base::new(Session::open_as_member("libquorum")?.with_events()?, context);
     Ok(Quorum { base, model, tracking: AtomicBool::new(false) })
 }
 

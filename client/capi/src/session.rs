@@ -6,6 +6,7 @@
 use std::ffi::OsString;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -27,6 +28,9 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Client name of connections for a single request. The daemon does not count them as subsystems.
 const WAIT_NAME: &str = "libcman-wait";
 
+/// Longest wait for the first membership. The first ring takes about a quarter of a second.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Timeout for the daemon to release a session.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -42,8 +46,7 @@ pub(crate) struct Session {
 impl Session {
     /// Connects for requests only.
     pub(crate) fn open(name: &'static str) -> Result<Self, Cs> {
-        let connection =
-            Connection::open_within(&socket_path(), &client_name(name), Some(REPLY_TIMEOUT))?;
+        let connection = connect(name)?;
         if !connection.welcome().permitted {
             return Err(Cs::Access);
         }
@@ -55,10 +58,21 @@ impl Session {
         })
     }
 
-    /// Like [`Session::open`], and also opens the notice socket.
-    pub(crate) fn open_with_events(name: &'static str) -> Result<Self, Cs> {
+    /// Opens the notice socket.
+    pub(crate) fn with_events(self) -> Result<Self, Cs> {
+        self.events()?;
+        Ok(self)
+    }
+
+    /// Like [`Session::open`], for Corosync's libraries. Their programs assume that the node is a
+    /// member as soon as the daemon answers, so this waits for the first membership.
+    pub(crate) fn open_as_member(name: &'static str) -> Result<Self, Cs> {
+        static HAS_TIMED_OUT: AtomicBool = AtomicBool::new(false);
         let session = Self::open(name)?;
-        session.events()?;
+        // A program has several handles. It waits only once for a node that is not admitted.
+        if !HAS_TIMED_OUT.load(Ordering::Relaxed) && !session.ask(has_joined)? && !await_join()? {
+            HAS_TIMED_OUT.store(true, Ordering::Relaxed);
+        }
         Ok(session)
     }
 
@@ -91,10 +105,7 @@ impl Session {
     /// connection, so that other threads can send requests, and cancelling the thread withdraws
     /// this one.
     pub(crate) fn ask_separately(&self, what: request::What) -> Result<reply::What, Error> {
-        let open = || {
-            Connection::open_within(&socket_path(), &client_name(WAIT_NAME), Some(REPLY_TIMEOUT))
-        };
-        let mut daemon = catch_panic(open).unwrap_or(Err(Error::Lost))?;
+        let mut daemon = catch_panic(|| connect(WAIT_NAME)).unwrap_or(Err(Error::Lost))?;
         request_cancellable(&mut daemon, what)
     }
 
@@ -179,6 +190,28 @@ impl Session {
             Err(_) => Err(Cs::Library),
         }
     }
+}
+
+fn connect(name: &str) -> Result<Connection, Error> {
+    Connection::open_within(&socket_path(), &client_name(name), Some(REPLY_TIMEOUT))
+}
+
+/// Whether the node has been a member since the daemon started.
+fn has_joined(daemon: &mut Connection) -> Result<bool, Error> {
+    Ok(daemon.status()?.me.incarnation != 0)
+}
+
+/// Waits until the node is a member. Returns false after [`JOIN_TIMEOUT`].
+fn await_join() -> Result<bool, Error> {
+    let deadline = Instant::now() + JOIN_TIMEOUT;
+    let mut daemon = connect(WAIT_NAME)?;
+    daemon.watch(true)?;
+    while !has_joined(&mut daemon)? {
+        if daemon.change(Some(deadline))?.is_none() {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Sends a request and waits for its reply without a timeout, outside of the panic guard.

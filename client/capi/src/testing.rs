@@ -95,6 +95,8 @@ fn serve(mut stream: UnixStream, key: [u8; 16], waiting: &Waiting, pairs: &Sende
             let what = if matches!(what, request::What::Hello(_)) {
                 waiting.lock().unwrap().push((key.clone(), stream.try_clone().unwrap()));
                 welcome(key)
+            } else if matches!(what, request::What::Status(_)) {
+                status_of_member()
             } else {
                 if let request::What::Listen(proto::Listen { key }) = what {
                     let requests = waiting.lock().unwrap();
@@ -126,6 +128,13 @@ fn welcome(key: Bytes) -> reply::What {
         key,
         ..Default::default()
     })
+}
+
+fn status_of_member() -> reply::What {
+    let state = proto::NodeState::Member.into();
+    let me = Some(proto::Node { id: 1, state, incarnation: 4, ..Default::default() });
+    let quorum = Some(proto::Quorum::default());
+    reply::What::Status(Box::new(proto::Status { me, quorum, ..Default::default() }))
 }
 
 fn send(stream: &mut UnixStream, what: from_daemon::What) {

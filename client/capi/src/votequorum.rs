@@ -179,7 +179,7 @@ pub unsafe extern "C-unwind" fn votequorum_initialize(
         unsafe {
             let callbacks = read(callbacks).unwrap_or_default();
             instance::begin(&HANDLES, handle, || {
-                let session = Session::open_with_events("libvotequorum")?;
+                let session = Session::open_as_member("libvotequorum")?.with_events()?;
                 Ok(VoteQuorum {
                     base: Base::new(session, ptr::null_mut()),
                     callbacks,
