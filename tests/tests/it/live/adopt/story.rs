@@ -46,7 +46,6 @@ fn set_up(hosts: &mut Machines) {
     // sbd does not start unless its timeout is longer than sync_timeout.
     let device = "timeout=6000 sync_timeout=12000 model net host=iscsi4 algorithm=lms";
     run(hosts, 0, &format!("pcs quorum device add {device}"));
-    (0..HOSTS).for_each(|host| run(hosts, host, INSTALL));
     for host in 0..HOSTS {
         run(hosts, host, "systemctl enable sbd corosync-qdevice");
         run(hosts, host, "systemctl start --no-block corosync-qdevice pacemaker");
@@ -57,6 +56,26 @@ fn set_up(hosts: &mut Machines) {
     run(hosts, 0, "pcs resource create work ocf:pacemaker:Dummy");
     run(hosts, 0, "pcs constraint location work prefers iscsi3");
     await_resource(hosts, "iscsi3");
+}
+
+/// Installs the packages on the running cluster.
+fn install(hosts: &Machines) {
+    let device = "systemctl show corosync-qdevice -P MainPID";
+    for host in 0..HOSTS {
+        let before = hosts.run_ok(host, device);
+        run(hosts, host, INSTALL);
+        assert_eq!(hosts.run_ok(host, device), before);
+    }
+}
+
+/// The check before the switch reports a node without its quorum device, and its remedy works.
+fn check_finds_a_stopped_device(hosts: &Machines) {
+    run(hosts, 1, "systemctl stop corosync-qdevice");
+    let (status, printed) = adopt(hosts, "--check");
+    assert!(status == 0 && printed.contains("iscsi2: the witness"), "{printed}");
+    assert!(printed.contains("systemctl start corosync-qdevice"), "{printed}");
+    run(hosts, 1, "systemctl start corosync-qdevice");
+    hosts.until(0, "! cluster adopt --check 2>&1 | grep ': the witness'");
 }
 
 #[test]
@@ -74,6 +93,8 @@ fn a_cluster_with_sbd_and_a_witness_keeps_its_quorum_from_adoption_to_the_way_ba
         return;
     };
     set_up(&mut hosts);
+    install(&hosts);
+    check_finds_a_stopped_device(&hosts);
     let (status, printed) = adopt(&hosts, "");
     assert_eq!(status, 0, "{printed}");
     await_votes(&hosts, 5);
@@ -92,8 +113,10 @@ fn a_cluster_with_sbd_and_a_witness_keeps_its_quorum_from_adoption_to_the_way_ba
     hosts.boot_again(2);
     add_address(&hosts, 2);
     // It joins only if the others use the new key and the remaining link.
-    run(&hosts, 2, "systemctl start ssh corosync-qdevice pacemaker");
+    run(&hosts, 2, "systemctl start ssh pacemaker");
     await_votes(&hosts, 5);
+    // The boot has started its quorum device.
+    hosts.until(2, "corosync-qdevice-tool -s | grep 'State:.*Connected'");
     await_resource(&hosts, "iscsi3");
 
     let (status, printed) = adopt(&hosts, "--back");

@@ -51,6 +51,9 @@ pub(in crate::live) const PROCESSES: &str = "\
 pub(in crate::live) const WORKS: &str =
     "test \"$(crm_node -q)\" = 1 && corosync-quorumtool -s | grep '^Quorate: *Yes'";
 
+/// Replaces the program of `corosync-qdevice.service`, which would need a witness.
+const DEVICE: &str = "[Service]\nType=simple\nExecStart=\nExecStart=/bin/sleep infinity\n";
+
 /// Adds Corosync and Pacemaker, and the packages in `/root/1`.
 pub(in crate::live) fn with_packages(image: Image, scratch: &Path) -> Option<Image> {
     let programs = programs()?;
@@ -79,17 +82,23 @@ fn packages_never_stop_corosync_or_pacemaker() {
     }
     let scratch = Scratch::new("cluster-beside").expect("the temporary directory is writable");
     let image = Image::default().with("/etc/corosync/corosync.conf", COROSYNC_CONF, 0o644);
+    let image = image.with("/etc/systemd/system/corosync-qdevice.service.d/a.conf", DEVICE, 0o644);
     let Some(hosts) = host(image, scratch.path()) else { return };
-    let _ = hosts.run_ok(0, "systemctl enable --now corosync pacemaker");
+    let _ = hosts.run_ok(0, "systemctl enable --now corosync corosync-qdevice pacemaker");
     hosts.until(0, WORKS);
-    let running = hosts.run_ok(0, PROCESSES);
+    let processes = format!("{PROCESSES}; systemctl show corosync-qdevice -P MainPID");
+    let running = hosts.run_ok(0, &processes);
     let unchanged = |what: &str| {
-        assert_eq!(hosts.run_ok(0, PROCESSES), running, "{what}");
+        hosts.until(0, "test -z \"$(systemctl list-jobs --no-legend)\"");
+        assert_eq!(hosts.run_ok(0, &processes), running, "{what}");
         hosts.until(0, WORKS);
         assert_eq!(hosts.run(0, "systemctl --failed -q").stdout, "", "{what}");
     };
     let _ = hosts.run_ok(0, INSTALL);
     unchanged("installation");
+    assert_eq!(hosts.run_ok(0, "systemctl show corosync-qdevice -P NeedDaemonReload"), "no\n");
+    let _ = hosts.run_ok(0, "systemctl start cman.target");
+    unchanged("the target that starts at boot");
     let state = hosts.run_ok(0, "cluster engine");
     assert_eq!(state, "corosync: running (corosync.service), 1 members, quorate\n");
     let _ = hosts.run_ok(0, INSTALL);
