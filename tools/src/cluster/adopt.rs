@@ -158,6 +158,10 @@ fn inspect(remote: &Remote, conf: &Configuration, to: Engine) -> (Vec<Host>, Vec
     findings.extend(diagnosis::disks(&hosts));
     findings.extend(diagnosis::clocks(&hosts));
     findings.extend(differences::differences(&hosts, nodes.len(), to));
+    findings.extend(diagnosis::engines::stopped_pacemaker(&hosts));
+    // Not an obstacle: a witness that does not vote may be the reason for the way back.
+    let witness = diagnosis::safety::quorum_device(&hosts, &conf.cluster, &findings);
+    findings.extend(witness.into_iter().map(Finding::into_warning));
     if to == Engine::Clusterd {
         findings.extend(differences::of_configuration(conf, &hostname()));
     }

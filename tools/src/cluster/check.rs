@@ -76,6 +76,7 @@ pub(super) fn all(
     report.add(unreachable_findings(here, unreached));
     report.add_causes(&hosts, &configured);
     report.add(diagnosis::engines::engines(&hosts));
+    report.add(diagnosis::engines::stopped_pacemaker(&hosts).into_iter().collect());
     report.add(hosts.iter().flat_map(diagnosis::engines::broken_links).collect());
     let comparable = comparable(&hosts, &report.findings);
     report.add(collect::network_findings(remote, &comparable, &conf.cluster));

@@ -1,6 +1,6 @@
 //! Checks of clusters that run Corosync, or that have moved from it to `clusterd`.
 
-use super::{group_by, usual_and_others};
+use super::{group_by, names_of, usual_and_others};
 use crate::cluster::engine::{Engine, connects_hosts};
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
@@ -14,6 +14,19 @@ pub(in crate::cluster) fn engines(hosts: &[Host]) -> Vec<Finding> {
         Finding::problem(nodes, what, format!("on it: cluster engine {usual}"))
     };
     others.into_iter().map(finding).collect()
+}
+
+/// Nodes whose engine runs without Pacemaker, while other nodes run Pacemaker.
+pub(in crate::cluster) fn stopped_pacemaker(hosts: &[Host]) -> Option<Finding> {
+    let runs_pacemaker = |host: &Host| {
+        let engine = host.report.engine.as_ref()?;
+        engine.running.is_some().then_some(engine.pacemaker)
+    };
+    let stopped = names_of(hosts, |host| runs_pacemaker(host) == Some(false));
+    let is_used = hosts.iter().any(|host| runs_pacemaker(host) == Some(true));
+    let what = "Pacemaker does not run there, so no service can move there";
+    (is_used && !stopped.is_empty())
+        .then(|| Finding::warning(&stopped, what, "on each: systemctl start pacemaker"))
 }
 
 /// Links of Corosync that are down.

@@ -379,7 +379,10 @@ fn key_and_weight(host: &Host) -> Option<(Key, Weight)> {
 fn replace_command(holder: &Host, nodes: &[String]) -> String {
     let from = &holder.name;
     if has_corosync_conf(holder) {
-        return format!("copy the key file of {from} to it, and restart its cluster daemon");
+        return format!(
+            "copy the key file of {from} to it, and restart its cluster daemon unless it is a \
+             member. If you are changing the key, copy the new file to all nodes, and reload"
+        );
     }
     format!("on {from}: {}", replace_commands(nodes, ""))
 }

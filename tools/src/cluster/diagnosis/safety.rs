@@ -51,7 +51,11 @@ pub(in crate::cluster) fn safety(
 }
 
 /// Members without the votes of the witness or the quorum disk.
-fn quorum_device(hosts: &[Host], cluster: &Cluster, causes: &[Finding]) -> Vec<Finding> {
+pub(in crate::cluster) fn quorum_device(
+    hosts: &[Host],
+    cluster: &Cluster,
+    causes: &[Finding],
+) -> Vec<Finding> {
     let witness = cluster.voting.device_votes;
     let disk = cluster.quorum_disk.as_ref().map(|disk| disk.votes);
     let Some(votes) = witness.or(disk).filter(|votes| *votes > 0) else { return Vec::new() };

@@ -113,8 +113,10 @@ fn a_cluster_with_sbd_and_a_witness_keeps_its_quorum_from_adoption_to_the_way_ba
     hosts.boot_again(2);
     add_address(&hosts, 2);
     // It joins only if the others use the new key and the remaining link.
-    run(&hosts, 2, "systemctl start ssh pacemaker");
+    run(&hosts, 2, "systemctl start ssh");
     await_votes(&hosts, 5);
+    run(&hosts, 0, "cluster check | grep -A1 'iscsi3: Pacemaker' | grep 'start pacemaker$'");
+    run(&hosts, 2, "systemctl start pacemaker");
     // The boot has started its quorum device.
     hosts.until(2, "corosync-qdevice-tool -s | grep 'State:.*Connected'");
     await_resource(&hosts, "iscsi3");

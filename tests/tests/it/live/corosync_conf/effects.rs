@@ -70,6 +70,18 @@ fn corosync_blackbox_prints_the_recent_changes() {
 }
 
 #[test]
+fn a_node_that_restarts_with_a_new_key_joins_after_the_reload() {
+    let Some(mut cluster) = Cluster::start(PCS_THREE, 3) else { return };
+    std::fs::write(cluster.lab.scratch().join("authkey"), [8; 256]).expect("the file is ours");
+    cluster.lab.terminate(2);
+    cluster.lab.start(2, &[]);
+    cluster.lab.agree(&[2]);
+    cluster.lab.agree(&[0, 1]);
+    cluster.output(0, "corosync-cfgtool -R");
+    cluster.lab.agree(&[0, 1, 2]);
+}
+
+#[test]
 fn the_functions_of_the_next_libvotequorum_work() {
     let Some(cluster) = pair("") else { return };
     let ran = cluster.lab.run(0, &compiled(&cluster.lab, "model"));

@@ -149,6 +149,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         "an_interrupted_switch_of_a_cluster_with_sbd_is_finished_by_the_next_run",
         &[("adopt.rs", "finish it: cluster adopt"), ("users.rs", "systemctl enable sbd")],
     ),
+    (
+        "a_cluster_with_sbd_and_a_witness_keeps_its_quorum_from_adoption_to_the_way_back",
+        &[("diagnosis/engines.rs", "systemctl start pacemaker")],
+    ),
     ("a_blank_host_selects_clusterd_and_pcs_kills_it", &[("users.rs", "systemctl disable sbd")]),
     ("one_command_sends_the_events_of_all_nodes", &[("alert.rs", "scp -p {0}")]),
     (

@@ -44,3 +44,12 @@ fn hosts_with_a_cluster_are_not_set_up_again() {
     repeated.report.engine.iter_mut().for_each(|engine| engine.has_cluster_conf = true);
     assert_eq!(remedies(repeated), "", "cluster setup may run again");
 }
+
+#[test]
+fn a_stopped_pacemaker_is_reported_only_if_another_node_runs_one() {
+    let mut hosts = [("a", Some("clusterd")), ("b", Some("clusterd")), ("c", None)]
+        .map(|(name, engine)| host(name, engine, REAL));
+    assert_eq!(stopped_pacemaker(&hosts), None);
+    hosts[0].report.engine.iter_mut().for_each(|engine| engine.pacemaker = true);
+    assert_eq!(stopped_pacemaker(&hosts).unwrap().nodes, ["b"]);
+}
