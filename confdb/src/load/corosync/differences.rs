@@ -104,6 +104,16 @@ pub const ALL: &[Difference] = &[
         }),
     },
     Difference {
+        name: "start-beside-lms",
+        subject: "a witness with `lms`, and a node starts in a partition without quorum",
+        corosync: "the witness may give its vote to this partition too",
+        clusterd: "the node joins before its device connects, and the witness refuses it",
+        reason: "the other partition keeps the vote, so both would be quorate",
+        scope: Scope::Files(|it| {
+            written(it, &["quorum", "device", "net"], "algorithm").is_some_and(|it| it == "lms")
+        }),
+    },
+    Difference {
         name: "expected-votes-tracking",
         subject: "`expected_votes_tracking`, `allow_downscale`",
         corosync: "each node expects the highest number that it has stored, instead of the file's",

@@ -157,6 +157,10 @@ fn intended(
         theirs.is_quorate() && !ours.is_quorate() && ours.get("Flags").contains("WaitForAll")
     };
     let loses_quorum = |(theirs, ours): (&View, &View)| ours.is_quorate() && !theirs.is_quorate();
+    let splits = |(one, other): (&View, &View)| {
+        let is_rival = |it: &View| it.is_quorate() && it.get("members") != one.get("members");
+        one.is_quorate() && !other.is_quorate() && theirs.values().any(is_rival)
+    };
     let merges = matches!(step, None | Some(Step::Start(_) | Step::Resume(_) | Step::Restart(_)))
         || step == Some(&Step::Partition(Vec::new()));
     let changes_votes = |change: &Change| matches!(change, Change::Votes(..) | Change::AddNode);
@@ -173,6 +177,9 @@ fn intended(
             "restart-lowers-votes"
         }
         _ if now.conf.witness.is_some() && differing().all(expects_less) => "device-votes-expected",
+        Some(Step::Start(_)) if now.conf.witness.is_some() && differing().all(splits) => {
+            "start-beside-lms"
+        }
         _ if merges && differing().all(wins_tie) => "tie-is-only-kept",
         _ if merges && now.has_runtime_votes && differing().all(expects_other) => "one-count",
         Some(Step::Resume(_)) if differing().all(waits) => "stale-quorum",

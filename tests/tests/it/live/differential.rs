@@ -109,6 +109,15 @@ mod histories {
     }
 
     #[test]
+    fn a_node_starts_in_the_partition_that_an_lms_witness_has_refused() {
+        let conf = Conf { witness: Some("lms"), ..Conf::new(4, "") };
+        let steps = vec![Step::Stop(1), Step::Partition(vec![0, 1]), Step::Start(1)];
+        let Some(engines) = engines() else { return };
+        let verdict = history::compare(&engines, &Plan::new(conf, steps));
+        assert!(!matches!(verdict, Verdict::Different(_) | Verdict::NotRun(_)), "{verdict:?}");
+    }
+
+    #[test]
     fn link_0_is_removed_and_a_node_restarts() {
         let remove = Step::Reload(0, Change::Links(vec![(1, 1)]));
         assert_history(two_links(), vec![remove, Step::Stop(1), Step::Start(1)]);
