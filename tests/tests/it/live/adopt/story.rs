@@ -75,7 +75,7 @@ fn check_finds_a_stopped_device(hosts: &Machines) {
     assert!(status == 0 && printed.contains("iscsi2: the witness"), "{printed}");
     assert!(printed.contains("systemctl start corosync-qdevice"), "{printed}");
     run(hosts, 1, "systemctl start corosync-qdevice");
-    hosts.until(0, "! cluster adopt --check 2>&1 | grep ': the witness'");
+    hosts.until(0, "! cluster adopt --check 2>&1 | grep 'iscsi.: the witness'");
 }
 
 #[test]
