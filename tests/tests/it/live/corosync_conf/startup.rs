@@ -1,6 +1,8 @@
 //! Programs that start as soon as the daemon is ready. Corosync is a member of its own ring by
 //! then, so they do not expect to be refused. `clusterd` first waits for other nodes that start.
 
+use lab::{Lab, Setup};
+
 use super::{Cluster, PCS_TWO};
 use crate::live::cman::begin;
 
@@ -55,4 +57,24 @@ fn a_node_that_restarts_with_an_edited_file_accepts_votes_at_once() {
     cluster.edit(0, &cluster.text(0).replace("version: 2", "version: 2\ntoken: 4000"));
     cluster.lab.start(0, &[]);
     cluster.output(0, "corosync-quorumtool -v 2");
+}
+
+#[test]
+fn the_tools_answer_on_a_node_that_is_never_admitted() {
+    let conf = include_str!("../three.conf");
+    let Some(mut lab) = Lab::new(&Setup::new(conf, 3)) else { return };
+    let libraries = lab.scratch().join("libraries");
+    let clusterd = lab::programs().expect("live tests are enabled").join("clusterd");
+    lab::managers::install(&clusterd, &libraries).expect("cargo build -p capi");
+    (0..2).for_each(|host| lab.start(host, &[]));
+    lab.agree(&[0, 1]);
+    // Another text with the same version keeps the node out.
+    let mut cluster = Cluster { lab, libraries };
+    cluster.edit(2, &cluster.text(2).replace("</cluster>", "<logging debug=\"on\"/></cluster>"));
+    cluster.lab.start(2, &[]);
+    // The tool opens four handles, and waits only for the first one.
+    let ran = cluster.tool(2, "timeout 14 corosync-quorumtool -s");
+    assert!(ran.stdout.contains("Quorate:          No") && ran.code != Some(124), "{ran:?}");
+    let status = cluster.lab.connect(2).and_then(|mut it| it.status()).expect("the daemon runs");
+    assert_eq!(status.me.incarnation, 0, "{}", cluster.lab.log(2));
 }
