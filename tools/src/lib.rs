@@ -9,7 +9,6 @@
 //! call the same functions and compare what an operator would see.
 
 pub mod ccs;
-pub mod channel;
 pub mod cluster;
 pub mod cman;
 pub mod dump;
@@ -27,3 +26,5 @@ mod retry;
 mod scratch;
 pub mod terminal;
 pub mod validate;
+
+pub use host::internal::channel;

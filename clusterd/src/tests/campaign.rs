@@ -1,10 +1,9 @@
 //! Random histories: clients on all nodes use a map and a lock, while faults happen.
 //!
-//! `CLUSTER_SEEDS=FIRST..END` selects the seeds. A seed also selects the number of nodes, memory or
+//! `SEEDS=FIRST..END` selects the seeds. A seed also selects the number of nodes, memory or
 //! disks, and whether a majority may lose its state.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -316,15 +315,9 @@ fn run(seed: u64) -> Result<Vec<Record>, String> {
     Ok(seen.records.iter().flatten().copied().collect())
 }
 
-fn seeds(default: Range<u64>) -> Range<u64> {
-    let Ok(text) = std::env::var("CLUSTER_SEEDS") else { return default };
-    let (first, end) = text.split_once("..").expect("CLUSTER_SEEDS is FIRST..END");
-    first.parse().unwrap()..end.parse().unwrap()
-}
-
 #[test]
 fn histories_are_linearizable() {
-    let (seeds, mut operations) = (seeds(0..6), 0);
+    let (seeds, mut operations) = (kit::seeds(0..6), 0);
     for seed in seeds.clone() {
         operations += run(seed).unwrap_or_else(|why| panic!("seed {seed}: {why}")).len();
     }

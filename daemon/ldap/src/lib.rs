@@ -25,9 +25,9 @@ use std::process::ExitCode;
 
 use daemon::directory::{EXIT_INVALID_CONTENT, EXIT_INVALID_SETTINGS};
 use daemon::options::variables;
+use host::internal::process::own_executable;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use rustix::process::Signal;
-use testbed::process::own_executable;
 use thiserror::Error;
 
 use self::source::{DirectoryOptions, SourceError};

@@ -13,7 +13,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use confdb::replica::MAX_TEXT_LEN;
-use testbed::process::Process;
+use host::internal::process::Process;
 
 use super::{EXIT_INVALID_CONTENT, EXIT_INVALID_SETTINGS, cannot_run};
 

@@ -11,7 +11,6 @@ mod users;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::rc::Rc;
@@ -428,33 +427,24 @@ fn run(seed: u64, directory: &Path) -> Result<usize, String> {
 
 /// Gives this thread a mount namespace of its own. Without root, prints a line and returns `None`.
 fn private_mounts() -> Option<tempfile::TempDir> {
-    if let Err(why) = unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_FS) {
-        // Writes to standard error directly, because the test harness captures normal output.
-        let _ = writeln!(
-            std::io::stderr(),
-            "SKIPPED the model of cluster-files mounts file systems: {why}"
-        );
-        return None;
-    }
+    let unshared = unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_FS);
+    kit::need_ok(unshared.map_err(|why| format!("run as root, to mount file systems: {why}")))?;
     mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_PRIVATE, None::<&str>)
         .unwrap();
     Some(tempfile::tempdir().unwrap())
 }
 
-fn variable(name: &str, default: u64) -> u64 {
-    std::env::var(name).map_or(default, |text| text.parse().unwrap())
-}
-
-/// Seeds with rare sequences of hard links, which every run without `FILES_SEEDS` includes.
+/// Seeds with rare sequences of hard links, which every run without `SEEDS` includes.
 const REGRESSIONS: [u64; 4] = [637, 1863, 2975, 4269];
 
 #[test]
 fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
     let Some(directory) = private_mounts() else { return };
-    let (first, count, mut completed) = (variable("FILES_FROM", 0), variable("FILES_SEEDS", 30), 0);
+    let seeds = kit::seeds(0..30);
+    let (count, mut completed) = (seeds.end - seeds.start, 0);
     let mut failed = Vec::new();
-    let kept = REGRESSIONS.into_iter().filter(|_| std::env::var_os("FILES_SEEDS").is_none());
-    for seed in (first..first + count).chain(kept) {
+    let kept = REGRESSIONS.into_iter().filter(|_| kit::chosen_seeds().is_none());
+    for seed in seeds.chain(kept) {
         match run(seed, directory.path()) {
             Ok(pushes) => completed += pushes,
             Err(trace) if count == 1 => panic!("{trace}"),
@@ -464,7 +454,7 @@ fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
             }
         }
     }
-    assert_eq!(failed, [0; 0], "repeat one with FILES_FROM=SEED FILES_SEEDS=1");
+    assert_eq!(failed, [0; 0], "repeat one with SEEDS=SEED");
     println!("{completed} pushes were checked");
     assert!(count < 30 || completed >= 30, "only {completed} pushes were checked");
 }
@@ -499,8 +489,8 @@ const BUGS: [(&str, u64); 26] = [
     ("UnmountedIsRemoved", 38),
 ];
 
-/// After a change of the simulation, `FILES_SEEDS=1000` finds and prints new seeds.
-/// `FILES_BUG` selects one bug, and `FILES_FROM` the first seed.
+/// After a change of the simulation, `SEEDS=0..1000` finds and prints new seeds.
+/// `FILES_BUG` selects one bug.
 #[test]
 fn the_simulation_finds_planted_bugs() {
     let Some(directory) = private_mounts() else { return };
@@ -513,8 +503,7 @@ fn the_simulation_finds_planted_bugs() {
             planted::plant(None);
             has_failed && run(*seed, directory.path()).is_ok()
         };
-        let first = variable("FILES_FROM", first);
-        match (first..first + variable("FILES_SEEDS", 100)).find(finds) {
+        match kit::seeds(first..first + 100).find(finds) {
             Some(seed) => println!("(\"{bug}\", {seed}),"),
             None => missed.push(bug),
         }

@@ -21,9 +21,9 @@ use std::net::TcpStream;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use host::internal::channel::{Keys, MAX_MESSAGE};
 use nix::sys::socket::{setsockopt, sockopt};
 use prost::{Message, Oneof};
-use tools::channel::{Keys, MAX_MESSAGE};
 
 use crate::entry::Entry;
 use crate::history::{Item, Record};

@@ -37,7 +37,6 @@ mod wait;
 mod watch;
 
 use std::fs;
-use std::io::{self, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
@@ -142,10 +141,8 @@ pub struct Ran {
 /// If a program is missing.
 #[must_use]
 pub fn programs() -> Option<PathBuf> {
-    if std::env::var("CLUSTER_LIVE").as_deref() != Ok("1") {
-        let name = std::thread::current().name().unwrap_or("a live test").to_owned();
-        // Writes to standard error directly, because the test harness captures normal output.
-        let _ = writeln!(io::stderr(), "SKIPPED {name}: live tests run with CLUSTER_LIVE=1");
+    let is_live = std::env::var("CLUSTER_LIVE").as_deref() == Ok("1");
+    if !kit::need(is_live, "live tests run with CLUSTER_LIVE=1") {
         return None;
     }
     let own = std::env::current_exe().expect("a running program has a file");

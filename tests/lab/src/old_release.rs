@@ -3,7 +3,6 @@
 //! `tests/former` builds them from the history of the project. `CLUSTER_FORMER` selects the
 //! release; the default is the last one, [`LAST`].
 
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -18,8 +17,11 @@ pub const FIRST: &str = "0.1.0";
 /// has the first version of the rules.
 pub const SECOND: &str = "0.2.0";
 
+/// The first release that reads a `corosync.conf`. It reads some settings unlike Corosync.
+pub const THIRD: &str = "0.3.0";
+
 /// The last release before the current version.
-pub const LAST: &str = "0.3.0";
+pub const LAST: &str = "0.4.0";
 
 #[derive(Clone, Debug)]
 pub struct OldRelease {
@@ -52,8 +54,7 @@ pub fn built(release: &str) -> Option<OldRelease> {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../former");
     let mut command = Command::new(script);
     let ran = command.arg(release).stderr(Stdio::inherit()).output().expect("it is a script");
-    if ran.status.code() == Some(NO_HISTORY) {
-        skipped("upgrades: there is no history to build from");
+    if !kit::need(ran.status.code() != Some(NO_HISTORY), "git fetch --unshallow") {
         return None;
     }
     assert!(ran.status.success(), "release {release} does not build");
@@ -62,18 +63,8 @@ pub fn built(release: &str) -> Option<OldRelease> {
     Some(OldRelease { release: release.to_owned(), programs, source })
 }
 
-/// The same as [`former`] if the first release is selected. Otherwise prints a line and returns
-/// `None`.
+/// The programs of [`FIRST`]. See [`built`].
 #[must_use]
 pub fn first_release() -> Option<OldRelease> {
-    if std::env::var("CLUSTER_FORMER").as_deref() != Ok(FIRST) {
-        skipped("what only release 0.1.0 does: tests/upgrades runs it");
-        return None;
-    }
-    former()
-}
-
-/// Writes to standard error directly, because the test harness captures normal output.
-fn skipped(text: &str) {
-    let _ = writeln!(io::stderr(), "SKIPPED {text}");
+    built(FIRST)
 }

@@ -266,16 +266,6 @@ pub fn has(programs: &[&str]) -> bool {
     let path = format!("{}:/usr/sbin:/sbin", std::env::var("PATH").unwrap_or_default());
     let is_there = |name: &&&str| path.split(':').any(|dir| Path::new(dir).join(name).is_file());
     let missing: Vec<&str> = programs.iter().filter(|it| !is_there(it)).copied().collect();
-    if !missing.is_empty() {
-        use std::io::Write;
-        let name = std::thread::current().name().unwrap_or("a live test").to_owned();
-        let missing = missing.join(", ");
-        // Written to stderr directly, because the test harness captures printed output.
-        let _ = writeln!(
-            std::io::stderr(),
-            "SKIPPED {name}: {missing} missing: apt-get install fence-agents openipmi ipmitool \
-             snmp snmpd"
-        );
-    }
-    missing.is_empty()
+    let packages = "fence-agents openipmi ipmitool snmp snmpd";
+    kit::need(missing.is_empty(), format!("{} missing: apt install {packages}", missing.join(", ")))
 }

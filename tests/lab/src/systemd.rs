@@ -9,7 +9,7 @@ mod tree;
 
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -146,16 +146,8 @@ impl Machines {
     pub fn new(image: &Image, hosts: usize) -> Option<Self> {
         super::programs()?;
         let alone = super::alone();
-        let trees = match Trees::find(image).and_then(|trees| trees.proven(boots)) {
-            Ok(trees) => trees,
-            Err(why) => {
-                let name = std::thread::current().name().unwrap_or("a test").to_owned();
-                // Writes to standard error directly, because the test harness captures normal
-                // output.
-                let _ = writeln!(io::stderr(), "SKIPPED {name}: no hosts with systemd: {why}");
-                return None;
-            }
-        };
+        let trees = Trees::find(image).and_then(|trees| trees.proven(boots));
+        let trees = kit::need_ok(trees.map_err(|why| format!("no hosts with systemd: {why}")))?;
         let mut machines = Self::of(&trees, image, hosts).expect("hosts are supported");
         machines._alone = Some(alone);
         Some(machines)

@@ -1,6 +1,6 @@
 //! Silent members that a fence device reports as off: truly, wrongly, late, or for an earlier boot.
 //!
-//! `POWER_SEEDS` sets the number of random worlds.
+//! `SEEDS` selects the random worlds.
 
 use core::time::Duration;
 
@@ -150,8 +150,8 @@ fn play_with_lying_devices(seed: u64) -> usize {
 
 #[test]
 fn devices_that_lie_or_answer_late_violate_no_property() {
-    let seeds = std::env::var("POWER_SEEDS").map_or(12, |it| it.parse().expect("a number"));
-    let reports: usize = (0..seeds).map(play_with_lying_devices).sum();
-    println!("{reports} reports in {seeds} worlds");
+    let seeds = kit::seeds(0..12);
+    let reports: usize = seeds.clone().map(play_with_lying_devices).sum();
+    println!("{reports} reports in the worlds {seeds:?}");
     assert!(reports > 0);
 }

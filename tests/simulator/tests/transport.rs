@@ -1,10 +1,9 @@
 //! Rings over networks that lose multicast, large packets, one port, one link or one path. No ring
 //! may end, and the workarounds must be cheap.
 //!
-//! `TRANSPORT_SEEDS` multiplies the number of seeds. `TRANSPORT_NODES` sets the size of the largest
+//! `SEEDS` selects other seeds. `TRANSPORT_NODES` sets the size of the largest
 //! cluster.
 
-use core::ops::Range;
 use core::time::Duration;
 
 use simulator::campaign::run;
@@ -27,10 +26,6 @@ const fn ms(millis: u64) -> Duration {
 fn setting<T: core::str::FromStr>(name: &str, default: T) -> T {
     let parse = |text: String| text.parse().unwrap_or_else(|_| panic!("{name} is not a number"));
     std::env::var(name).map_or(default, parse)
-}
-
-fn seeds(count: u64) -> Range<u64> {
-    0..count * setting("TRANSPORT_SEEDS", 1)
 }
 
 fn pairs(nodes: usize) -> impl Iterator<Item = (usize, usize)> {
@@ -107,7 +102,7 @@ fn survive(plan: Plan, faults: &[Fault], rng: &mut Rng) -> Duration {
 
 #[test]
 fn small_unicast_packets_are_enough_for_a_stable_ring() {
-    for seed in seeds(12) {
+    for seed in kit::seeds(0..12) {
         let mut rng = Rng::new(seed);
         let mut plan = healthy(seed, rng.size(2, 5));
         plan.timing.token = ms(1_000);
@@ -125,7 +120,7 @@ fn small_unicast_packets_are_enough_for_a_stable_ring() {
 /// These clusters postpone their probe rounds, and send fewer probes and answers.
 #[test]
 fn large_clusters_survive_the_same_faults_and_closed_token_ports() {
-    for seed in seeds(3) {
+    for seed in kit::seeds(0..3) {
         let mut rng = Rng::new(seed);
         let (nodes, mtu) = (rng.size(17, 20), rng.size(550, PACKET));
         let limits = match seed % 3 {
@@ -142,7 +137,7 @@ fn large_clusters_survive_the_same_faults_and_closed_token_ports() {
 
 #[test]
 fn a_ring_forms_if_each_pair_has_a_working_link() {
-    for seed in seeds(6) {
+    for seed in kit::seeds(0..6) {
         let mut rng = Rng::new(seed);
         let plan = Plan { links: rng.size(2, 3), ..healthy(seed, rng.size(3, 5)) };
         let mut faults = Vec::new();
@@ -205,7 +200,7 @@ fn a_broken_path_costs_a_large_cluster_little_time_and_linear_work() {
 
 #[test]
 fn nobody_is_evicted_from_a_large_cluster() {
-    for seed in seeds(2) {
+    for seed in kit::seeds(0..2) {
         let plan = with_nodes(seed, setting("TRANSPORT_NODES", 17));
         run(plan, Detail::Nothing, false).1.unwrap_or_else(|violation| panic!("{violation}"));
     }

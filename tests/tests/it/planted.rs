@@ -3,7 +3,7 @@
 //!
 //! The same seed must pass without the bug, so that it is not found by chance.
 //!
-//! `PLANTED=DropTail` selects bugs by name, and `PLANTED_SEEDS` sets the number of seeds.
+//! `PLANTED=DropTail` selects bugs by name, and `SEEDS=0..N` tries more seeds.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -106,9 +106,7 @@ fn chosen() -> Vec<Planted> {
 
 #[test]
 fn every_planted_bug_is_found() {
-    let seeds = std::env::var("PLANTED_SEEDS").map_or(MAX_SEEDS, |text| {
-        text.parse().unwrap_or_else(|_| panic!("PLANTED_SEEDS={text} is not a number"))
-    });
+    let seeds = kit::seeds(0..MAX_SEEDS).end;
     let bugs = chosen();
     assert!(
         bugs.len() >= 20 || std::env::var("PLANTED").is_ok(),

@@ -1,21 +1,17 @@
 //! Runs the simulator with random worlds of each kind and a fixed set of seeds.
 //!
-//! `SIM_FROM` and `SIM_SEEDS` select other seeds. The `campaign` program runs many more.
+//! `SEEDS` selects other seeds. The `campaign` program runs many more.
 
 use simulator::campaign::{Campaign, Outcome, run, run_all};
 use simulator::plan::Kind;
 use simulator::trace::Detail;
 use simulator::world::World;
 
-fn number(name: &str, default: u64) -> u64 {
-    let Ok(text) = std::env::var(name) else { return default };
-    text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number"))
-}
-
 /// Runs this many worlds of a kind, or those selected by the environment. None may violate a
 /// property.
 fn hold(kind: Kind, seeds: u64) -> Outcome {
-    let (from, seeds) = (number("SIM_FROM", 0), number("SIM_SEEDS", seeds));
+    let seeds = kit::seeds(0..seeds);
+    let (from, seeds) = (seeds.start, seeds.end - seeds.start);
     let outcome =
         run_all(Campaign { kind, from, seeds, threads: 2, most_violations: 3 }, |_, _| {});
     let texts: Vec<String> = outcome.violations.iter().map(ToString::to_string).collect();

@@ -19,7 +19,8 @@ const CRATES: &[&str] = &[
     "client/capi",
     "client/text",
     "daemon/stack",
-    "tests/testbed",
+    "daemon/testbed",
+    "host",
     "daemon",
     "daemon/ldap",
     "clusterd",
@@ -35,7 +36,6 @@ const MANAGERS: &[&str] = &[
     "managers/agents",
     "managers/api",
     "managers/common",
-    "managers/failover",
     "managers/fence",
     "managers/files",
     "managers/memroot",
@@ -44,7 +44,9 @@ const MANAGERS: &[&str] = &[
     "managers/resources",
     "managers/services",
     "tools/top",
+    "tests/failover",
     "tests/kernel",
+    "tests/kit",
     "tests/world",
 ];
 

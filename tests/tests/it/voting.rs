@@ -1,7 +1,7 @@
 //! Runs the simulator with random worlds that test vote counting: different expected votes,
 //! additional rules, quorum devices, and deliberate bugs that the checkers must find.
 //!
-//! The seeds are fixed. `SIM_FROM` and `SIM_SEEDS` select others, and `SIM_ECHO` prints the trace
+//! The seeds are fixed. `SEEDS` selects others, and `SIM_ECHO` prints the trace
 //! of a failed run.
 
 use std::sync::Mutex;
@@ -22,15 +22,9 @@ const SEEDS: u64 = 60;
 /// nodes, although it had joined a quorate partition.
 const REGRESSIONS: [u64; 2] = [281, 634];
 
-fn number(name: &str, default: u64) -> u64 {
-    let Ok(text) = std::env::var(name) else { return default };
-    text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number"))
-}
-
 /// Runs the worlds of the selected seeds. Returns the failures.
 fn wrong(draw: Draw) -> Vec<String> {
-    let (from, count) = (number("SIM_FROM", 0), number("SIM_SEEDS", SEEDS));
-    let seeds: Vec<u64> = (from..from + count).chain(REGRESSIONS).collect();
+    let seeds: Vec<u64> = kit::seeds(0..SEEDS).chain(REGRESSIONS).collect();
     let (next, found) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     thread::scope(|scope| {
         for _ in 0..2 {

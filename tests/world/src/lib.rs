@@ -15,8 +15,8 @@
 //! the only fence devices, and often fire late. In two of eleven worlds, services run together or
 //! apart. In some, the power state of the fence devices is trusted although they lie (`power.rs`).
 //!
-//! `WORLD_SEEDS=20000 cargo test -p world worlds` simulates more clusters, and
-//! `WORLD_FROM=7 WORLD_SEEDS=1` a single one.
+//! `SEEDS=0..20000 cargo test -p world worlds` simulates more clusters, and
+//! `SEEDS=7` a single one.
 
 #[cfg(test)]
 mod agents;

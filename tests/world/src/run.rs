@@ -12,15 +12,6 @@ use common::planted::plant;
 use crate::watchdogs;
 use crate::world::World;
 
-/// Seeds of the simulated worlds: the first `usual` ones, or `WORLD_SEEDS` from `WORLD_FROM` on.
-fn seeds(usual: u64) -> Range<u64> {
-    let number = |name, usual| {
-        std::env::var(name).map_or(usual, |text| text.parse().expect("a number of seeds"))
-    };
-    let from = number("WORLD_FROM", 0);
-    from..from + number("WORLD_SEEDS", usual)
-}
-
 fn fails(seed: u64) -> bool {
     catch_unwind(|| World::play(seed, false)).is_err()
 }
@@ -67,7 +58,7 @@ fn failures(seeds: Range<u64>) -> BTreeMap<u64, String> {
 
 #[test]
 fn simulated_worlds_violate_no_property() {
-    let failed = failures(seeds(150));
+    let failed = failures(kit::seeds(0..150));
     if let Some(first) = failed.keys().next() {
         let list = failed.iter().map(|(seed, why)| format!("seed {seed}: {why}\n"));
         panic!("{}\nseed {first}: {}", list.collect::<String>(), explain(*first));

@@ -93,10 +93,7 @@ async fn all_fence_agents_of_debian_have_metadata() {
         .filter(is_agent)
         .filter(|it| !["fence_tool", "fence_node"].contains(&&**it))
         .collect();
-    if !agents.iter().any(|agent| agent == "fence_ipmilan") {
-        use std::io::Write;
-        // Written to stderr directly, because the test harness captures `eprintln!`.
-        let _ = writeln!(std::io::stderr(), "SKIPPED fence agents: apt-get install fence-agents");
+    if !kit::need(agents.iter().any(|agent| agent == "fence_ipmilan"), "apt install fence-agents") {
         return;
     }
     let mut automatic = Vec::new();

@@ -4,8 +4,8 @@
 //! Properties: never two commands with an exclusive lock, every grant has a higher number than
 //! earlier ones, and every waiting request is served. Planted bugs show that violations are found.
 //!
-//! `LOCK_SEEDS=20000 cargo test -p fence locks_are_exclusive` simulates more clusters, and
-//! `LOCK_FROM=7 LOCK_SEEDS=1` a single one.
+//! `SEEDS=0..20000 cargo test -p fence locks_are_exclusive` simulates more clusters, and
+//! `SEEDS=7` a single one.
 
 mod world;
 
@@ -38,9 +38,7 @@ fn violation(seed: u64) -> Option<String> {
 
 #[test]
 fn locks_are_exclusive_and_every_request_is_served() {
-    let from = std::env::var("LOCK_FROM").map_or(0, |text| text.parse().expect("a seed"));
-    let seeds = std::env::var("LOCK_SEEDS").map_or(SEEDS, |text| text.parse().expect("a number"));
-    let found: Vec<String> = (from..from + seeds).filter_map(violation).take(3).collect();
+    let found: Vec<String> = kit::seeds(0..SEEDS).filter_map(violation).take(3).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 

@@ -6,7 +6,7 @@
 //! Property: no node is reported as stopped before its watchdog has expired, and every lost node is
 //! reported in the end. Planted bugs show that violations are found.
 //!
-//! `WATCHDOG_SEEDS=100000 cargo test -p fence no_node_is_reported` simulates more losses.
+//! `SEEDS=0..100000 cargo test -p fence no_node_is_reported` simulates more losses.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -297,9 +297,7 @@ fn violation(seed: u64) -> Option<String> {
 
 #[test]
 fn no_node_is_reported_as_stopped_before_its_watchdog_has_expired() {
-    let seeds =
-        std::env::var("WATCHDOG_SEEDS").map_or(SEEDS, |text| text.parse().expect("a number"));
-    let found: Vec<String> = (0..seeds).filter_map(violation).take(3).collect();
+    let found: Vec<String> = kit::seeds(0..SEEDS).filter_map(violation).take(3).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 

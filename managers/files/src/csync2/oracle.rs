@@ -1,9 +1,9 @@
 //! Differential test: the installed csync2 and the imported configuration select the same files in
-//! generated trees. `CSYNC2_SEEDS` sets the number of configurations.
+//! generated trees.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::process::Command;
 
 use fastrand::Rng;
@@ -114,12 +114,7 @@ impl Site {
 const CSYNC2: &str = "/usr/sbin/csync2";
 
 fn has_csync2() -> bool {
-    let is_installed = fs::exists(CSYNC2).unwrap();
-    if !is_installed {
-        // The test harness captures `eprintln!`.
-        let _ = writeln!(io::stderr(), "SKIPPED: the comparison with csync2, which is missing");
-    }
-    is_installed
+    kit::need(fs::exists(CSYNC2).unwrap(), "apt install csync2")
 }
 
 fn pick(rng: &mut Rng, words: &[&'static str]) -> &'static str {
@@ -160,9 +155,10 @@ fn generated_configurations_select_the_same_files_or_are_refused() {
     if !has_csync2() {
         return;
     }
-    let seeds = std::env::var("CSYNC2_SEEDS").map_or(100, |count| count.parse().unwrap());
+    let seeds = kit::seeds(0..100);
+    let total = seeds.end - seeds.start;
     let (mut with_files, mut refused) = (0, 0);
-    for seed in 0..seeds {
+    for seed in seeds {
         let rng = &mut Rng::with_seed(seed);
         let names: Vec<&str> = (0..4).map(|_| pick(rng, &NAMES)).collect();
         let file = |_| {
@@ -184,8 +180,8 @@ fn generated_configurations_select_the_same_files_or_are_refused() {
             }
         }
     }
-    println!("{seeds} configurations: {with_files} select files, {refused} are refused");
-    assert!(with_files > seeds / 3, "only {with_files} select files, {refused} are refused");
+    println!("{total} configurations: {with_files} select files, {refused} are refused");
+    assert!(with_files > total / 3, "only {with_files} select files, {refused} are refused");
 }
 
 #[test]

@@ -17,8 +17,8 @@ use common::outbox::Outbox;
 use common::replica::{ReplicaHandle, State};
 use confdb::cluster::Cluster;
 use confdb::cluster::files::{Files, Group, Policies};
+use host::internal::channel::Token;
 use tokio::sync::{mpsc, watch};
-use tools::channel::Token;
 use tracing::{info, warn};
 
 use super::save::Save;

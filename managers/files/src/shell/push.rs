@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use confdb::cluster::files;
+use host::internal::channel::Token;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::Instant;
-use tools::channel::Token;
 use tracing::info;
 
 use super::affected::Affected;

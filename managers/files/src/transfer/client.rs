@@ -9,8 +9,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use host::internal::channel::{self, Keys, Token};
 use prost::Message;
-use tools::channel::{self, Keys, Token};
 
 use super::{
     Block, Details, Differences, Empty, MAX_PART, Part, Paths, Query, Reply, Request, TIMEOUT,

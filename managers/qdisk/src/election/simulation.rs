@@ -41,11 +41,9 @@ fn run(seed: u64) -> Result<(), String> {
     Ok(())
 }
 
-/// `QDISK_SEEDS=20000` runs more seeds.
 #[test]
 fn only_one_partition_has_the_votes() {
-    let seeds = std::env::var("QDISK_SEEDS").ok().and_then(|seeds| seeds.parse().ok());
-    for seed in 0..seeds.unwrap_or(60) {
+    for seed in kit::seeds(0..60) {
         if let Err(why) = run(seed) {
             panic!("seed {seed}: {why}");
         }

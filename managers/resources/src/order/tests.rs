@@ -150,8 +150,7 @@ fn levels_hold(layout: &Layout<'_>) {
 
 #[test]
 fn services_start_and_stop_in_order_despite_failures() {
-    let seeds = std::env::var("RESOURCES_SEEDS").ok().and_then(|it| it.parse().ok());
-    for seed in 0..seeds.unwrap_or(3000) {
+    for seed in kit::seeds(0..3000) {
         if let Err(why) = catch_unwind(|| world(seed)) {
             panic!("seed {seed}: {:?}", why.downcast_ref::<String>());
         }

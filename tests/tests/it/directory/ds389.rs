@@ -51,8 +51,8 @@ struct Instance {
 impl Instance {
     fn start() -> Option<Self> {
         let program = "/usr/sbin/ns-slapd";
-        if !Path::new(program).exists() || !Path::new(TEMPLATE).exists() {
-            eprintln!("SKIPPED: ns-slapd (389-DS) is not installed");
+        let is_installed = Path::new(program).exists() && Path::new(TEMPLATE).exists();
+        if !kit::need(is_installed, "apt install 389-ds-base") {
             return None;
         }
         let dir = std::env::temp_dir().join(format!("directory-389-{}", std::process::id()));

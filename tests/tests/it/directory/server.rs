@@ -32,8 +32,7 @@ impl Server {
     pub(crate) fn start_at(name: &str, more: &str, at: &str) -> Option<Self> {
         let found =
             ["/usr/sbin/slapd", "/usr/bin/ldapadd"].iter().all(|file| Path::new(file).exists());
-        if !found {
-            eprintln!("SKIPPED: slapd or ldapadd is not installed");
+        if !kit::need(found, "apt install slapd ldap-utils") {
             return None;
         }
         let dir = std::env::temp_dir().join(format!("directory-{name}-{}", std::process::id()));

@@ -276,8 +276,7 @@ fn an_adopted_cluster_survives_an_upgrade_and_a_power_failure() {
 
 #[test]
 fn a_node_that_does_not_come_back_returns_all_nodes_to_corosync() {
-    // It waits for the node, so tests/run leaves this out.
-    if std::env::var_os("ADOPT").is_none() || programs().is_none() {
+    if programs().is_none() {
         return;
     }
     let scratch = Scratch::new("cluster-return").expect("the temporary directory is writable");

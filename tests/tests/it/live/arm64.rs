@@ -2,7 +2,6 @@
 //! passes their directory in `CLUSTER_ARM64`.
 
 use std::fs;
-use std::io::{self, Write};
 use std::path::PathBuf;
 
 use lab::{Lab, Setup};
@@ -19,11 +18,8 @@ const ARM: usize = 1;
 
 #[test]
 fn nodes_of_two_architectures_form_a_cluster() {
-    let Some(programs) = std::env::var_os("CLUSTER_ARM64").map(PathBuf::from) else {
-        // Writes to standard error directly, because the test harness captures normal output.
-        let _ = writeln!(io::stderr(), "SKIPPED arm64: tests/arm64 runs it");
-        return;
-    };
+    let programs = std::env::var_os("CLUSTER_ARM64").map(PathBuf::from);
+    let Some(programs) = kit::need_ok(programs.ok_or("run tests/run arm64")) else { return };
     let Some(mut lab) = Lab::new(&Setup::new(CONF, 2)) else { return };
     lab.install(ARM, &programs);
     lab.start_all();

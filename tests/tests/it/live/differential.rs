@@ -7,7 +7,7 @@ use lab::differential::{Engines, Verdict, files, generator, history, in_parallel
 
 /// Returns `None` if live tests are off, or Corosync is not installed.
 fn engines() -> Option<Engines> {
-    Engines::new(&lab::programs()?, None).inspect_err(|why| eprintln!("skipped: {why}")).ok()
+    kit::need_ok(Engines::new(&lab::programs()?, None))
 }
 
 /// A file with lines for `totem` and `quorum`. In the lines of a node, `@` stands for its id.

@@ -9,7 +9,6 @@ mod invitations;
 mod remedies;
 mod witness;
 
-use std::io::Write as _;
 use std::path::Path;
 
 use lab::managers::engine::{ClusterShape, Engine, Transport};
@@ -61,13 +60,8 @@ impl Hosts {
     fn new() -> Option<Self> {
         let programs = lab::programs()?;
         let needed = ["/usr/sbin/sshd", "/usr/bin/corosync-qnetd", "/usr/sbin/corosync-qdevice"];
-        if needed.iter().any(|program| !Path::new(program).exists()) {
-            // Written to stderr directly, because the test harness captures printed output.
-            let _ = writeln!(
-                std::io::stderr(),
-                "SKIPPED cluster setup: apt-get install openssh-server corosync-qnetd \
-                 corosync-qdevice"
-            );
+        let remedy = "apt install openssh-server corosync-qnetd corosync-qdevice";
+        if !kit::need(needed.iter().all(|program| Path::new(program).exists()), remedy) {
             return None;
         }
         let libraries = Scratch::new("cluster-libraries").expect("temporary files have a place");

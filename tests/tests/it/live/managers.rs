@@ -1,7 +1,6 @@
 //! Runs Pacemaker and other unmodified programs on `clusterd`, in network namespaces. Like other
 //! live tests, they need `CLUSTER_LIVE=1`. Missing programs are reported.
 
-use std::io::Write as _;
 use std::path::PathBuf;
 
 use lab::managers::engine::{Engine, Transport};
@@ -25,13 +24,8 @@ fn play(name: &str, engine: Engine) {
     let Some(programs) = lab::programs() else { return };
     let scenario = SCENARIOS.into_iter().find(|scenario| scenario.name == name);
     let scenario = scenario.expect("the scenario exists");
-    let missing = scenario.missing();
-    if !missing.is_empty() {
-        let packages: Vec<&str> = missing.iter().map(|(_, package)| *package).collect();
-        let (engine, packages) = (engine.name(), packages.join(" "));
-        // Writes to standard error directly, because the test harness captures normal output.
-        let _ =
-            writeln!(std::io::stderr(), "SKIPPED {name} on {engine}: apt-get install {packages}");
+    let missing: Vec<&str> = scenario.missing().iter().map(|(_, package)| *package).collect();
+    if !kit::need(missing.is_empty(), format!("apt install {}", missing.join(" "))) {
         return;
     }
     let scratch = Scratch::new("cluster-libraries").expect("the temporary directory is writable");

@@ -7,7 +7,7 @@ mod rpm;
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -228,9 +228,7 @@ fn is_every_package_known(hosts: &Machines, host: usize) {
 #[test]
 fn packages_are_installed_upgraded_and_removed() {
     let Some(programs) = programs() else { return };
-    if Command::new("dh").arg("--version").output().is_err() {
-        // Writes to standard error directly, because the test harness captures normal output.
-        let _ = writeln!(io::stderr(), "SKIPPED packages: apt-get install debhelper");
+    if !kit::need(Command::new("dh").arg("--version").output().is_ok(), "apt install debhelper") {
         return;
     }
     let scratch = Scratch::new("cluster-packages").expect("the temporary directory is writable");

@@ -77,8 +77,7 @@ fn play(lab: &Lab, page: &str, place: &str) -> String {
 
 #[test]
 fn commands_in_the_ldap_documentation_print_the_documented_output() {
-    if !Path::new("/usr/sbin/slapd").exists() {
-        eprintln!("SKIPPED: slapd is not installed");
+    if !kit::need(Path::new("/usr/sbin/slapd").exists(), "apt install slapd") {
         return;
     }
     let Some(lab) = Lab::new(&Setup::new("", 2)) else { return };

@@ -1,7 +1,6 @@
 //! Two hosts cannot reach each other, in one or both directions: a third one relays their
 //! packets, nobody leaves, and messages are hardly delayed.
 
-use std::io::{self, Write};
 use std::time::Duration;
 
 use lab::old_release::built;
@@ -78,11 +77,7 @@ fn nodes_of_two_releases_relay_for_each_other() {
 
 #[test]
 fn neighbours_in_a_large_cluster_find_a_relay() {
-    let Ok(hosts) = std::env::var("RELAY_HOSTS") else {
-        let _ = writeln!(io::stderr(), "SKIPPED relaying in a large cluster: set RELAY_HOSTS=40");
-        return;
-    };
-    let hosts: usize = hosts.parse().expect("RELAY_HOSTS is a number");
+    let hosts = 40;
     let node = |id| format!("<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"/>");
     let nodes: String = (1..=hosts).map(node).collect();
     let nodes = format!("<clusternodes>{nodes}</clusternodes>");

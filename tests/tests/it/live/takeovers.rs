@@ -10,7 +10,7 @@
 //!
 //! ```text
 //! # cargo build --bins && cd tests
-//! # TAKEOVERS=600 HOSTS=4 SEED=2 CLUSTER_LIVE=1 CLUSTER_BIN=$PWD/../target/debug \
+//! # TAKEOVERS=600 HOSTS=4 SEEDS=2 CLUSTER_LIVE=1 CLUSTER_BIN=$PWD/../target/debug \
 //!     cargo test --test it live::takeovers -- --nocapture
 //! ```
 //!
@@ -18,7 +18,7 @@
 //! |---|---|
 //! | `TAKEOVERS` | duration in seconds, 60 by default |
 //! | `HOSTS` | number of hosts, 2 to 4, 3 by default |
-//! | `SEED` | seed of the random disturbances, 1 by default |
+//! | `SEEDS` | seed of the random disturbances, 1 by default |
 //!
 //! A failure prints the seed, the story of events, and where the logs of all hosts are.
 
@@ -197,7 +197,7 @@ fn every_service_has_at_most_one_owner_during_failures() {
     assert!((2..=4).contains(&hosts), "HOSTS is 2, 3 or 4");
     let Some((services, lab)) = Services::new(hosts) else { return };
     let rack = Rack::new(&lab);
-    let mut story = Story::new(&lab, &rack, &services, number("SEED", 1));
+    let mut story = Story::new(&lab, &rack, &services, kit::seeds(1..2).start);
     rack.on(&(0..hosts).collect::<Vec<usize>>());
     story.calm();
     let end = Instant::now() + Duration::from_secs(number("TAKEOVERS", 60));

@@ -97,10 +97,7 @@ fn systemd_analyze_accepts_the_units() {
     let security = ["security", "--offline=yes", "--threshold=50"];
     let judged = Command::new("systemd-analyze").args(security).arg(&units[0]).output();
     fs::remove_dir_all(&dir).expect("the file is writable");
-    let Ok(asked) = asked else {
-        eprintln!("SKIPPED: there is no systemd-analyze to ask");
-        return;
-    };
+    let Some(asked) = kit::need_ok(asked.map_err(|_| "apt install systemd")) else { return };
     let exposed = judged.expect("it was there a moment ago");
     assert!(exposed.status.success(), "{}", String::from_utf8_lossy(&exposed.stdout));
     let output = String::from_utf8_lossy(&asked.stderr);

@@ -136,7 +136,7 @@ fn crates_depend_only_on_lower_layers() {
         ("client/capi", &["client", "confdb"]),
         ("quorum", &["totem"]),
         ("daemon/stack", &["confdb", "quorum", "totem"]),
-        ("tests/testbed", &[]),
+        ("daemon/testbed", &["host"]),
         ("daemon", &["client", "confdb", "quorum", "stack", "testbed", "totem"]),
         ("clusterd", &["client", "confdb", "daemon", "totem"]),
         ("daemon/ldap", &["confdb", "daemon", "testbed"]),
@@ -152,7 +152,10 @@ fn crates_depend_only_on_lower_layers() {
         let strangers: Vec<String> = dependencies(name)
             .into_iter()
             // `text` depends on nothing, and every crate may use it.
-            .filter(|dependency| dependency != "text" && !below.contains(&dependency.as_str()))
+            .filter(|dependency| {
+                !["text", "host"].contains(&dependency.as_str())
+                    && !below.contains(&dependency.as_str())
+            })
             .collect();
         nothing(&strangers, &format!("{name} may not depend on these"));
     }

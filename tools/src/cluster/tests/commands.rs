@@ -1,5 +1,5 @@
 //! Random commands, while a manager hangs, nodes crash, starts fail and commands are interrupted.
-//! `MODEL_SEEDS` sets the number of runs.
+//! `SEEDS` selects the runs.
 
 use clap::Parser;
 use health::{ServiceState, Severity};
@@ -213,9 +213,8 @@ fn run(seed: u64, statuses: &mut BTreeMap<u8, u32>) {
 
 #[test]
 fn commands_tell_the_truth_whatever_happens() {
-    let seeds = std::env::var("MODEL_SEEDS").map_or(12, |it| it.parse().unwrap());
     let mut statuses = BTreeMap::new();
-    (0..seeds).for_each(|seed| run(seed, &mut statuses));
+    kit::seeds(0..12).for_each(|seed| run(seed, &mut statuses));
     assert_eq!(statuses.keys().collect::<Vec<_>>(), [&0, &1, &3], "{statuses:?}");
 }
 

@@ -2,7 +2,6 @@
 //!
 //! Skipped with a message if `promtool` is missing.
 
-use std::io::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
@@ -67,10 +66,8 @@ fn test(metrics: &str, alerts: &[&str], counts: [u8; 4]) -> Value {
 
 #[test]
 fn alerts_fire_and_panels_have_data() {
-    if Command::new("promtool").arg("--version").output().is_err() {
-        // Written directly, because the test harness captures normal output.
-        let text = "SKIPPED the evaluation of the alert rules: apt install prometheus";
-        let _ = writeln!(std::io::stderr(), "{text}");
+    let version = Command::new("promtool").arg("--version").output();
+    if !kit::need(version.is_ok(), "apt install prometheus") {
         return;
     }
     let scenes = scenes();

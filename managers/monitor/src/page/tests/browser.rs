@@ -331,12 +331,9 @@ fn operate(browser: &Browser, [address, dead, clone]: [&str; 3]) {
 
 #[tokio::test]
 async fn the_most_serious_problem_is_seen_first() {
-    let (Some(driver), Some(chromium)) = (program("chromedriver"), program("chromium")) else {
-        // Written directly, because the test harness captures normal output.
-        let text = "SKIPPED the browser test: apt install chromium chromium-driver";
-        let _ = writeln!(std::io::stderr(), "{text}");
-        return;
-    };
+    let programs = program("chromedriver").zip(program("chromium"));
+    let programs = kit::need_ok(programs.ok_or("apt install chromium chromium-driver"));
+    let Some((driver, chromium)) = programs else { return };
     let service = TestService::start().await;
     let mut pages = Vec::new();
     for mut scene in scenes() {

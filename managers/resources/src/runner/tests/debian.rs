@@ -1,7 +1,6 @@
 //! Tests with Debian's resource agents, as far as they can run on the build host.
 
 use std::fs;
-use std::io::Write;
 use std::path::Path;
 
 use super::Lab;
@@ -12,9 +11,8 @@ fn lab(name: &str) -> Option<Lab> {
     let dir = std::env::temp_dir().join(format!("resources-{}-{name}", std::process::id()));
     let host = Host { work: dir.join("work"), ..Host::default() };
     let agent = host.folders.ocf.join("resource.d/heartbeat/Dummy");
-    if !agent.is_file() || !rustix::process::geteuid().is_root() {
-        // Written to stderr directly, because the test harness captures `eprintln!`.
-        let _ = writeln!(std::io::stderr(), "SKIPPED resource agents: root, and resource-agents");
+    let is_root = rustix::process::geteuid().is_root();
+    if !kit::need(agent.is_file() && is_root, "apt install resource-agents, and run as root") {
         return None;
     }
     Some(Lab::of(dir, host))
@@ -90,10 +88,9 @@ async fn users_of_a_busy_mount_are_reported() {
 #[tokio::test]
 async fn the_init_script_of_a_missing_package_is_no_running_service() {
     for name in ["nginx", "ssh", "slapd"] {
-        let Ok(script) = fs::read_to_string(format!("/etc/init.d/{name}")) else {
-            let _ = writeln!(std::io::stderr(), "SKIPPED the init script of {name}: not installed");
-            continue;
-        };
+        let script = fs::read_to_string(format!("/etc/init.d/{name}"));
+        let script = kit::need_ok(script.map_err(|_| format!("install the package of {name}")));
+        let Some(script) = script else { continue };
         let lab = Lab::new(&format!("orphan-{name}"));
         lab.program(name, &script.replace("/usr/sbin/", "/nonexistent/"));
         let file = lab.dir.join(name);

@@ -3,7 +3,6 @@
 //!
 //! The servers run in their own namespaces, with temporary overlays over `/etc` and `/var`.
 
-use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
@@ -71,9 +70,8 @@ fn every_type_runs_the_server_of_debians_package() {
     let there = programs.iter().all(|name| Path::new("/usr/sbin").join(name).exists());
     let others = ["/usr/share/tomcat10", "/etc/postgresql", "/usr/lib/ocf/resource.d/heartbeat"];
     let there = there && others.iter().all(|path| Path::new(path).exists());
-    if !there || !rustix::process::geteuid().is_root() {
-        // Written to stderr directly, because the test harness captures `eprintln!`.
-        let _ = writeln!(std::io::stderr(), "SKIPPED: servers; as root, run tests/run --all");
+    let remedy = "as root, run tests/run servers";
+    if !kit::need(there && rustix::process::geteuid().is_root(), remedy) {
         return;
     }
     let spaces = ["--mount", "--net", "--pid", "--ipc", "--uts", "--fork", "--kill-child"];

@@ -67,8 +67,8 @@ impl Hosts {
 
 #[test]
 fn pushes_beside_rsync() {
-    let Ok(count) = std::env::var("FILES") else { return };
-    let count: usize = count.parse().expect("FILES is a number");
+    let count: usize =
+        std::env::var("FILES").map_or(20_000, |it| it.parse().expect("FILES is a number"));
     // With `host`, a daemon that starts lists all packages and units of the machine.
     let without_host =
         |conf: String| conf.lines().filter(|it| !it.starts_with("<host>")).collect::<String>();

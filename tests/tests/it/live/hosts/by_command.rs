@@ -84,8 +84,7 @@ impl Hosts {
 #[test]
 fn services_and_fence_devices_are_managed_by_command() {
     let _alone = lab::alone();
-    if !Path::new("/usr/sbin/fence_dummy").exists() {
-        eprintln!("SKIPPED services by command: apt-get install fence-agents");
+    if !kit::need(Path::new("/usr/sbin/fence_dummy").exists(), "apt install fence-agents") {
         return;
     }
     let Some(mut hosts) = Hosts::new() else { return };

@@ -275,7 +275,7 @@ impl Drop for Story<'_> {
         if std::thread::panicking() {
             let logs = self.keep_logs();
             let (seed, hosts, logs) = (self.seed, self.hosts, logs.display());
-            eprintln!("SEED={seed} HOSTS={hosts}, logs of all hosts in {logs}\n{}", self.events);
+            eprintln!("SEEDS={seed} HOSTS={hosts}, logs of all hosts in {logs}\n{}", self.events);
         }
     }
 }

@@ -4,7 +4,7 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::time::{Duration, Instant};
 
-use lab::old_release::{LAST, built};
+use lab::old_release::{THIRD, built};
 use lab::{Lab, Setup, TIMEOUT, programs};
 
 const LINK0: &str = "ring0_addr: 192.168.10.1@";
@@ -25,7 +25,7 @@ fn file(totem: &str, quorum: &str, nodes: usize, lines: &str) -> String {
 /// Starts a cluster of release 0.3.0. The names `both1` and so on have both address families.
 fn start(text: &str) -> Option<Lab> {
     programs()?;
-    let old = built(LAST)?;
+    let old = built(THIRD)?;
     let mut lab =
         Lab::new(&Setup { networks: 2, ..Setup::new(text, text.matches("name: i").count()) })?;
     let mut hosts =
@@ -96,7 +96,7 @@ fn a_cluster_without_link_0_moves_to_the_ports_of_corosync_and_admits_a_downgrad
     let text = file("", "", 3, "ring2_addr: 192.168.10.1@");
     let [old, new] = [5404, 5406].map(|it| format!("192.168.10.11:{it} 192.168.10.11:{}", it + 1));
     let Some(mut lab) = assert_moves(&text, &old, &new) else { return };
-    restart(&mut lab, 2, &built(LAST).expect("it was built").programs);
+    restart(&mut lab, 2, &built(THIRD).expect("it was built").programs);
     // The daemon sends no notice when a link begins to work.
     let (mut watch, deadline) = (lab.watch(0), Instant::now() + TIMEOUT);
     loop {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use lab::old_release::{LAST, SECOND, built, first_release};
+use lab::old_release::{LAST, SECOND, THIRD, built, first_release};
 use lab::{Lab, Setup, programs};
 
 use super::{ALL, next_version};
@@ -19,7 +19,7 @@ fn messages(lab: &Lab, releases: &[&Path; 3], round: &str) {
 
 #[test]
 fn nodes_of_all_releases_form_one_cluster() {
-    [SECOND, LAST].into_iter().for_each(between_first_and_current);
+    [SECOND, THIRD, LAST].into_iter().for_each(between_first_and_current);
 }
 
 fn between_first_and_current(release: &str) {

@@ -105,12 +105,18 @@ pub fn kill(pid: Pid, deadline: Instant) -> io::Result<Instant> {
 }
 
 /// Creates a pidfd, which becomes readable when the process ends.
-pub(crate) fn ended(child: &Child) -> io::Result<OwnedFd> {
+///
+/// # Errors
+/// The kernel refuses.
+pub fn ended(child: &Child) -> io::Result<OwnedFd> {
     Ok(pidfd_open(Pid::from_child(child), PidfdFlags::empty())?)
 }
 
 /// Waits until `fd` is readable. Returns `false` if `deadline` has passed first.
-pub(crate) fn wait(fd: &impl AsFd, deadline: Option<Instant>) -> io::Result<bool> {
+///
+/// # Errors
+/// The kernel refuses.
+pub fn wait(fd: &impl AsFd, deadline: Option<Instant>) -> io::Result<bool> {
     loop {
         let left = deadline.map(|at| at.saturating_duration_since(Instant::now()));
         let timeout = left.and_then(|left| Timespec::try_from(left).ok());

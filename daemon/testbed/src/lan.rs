@@ -23,13 +23,12 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use host::internal::process::{self, Process};
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::signal::SigSet;
 use nix::unistd::{getegid, geteuid, sethostname};
 use thiserror::Error;
-
-use crate::process::Process;
 
 /// Maximum number of hosts in a network.
 pub const MAX_HOSTS: usize = 200;
@@ -296,8 +295,8 @@ impl Drop for PidNamespace {
         let _ = self.process.kill();
         // An init process ends after all others in its namespace. A program that was started here
         // and not waited for delays it; then the kernel cleans up when this process ends.
-        let ended = crate::process::ended(&self.process)
-            .and_then(|fd| crate::process::wait(&fd, Some(Instant::now() + KILL_TIMEOUT)));
+        let ended = process::ended(&self.process)
+            .and_then(|fd| process::wait(&fd, Some(Instant::now() + KILL_TIMEOUT)));
         if let Ok(true) = ended {
             let _ = self.process.wait();
         }
