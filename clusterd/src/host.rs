@@ -6,7 +6,7 @@
 mod courier;
 mod database;
 mod journal;
-mod socket;
+pub(crate) mod socket;
 pub(crate) mod system;
 mod voters;
 
@@ -58,6 +58,10 @@ pub(crate) trait Host: Send + Sync {
     fn stop(&self) -> Task<'_, ()>;
     fn limits(&self) -> Limits {
         Limits::default()
+    }
+    /// Whether to withhold the result of an applied command from its caller, as a simulated fault.
+    fn loses_reply(&self) -> bool {
+        false
     }
 }
 

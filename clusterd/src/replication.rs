@@ -94,7 +94,7 @@ pub(crate) trait State {
 /// Sizes in bytes. Tests use small ones, so that short runs contain snapshots.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
-    /// Growth of the log between two compactions.
+    /// Growth of the log between two compactions; 0 for one after each entry.
     pub(crate) log: usize,
     /// One part of a state transfer.
     pub(crate) chunk: usize,

@@ -26,10 +26,12 @@ mod world;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use self::host::SimulatedHost;
-use self::world::{Shared, World};
+pub use self::process::spawn;
+use self::world::{Disk, Shared, World};
+use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
 use crate::replication::Limits;
 use crate::{Node, lock};
 
@@ -44,6 +46,7 @@ pub struct Simulation {
     seed: u64,
     is_durable: bool,
     time_limit: Duration,
+    failure_timeout: Duration,
     pub(crate) limits: Limits,
 }
 
@@ -55,6 +58,7 @@ impl Simulation {
             seed: 0,
             is_durable: false,
             time_limit: TIME_LIMIT,
+            failure_timeout: DEFAULT_FAILURE_TIMEOUT,
             limits: Limits::default(),
         }
     }
@@ -69,6 +73,19 @@ impl Simulation {
     /// Gives each node a disk, like [`Builder::state_dir`](crate::Builder::state_dir).
     pub const fn durable(mut self) -> Self {
         self.is_durable = true;
+        self
+    }
+
+    /// Like [`Builder::failure_timeout`](crate::Builder::failure_timeout).
+    pub const fn failure_timeout(mut self, timeout: Duration) -> Self {
+        self.failure_timeout = timeout;
+        self
+    }
+
+    /// Takes a snapshot after each command, and not after 4 MiB of them. Restarted and new replicas
+    /// then get their state from its serialized form, which reveals a field that it lacks.
+    pub const fn force_snapshots(mut self) -> Self {
+        self.limits.log = 0;
         self
     }
 
@@ -105,6 +122,10 @@ impl Simulation {
     }
 }
 
+/// The content of the disk of a node at one time, from [`Cluster::copy_disk`].
+#[derive(Clone, Debug)]
+pub struct DiskCopy(Disk);
+
 /// A running simulation. Methods that need a running node panic for other ids.
 pub struct Cluster {
     shared: Arc<Shared>,
@@ -119,9 +140,10 @@ impl Cluster {
     }
 
     /// Runs a task of the application as part of a node: it is paused and ends with the node.
+    /// It starts further tasks with [`spawn`], because those of `tokio::spawn` belong to no node.
     pub fn spawn(&self, id: u32, task: impl Future<Output = ()> + Send + 'static) {
         let process = self.shared.world().process(id);
-        process.spawn(Box::pin(task));
+        process.spawn(task);
     }
 
     /// Separates these nodes from all others, in addition to earlier partitions.
@@ -144,9 +166,27 @@ impl Cluster {
         self.shared.world().byte_time = Duration::from_secs(8) / bits_per_second.max(1);
     }
 
+    /// Adds this time to each packet from or to a node, in addition to that of the other end.
+    pub fn set_latency(&self, id: u32, latency: Duration) {
+        self.shared.world().faults(id).latency = latency;
+    }
+
+    /// Loses this share of the replies to the commands of a node, from 0.0 to 1.0. Such a command
+    /// is applied, and its caller gets [`Error::OutcomeUnknown`](crate::Error::OutcomeUnknown).
+    /// The commands of leases are affected, too.
+    pub fn set_reply_loss(&self, id: u32, share: f64) {
+        self.shared.world().faults(id).reply_loss = share;
+    }
+
     /// Closes or opens the TCP ports for state transfers. They are open at first.
     pub fn set_firewall(&self, is_closed: bool) {
         self.shared.world().has_firewall = is_closed;
+    }
+
+    /// Drops the packets of a node that are larger than this, bytes.
+    #[cfg(test)]
+    pub(crate) fn set_max_packet(&self, id: u32, size: Option<usize>) {
+        self.shared.world().faults(id).max_packet = size;
     }
 
     /// Bytes of all packets of the ring that have arrived at a node.
@@ -157,7 +197,44 @@ impl Cluster {
 
     /// Adds this time to each write of a node to its disk.
     pub fn set_disk_delay(&self, id: u32, delay: Duration) {
-        self.shared.world().disk_delays.insert(id, delay);
+        self.shared.world().faults(id).disk_delay = delay;
+    }
+
+    /// Makes all writes of a node to its disk fail, or succeed again.
+    pub fn set_disk_full(&self, id: u32, is_full: bool) {
+        self.shared.world().faults(id).is_disk_full = is_full;
+    }
+
+    /// Copies the disk of a node, as a snapshot of its volume would. The node may be running.
+    #[must_use]
+    pub fn copy_disk(&self, id: u32) -> DiskCopy {
+        DiskCopy(self.shared.world().copy_disk(id))
+    }
+
+    /// Cuts the power of a node and replaces its disk by a copy. A replica that returns to an
+    /// earlier state forgets its promises, so acknowledged writes can be lost.
+    pub fn restore_disk(&self, id: u32, copy: &DiskCopy) {
+        self.crash(id);
+        *self.shared.world().disk(id) = copy.0.clone();
+    }
+
+    /// Sets the list that the program of a node passes to
+    /// [`Builder::voters`](crate::Builder::voters) at its next starts. At first, that list has the
+    /// voters of [`Simulation::new`] and the node itself, whatever has changed since.
+    pub fn set_voters(&self, id: u32, voters: &[u32]) {
+        self.shared.world().set_voters(id, voters);
+    }
+
+    /// The wall-clock time of a node.
+    #[must_use]
+    pub fn wall_clock(&self, id: u32) -> SystemTime {
+        SystemTime::UNIX_EPOCH + self.shared.peek().wall(id)
+    }
+
+    /// Sets the wall clock of a node forward or back. Its monotonic clock is not affected.
+    pub fn set_wall_clock(&self, id: u32, time: SystemTime) {
+        let unix_time = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        self.shared.world().set_wall(id, unix_time);
     }
 
     /// Makes the clocks of a node run at this rate: 1.04 is 4 % too fast. Only the library reads
@@ -183,7 +260,7 @@ impl Cluster {
 
     /// Cuts the power of a node. Its tasks end, and a write in progress may be lost. Handles that
     /// the test still has from that node see this late: a command has an unknown outcome, and a
-    /// lease lasts until its end. Code in [`Cluster::spawn`] ends with the node.
+    /// lease lasts until its end. Tasks of [`Cluster::spawn`] and [`spawn`] end with the node.
     pub fn crash(&self, id: u32) {
         self.shared.world().crash(id);
         lock(&self.nodes).remove(&id);
@@ -191,8 +268,7 @@ impl Cluster {
 
     /// Cuts the power of a node and replaces its disk by an empty one.
     pub fn wipe(&self, id: u32) {
-        self.crash(id);
-        self.shared.world().wipe(id);
+        self.restore_disk(id, &DiskCopy(Disk::default()));
     }
 
     /// Starts a node after a crash, or a new one after [`Node::add_voter`]. A running node crashes

@@ -2,6 +2,7 @@
 
 mod campaign;
 mod history;
+mod kit;
 mod leaders;
 mod planted;
 mod replicas;

@@ -7,6 +7,8 @@
 
 pub mod demo;
 pub mod directory;
+#[doc(hidden)]
+pub mod internal;
 pub mod ipc;
 pub mod load;
 pub mod names;

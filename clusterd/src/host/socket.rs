@@ -15,6 +15,7 @@ use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::mpsc;
 
 use super::{Event, WHOLE};
+use crate::planted::{Bug, planted};
 use crate::{Member, View, Wait};
 
 /// Size of a read, and the size at which a write takes no further message, bytes.
@@ -169,10 +170,11 @@ async fn next_notice(
     }
 }
 
-fn event(notice: notice::What) -> Option<Event> {
+/// Converts a notice of the daemon for a replica. The test kit uses this function, too.
+pub(crate) fn event(notice: notice::What) -> Option<Event> {
     if let notice::What::GroupMessage(message) = notice {
         let proto::GroupMessage { node: from, payload, transitional, .. } = message;
-        return Some(if transitional {
+        return Some(if transitional && !planted(Bug::TransitionalIsRegular) {
             Event::Interrupted
         } else {
             // The log keeps the payload. As a slice, it would keep the whole read buffer.

@@ -230,6 +230,9 @@ impl<M: Machine> Driver<M> {
 
     fn reply(&mut self, id: u64, outcome: Outcome<M::Reply>) {
         let result = match outcome {
+            Outcome::Applied(Some(_)) if self.place.host.loses_reply() => {
+                Err(Error::OutcomeUnknown)
+            }
             Outcome::Applied(reply) => Ok(reply),
             Outcome::Refused(wait) => {
                 Err(Error::Unavailable(self.outside.as_ref().map_or(wait, |(wait, _)| *wait)))

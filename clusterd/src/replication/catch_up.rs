@@ -237,8 +237,10 @@ impl<S: State> Core<S> {
         (progress.cursor, download.transfer) = (snapshot.position, 0);
         if snapshot.position.index < self.applied.index || !self.log.contains(snapshot.position) {
             self.install(&snapshot)?;
-            let abandoned = self.requests.abandon_sent().into_iter();
-            self.outputs.extend(abandoned.map(|id| Output::Done(id, Outcome::Unknown)));
+            if !planted(Bug::ResendsAfterSnapshot) {
+                let abandoned = self.requests.abandon_sent().into_iter();
+                self.outputs.extend(abandoned.map(|id| Output::Done(id, Outcome::Unknown)));
+            }
             self.requests.resend_before(snapshot.position.epoch);
             self.unsaved = self.is_durable.then_some(snapshot);
         }

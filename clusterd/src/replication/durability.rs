@@ -113,7 +113,8 @@ impl<S: State> Core<S> {
     /// constant share of the work.
     pub(super) fn compact(&mut self) -> Result<(), Error> {
         let Compaction { index, snapshot_bytes, applied_bytes } = self.compaction;
-        if applied_bytes < self.limits.log.max(snapshot_bytes) {
+        let growth = if self.limits.log == 0 { 1 } else { self.limits.log.max(snapshot_bytes) };
+        if applied_bytes < growth {
             return Ok(());
         }
         if self.is_durable {

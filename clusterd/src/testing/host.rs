@@ -17,9 +17,6 @@ use crate::replication::wire::Ticket;
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
 
-/// Unix time at the start of a simulation.
-const START: Duration = Duration::from_secs(1_800_000_000);
-
 /// Time until a direct connection to an unreachable node fails.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -48,9 +45,8 @@ impl Host for SimulatedHost {
         self.shared.peek().local_time(self.id)
     }
 
-    /// Wall clocks differ by up to 50 ms, and do not drift.
     fn wall(&self) -> Duration {
-        START + self.shared.peek().elapsed() + Duration::from_millis(u64::from(self.id) * 17 % 50)
+        self.shared.peek().wall(self.id)
     }
 
     fn instant(&self, at: Duration) -> Instant {
@@ -137,6 +133,12 @@ impl Host for SimulatedHost {
     fn limits(&self) -> Limits {
         self.shared.peek().settings.limits
     }
+
+    fn loses_reply(&self) -> bool {
+        let mut world = self.shared.peek();
+        let share = world.faults(self.id).reply_loss;
+        share > 0.0 && world.random.f64() < share
+    }
 }
 
 #[derive(Clone)]
@@ -147,8 +149,8 @@ struct Disk {
 
 impl Storage for Disk {
     fn load(&self) -> Task<'static, Result<Stored, Error>> {
-        let stored = self.host.shared.peek().disk(self.host.id, &self.group).clone();
-        Box::pin(std::future::ready(Ok(stored)))
+        let stored = self.host.shared.peek().disk(self.host.id).replicas.get(&self.group).cloned();
+        Box::pin(std::future::ready(Ok(stored.unwrap_or_default())))
     }
 
     /// The data reaches the disk at some time during the write. One write in twenty is slow.
@@ -159,11 +161,14 @@ impl Storage for Disk {
             let longest = if random.u8(..20) == 0 { 100 } else { 3 };
             (random.u64(..=longest), random.u64(..=1))
         };
-        let delay = host.shared.peek().disk_delays.get(&host.id).copied().unwrap_or_default();
+        let delay = host.shared.peek().faults(host.id).disk_delay;
         Box::pin(async move {
             sleep(delay + Duration::from_millis(before)).await;
             host.check()?;
-            host.shared.peek().disk(host.id, &group).apply(write);
+            if host.shared.peek().faults(host.id).is_disk_full {
+                return Err(Error::Io("cannot write: no space left on device".to_owned()));
+            }
+            host.shared.peek().disk(host.id).replicas.entry(group).or_default().apply(write);
             sleep(Duration::from_millis(after)).await;
             Ok(())
         })

@@ -20,6 +20,9 @@ use crate::view::Publisher;
 
 pub(super) const CLUSTER: &str = "simulation";
 
+/// Unix time at the start of a simulation.
+const START: Duration = Duration::from_secs(1_800_000_000);
+
 /// Number of packets that wait for a paused node. Further ones are lost, as in a socket.
 const SOCKET_BUFFER: usize = 256;
 
@@ -56,6 +59,25 @@ impl Shared {
     }
 }
 
+/// The state directory of a node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Disk {
+    pub(super) replicas: BTreeMap<String, Stored>,
+    /// The configuration at the last crash.
+    text: Option<Vec<u8>>,
+}
+
+/// The lasting faults of one host.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Faults {
+    pub(super) latency: Duration,
+    pub(super) reply_loss: f64,
+    pub(super) disk_delay: Duration,
+    pub(super) is_disk_full: bool,
+    /// Larger packets of this host are dropped (an MTU black hole), bytes.
+    pub(super) max_packet: Option<usize>,
+}
+
 /// A host, with everything that survives a crash.
 struct Machine {
     running: Option<Running>,
@@ -64,15 +86,18 @@ struct Machine {
     partition: u32,
     /// The monotonic clock: the elapsed time and the reading when its rate was set, and the rate.
     clock: (Duration, Duration, f64),
+    /// The wall clock: the elapsed time and the Unix time when it was set.
+    wall: (Duration, Duration),
+    faults: Faults,
     /// End of the transmission of the last packet, as elapsed time.
     sending_until: Duration,
     /// Bytes of all packets for this host.
     received: usize,
     boots: u64,
     ring: RingSeq,
-    disk: BTreeMap<String, Stored>,
-    /// The configuration at the last crash, if the host has a disk.
-    stored_text: Option<Vec<u8>>,
+    disk: Disk,
+    /// The voters in the settings of the program.
+    voters: Vec<u32>,
 }
 
 pub(super) struct World {
@@ -81,7 +106,6 @@ pub(super) struct World {
     pub(super) packet_loss: f64,
     /// Time that a node needs to send one byte.
     pub(super) byte_time: Duration,
-    pub(super) disk_delays: BTreeMap<u32, Duration>,
     /// The last part of a state transfer with its id, by donor, group and receiver.
     pub(super) parts: BTreeMap<(u32, String, u32), (Vec<u8>, Bytes)>,
     /// Whether a firewall drops the direct connections for these parts.
@@ -101,7 +125,6 @@ impl World {
             random: fastrand::Rng::with_seed(settings.seed),
             packet_loss: 0.0,
             byte_time: Duration::ZERO,
-            disk_delays: BTreeMap::new(),
             parts: BTreeMap::new(),
             has_firewall: false,
             start: Instant::now(),
@@ -123,12 +146,15 @@ impl World {
             paused: None,
             partition: 0,
             clock: (Duration::ZERO, Duration::from_secs(1), 1.0),
+            // Wall clocks differ by up to 50 ms, and do not drift.
+            wall: (Duration::ZERO, START + Duration::from_millis(u64::from(id) * 17 % 50)),
+            faults: Faults::default(),
             sending_until: Duration::ZERO,
             received: 0,
             boots: 0,
             ring: RingSeq::default(),
-            disk: BTreeMap::new(),
-            stored_text: None,
+            disk: Disk::default(),
+            voters: (1..=self.settings.voters).chain([id]).collect(),
         })
     }
 
@@ -156,8 +182,40 @@ impl World {
         self.machine(id).clock = (self.elapsed(), self.local_time(id), rate);
     }
 
-    pub(super) fn disk(&mut self, id: u32, group: &str) -> &mut Stored {
-        self.machine(id).disk.entry(group.to_owned()).or_default()
+    pub(super) fn wall(&mut self, id: u32) -> Duration {
+        let (since, reading) = self.machine(id).wall;
+        reading + (self.elapsed() - since)
+    }
+
+    pub(super) fn set_wall(&mut self, id: u32, unix_time: Duration) {
+        self.machine(id).wall = (self.elapsed(), unix_time);
+    }
+
+    pub(super) fn faults(&mut self, id: u32) -> &mut Faults {
+        &mut self.machine(id).faults
+    }
+
+    pub(super) fn set_voters(&mut self, id: u32, voters: &[u32]) {
+        assert!(voters.contains(&id), "the voters of node {id} must contain that node");
+        self.machine(id).voters = voters.to_vec();
+    }
+
+    pub(super) fn disk(&mut self, id: u32) -> &mut Disk {
+        &mut self.machine(id).disk
+    }
+
+    /// The disk as a power failure would leave it now.
+    pub(super) fn copy_disk(&mut self, id: u32) -> Disk {
+        self.store_text(id);
+        self.disk(id).clone()
+    }
+
+    fn store_text(&mut self, id: u32) {
+        let is_durable = self.settings.is_durable;
+        let machine = self.machine(id);
+        if let Some(running) = machine.running.as_ref().filter(|_| is_durable) {
+            machine.disk.text = Some(running.text());
+        }
     }
 
     pub(super) fn process(&mut self, id: u32) -> Arc<Process> {
@@ -188,18 +246,13 @@ impl World {
     }
 
     pub(super) fn crash(&mut self, id: u32) {
+        self.store_text(id);
         self.machine(id).paused = None;
         if let Some(running) = self.machine(id).running.take() {
             running.process.kill();
             running.views.close();
-            self.machine(id).stored_text = self.settings.is_durable.then(|| running.text());
             self.parts.retain(|(donor, ..), _| *donor != id);
         }
-    }
-
-    pub(super) fn wipe(&mut self, id: u32) {
-        self.machine(id).disk.clear();
-        self.machine(id).stored_text = None;
     }
 
     /// Sends the part with this id to node `to`, and returns its time of arrival. Returns `None` if
@@ -209,12 +262,13 @@ impl World {
         let (part, partition) = (part.clone(), self.machine(to).partition);
         let time = self.byte_time * u32::try_from(part.len()).ok()?;
         let (start, elapsed, is_blocked) = (self.start, self.elapsed(), self.has_firewall);
+        let round_trip = 2 * (self.faults(donor).latency + self.faults(to).latency);
         let machine = self.machine(donor);
         if is_blocked || machine.partition != partition || machine.paused.is_some() {
             return None;
         }
         machine.sending_until = machine.sending_until.max(elapsed) + time;
-        Some((start + machine.sending_until + Duration::from_millis(2), part))
+        Some((start + machine.sending_until + round_trip + Duration::from_millis(2), part))
     }
 
     #[cfg(test)]
@@ -224,10 +278,11 @@ impl World {
 
     pub(super) fn boot(&mut self, id: u32, process: Arc<Process>, views: Arc<Publisher>) {
         let (now, seed) = (self.local_time(id), self.random.u64(..));
-        let voters = (1..=self.settings.voters).chain([id]);
+        let timeout = self.settings.failure_timeout;
         let machine = self.machine(id);
         machine.boots += 1;
-        let text = machine.stored_text.clone().unwrap_or_else(|| member::first_text(voters));
+        let text = machine.disk.text.clone();
+        let text = text.unwrap_or_else(|| member::first_text(&machine.voters, timeout));
         let (me, config) = member::config(id, text, machine.boots, seed, machine.ring);
         machine.running = Some(Running::new(me, config, now, process, views));
         self.on_node(id, |_| ());
@@ -242,16 +297,19 @@ impl World {
         let (packets, ring, from) = (node.drain(), node.ring, node.id);
         self.machine(id).ring = ring;
         let mut sent_at = self.machine(id).sending_until.max(self.elapsed());
+        let Faults { latency, max_packet, .. } = *self.faults(id);
         for (destination, packet) in packets {
+            let fits = max_packet.is_none_or(|max| packet.len() <= max);
             let is_receiver =
                 |to: &&u32| destination.node().map_or(**to != id, |node| node.get() == **to);
             for &to in self.machines.keys().filter(is_receiver) {
+                let latency = latency + self.machines[&to].faults.latency;
                 // The timers of tokio have a resolution of one millisecond.
                 let delay = if self.random.u8(..16) == 0 { 2 } else { 1 };
                 sent_at += self.byte_time * u32::try_from(packet.len()).unwrap_or(u32::MAX);
-                if self.random.f64() >= self.packet_loss {
+                if self.random.f64() >= self.packet_loss && fits {
                     self.sent += 1;
-                    let at = self.start + sent_at + Duration::from_millis(delay);
+                    let at = self.start + sent_at + latency + Duration::from_millis(delay);
                     self.packets.insert((at, self.sent), (from, to, packet.clone()));
                 }
             }

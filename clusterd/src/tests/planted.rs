@@ -7,17 +7,19 @@ use crate::planted::{Bug, PLANTED};
 
 #[test]
 fn planted_bugs_are_found() {
-    let cases: [(Bug, fn()); 14] = [
+    let cases: [(Bug, fn()); _] = [
         (Bug::AcksBeforeWrite, replicas::acknowledged_writes_survive_a_power_failure),
         (Bug::EmptyReplicaVotes, replicas::empty_replicas_do_not_replace_the_only_copy),
         (Bug::KeepsConflictingEntries, replicas::uncommitted_entries_give_way_to_committed_ones),
         (Bug::LongestLogWins, replicas::uncommitted_entries_give_way_to_committed_ones),
         (Bug::OneAckCommits, replicas::a_command_that_was_sent_has_an_unknown_outcome),
         (Bug::ReadsLocally, campaign::expect_safety),
+        (Bug::ResendsAfterSnapshot, replicas::a_command_in_a_snapshot_is_not_sent_again),
         (Bug::StartsWithoutConsent, replicas::empty_replicas_do_not_replace_the_only_copy),
         (Bug::TimeoutMeansRefused, replicas::a_command_that_was_sent_has_an_unknown_outcome),
         (Bug::TransferOnRing, replicas::only_the_joining_node_receives_the_state),
         (Bug::TransferRestarts, replicas::a_snapshot_arrives_over_a_slow_link),
+        (Bug::TransitionalIsRegular, replicas::a_message_after_a_gap_gets_no_index),
         (Bug::LeaseIgnoresRenewal, leaders::a_leader_stays_while_others_fail),
         (Bug::LeaseStartsAtReply, leaders::a_grant_that_arrives_late_is_not_used),
         (Bug::NoWaitAfterLoss, leaders::a_majority_that_has_lost_its_state_waits_for_the_lease),

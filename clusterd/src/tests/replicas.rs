@@ -240,7 +240,7 @@ fn every_subscriber_gets_the_current_view_and_each_change() {
 }
 
 #[derive(Default, Serialize, Deserialize)]
-struct Sum(u64);
+pub(super) struct Sum(u64);
 
 impl Machine for Sum {
     type Command = u64;
@@ -350,5 +350,53 @@ pub(super) fn a_snapshot_arrives_over_a_slow_link() {
             cluster.heal();
         }
         assert!(c.get_local(&0).is_some(), "{:?}", c.status());
+    });
+}
+
+#[test]
+pub(super) fn a_command_in_a_snapshot_is_not_sent_again() {
+    Simulation::new(3).durable().force_snapshots().run(async |cluster| {
+        let open = async |id| cluster.node(id).replicate::<Sum>("sum").await.unwrap();
+        let [a, _b, c] = [open(1).await, open(2).await, open(3).await];
+        c.ready().await.unwrap();
+        // Node 3 is cut off after its command is ordered, and before it is committed.
+        (1..=3).for_each(|id| cluster.set_disk_delay(id, Duration::from_millis(200)));
+        let others = async {
+            sleep(Duration::from_millis(100)).await;
+            cluster.partition(&[3]);
+            (1..=3).for_each(|id| cluster.set_disk_delay(id, Duration::ZERO));
+            for expected in 101..=105 {
+                assert_eq!(a.submit(1).await, Ok(expected));
+            }
+            cluster.heal();
+        };
+        assert_eq!(tokio::join!(c.submit(100), others).0, Err(Error::OutcomeUnknown));
+        assert_eq!(c.read(|sum| sum.0).await, Ok(105));
+    });
+}
+
+/// Nodes 1 and 2 never get the large write of node 3. They deliver the next write after a gap, so
+/// its index in that epoch would differ from the one on node 3.
+#[test]
+pub(super) fn a_message_after_a_gap_gets_no_index() {
+    Simulation::new(3).run(async |cluster| {
+        let open = async |id| -> Map<u32, String> { cluster.node(id).map("text").await.unwrap() };
+        let [a, _b, c] = [open(1).await, open(2).await, open(3).await];
+        a.put(0, String::new()).await.unwrap();
+        sleep(Duration::from_secs(1)).await;
+        cluster.set_max_packet(3, Some(600));
+        let after = async |millis| sleep(Duration::from_millis(millis)).await;
+        let small = async {
+            after(50).await;
+            a.put(1, "small".to_owned()).await.unwrap();
+            cluster.heal();
+        };
+        let cut = async {
+            after(100).await;
+            cluster.partition(&[3]);
+            cluster.set_max_packet(3, None);
+        };
+        tokio::join!(c.put(3, "x".repeat(800)), small, cut).0.unwrap();
+        assert_eq!(c.entries().await.unwrap(), a.entries().await.unwrap());
     });
 }

@@ -254,7 +254,7 @@ pub(super) fn reply(reply: &Reply, around: &ReplyContext, sessions: usize) -> re
 }
 
 /// Encodes a notice of the stack.
-pub(super) fn notice(notice: &Notice) -> proto::notice::What {
+pub(crate) fn notice(notice: &Notice) -> proto::notice::What {
     use proto::notice::What;
     match notice {
         Notice::Membership(event) => What::Membership(history::membership(event)),

@@ -12,14 +12,14 @@ use daemon::settings::{Overrides, Settings, settings};
 use daemon::stack::command::{
     Command, GroupCommand, ManageCommand, RequestId, SessionId, ViewParts, Wanted,
 };
-use daemon::stack::effect::{Effect, FileJob, GroupNotice, Notice, Refusal, Reply};
+use daemon::stack::effect::{Effect, FileJob, Notice, Refusal, Reply};
 use daemon::stack::{self, Stack, StoredConfiguration};
 use tokio::sync::{mpsc, oneshot};
 use totem::{Destination, Guarantee, Input, Instant, NodeId, RingSeq};
 
 use super::CLUSTER;
 use crate::configuration::{Configuration, Proposal, SOURCE};
-use crate::host::Event;
+use crate::host::{Event, socket};
 use crate::testing::process::Process;
 use crate::view::Publisher;
 use crate::{Error, Member, View};
@@ -42,9 +42,9 @@ fn evaluate(id: u32, text: &[u8]) -> Result<Settings, String> {
 }
 
 /// The default settings of an embedded node.
-pub(super) fn first_text(voters: impl Iterator<Item = u32>) -> Vec<u8> {
-    let voters = voters.map(|id| (id, format!("node{id}"))).collect();
-    let text = Configuration { voters, ..Configuration::new(CLUSTER) }.text();
+pub(super) fn first_text(voters: &[u32], failure_timeout: Duration) -> Vec<u8> {
+    let voters = voters.iter().map(|id| (*id, format!("node{id}"))).collect();
+    let text = Configuration { voters, failure_timeout, ..Configuration::new(CLUSTER) }.text();
     text.expect("the names are plain").into_bytes()
 }
 
@@ -244,16 +244,7 @@ impl Running {
         if matches!(notice, Notice::View(_) | Notice::ConfigUpdate { .. }) {
             self.command(OWN, Command::Nodes);
         }
-        let Notice::Group(notice) = notice else { return };
-        let event = match notice {
-            GroupNotice::View(view) => {
-                Event::Members(view.members.iter().map(|member| member.node.get()).collect())
-            }
-            GroupNotice::Message { from, payload, transitional: false, .. } => {
-                Event::Message { from: from.node.get(), payload: payload.clone() }
-            }
-            GroupNotice::Message { .. } | GroupNotice::Ring(_) => Event::Interrupted,
-        };
+        let Some(event) = socket::event(daemon::internal::notice(notice)) else { return };
         // The daemon disconnects a program that does not read, too.
         if self.sessions.get(&session).is_some_and(|it| it.events.try_send(event).is_err()) {
             self.close(session);

@@ -1,0 +1,144 @@
+//! The faults that the test kit offers to applications.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use super::{open_all, restart, value};
+use crate::testing::{Simulation, spawn};
+use crate::{Error, Machine, Safety};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn a_lost_reply_hides_an_applied_write() {
+    Simulation::new(3).run(async |cluster| {
+        let [a, b, _c] = open_all(cluster).await;
+        cluster.set_reply_loss(1, 1.0);
+        assert_eq!(a.put(1, 10).await, Err(Error::OutcomeUnknown));
+        assert_eq!((b.put(2, 20).await, value(&a, 1).await), (Ok(2), Some(10)));
+    });
+}
+
+#[test]
+fn the_first_token_follows_the_wall_clock() {
+    let token = |ahead: Duration| {
+        Simulation::new(1).run(async |cluster| {
+            cluster.set_wall_clock(1, cluster.wall_clock(1) + ahead);
+            let node = cluster.start(1).await;
+            node.lead("job", Safety::Lease(2 * SECOND)).await.unwrap().token()
+        })
+    };
+    assert_eq!(token(3600 * SECOND) - token(Duration::ZERO), 3_600_000_000);
+}
+
+#[test]
+fn a_distant_node_delays_a_write() {
+    Simulation::new(3).failure_timeout(2 * SECOND).run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        cluster.set_latency(3, SECOND / 4);
+        let start = Instant::now();
+        a.put(1, 10).await.unwrap();
+        assert!(start.elapsed() > SECOND / 2, "{:?}", start.elapsed());
+        assert_eq!(cluster.node(1).views().next().await.unwrap().members.len(), 3);
+    });
+}
+
+#[test]
+fn a_full_disk_stops_its_replica_alone() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, c] = open_all(cluster).await;
+        cluster.set_disk_full(3, true);
+        a.put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        assert!(matches!(c.status().stopped, Some(Error::Io(_))));
+        cluster.set_disk_full(3, false);
+        assert_eq!(value(&restart(cluster, 3).await, 1).await, Some(10));
+    });
+}
+
+#[test]
+fn a_node_starts_with_an_old_disk_or_other_settings() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        for number in [10, 11] {
+            a.put(1, number).await.unwrap();
+            sleep(SECOND).await;
+        }
+        let copy = cluster.copy_disk(3);
+        for number in [12, 13, 14] {
+            a.put(1, number).await.unwrap();
+        }
+        cluster.restore_disk(3, &copy);
+        // The disk does not record that its last entry is committed.
+        assert_eq!(restart(cluster, 3).await.get_local(&1).unwrap().value, 10);
+        cluster.partition(&[3]);
+        cluster.wipe(3);
+        cluster.set_voters(3, &[3, 4]);
+        let view = cluster.start(3).await.views().next().await.unwrap();
+        assert_eq!(view.voters.iter().map(|voter| voter.id).collect::<Vec<_>>(), [3, 4]);
+    });
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Forgetful {
+    #[serde(skip)]
+    count: u32,
+}
+
+impl Machine for Forgetful {
+    type Command = ();
+    type Reply = u32;
+
+    fn apply(&mut self, (): ()) -> u32 {
+        self.count += 1;
+        self.count
+    }
+}
+
+#[test]
+fn forced_snapshots_reveal_a_field_that_is_not_stored() {
+    let count_after_restart = |simulation: Simulation| {
+        simulation.durable().run(async |cluster| {
+            let mut count = 0;
+            for _ in 0..2 {
+                let replica = cluster.start(1).await.replicate::<Forgetful>("it").await.unwrap();
+                count = replica.submit(()).await.unwrap();
+                sleep(SECOND).await;
+            }
+            count
+        })
+    };
+    assert_eq!(count_after_restart(Simulation::new(1)), 2);
+    assert_eq!(count_after_restart(Simulation::new(1).force_snapshots()), 1);
+}
+
+#[test]
+fn the_tasks_of_a_task_pause_and_end_with_the_node() {
+    Simulation::new(1).run(async |cluster| {
+        let steps = Arc::new(AtomicU32::new(0));
+        let counter = Arc::clone(&steps);
+        let count = async move {
+            loop {
+                sleep(SECOND / 10).await;
+                counter.fetch_add(1, Ordering::Relaxed);
+            }
+        };
+        cluster.spawn(1, async { drop(spawn(count)) });
+        let runs = async || {
+            steps.store(0, Ordering::Relaxed);
+            sleep(SECOND).await;
+            steps.load(Ordering::Relaxed) > 0
+        };
+        assert!(runs().await);
+        cluster.pause(1);
+        assert!(!runs().await);
+        cluster.resume(1);
+        assert!(runs().await);
+        cluster.crash(1);
+        assert!(!runs().await);
+    });
+}
