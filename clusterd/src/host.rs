@@ -4,7 +4,8 @@
 //! above this interface is the same in both.
 
 mod courier;
-mod database;
+pub(crate) mod database;
+mod files;
 mod journal;
 pub(crate) mod socket;
 pub(crate) mod system;

@@ -19,6 +19,7 @@
 //! `docs/programs.md` in the repository is the guide, and lists the assumptions of each guarantee.
 
 mod builder;
+mod checksum;
 mod configuration;
 mod error;
 mod host;

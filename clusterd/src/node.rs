@@ -142,7 +142,7 @@ impl Node {
         V: Data + Clone,
     {
         let place = self.0.registry.reserve("map", name).await?;
-        Ok(Map::new(Replica::open(place, None).await?))
+        Map::open(place).await
     }
 
     /// Opens the replica of a state machine on this node, and loads its stored state. All voters

@@ -5,6 +5,7 @@
 pub(crate) enum Bug {
     AcksBeforeWrite,
     EmptyReplicaVotes,
+    JournalIsNotSynced,
     KeepsConflictingEntries,
     LongestLogWins,
     OneAckCommits,

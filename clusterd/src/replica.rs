@@ -1,6 +1,7 @@
 //! Replicated state machines: the trait that applications implement, and the handle of a replica.
 
 mod driver;
+pub(crate) mod hash;
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
@@ -14,7 +15,7 @@ use tokio::sync::{Notify, OwnedMutexGuard, mpsc, oneshot};
 use self::driver::{Driver, Request};
 use crate::host::Host;
 use crate::replication::State;
-use crate::replication::wire::Ballot;
+use crate::replication::wire::{Ballot, StateHash};
 use crate::{Error, Wait, lock};
 
 /// Maximum size of an encoded command, bytes.
@@ -50,6 +51,10 @@ pub struct Status {
     /// Nodes whose replicas have not responded for 2 to 4 seconds, although the nodes are members.
     /// The others continue without them, and they catch up when they resume.
     pub unresponsive: Vec<u32>,
+    /// Nodes whose replicas have applied the same commands as the others, and have another state.
+    /// If no state is the most frequent one, all are named. The cause is an `apply` that is not
+    /// deterministic, or a field that a snapshot lacks.
+    pub differing: Vec<u32>,
     /// The error that has stopped the replica.
     pub stopped: Option<Error>,
 }
@@ -75,19 +80,33 @@ pub(crate) struct Place {
 /// Called where committed commands may be missing. A machine that has it accepts every loss.
 pub(crate) type LossHandler<M> = fn(&mut M, Ballot);
 
+/// Returns the hash of a machine and its cost, like [`hash::of`].
+pub(crate) type HashFunction<M> = fn(&M) -> Option<(StateHash, usize)>;
+
 struct Shared<M> {
     machine: Mutex<M>,
     status: Mutex<Status>,
     /// Notified after a change of the machine or the status.
     changed: Notify,
     on_loss: Option<LossHandler<M>>,
+    hash: HashFunction<M>,
 }
 
 impl<M: Machine> Replica<M> {
     pub(crate) async fn open(place: Place, on_loss: Option<LossHandler<M>>) -> Result<Self, Error> {
-        let status = Status { waiting: Some(Wait::Majority), unresponsive: vec![], stopped: None };
+        Self::open_with_hash(place, on_loss, hash::of).await
+    }
+
+    pub(crate) async fn open_with_hash(
+        place: Place,
+        on_loss: Option<LossHandler<M>>,
+        hash: HashFunction<M>,
+    ) -> Result<Self, Error> {
+        let (unresponsive, differing) = (Vec::new(), Vec::new());
+        let status =
+            Status { waiting: Some(Wait::Majority), unresponsive, differing, stopped: None };
         let (machine, status) = (Mutex::default(), Mutex::new(status));
-        let shared = Arc::new(Shared { machine, status, changed: Notify::new(), on_loss });
+        let shared = Arc::new(Shared { machine, status, changed: Notify::new(), on_loss, hash });
         let (requests, queue) = mpsc::channel(QUEUE);
         let (host, node) = (Arc::clone(&place.host), place.node);
         let driver = Driver::load(place, Arc::clone(&shared), queue).await?;
@@ -193,6 +212,7 @@ impl<M: Machine> fmt::Debug for Replica<M> {
 
 impl<M: Machine> State for Arc<Shared<M>> {
     type Reply = M::Reply;
+    const HAS_HASH: bool = true;
 
     fn apply(&mut self, command: &[u8]) -> Result<M::Reply, Error> {
         let command = decode("a command", command)?;
@@ -207,6 +227,10 @@ impl<M: Machine> State for Arc<Shared<M>> {
 
     fn save(&self) -> Result<Bytes, Error> {
         encode(&*lock(&self.machine))
+    }
+
+    fn hash(&self) -> Option<(StateHash, usize)> {
+        (self.hash)(&lock(&self.machine))
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), Error> {

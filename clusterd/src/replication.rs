@@ -47,6 +47,7 @@
 //! that began empty, unless an application has consented.
 
 mod catch_up;
+mod comparison;
 mod durability;
 mod election;
 mod epoch;
@@ -62,6 +63,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part};
+use self::comparison::Comparison;
 use self::durability::{Compaction, KEEP_LOG, Receipt};
 pub(crate) use self::durability::{Stored, Write};
 use self::election::Election;
@@ -70,10 +72,10 @@ use self::log::Log;
 use self::requests::Queue;
 use self::watchdog::Watchdog;
 use self::wire::{
-    Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Seat, Snapshot, Ticket,
+    Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Seat, Snapshot, StateHash, Ticket,
 };
 use crate::planted::{Bug, planted};
-use crate::{Error, Wait};
+use crate::{Error, Wait, checksum};
 
 /// Time after which a request gets a result in any case.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -84,11 +86,17 @@ const MAX_UNCOMMITTED: u64 = 8192;
 /// The replicated state, with encoded commands and snapshots. An error ends the replica.
 pub(crate) trait State {
     type Reply;
+    /// Whether the replicas compare the results of [`State::hash`].
+    const HAS_HASH: bool = false;
     fn apply(&mut self, command: &[u8]) -> Result<Self::Reply, Error>;
     /// Committed commands may be missing before this epoch.
     fn after_loss(&mut self, epoch: Ballot);
     fn save(&self) -> Result<Bytes, Error>;
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), Error>;
+    /// The hash of the state and its cost; `None` if the state is too large.
+    fn hash(&self) -> Option<(StateHash, usize)> {
+        None
+    }
 }
 
 /// Sizes in bytes. Tests use small ones, so that short runs contain snapshots.
@@ -166,6 +174,7 @@ pub(crate) struct Core<S: State> {
     accepts_loss: bool,
     was_disconnected: bool,
     watchdog: Watchdog,
+    comparison: Comparison,
 
     download: Download,
     offer: Option<Offer>,
@@ -204,6 +213,7 @@ impl<S: State> Core<S> {
             accepts_loss: false,
             was_disconnected: false,
             watchdog: Watchdog::default(),
+            comparison: Comparison::default(),
             download: Download::new(limits),
             offer: None,
             served_at: None,
@@ -257,6 +267,11 @@ impl<S: State> Core<S> {
 
     /// Handles a message that was delivered in a regular configuration.
     pub(crate) fn on_message(&mut self, from: u32, message: Bytes) -> Result<(), Error> {
+        // The others may have received an intact copy, so this replica has a gap.
+        if !checksum::is_intact(&message) {
+            self.interrupt();
+            return Ok(());
+        }
         // All replicas ignore an invalid message, so they still agree.
         let Ok(Envelope { epoch, body: Some(body) }) = Envelope::decode(message) else {
             return Ok(());
@@ -276,6 +291,8 @@ impl<S: State> Core<S> {
                 self.requested_seat &= from != self.node;
                 self.append(|epoch| epoch.on_seat(seat));
             }
+            Body::Compare(()) => self.on_compare(),
+            Body::Digest(digest) => self.on_digest(from, digest),
             Body::Fetch(fetch) => {
                 self.watchdog.on_fetch(from);
                 if self.followed().is_some_and(|epoch| epoch.donor == self.node) {
@@ -312,6 +329,7 @@ impl<S: State> Core<S> {
             Role::Behind(_) | Role::Excluded => {}
             Role::Following => self.participate(),
         }
+        self.compare();
         self.compact()
     }
 
@@ -377,6 +395,7 @@ impl<S: State> Core<S> {
             }
             self.applied = Position { epoch: entry.epoch, index: self.applied.index + 1 };
             self.compaction.applied_bytes += entry.size();
+            self.send_digest();
         }
         Ok(())
     }
@@ -430,5 +449,5 @@ impl<S: State> Core<S> {
 }
 
 fn encode(epoch: Ballot, body: Body) -> Bytes {
-    Envelope { epoch, body: Some(body) }.encode_to_vec().into()
+    checksum::encode(&Envelope { epoch, body: Some(body) }).into()
 }

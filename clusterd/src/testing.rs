@@ -218,6 +218,13 @@ impl Cluster {
         *self.shared.world().disk(id) = copy.0.clone();
     }
 
+    /// Cuts the power of a node and damages one of its files. The node detects that at its next
+    /// start. Its replicas have then lost their votes, and their latest writes or everything.
+    pub fn damage_disk(&self, id: u32) {
+        self.crash(id);
+        self.shared.world().damage_disk(id);
+    }
+
     /// Sets the list that the program of a node passes to
     /// [`Builder::voters`](crate::Builder::voters) at its next starts. At first, that list has the
     /// voters of [`Simulation::new`] and the node itself, whatever has changed since.

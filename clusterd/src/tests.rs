@@ -1,6 +1,7 @@
 //! Tests on the simulated cluster: scenarios for each promise, and random histories.
 
 mod campaign;
+mod damage;
 mod history;
 mod kit;
 mod leaders;

@@ -122,7 +122,9 @@ async fn all_nodes_store_a_change_of_the_voters() {
         limited(second.leave()).await;
     }
     std::fs::write(state(1).join("voters.json"), "{").unwrap();
-    assert!(matches!(start(1).await, Err(Error::Io(why)) if why.contains("voters.json")));
+    let (first, _second) = (start(1).await.unwrap(), start(2).await.unwrap());
+    assert!(state(1).join("voters.json.damaged-1").exists());
+    assert_eq!(voters(&first).await, 3);
 }
 
 /// Bytes of all messages that the ring has delivered to the node with this run directory.

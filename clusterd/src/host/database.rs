@@ -10,27 +10,35 @@
 //! | `GROUP#log` | index | `Entry` |
 //! | `GROUP#state` | 0 | `Meta` |
 //! | `GROUP#state` | from 1 | the parts of the `Snapshot` |
-//! | `journal` | none | generation of the valid records |
+//! | `journal` | 0 | generation of the valid records |
 //! | `owner` | `node`, `cluster` | the id and the name of the first user |
+//!
+//! redb has a checksum for each page, and the rows of a group have their own. Release 0.4 had
+//! another type of key in `journal`, so it refuses these files and cannot overlook their records.
+
+mod recovery;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry::{Occupied, Vacant};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use bytes::Bytes;
 use prost::Message;
-use redb::{ReadableTable, TableDefinition, WriteTransaction};
+use redb::{ReadableTable, TableDefinition, TableHandle, WriteTransaction};
 
-use super::journal::Journal;
+use self::recovery::Opened;
+use super::files::{Directory, StateDir};
+use super::journal::{CAPACITY, Journal, NO_GENERATION};
 use super::system::random;
 use crate::replication::wire::{Entry, Meta, Snapshot};
 use crate::replication::{Stored, Write};
-use crate::{Error, lock};
+use crate::{Error, checksum, lock};
 
 const FILE: &str = "replicas.redb";
 const JOURNAL_FILE: &str = "replicas.journal";
 
-const GENERATION: TableDefinition<'_, (), u64> = TableDefinition::new("journal");
+const GENERATION: TableDefinition<'_, u8, u64> = TableDefinition::new("journal");
 const OWNER: TableDefinition<'_, &str, &str> = TableDefinition::new("owner");
 
 /// Size of a part of a snapshot, bytes. It leaves room for the header in a page of 1 MiB.
@@ -41,6 +49,11 @@ const CACHE: usize = 16 << 20;
 
 type Table<'a> = TableDefinition<'a, u64, &'static [u8]>;
 type Failure = Box<dyn std::error::Error>;
+
+/// The content of the database is not what was written.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Damaged(String);
 
 /// A [`Write`] without a snapshot, in the journal.
 #[derive(Message)]
@@ -59,13 +72,16 @@ struct Record {
 #[derive(Debug)]
 struct Recent {
     journal: Journal,
-    /// One write for each group, with the effect of all its records.
-    writes: BTreeMap<String, Write>,
+    writes: Writes,
 }
 
-impl Recent {
+/// One write for each group, with the effect of all its records.
+#[derive(Debug, Default)]
+struct Writes(BTreeMap<String, Write>);
+
+impl Writes {
     fn add(&mut self, group: String, write: Write) {
-        match self.writes.entry(group) {
+        match self.0.entry(group) {
             Vacant(slot) => drop(slot.insert(write)),
             Occupied(slot) => merge(slot.into_mut(), write),
         }
@@ -91,7 +107,8 @@ fn merge(write: &mut Write, later: Write) {
 }
 
 #[derive(Debug)]
-pub(super) struct Database {
+pub(super) struct Database<D = StateDir> {
+    dir: D,
     file: redb::Database,
     path: PathBuf,
     recent: Mutex<Recent>,
@@ -99,48 +116,40 @@ pub(super) struct Database {
 
 impl Database {
     /// Opens or creates the files, and locks them. Blocks.
-    pub(super) fn open(dir: &Path) -> Result<Self, Error> {
-        let path = dir.join(FILE);
+    pub(super) fn open(path: &Path) -> Result<Self, Error> {
         let open = || -> Result<_, Failure> {
-            std::fs::create_dir_all(dir)?;
-            // redb never opens a file whose creation was interrupted, so the file gets its name
-            // afterwards. The lock keeps a second process from replacing it.
-            let directory = std::fs::File::open(dir)?;
+            let dir = StateDir(path.to_owned());
+            dir.prepare()?;
+            // redb locks its file. This lock keeps a second process from replacing that file.
+            let directory = std::fs::File::open(path)?;
             directory.try_lock()?;
-            let mut builder = redb::Database::builder();
-            builder.set_cache_size(CACHE);
-            let file = if path.try_exists()? {
-                builder.create(&path)?
-            } else {
-                let new = path.with_extension("new");
-                std::fs::File::create(&new)?;
-                let file = builder.create(&new)?;
-                std::fs::rename(&new, &path)?;
-                file
-            };
-            let recent = Mutex::new(recover(&file, &dir.join(JOURNAL_FILE))?);
-            // The new names must survive a power failure, too. A parent may be unreadable.
-            directory.sync_all()?;
+            let database = Self::open_in(dir, CAPACITY);
             directory.unlock()?;
-            for parent in dir.canonicalize()?.ancestors().skip(1) {
-                let _ = std::fs::File::open(parent).and_then(|parent| parent.sync_all());
-            }
-            let database = Self { file, path: path.clone(), recent };
-            database.checkpoint(&mut lock(&database.recent))?;
-            Ok(database)
+            database
         };
         open().map_err(|why| {
             let is_used = why.is::<std::fs::TryLockError>()
                 || matches!(why.downcast_ref(), Some(redb::DatabaseError::DatabaseAlreadyOpen));
             let used = "another node uses this state_dir: give each one its own".into();
-            failed("open", &path, if is_used { &used } else { &why })
+            failed("open", &path.join(FILE), if is_used { &used } else { &why })
         })
+    }
+}
+
+impl<D: Directory> Database<D> {
+    /// The journal has `capacity` bytes.
+    fn open_in(dir: D, capacity: usize) -> Result<Self, Failure> {
+        let Opened { file, journal, writes } = recovery::open(&dir, capacity)?;
+        let recent = Mutex::new(Recent { journal, writes });
+        let database = Self { file, path: dir.path().join(FILE), dir, recent };
+        database.checkpoint(&mut lock(&database.recent))?;
+        Ok(database)
     }
 
     /// Records the `node` or the `cluster` that uses the files, and refuses another one. Blocks.
     pub(super) fn claim(&self, kind: &str, name: &str) -> Result<(), Error> {
         let claim = || -> Result<_, Failure> {
-            let transaction = self.file.begin_write()?;
+            let transaction = begin(&self.file)?;
             let owner =
                 transaction.open_table(OWNER)?.insert(kind, name)?.map(|it| it.value().into());
             if owner.is_none() {
@@ -158,7 +167,11 @@ impl Database {
     }
 
     pub(super) fn load(&self, group: &str) -> Result<Stored, Error> {
-        self.try_load(group).map_err(|why| failed("read", &self.path, &why))
+        let load = || -> Result<_, Failure> {
+            let is_damaged = !self.dir.damaged()?.is_empty();
+            Ok(Stored { is_damaged, ..self.try_load(group)? })
+        };
+        load().map_err(|why| failed("read", &self.path, &why))
     }
 
     pub(super) fn write(&self, group: &str, write: Write) -> Result<(), Error> {
@@ -167,41 +180,22 @@ impl Database {
 
     fn try_load(&self, group: &str) -> Result<Stored, Failure> {
         let mut recent = lock(&self.recent);
-        if recent.writes.contains_key(group) {
+        if recent.writes.0.contains_key(group) {
             self.checkpoint(&mut recent)?;
         }
-        // Only a write transaction opens tables that do not exist yet. It is not committed.
-        let transaction = self.file.begin_write()?;
-        let state = transaction.open_table(Table::new(&format!("{group}#state")))?;
-        let meta = state.get(0)?.map(|meta| Meta::decode(meta.value())).transpose()?;
-        let mut encoded = Vec::new();
-        for part in state.range(1_u64..)? {
-            encoded.extend_from_slice(part?.1.value());
-        }
-        let snapshot = (!encoded.is_empty()).then(|| Snapshot::decode(bytes::Bytes::from(encoded)));
-        let mut stored = Stored { meta, snapshot: snapshot.transpose()?, entries: Vec::new() };
-        let first = stored.snapshot.as_ref().map_or(0, |snapshot| snapshot.position.index) + 1;
-        let log = transaction.open_table(Table::new(&format!("{group}#log")))?;
-        for (row, expected) in log.iter()?.zip(first..) {
-            let (index, entry) = row?;
-            if index.value() != expected {
-                return Err(format!("entry {expected} of {group} is missing").into());
-            }
-            stored.entries.push(Entry::decode(entry.value())?);
-        }
-        Ok(stored)
+        load(&begin(&self.file)?, group)
     }
 
     fn try_write(&self, group: &str, write: Write) -> Result<(), Failure> {
         let mut recent = lock(&self.recent);
         if write.snapshot.is_some() {
-            recent.add(group.to_owned(), write);
+            recent.writes.add(group.to_owned(), write);
             return self.checkpoint(&mut recent);
         }
         let Write { meta, from, entries, .. } = write;
         let record = Record { group: group.to_owned(), meta, from, entries };
         let payload = record.encode_to_vec();
-        recent.add_record(record);
+        recent.writes.add_record(record);
         if !recent.journal.has_room(payload.len()) {
             return self.checkpoint(&mut recent);
         }
@@ -209,46 +203,73 @@ impl Database {
     }
 
     fn checkpoint(&self, recent: &mut Recent) -> Result<(), Failure> {
-        // After an error, either generation may be the stored one.
-        recent.journal.close();
-        let (transaction, generation) = (self.file.begin_write()?, random()?);
-        for (group, write) in &recent.writes {
+        let (transaction, generation) = (begin(&self.file)?, random()?.max(NO_GENERATION + 1));
+        let in_journal = |why| format!("{JOURNAL_FILE}: {why}");
+        recent.journal.announce(generation).map_err(in_journal)?;
+        for (group, write) in &recent.writes.0 {
             store(&transaction, group, write)?;
         }
-        transaction.open_table(GENERATION)?.insert((), generation)?;
+        transaction.open_table(GENERATION)?.insert(0, generation)?;
         transaction.commit()?;
-        recent.writes.clear();
-        recent.journal.restart(generation);
-        Ok(())
+        recent.writes.0.clear();
+        Ok(recent.journal.restart(generation).map_err(in_journal)?)
     }
 }
 
-/// Reads the records that the last checkpoint does not contain.
-fn recover(file: &redb::Database, path: &Path) -> Result<Recent, Failure> {
-    let generation = file.begin_write()?.open_table(GENERATION)?.get(())?.map(|it| it.value());
-    let (journal, payloads) =
-        Journal::open(path, generation).map_err(|why| format!("{JOURNAL_FILE}: {why}"))?;
-    let mut recent = Recent { journal, writes: BTreeMap::new() };
-    for payload in payloads {
-        recent.add_record(Record::decode(payload)?);
+/// With a commit in one phase, redb would take a damaged page for a torn write, and return to the
+/// previous commit. Reads use this transaction, too, because it opens tables that do not exist.
+fn begin(file: &redb::Database) -> Result<WriteTransaction, Failure> {
+    let mut transaction = file.begin_write()?;
+    transaction.set_two_phase_commit(true);
+    Ok(transaction)
+}
+
+fn groups(transaction: &WriteTransaction) -> Result<Vec<String>, Failure> {
+    let tables = transaction.list_tables()?;
+    Ok(tables.filter_map(|it| it.name().strip_suffix("#state").map(str::to_owned)).collect())
+}
+
+fn load(transaction: &WriteTransaction, group: &str) -> Result<Stored, Failure> {
+    let damaged = |what: &str| Damaged(format!("{what} of {group} is invalid"));
+    let state = transaction.open_table(Table::new(&format!("{group}#state")))?;
+    let mut stored = Stored::default();
+    if let Some(row) = state.get(0)? {
+        let meta = checksum::decode(Bytes::copy_from_slice(row.value()));
+        stored.meta = Some(meta.ok_or_else(|| damaged("the vote"))?);
     }
-    Ok(recent)
+    let mut encoded = Vec::new();
+    for part in state.range(1_u64..)? {
+        encoded.extend_from_slice(part?.1.value());
+    }
+    if !encoded.is_empty() {
+        let snapshot = checksum::decode::<Snapshot>(encoded.into());
+        stored.snapshot = Some(snapshot.ok_or_else(|| damaged("the snapshot"))?);
+    }
+    let first = stored.snapshot.as_ref().map_or(0, |snapshot| snapshot.position.index) + 1;
+    let log = transaction.open_table(Table::new(&format!("{group}#log")))?;
+    for (row, expected) in log.iter()?.zip(first..) {
+        let (index, entry) = row?;
+        let entry = checksum::decode(Bytes::copy_from_slice(entry.value()));
+        let entry = entry.filter(|_| index.value() == expected);
+        stored.entries.push(entry.ok_or_else(|| damaged(&format!("entry {expected}")))?);
+    }
+    Ok(stored)
 }
 
 fn store(transaction: &WriteTransaction, group: &str, write: &Write) -> Result<(), Failure> {
     let mut state = transaction.open_table(Table::new(&format!("{group}#state")))?;
     let mut log = transaction.open_table(Table::new(&format!("{group}#log")))?;
-    state.insert(0, write.meta.encode_to_vec().as_slice())?;
+    state.insert(0, checksum::encode(&write.meta).as_slice())?;
     if let Some(snapshot) = &write.snapshot {
         state.retain_in(1_u64.., |_, _| false)?;
-        for (part, key) in snapshot.encode_to_vec().chunks(PART).zip(1_u64..) {
+        for (part, key) in checksum::encode(snapshot).chunks(PART).zip(1_u64..) {
             state.insert(key, part)?;
         }
         log.retain_in(..=snapshot.position.index, |_, _| false)?;
     }
     log.retain_in(write.from.., |_, _| false)?;
     for (entry, index) in write.entries.iter().zip(write.from..) {
-        log.insert(index, entry.encode_to_vec().as_slice())?;
+        log.insert(index, checksum::encode(entry).as_slice())?;
     }
     Ok(())
 }
@@ -258,4 +279,4 @@ fn failed(action: &str, path: &Path, why: &Failure) -> Error {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -1,122 +1,201 @@
 //! The write-ahead log of a node: a file of records, each durable after one write and one
 //! `fdatasync`.
 //!
-//! | bytes | content of a record, little-endian |
-//! |---|---|
-//! | 8 | generation |
-//! | 4 | size of the payload |
-//! | 4 | CRC-32 of the other fields |
-//! | … | payload, and zeros up to a multiple of [`BLOCK`] |
+//! The file has a fixed size, and each of its sectors is valid from the start:
 //!
-//! A record overwrites blocks that are already allocated, so the file system has no metadata to
-//! commit. No block has two records, so a torn write damages only its own record. After a
-//! checkpoint the log starts again at offset 0 with another random generation, which makes all
-//! earlier records invalid.
+//! | bytes | content of a sector, little-endian |
+//! |---|---|
+//! | 4 | CRC-32 of the offset of the sector, the other fields and the data |
+//! | 8 | generation |
+//! | 4 | offset of the record |
+//! | 4 | size of the payload of the record |
+//! | up to 492 | data: the next part of that payload |
+//!
+//! A disk writes a sector completely or not at all. So a torn write leaves valid sectors of an
+//! earlier generation, and an invalid sector is damage, also in the last record. That distinction
+//! decides whether a replica may keep its vote (Alagappan et al., "Protocol-Aware Recovery for
+//! Consensus-Based Storage", FAST 2018).
+//!
+//! A record overwrites whole blocks that are already allocated, so the file system has no metadata
+//! to commit. After a checkpoint the log starts again with another random generation. The first
+//! record names the generation of the database, and during a checkpoint the next one, too. So
+//! neither file can return to an earlier state unnoticed.
 
-use std::fs::File;
-use std::io::{self, Read};
-use std::os::unix::fs::FileExt;
-use std::path::Path;
+pub(super) mod release_0_4;
+
+use std::io;
 
 use bytes::{Buf, BufMut, Bytes};
+use redb::StorageBackend;
+
+use crate::planted::{Bug, planted};
 
 const BLOCK: usize = 4096;
-const HEADER: usize = 16;
+const SECTOR: usize = 512;
+const HEADER: usize = 20;
+const DATA: usize = SECTOR - HEADER;
 
-/// The file grows by this many bytes at a time, up to [`CAPACITY`].
-const GROWTH: usize = 256 << 10;
-
-/// Twice the growth of a replicated log between two snapshots. So most entries of a small state are
-/// obsolete before a checkpoint would copy them.
+/// Size of the file, bytes: twice the growth of a replicated log between two snapshots. So most
+/// entries of a small state are obsolete before a checkpoint would copy them.
 pub(super) const CAPACITY: usize = 8 << 20;
+
+/// The generation of unused sectors, and of a database that has no journal yet.
+pub(super) const NO_GENERATION: u64 = 0;
+
+/// The payloads that could be read, and the reason if later ones may be missing.
+pub(super) type Recovered = (Vec<Bytes>, Option<String>);
 
 #[derive(Debug)]
 pub(super) struct Journal {
-    file: File,
+    file: Box<dyn StorageBackend>,
+    capacity: usize,
     generation: u64,
     /// Offset of the next record.
     end: usize,
-    /// Bytes that this process has written or found in the file.
-    allocated: usize,
 }
 
 impl Journal {
-    /// Opens the file, and returns the payloads of `generation`. Without a generation, the file
-    /// may be missing. The journal has no room before [`Journal::restart`].
-    pub(super) fn open(path: &Path, generation: Option<u64>) -> io::Result<(Self, Vec<Bytes>)> {
-        let mut options = File::options();
-        let file = options.read(true).write(true).create(generation.is_none()).open(path)?;
-        let mut content = Vec::new();
-        (&file).take(u64::try_from(CAPACITY).unwrap_or(u64::MAX)).read_to_end(&mut content)?;
-        let journal = Self { file, generation: 0, end: CAPACITY, allocated: content.len() };
-        let payloads = generation.map(|generation| payloads(&content.into(), generation));
-        Ok((journal, payloads.transpose()?.unwrap_or_default()))
+    /// Takes a file whose records are stored elsewhere, and formats it for [`NO_GENERATION`]. The
+    /// journal has no room before [`Journal::restart`].
+    pub(super) fn new(
+        file: Box<dyn StorageBackend>,
+        capacity: usize,
+        generation: u64,
+    ) -> io::Result<Self> {
+        let journal = Self { file, capacity, generation, end: capacity };
+        if generation == NO_GENERATION {
+            journal.file.set_len(0)?;
+            journal.write(0, &[], capacity)?;
+        }
+        Ok(journal)
     }
 
-    /// Forgets all records. The caller has stored their content and the new generation.
-    pub(super) const fn restart(&mut self, generation: u64) {
-        (self.generation, self.end) = (generation, 0);
+    /// Records that the database is about to change to `next`. Leaves no room until the restart.
+    pub(super) fn announce(&mut self, next: u64) -> io::Result<()> {
+        self.end = self.capacity;
+        self.write(0, &next.to_le_bytes(), SECTOR)
     }
 
-    /// Leaves no room until the next restart.
-    pub(super) const fn close(&mut self) {
-        self.end = CAPACITY;
+    /// Forgets all records. The database has stored their content and the new generation.
+    pub(super) fn restart(&mut self, generation: u64) -> io::Result<()> {
+        self.generation = generation;
+        self.announce(generation)?;
+        self.end = BLOCK;
+        Ok(())
     }
 
     pub(super) const fn has_room(&self, payload: usize) -> bool {
-        self.end + record_size(payload) <= CAPACITY
+        self.end + record_size(payload) <= self.capacity
     }
 
     /// Returns when the record would survive a power failure.
     pub(super) fn append(&mut self, payload: &[u8]) -> io::Result<()> {
-        let (start, end) = (self.end, self.end + record_size(payload.len()));
-        let mut record = Vec::with_capacity(end - start);
-        record.put_u64_le(self.generation);
-        record.put_u32_le(payload.len().try_into().map_err(io::Error::other)?);
-        record.put_u32_le(checksum(&record, payload));
-        record.put_slice(payload);
-        let padded = if end > self.allocated { end.next_multiple_of(GROWTH) } else { end };
-        record.resize(padded - start, 0);
         // After an error, the content of the file is unknown.
-        self.close();
-        self.file.write_all_at(&record, start.try_into().map_err(io::Error::other)?)?;
-        self.file.sync_data()?;
-        (self.end, self.allocated) = (end, self.allocated.max(padded));
+        let start = std::mem::replace(&mut self.end, self.capacity);
+        self.write(start, payload, record_size(payload.len()))?;
+        self.end = start + record_size(payload.len());
+        Ok(())
+    }
+
+    /// Writes a record that is padded to `size` bytes, and syncs it.
+    fn write(&self, start: usize, payload: &[u8], size: usize) -> io::Result<()> {
+        let number = |it: usize| u32::try_from(it).map_err(io::Error::other);
+        let (mut record, mut parts) = (vec![0; size], payload.chunks(DATA));
+        for (sector, offset) in record.chunks_mut(SECTOR).zip((start..).step_by(SECTOR)) {
+            let data = parts.next().unwrap_or_default();
+            let mut fields = &mut sector[4..];
+            fields.put_u64_le(self.generation);
+            fields.put_u32_le(number(start)?);
+            fields.put_u32_le(number(payload.len())?);
+            fields.put_slice(data);
+            let sum = checksum(number(offset)?, &sector[4..HEADER + data.len()]);
+            sector[..4].copy_from_slice(&sum.to_le_bytes());
+        }
+        self.file.write(number(start)?.into(), &record)?;
+        if start == 0 || !planted(Bug::JournalIsNotSynced) {
+            self.file.sync_data()?;
+        }
         Ok(())
     }
 }
 
 const fn record_size(payload: usize) -> usize {
-    (HEADER + payload).next_multiple_of(BLOCK)
+    (payload.div_ceil(DATA) * SECTOR).next_multiple_of(BLOCK)
 }
 
-fn checksum(fields: &[u8], payload: &[u8]) -> u32 {
-    let mut hasher = crc32fast::Hasher::new();
-    hasher.update(fields);
-    hasher.update(payload);
+fn checksum(offset: u32, bytes: &[u8]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new_with_initial(offset);
+    hasher.update(bytes);
     hasher.finalize()
 }
 
-/// The payload of the record at `offset`, if that is valid.
-fn payload_at(content: &Bytes, offset: usize, generation: u64) -> Option<Bytes> {
-    let header = content.get(offset..offset + HEADER)?;
-    let mut fields = header;
-    let (found, size, sum) = (fields.get_u64_le(), fields.get_u32_le(), fields.get_u32_le());
-    let payload = content[offset + HEADER..].get(..usize::try_from(size).ok()?)?;
-    let is_valid = found == generation && sum == checksum(&header[..HEADER - 4], payload);
-    is_valid.then(|| content.slice_ref(payload))
+struct Sector<'a> {
+    generation: u64,
+    start: usize,
+    size: usize,
+    data: &'a [u8],
 }
 
-/// A power failure can damage only the last record, which was never acknowledged.
-fn payloads(content: &Bytes, generation: u64) -> io::Result<Vec<Bytes>> {
-    let (mut payloads, mut end) = (Vec::new(), 0);
-    while let Some(payload) = payload_at(content, end, generation) {
-        end += record_size(payload.len());
-        payloads.push(payload);
+/// The sector at `offset`, if that is valid.
+fn sector_at(content: &[u8], offset: usize) -> Option<Sector<'_>> {
+    let sector = content.get(offset..offset + SECTOR)?;
+    let mut fields = sector;
+    let (sum, generation) = (fields.get_u32_le(), fields.get_u64_le());
+    let start = usize::try_from(fields.get_u32_le()).ok()?;
+    let size = usize::try_from(fields.get_u32_le()).ok()?;
+    let before = offset.checked_sub(start)? / SECTOR * DATA;
+    let data = &fields[..size.saturating_sub(before).min(DATA)];
+    let is_valid = sum == checksum(offset.try_into().ok()?, &sector[4..HEADER + data.len()]);
+    is_valid.then_some(Sector { generation, start, size, data })
+}
+
+/// The payload of the record at `start`; `None` if its write has not begun or was torn.
+fn record_at(content: &[u8], start: usize, generation: u64) -> Result<Option<Vec<u8>>, String> {
+    let mut payload = Vec::new();
+    for offset in (start..content.len()).step_by(SECTOR) {
+        let damaged = || format!("the sector at byte {offset} is damaged");
+        let sector = sector_at(content, offset).ok_or_else(damaged)?;
+        if sector.generation != generation {
+            break;
+        }
+        payload.extend_from_slice(sector.data);
+        if payload.len() == sector.size {
+            return Ok(Some(payload));
+        }
     }
-    let mut later = (end..content.len()).step_by(BLOCK);
-    if later.any(|offset| payload_at(content, offset, generation).is_some()) {
-        return Err(io::Error::other(format!("the record at byte {end} is damaged")));
+    Ok(None)
+}
+
+/// Reads the records of `generation`, which is that of the database.
+pub(super) fn recover(content: &[u8], capacity: usize, generation: u64) -> Recovered {
+    let names_it = |first: Sector<'_>| {
+        first.generation == generation || first.data == generation.to_le_bytes()
+    };
+    let first = sector_at(content, 0).map(names_it);
+    if first == Some(false) {
+        return (Vec::new(), Some("it is older or newer than the database".to_owned()));
+    } else if generation == NO_GENERATION {
+        return (Vec::new(), None);
     }
-    Ok(payloads)
+    let (mut payloads, mut end) = (Vec::new(), BLOCK);
+    let damage = loop {
+        match record_at(content, end, generation) {
+            Ok(Some(payload)) => {
+                end += record_size(payload.len());
+                payloads.push(payload.into());
+            }
+            _ if content.len() != capacity => {
+                break Some(format!("it has {} bytes, and not {capacity}", content.len()));
+            }
+            Err(why) => break Some(why),
+            Ok(None) if first.is_none() => break Some("the first sector is damaged".to_owned()),
+            Ok(None) => {
+                let mut later =
+                    (end..capacity).step_by(BLOCK).flat_map(|at| sector_at(content, at));
+                let has_later = later.any(|it| it.generation == generation && it.start > end);
+                break has_later.then(|| format!("the record at byte {end} is lost"));
+            }
+        }
+    };
+    (payloads, damage)
 }

@@ -1,23 +1,48 @@
 //! The file `voters.json` in the state directory of an embedded node: the list of voters after the
 //! last change at run time. It replaces the list of the program at the next start.
+//!
+//! A damaged file is set aside. The node then starts with the list of the program, founds no
+//! cluster, and takes over the current list from the others.
 
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
+use tracing::error;
 
+use super::files::{Directory, PRIVATE, StateDir};
 use crate::configuration::Configuration;
 use crate::{Error, lock};
 
 const FILE: &str = "voters.json";
 
 #[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Content {
     version: u32,
     voters: BTreeMap<u32, String>,
+    /// CRC-32 of the other fields as compact JSON. Release 0.4 wrote none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    checksum: Option<u32>,
+}
+
+impl Content {
+    fn encode(mut self) -> io::Result<Vec<u8>> {
+        self.checksum = Some(crc32fast::hash(&serde_json::to_vec(&self)?));
+        Ok(serde_json::to_vec_pretty(&self)?)
+    }
+
+    fn decode(text: &[u8]) -> io::Result<Self> {
+        let mut content: Self = serde_json::from_slice(text)?;
+        let stored = content.checksum.take();
+        let sum = crc32fast::hash(&serde_json::to_vec(&content)?);
+        let is_intact = stored.is_none_or(|stored| stored == sum);
+        is_intact.then_some(content).ok_or_else(|| io::Error::other("its checksum is wrong"))
+    }
 }
 
 #[derive(Debug)]
@@ -31,9 +56,15 @@ impl VotersFile {
     /// Puts the stored voters into the configuration, if there are any. Blocks.
     pub(super) fn load(dir: &Path, configuration: &mut Configuration) -> Result<Self, Error> {
         let path = dir.join(FILE);
-        match std::fs::read(&path).and_then(|text| Ok(serde_json::from_slice(&text)?)) {
-            Ok(Content { version, voters }) => {
+        match std::fs::read(&path).map(|text| Content::decode(&text)) {
+            Ok(Ok(Content { version, voters, .. })) => {
                 (configuration.version, configuration.voters) = (version, voters);
+            }
+            Ok(Err(why)) => {
+                let path = path.display();
+                error!("{path} is damaged: {why}. Starting with the voters of the program");
+                let failed = |why| Error::Io(format!("cannot rename {path}: {why}"));
+                StateDir(dir.to_owned()).set_aside(FILE).map_err(failed)?;
             }
             Err(why) if why.kind() == io::ErrorKind::NotFound => {}
             Err(why) => {
@@ -55,8 +86,9 @@ impl VotersFile {
         }
         let (path, new) = (self.dir.join(FILE), self.dir.join(FILE).with_extension("new"));
         let replace = || {
-            let mut file = File::create(&new)?;
-            file.write_all(&serde_json::to_vec_pretty(&Content { version, voters })?)?;
+            let mut file =
+                File::options().write(true).create(true).truncate(true).mode(PRIVATE).open(&new)?;
+            file.write_all(&Content { version, voters, checksum: None }.encode()?)?;
             file.sync_all()?;
             std::fs::rename(&new, &path)?;
             File::open(&self.dir)?.sync_all()
@@ -64,5 +96,32 @@ impl VotersFile {
         replace().map_err(|why| Error::Io(format!("cannot write {}: {why}", path.display())))?;
         *stored = version;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn loaded(text: &[u8]) -> (u32, BTreeMap<u32, String>, bool) {
+        let (dir, mut configuration) = (tempfile::tempdir().unwrap(), Configuration::new("it"));
+        std::fs::write(dir.path().join(FILE), text).unwrap();
+        VotersFile::load(dir.path(), &mut configuration).unwrap();
+        let is_kept = dir.path().join("voters.json.damaged-1").exists();
+        (configuration.version, configuration.voters, is_kept)
+    }
+
+    #[test]
+    fn a_damaged_list_is_set_aside_and_one_of_release_0_4_is_used() {
+        let voters = BTreeMap::from([(1, "a".to_owned())]);
+        let old = br#"{"version": 2, "voters": {"1": "a"}}"#;
+        let text = Content::decode(old).unwrap().encode().unwrap();
+        assert_eq!([loaded(old), loaded(&text)], [(2, voters.clone(), false), (2, voters, false)]);
+        assert_eq!(loaded(&text[..10]), (1, BTreeMap::new(), true));
+        for bit in 0..8 * text.len() {
+            let mut changed = text.clone();
+            changed[bit / 8] ^= 1 << (bit % 8);
+            assert!(Content::decode(&changed).is_err(), "bit {bit}");
+        }
     }
 }

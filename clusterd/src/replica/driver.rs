@@ -251,8 +251,9 @@ impl<M: Machine> Driver<M> {
         if waiting.is_none() {
             self.core.accept_loss(self.shared.on_loss.is_some());
         }
-        let new =
-            Status { waiting, unresponsive: self.core.unresponsive().to_vec(), stopped: None };
+        let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
+        let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
+        let new = Status { waiting, unresponsive, differing, stopped: None };
         let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());
         self.log(&old, &new);
         let applied = self.core.applied();
@@ -267,6 +268,14 @@ impl<M: Machine> Driver<M> {
             warn!(
                 group,
                 node, "the replica on node {node} does not respond: continuing without it"
+            );
+        }
+        for node in new.differing.iter().filter(|node| !old.differing.contains(node)) {
+            error!(
+                group,
+                node,
+                "the state on node {node} differs from that of other replicas: correct the \
+                 program, then restart that node with an empty state_dir"
             );
         }
         let Some(wait) = new.waiting else {

@@ -17,15 +17,14 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use prost::Message;
 
 use super::log::Log;
 use super::wire::{
     Ballot, Body, Chunk, Entries, Entry, Envelope, Fetch, Parcel, Position, Snapshot, Ticket,
 };
 use super::{Core, Limits, Outcome, Output, Role, State, encode};
-use crate::Error;
 use crate::planted::{Bug, planted};
+use crate::{Error, checksum};
 
 /// Maximum size of the recent entries that a replica keeps while it catches up, bytes.
 const MAX_RECENT: usize = 16 << 20;
@@ -148,7 +147,7 @@ impl<S: State> Core<S> {
     /// Handles the result of an [`Output::Collect`]; `None` if it has failed.
     pub(crate) fn on_collected(&mut self, part: Option<Bytes>) -> Result<(), Error> {
         let Some(donor) = self.download.collecting.take() else { return Ok(()) };
-        match part.and_then(|part| Envelope::decode(part).ok()) {
+        match part.and_then(checksum::decode) {
             Some(Envelope { epoch, .. }) if epoch != self.meta.promised => self.fetch(),
             Some(Envelope { body: Some(Body::Entries(reply)), .. }) => self.on_entries(reply)?,
             Some(Envelope { body: Some(Body::Chunk(chunk)), .. }) => self.on_chunk(&chunk)?,
@@ -186,11 +185,16 @@ impl<S: State> Core<S> {
             self.send_part(to, body, fetch.direct && size >= part);
             return Ok(());
         }
-        let offer = match self.offer.take().filter(|offer| self.log.contains(offer.position)) {
+        // A receiver starts again if the checksum was wrong, perhaps because of this memory.
+        let is_usable = |offer: &Offer| {
+            self.log.contains(offer.position)
+                && (fetch.transfer == offer.transfer || checksum::is_intact(&offer.encoded))
+        };
+        let offer = match self.offer.take().filter(is_usable) {
             Some(offer) => offer,
             None => {
                 let snapshot = self.snapshot()?;
-                let encoded = snapshot.encode_to_vec().into();
+                let encoded = checksum::encode(&snapshot).into();
                 Offer { position: snapshot.position, transfer: self.nonce(), encoded }
             }
         };
@@ -232,9 +236,13 @@ impl<S: State> Core<S> {
             self.fetch();
             return Ok(());
         }
-        let snapshot = Snapshot::decode(std::mem::take(&mut download.chunks))
-            .map_err(|why| Error::Encoding(format!("a snapshot is invalid: {why}")))?;
-        (progress.cursor, download.transfer) = (snapshot.position, 0);
+        download.transfer = 0;
+        let encoded = std::mem::take(&mut download.chunks).freeze();
+        let Some(snapshot) = checksum::decode::<Snapshot>(encoded) else {
+            self.fetch();
+            return Ok(());
+        };
+        progress.cursor = snapshot.position;
         if snapshot.position.index < self.applied.index || !self.log.contains(snapshot.position) {
             self.install(&snapshot)?;
             if !planted(Bug::ResendsAfterSnapshot) {

@@ -22,6 +22,8 @@ pub(crate) struct Stored {
     pub(crate) snapshot: Option<Snapshot>,
     /// The entries after the snapshot.
     pub(crate) entries: Vec<Entry>,
+    /// Whether the node has found damaged files. An empty replica may then have had a state.
+    pub(crate) is_damaged: bool,
 }
 
 /// Changes that must reach stable storage completely or not at all.

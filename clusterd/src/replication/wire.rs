@@ -101,12 +101,12 @@ pub(crate) struct Meta {
     pub(crate) committed: u64,
 }
 
-/// A message to the group.
+/// A message to the group. Field 31 is its [`checksum`](crate::checksum).
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Envelope {
     #[prost(message, required, tag = "1")]
     pub(super) epoch: Ballot,
-    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 20, 21")]
     pub(super) body: Option<Body>,
 }
 
@@ -132,6 +132,10 @@ pub(super) enum Body {
     Chunk(Chunk),
     #[prost(message, tag = "11")]
     Parcel(Parcel),
+    #[prost(message, tag = "20")]
+    Compare(()),
+    #[prost(message, tag = "21")]
+    Digest(Digest),
 }
 
 /// The sender will not acknowledge entries of earlier epochs.
@@ -247,4 +251,23 @@ pub(super) struct Chunk {
     pub(super) data: Bytes,
     #[prost(bool, tag = "4")]
     pub(super) is_last: bool,
+}
+
+/// The hash of a state, for a comparison between replicas.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct StateHash {
+    #[prost(fixed64, tag = "1")]
+    pub(crate) hash: u64,
+    /// For the hash of each field name, a hash of the types under it.
+    #[prost(btree_map = "fixed64, fixed64", tag = "2")]
+    pub(crate) layouts: BTreeMap<u64, u64>,
+}
+
+/// The reply of a replica to `Compare`.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Digest {
+    #[prost(message, required, tag = "1")]
+    pub(super) position: Position,
+    #[prost(message, required, tag = "2")]
+    pub(super) hash: StateHash,
 }

@@ -149,8 +149,10 @@ struct Disk {
 
 impl Storage for Disk {
     fn load(&self) -> Task<'static, Result<Stored, Error>> {
-        let stored = self.host.shared.peek().disk(self.host.id).replicas.get(&self.group).cloned();
-        Box::pin(std::future::ready(Ok(stored.unwrap_or_default())))
+        let mut world = self.host.shared.peek();
+        let disk = world.disk(self.host.id);
+        let stored = disk.replicas.get(&self.group).cloned().unwrap_or_default();
+        Box::pin(std::future::ready(Ok(Stored { is_damaged: disk.is_damaged, ..stored })))
     }
 
     /// The data reaches the disk at some time during the write. One write in twenty is slow.

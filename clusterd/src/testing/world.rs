@@ -63,6 +63,7 @@ impl Shared {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Disk {
     pub(super) replicas: BTreeMap<String, Stored>,
+    pub(super) is_damaged: bool,
     /// The configuration at the last crash.
     text: Option<Vec<u8>>,
 }
@@ -208,6 +209,20 @@ impl World {
     pub(super) fn copy_disk(&mut self, id: u32) -> Disk {
         self.store_text(id);
         self.disk(id).clone()
+    }
+
+    /// Leaves the result of the recovery in `host::database`, for the database or for the journal.
+    pub(super) fn damage_disk(&mut self, id: u32) {
+        let mut random = self.random.fork();
+        let disk = self.disk(id);
+        disk.is_damaged = true;
+        if random.bool() {
+            disk.replicas.clear();
+        }
+        for stored in disk.replicas.values_mut() {
+            stored.entries.truncate(random.usize(..=stored.entries.len()));
+            stored.meta.iter_mut().for_each(|meta| meta.id = random.u64(1..));
+        }
     }
 
     fn store_text(&mut self, id: u32) {

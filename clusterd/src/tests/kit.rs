@@ -78,7 +78,9 @@ fn a_node_starts_with_an_old_disk_or_other_settings() {
         cluster.partition(&[3]);
         cluster.wipe(3);
         cluster.set_voters(3, &[3, 4]);
-        let view = cluster.start(3).await.views().next().await.unwrap();
+        let node = cluster.start(3).await;
+        sleep(SECOND).await;
+        let view = node.views().next().await.unwrap();
         assert_eq!(view.voters.iter().map(|voter| voter.id).collect::<Vec<_>>(), [3, 4]);
     });
 }

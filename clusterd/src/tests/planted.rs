@@ -3,6 +3,7 @@
 use std::panic::catch_unwind;
 
 use super::{campaign, leaders, replicas};
+use crate::host::database::tests as database;
 use crate::planted::{Bug, PLANTED};
 
 #[test]
@@ -10,6 +11,7 @@ fn planted_bugs_are_found() {
     let cases: [(Bug, fn()); _] = [
         (Bug::AcksBeforeWrite, replicas::acknowledged_writes_survive_a_power_failure),
         (Bug::EmptyReplicaVotes, replicas::empty_replicas_do_not_replace_the_only_copy),
+        (Bug::JournalIsNotSynced, database::acknowledged_writes_are_synced),
         (Bug::KeepsConflictingEntries, replicas::uncommitted_entries_give_way_to_committed_ones),
         (Bug::LongestLogWins, replicas::uncommitted_entries_give_way_to_committed_ones),
         (Bug::OneAckCommits, replicas::a_command_that_was_sent_has_an_unknown_outcome),

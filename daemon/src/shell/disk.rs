@@ -11,6 +11,7 @@ mod writer;
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -21,8 +22,8 @@ use totem::{NodeId, RingSeq};
 
 pub use self::writer::Disk;
 
-/// Maximum length of a valid file: the digits of a `u64` and a newline.
-const MAX_LENGTH: u64 = 21;
+/// Maximum length of a valid file: the digits of two `u64`, a space and a newline.
+const MAX_LENGTH: u64 = 42;
 
 /// Why the persistent state cannot be read or written.
 #[derive(Debug, Error)]
@@ -50,13 +51,28 @@ pub enum DiskError {
 pub struct Store {
     dir: PathBuf,
     ring: PathBuf,
+    format: Format,
+}
+
+/// How a number is stored.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Format {
+    /// Decimal, as all releases of the daemon read it.
+    Plain,
+    /// Followed by its complement, which reveals damage, in a private file.
+    Checked,
 }
 
 impl Store {
     /// Paths for node `me` in `dir`. The directory is created by the first write.
     #[must_use]
     pub fn new(dir: &Path, me: NodeId) -> Self {
-        Self { dir: dir.to_owned(), ring: dir.join(format!("ringid_{me}")) }
+        Self { dir: dir.to_owned(), ring: dir.join(format!("ringid_{me}")), format: Format::Plain }
+    }
+
+    /// Paths for an embedded node.
+    pub(crate) fn checked(dir: &Path, me: NodeId) -> Self {
+        Self { format: Format::Checked, ..Self::new(dir, me) }
     }
 
     /// The highest ring sequence that this node may have used, zero if it was never in a ring. If
@@ -76,7 +92,7 @@ impl Store {
     /// The operating system reported an error. The previous number is still stored.
     pub fn store_ring_seq(&self, seq: RingSeq) -> Result<(), DiskError> {
         make_dir(&self.dir)?;
-        replace(&self.ring, seq.get())
+        replace(&self.ring, seq.get(), self.format)
     }
 
     /// A boot epoch greater than all previous ones. It is at least `wall`, the wall clock in
@@ -100,7 +116,7 @@ impl Store {
     /// The operating system reported an error. The previous number is still stored.
     pub fn store_boot(&self, boot: u64) -> Result<(), DiskError> {
         make_dir(&self.dir)?;
-        replace(&self.boot(), boot | u64::from(u32::MAX))
+        replace(&self.boot(), boot | u64::from(u32::MAX), self.format)
     }
 
     /// Whether this node has been in a ring on this host.
@@ -144,6 +160,12 @@ fn read(path: &Path, max: u64) -> Result<Option<u64>, DiskError> {
     let digits = content.strip_suffix(b"\n").unwrap_or_default();
     let number = std::str::from_utf8(digits)
         .ok()
+        .and_then(|text| match text.split_once(' ') {
+            Some((digits, check)) => {
+                (digits.parse() == Ok(!check.parse::<u64>().ok()?)).then_some(digits)
+            }
+            None => Some(text),
+        })
         .filter(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()))
         .and_then(|digits| digits.parse().ok())
         .filter(|number| *number <= max);
@@ -155,23 +177,27 @@ fn read(path: &Path, max: u64) -> Result<Option<u64>, DiskError> {
 
 /// Replaces the number in a file atomically: after a crash the file contains the old number or the
 /// new one.
-fn replace(path: &Path, number: u64) -> Result<(), DiskError> {
+fn replace(path: &Path, number: u64, format: Format) -> Result<(), DiskError> {
     let new = path.with_extension("new");
-    overwrite(&new, number).map_err(fail("write", &new))?;
+    overwrite(&new, number, format).map_err(fail("write", &new))?;
     // Some file systems do not support the exchange, and the first write has no file to exchange.
     if renameat_with(CWD, &new, CWD, path, RenameFlags::EXCHANGE).is_err() {
         fs::rename(&new, path).map_err(fail("rename to", path))?;
         // Prepare the second file for the next write, which otherwise needs free space.
-        let _ = overwrite(&new, number);
+        let _ = overwrite(&new, number, format);
     }
     let dir = path.parent().unwrap_or(Path::new("."));
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(fail("sync directory", dir))
 }
 
 /// Overwrites a file in place, so that its blocks on the disk are used again.
-fn overwrite(path: &Path, number: u64) -> io::Result<()> {
-    let text = format!("{number}\n");
-    let mut file = OpenOptions::new().write(true).create(true).truncate(false).open(path)?;
+fn overwrite(path: &Path, number: u64, format: Format) -> io::Result<()> {
+    let (text, mode) = match format {
+        Format::Plain => (format!("{number}\n"), 0o666),
+        Format::Checked => (format!("{number} {}\n", !number), 0o600),
+    };
+    let mut file =
+        OpenOptions::new().write(true).create(true).truncate(false).mode(mode).open(path)?;
     file.write_all(text.as_bytes())?;
     file.set_len(u64::try_from(text.len()).unwrap_or(MAX_LENGTH))?;
     file.sync_all()

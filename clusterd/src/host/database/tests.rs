@@ -1,9 +1,24 @@
+//! The real journal and database, with power failures and damaged files.
+
+use std::os::unix::fs::PermissionsExt;
+
+use fastrand::Rng;
+
 use super::*;
-use crate::host::journal::CAPACITY;
+use crate::host::files::volatile::{Files, Volatile};
 use crate::replication::wire::{Ballot, Position, Request};
 
-fn entries(epoch: u64, count: usize) -> Vec<Entry> {
-    vec![Entry { epoch: Ballot { number: epoch, nonce: 0 }, ..Entry::default() }; count]
+/// Size of the journal in most tests: seven small records.
+const SMALL: usize = 32 << 10;
+
+const GROUPS: [&str; 2] = ["a", "b"];
+
+/// The content of both groups. The disk of the simulation is the model.
+type Model = [Stored; 2];
+
+fn entries(epoch: u64, count: usize, size: usize) -> Vec<Entry> {
+    let request = Some(Request { command: Some(vec![1; size].into()), ..Request::default() });
+    vec![Entry { epoch: Ballot { number: epoch, nonce: 0 }, request, ..Entry::default() }; count]
 }
 
 fn snapshot(index: u64, size: usize) -> Option<Snapshot> {
@@ -11,116 +26,255 @@ fn snapshot(index: u64, size: usize) -> Option<Snapshot> {
     Some(Snapshot { position, state: vec![7; size].into(), ..Snapshot::default() })
 }
 
-#[test]
-fn writes_replace_entries_and_snapshots_and_survive_a_restart() {
-    let dir = tempfile::tempdir().unwrap();
-    let meta = Meta { id: 5, ..Meta::default() };
-    let write = |snapshot, from, entries| {
-        let database = Database::open(dir.path()).unwrap();
-        database.write("a", Write { meta, snapshot, from, entries }).unwrap();
-        drop(database);
-        let stored = Database::open(dir.path()).unwrap().load("a").unwrap();
-        assert_eq!(stored.meta, Some(meta));
-        (stored.snapshot, stored.entries)
+fn content(database: &Database<Volatile>) -> Model {
+    GROUPS.map(|group| database.load(group).unwrap())
+}
+
+fn recover(files: Files) -> Model {
+    content(&Database::open_in(Volatile::with(files), SMALL).unwrap())
+}
+
+/// Returns a group and its next write. Some have a snapshot, or are too large for the journal.
+fn random_write(model: &Model, step: u64, random: &mut Rng) -> (usize, Write) {
+    let group = random.usize(..2);
+    let covered = model[group].snapshot.as_ref().map_or(0, |it| it.position.index);
+    let end = covered + 1 + u64::try_from(model[group].entries.len()).unwrap();
+    let new = (step % 12 == 4).then(|| random.u64(covered..end + 2));
+    let from = (new.unwrap_or(covered) + 1).max(end.saturating_sub(random.u64(..3)));
+    let entries = match step {
+        2 => entries(step, 1, SMALL),
+        _ => entries(step, random.usize(1..4), random.usize(..900)),
     };
-    assert_eq!(write(None, 1, entries(1, 5)), (None, entries(1, 5)));
-    assert_eq!(write(None, 3, entries(2, 1)).1, [entries(1, 2), entries(2, 1)].concat());
-    assert!(write(snapshot(2, PART + 1), 4, vec![]) == (snapshot(2, PART + 1), entries(2, 1)));
-    assert_eq!(write(snapshot(9, 3), 10, entries(3, 2)), (snapshot(9, 3), entries(3, 2)));
-    let database = Database::open(dir.path()).unwrap();
-    assert_eq!(database.load("b").unwrap().meta, None);
-    assert!(matches!(Database::open(dir.path()), Err(Error::Io(_))), "the file is locked");
+    let meta = Meta { id: 5, committed: step, ..Meta::default() };
+    (group, Write { meta, snapshot: new.and_then(|it| snapshot(it, 600)), from, entries })
 }
 
-#[test]
-fn a_damaged_file_is_an_error_and_stays() {
-    let dir = tempfile::tempdir().unwrap();
-    std::fs::write(dir.path().join(FILE), "not a database").unwrap();
-    assert!(matches!(Database::open(dir.path()), Err(Error::Io(why)) if why.contains(FILE)));
-    assert_eq!(std::fs::read(dir.path().join(FILE)).unwrap(), b"not a database");
-}
-
-#[test]
-fn the_first_start_can_be_killed_at_any_time() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join(FILE);
-    std::fs::write(path.with_extension("new"), "the rest of an earlier attempt").unwrap();
-    std::thread::scope(|scope| {
-        let start = scope.spawn(|| Database::open(dir.path()).unwrap());
-        while !start.is_finished() && !path.metadata().is_ok_and(|file| file.len() > 0) {
-            std::thread::yield_now();
+/// Writes until the power fails. Returns the acknowledged content, and that with the last write.
+fn write_until_failure(dir: &Volatile, steps: u64) -> [Model; 2] {
+    let (mut model, mut random) = (Model::default(), Rng::with_seed(1));
+    let Ok(database) = Database::open_in(dir.clone(), SMALL) else { return [model.clone(), model] };
+    for step in 1..=steps {
+        let (before, (group, write)) = (model.clone(), random_write(&model, step, &mut random));
+        model[group].apply(write.clone());
+        if database.write(GROUPS[group], write).is_err() {
+            return [before, model];
         }
-        // A kill at this moment leaves these bytes.
-        assert!(std::fs::read(&path).unwrap().starts_with(b"redb"));
-    });
+    }
+    // The power fails before the files are closed.
+    dir.fail_after(0);
+    [model.clone(), model]
 }
 
-/// The files as a power failure would leave them.
-fn copy_of(dir: &Path) -> tempfile::TempDir {
-    let copy = tempfile::tempdir().unwrap();
+/// The files after a power failure, and their content.
+fn files_after(steps: u64) -> (Files, Model) {
+    let dir = Volatile::default();
+    let [model, _] = write_until_failure(&dir, steps);
+    (dir.after_power_failure(0.0, &mut Rng::with_seed(0)), model)
+}
+
+#[test]
+pub(crate) fn acknowledged_writes_are_synced() {
+    for steps in [1, 7] {
+        let (files, model) = files_after(steps);
+        assert!(recover(files) == model, "after {steps} writes");
+    }
+}
+
+#[test]
+fn a_power_failure_at_any_time_loses_no_write_and_no_vote() {
+    const STEPS: u64 = 15;
+    for syncs in 0.. {
+        let (dir, mut random) = (Volatile::default(), Rng::with_seed(0));
+        dir.fail_after(syncs);
+        let possible = write_until_failure(&dir, STEPS);
+        random.seed(syncs.try_into().unwrap());
+        for share in [0.0, 0.7, 1.0] {
+            let found = recover(dir.after_power_failure(share, &mut random));
+            assert!(possible.contains(&found), "sync {syncs}, with {share} of the changes");
+        }
+        if possible[0].iter().flat_map(|it| it.meta).any(|meta| meta.committed == STEPS) {
+            break;
+        }
+    }
+}
+
+/// Returns whether the damage was detected. Otherwise it must be harmless.
+fn check_damage(what: &str, files: &Files, name: &str, model: &Model) -> bool {
+    let dir = Volatile::with(files.clone());
+    let database = Database::open_in(dir.clone(), SMALL);
+    let found = content(&database.unwrap_or_else(|why| panic!("{name}, {what}: {why}")));
+    if found == *model {
+        return false;
+    }
+    for stored in found {
+        let has_vote = stored.meta.is_some_and(|meta| meta.id == 5);
+        assert!(stored.is_damaged && !has_vote, "{name}, {what}: not detected");
+    }
+    let after = dir.after_power_failure(0.0, &mut Rng::with_seed(0));
+    // A database that is valid but has the wrong age stays in use.
+    let kept = after.get(&format!("{name}.damaged-1")).or(files.get(name));
+    let expected = files.get(name).map_or(&[][..], Vec::as_slice);
+    // redb may update its header before it finds the damage.
+    let header = if name == FILE { 64 } else { 0 };
+    let is_kept = kept.is_some_and(|kept| kept.get(header..) == expected.get(header..));
+    assert!(is_kept, "{name}, {what}: the file has changed");
+    true
+}
+
+/// Changes a bit at each offset, and returns the offsets at which that was detected.
+fn change_bits(files: &Files, name: &str, model: &Model, offsets: &[usize]) -> Vec<usize> {
+    let is_detected = |offset: &usize| {
+        let mut files = files.clone();
+        files.get_mut(name).unwrap()[*offset] ^= 1 << (offset % 7);
+        check_damage(&format!("byte {offset}"), &files, name, model)
+    };
+    offsets.iter().copied().filter(is_detected).collect()
+}
+
+#[test]
+fn a_change_in_any_sector_of_the_journal_is_detected_or_harmless() {
+    let (files, model) = files_after(7);
+    let last = files[JOURNAL_FILE].chunks(4096).rposition(|it| it[4..12] != [0; 8]).unwrap() * 4096;
+    let sectors = (0..SMALL).step_by(512).map(|start| start + start / 512 % 28);
+    let offsets: Vec<_> = sectors.chain((last..last + 24).step_by(2)).collect();
+    let detected = change_bits(&files, JOURNAL_FILE, &model, &offsets);
+    assert!(detected.contains(&0) && detected.contains(&(last + 22)), "{detected:?}");
+    assert!(detected.iter().all(|offset| *offset < last + 8192), "{detected:?}");
+}
+
+#[test]
+fn a_change_in_any_page_of_the_database_is_detected_or_harmless() {
+    let (files, model) = files_after(7);
+    let is_used = |start: &usize| files[FILE][*start..][..4096] != [0; 4096];
+    let pages = (4096..files[FILE].len()).step_by(4096).filter(is_used);
+    let header = (0..32).chain((32..320).step_by(12));
+    let offsets: Vec<_> = header.chain(pages.flat_map(|start| [start + 2, start + 50])).collect();
+    assert!(change_bits(&files, FILE, &model, &offsets).len() > 20);
+}
+
+#[test]
+fn a_missing_short_blank_or_old_file_is_damage() {
+    let (dir, mut random) = (Volatile::with(files_after(7).0), Rng::with_seed(0));
+    let (old, (_, mut model)) = (dir.after_power_failure(0.0, &mut random), files_after(7));
+    let database = Database::open_in(dir.clone(), SMALL).unwrap();
+    let (group, write) = random_write(&model, 8, &mut random);
+    model[group].apply(write.clone());
+    database.write(GROUPS[group], write).unwrap();
+    drop(database);
+    let files = dir.after_power_failure(0.0, &mut random);
     for name in [FILE, JOURNAL_FILE] {
-        std::fs::copy(dir.join(name), copy.path().join(name)).unwrap();
+        let whole = &files[name];
+        let cuts = [0, 100, 4096, 8192, whole.len() / 2, whole.len() - 1];
+        let short = cuts.map(|size| Some(whole[..size].to_vec()));
+        let others = [None, Some(vec![0; whole.len()]), Some(old[name].clone())];
+        for (case, content) in short.into_iter().chain(others).enumerate() {
+            let mut files = files.clone();
+            files.remove(name);
+            files.extend(content.map(|content| (name.to_owned(), content)));
+            assert!(check_damage(&format!("case {case}"), &files, name, &model), "{name} {case}");
+        }
     }
-    copy
 }
 
-/// The disk of the simulation is the model.
 #[test]
-fn random_writes_to_two_groups_survive_a_crash() {
-    let (dir, mut random) = (tempfile::tempdir().unwrap(), fastrand::Rng::with_seed(1));
-    let database = Database::open(dir.path()).unwrap();
-    let mut models = [("a", Stored::default()), ("b", Stored::default())];
-    for step in 1..=120 {
-        let (group, model) = &mut models[random.usize(..2)];
-        let covered = model.snapshot.as_ref().map_or(0, |it| it.position.index);
-        let end = covered + 1 + u64::try_from(model.entries.len()).unwrap();
-        let new = (step % 9 == 0).then(|| random.u64(covered..end + 2));
-        let first = new.unwrap_or(covered) + 1;
-        let from = first.max(end.saturating_sub(random.u64(..3)));
-        let mut entries = entries(step, random.usize(..5));
-        if step == 50 {
-            let command = Some(vec![1; CAPACITY].into());
-            let request = Some(Request { command, ..Request::default() });
-            entries.push(Entry { request, ..Entry::default() });
+fn a_record_that_the_disk_has_dropped_is_damage() {
+    let (mut files, model) = files_after(7);
+    let unused = files_after(0).0[JOURNAL_FILE][4096..8192].to_vec();
+    files.get_mut(JOURNAL_FILE).unwrap()[4096..8192].copy_from_slice(&unused);
+    assert!(check_damage("an old block", &files, JOURNAL_FILE, &model));
+}
+
+#[test]
+fn a_damaged_row_in_a_valid_page_is_detected() {
+    let (files, model) = files_after(7);
+    let dir = Volatile::with(files);
+    let database = Database::open_in(dir.clone(), SMALL).unwrap();
+    let transaction = begin(&database.file).unwrap();
+    let mut row = checksum::encode(&model[0].meta.unwrap());
+    *row.last_mut().unwrap() ^= 1;
+    transaction.open_table(Table::new("a#state")).unwrap().insert(0, row.as_slice()).unwrap();
+    transaction.commit().unwrap();
+    assert!(matches!(database.load("a"), Err(Error::Io(_))));
+    let found = recover(dir.after_power_failure(0.0, &mut Rng::with_seed(0)));
+    assert!(found.iter().all(|stored| stored.is_damaged && stored.meta.is_none()));
+}
+
+/// Lets the power fail at each step of a start, and passes the result of the next one to `check`.
+fn interrupt_each_start(files: &Files, check: impl Fn(Database<Volatile>)) {
+    for syncs in 0.. {
+        let dir = Volatile::with(files.clone());
+        dir.fail_after(syncs);
+        let has_started = Database::open_in(dir.clone(), SMALL).is_ok();
+        let after = dir.after_power_failure(0.5, &mut Rng::with_seed(syncs.try_into().unwrap()));
+        check(Database::open_in(Volatile::with(after), SMALL).unwrap());
+        if has_started {
+            break;
         }
-        let meta = Meta { id: step, ..Meta::default() };
-        let write = Write { meta, snapshot: new.and_then(|it| snapshot(it, 3)), from, entries };
-        model.apply(write.clone());
-        database.write(group, write).unwrap();
-        if step % 13 == 0 {
-            let copy = copy_of(dir.path());
-            let recovered = Database::open(copy.path()).unwrap();
-            for (group, model) in &models {
-                assert!(recovered.load(group).unwrap() == *model, "{group} after {step}");
+    }
+}
+
+#[test]
+fn a_power_failure_during_the_recovery_does_not_return_the_vote() {
+    let (whole, _) = files_after(7);
+    let (_, before) = files_after(4);
+    for (name, offset) in [(JOURNAL_FILE, 4096 + 22), (FILE, 0)] {
+        let mut files = whole.clone();
+        files.get_mut(name).unwrap()[offset] ^= 1;
+        interrupt_each_start(&files, |database| {
+            for (found, before) in content(&database).into_iter().zip(&before) {
+                assert!(found.is_damaged && found.meta.is_none_or(|meta| meta.id != 5));
+                assert!(name == FILE || found.entries == before.entries, "the checkpoint is kept");
             }
-        }
+        });
     }
-    assert!(models.iter().all(|(group, model)| database.load(group).unwrap() == *model));
+}
+
+/// The files of node 1 in `tests/release-0.4`.
+fn files_of_release_0_4() -> Files {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/release-0.4/state.tar.gz");
+    let mut tar = std::process::Command::new("tar");
+    assert!(tar.args(["-xzf", archive]).current_dir(&dir).status().unwrap().success());
+    let read = |name: &str| std::fs::read(dir.path().join("1").join(name)).unwrap();
+    [FILE, JOURNAL_FILE].map(|name| (name.to_owned(), read(name))).into()
+}
+
+const WORDS: &str = "clusterd/1/tests/map/words";
+
+#[test]
+fn the_migration_from_release_0_4_survives_power_failures_and_detects_damage() {
+    let files = files_of_release_0_4();
+    let open =
+        |files| Database::open_in(Volatile::with(files), SMALL).unwrap().load(WORDS).unwrap();
+    let expected = open(files.clone());
+    assert!(!expected.is_damaged && expected.snapshot.is_some() && !expected.entries.is_empty());
+    interrupt_each_start(&files, |database| assert!(database.load(WORDS).unwrap() == expected));
+    let journal = &files[JOURNAL_FILE];
+    let last = journal.chunks(4096).rposition(|it| it[..8] == journal[..8]).unwrap() * 4096;
+    let flipped = |offset: usize| {
+        let mut journal = journal.clone();
+        journal[offset] ^= 1;
+        journal
+    };
+    for damaged in [Vec::new(), journal[..last].to_vec(), flipped(20), flipped(last + 20)] {
+        let mut files = files.clone();
+        files.insert(JOURNAL_FILE.to_owned(), damaged);
+        let found = open(files);
+        assert!(found.is_damaged && found.meta.unwrap().id != expected.meta.unwrap().id);
+    }
 }
 
 #[test]
-fn only_the_last_record_of_the_journal_may_be_damaged() {
-    let dir = tempfile::tempdir().unwrap();
-    let database = Database::open(dir.path()).unwrap();
-    for from in 1..=3 {
-        let write = Write { meta: Meta::default(), snapshot: None, from, entries: entries(1, 1) };
-        database.write("a", write).unwrap();
-    }
-    let load_after = |damage: fn(&Path)| {
-        let copy = copy_of(dir.path());
-        damage(&copy.path().join(JOURNAL_FILE));
-        let stored = Database::open(copy.path()).and_then(|it| it.load("a"));
-        stored.map(|it| it.entries.len()).map_err(|why| why.to_string())
-    };
-    assert_eq!(load_after(|_| {}), Ok(3));
-    assert_eq!(load_after(damage_record::<2>), Ok(2));
-    assert!(load_after(damage_record::<1>).unwrap_err().ends_with("at byte 4096 is damaged"));
-    let missing = load_after(|path| std::fs::remove_file(path).unwrap());
-    assert!(missing.unwrap_err().contains(JOURNAL_FILE));
-}
-
-fn damage_record<const NUMBER: usize>(path: &Path) {
-    let mut content = std::fs::read(path).unwrap();
-    content[NUMBER * 4096 + 18] ^= 1;
-    std::fs::write(path, content).unwrap();
+fn real_files_are_private_and_locked_and_survive_a_restart() {
+    let parent = tempfile::tempdir().unwrap();
+    let (dir, meta) = (parent.path().join("new/state"), Meta { id: 5, ..Meta::default() });
+    let write = Write { meta, snapshot: snapshot(2, PART + 1), from: 3, entries: entries(1, 2, 9) };
+    let mut model = Stored::default();
+    model.apply(write.clone());
+    Database::open(&dir).unwrap().write("a", write).unwrap();
+    let mode = |name| dir.join(name).metadata().unwrap().permissions().mode() & 0o777;
+    assert_eq!([mode(""), mode(FILE), mode(JOURNAL_FILE)], [0o700, 0o600, 0o600]);
+    let database = Database::open(&dir).unwrap();
+    assert!(database.load("a").unwrap() == model);
+    assert!(matches!(Database::open(&dir), Err(Error::Io(why)) if why.contains("another node")));
 }

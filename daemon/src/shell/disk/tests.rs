@@ -149,3 +149,18 @@ async fn a_failed_write_is_retried_until_it_succeeds() {
     assert_eq!(disk.stored().await, RingSeq::new(4));
     assert_eq!(disk.trouble(), None);
 }
+
+#[test]
+fn an_embedded_node_detects_each_changed_bit() {
+    let (dir, wall) = (Scratch::new("checked"), Duration::from_secs(1_800_000_000));
+    let store = Store::checked(&dir.0, node());
+    store.store_ring_seq(RingSeq::new(1234)).unwrap();
+    assert!(matches!(store.ring_seq(wall), (seq, None) if seq.get() == 1234));
+    let content = fs::read(&store.ring).unwrap();
+    for bit in 0..8 * content.len() {
+        let mut changed = content.clone();
+        changed[bit / 8] ^= 1 << (bit % 8);
+        fs::write(&store.ring, changed).unwrap();
+        assert!(store.ring_seq(wall).1.is_some(), "bit {bit}");
+    }
+}

@@ -153,7 +153,7 @@ fn prepare(setup: &Setup) -> Result<Prepared, StartError> {
         lock = Some(Lock::take(dir)?);
         listening = Some(ListeningSocket::open(&dir.join("clusterd.sock"))?);
     }
-    let store = setup.state_dir.as_ref().map(|dir| Store::new(dir, settings.me));
+    let store = setup.state_dir.as_ref().map(|dir| Store::checked(dir, settings.me));
     let (wall, random) = (clock::wall(), identity::random().map_err(NetError::Random)?);
     let from_clock = || {
         let nanos = clock::nanos_of(wall);

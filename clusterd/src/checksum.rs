@@ -1,0 +1,61 @@
+//! A CRC-32 in front of a Protocol Buffers message, for the disk and for the network.
+//!
+//! The checksum is field 31 of the message, so release 0.4 skips it. The messages of that release
+//! have none, and begin with one of the fields 1 to 3.
+
+use bytes::Bytes;
+use prost::Message;
+
+/// The key of field 31 with the type `fixed32`.
+const KEY: [u8; 2] = [0xfd, 0x01];
+const PREFIX: usize = KEY.len() + 4;
+
+/// The lowest key of field 4.
+const FIELD_4: u8 = 4 << 3;
+
+pub(crate) fn encode(message: &impl Message) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(PREFIX + message.encoded_len());
+    bytes.extend(KEY.into_iter().chain([0; 4]));
+    message.encode(&mut bytes).expect("a vector grows as needed");
+    let sum = crc32fast::hash(&bytes[PREFIX..]);
+    bytes[KEY.len()..PREFIX].copy_from_slice(&sum.to_le_bytes());
+    bytes
+}
+
+/// Whether the bytes are as [`encode`] has returned them, or a message of release 0.4.
+pub(crate) fn is_intact(bytes: &[u8]) -> bool {
+    match bytes.strip_prefix(&KEY).and_then(<[u8]>::split_first_chunk) {
+        Some((sum, rest)) => crc32fast::hash(rest).to_le_bytes() == *sum,
+        None => bytes.first().is_some_and(|key| (1..FIELD_4).contains(key)),
+    }
+}
+
+/// Returns `None` for a damaged message.
+pub(crate) fn decode<M: Message + Default>(bytes: Bytes) -> Option<M> {
+    is_intact(&bytes).then(|| M::decode(bytes).ok())?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replication::wire::Snapshot;
+
+    #[test]
+    fn each_changed_bit_and_each_cut_is_detected() {
+        let snapshot = Snapshot { state: "the state".into(), ..Snapshot::default() };
+        let bytes = encode(&snapshot);
+        assert_eq!(decode(bytes.clone().into()), Some(snapshot));
+        for bit in 0..8 * bytes.len() {
+            let mut changed = bytes.clone();
+            changed[bit / 8] ^= 1 << (bit % 8);
+            assert!(!is_intact(&changed) && !is_intact(&bytes[..bit / 8]), "bit {bit}");
+        }
+    }
+
+    #[test]
+    fn releases_with_and_without_checksums_read_each_other() {
+        let snapshot = Snapshot { state: "the state".into(), ..Snapshot::default() };
+        assert_eq!(Snapshot::decode(encode(&snapshot).as_slice()).as_ref(), Ok(&snapshot));
+        assert_eq!(decode(snapshot.encode_to_vec().into()), Some(snapshot));
+    }
+}

@@ -1,0 +1,107 @@
+//! The state directory as the storage uses it. Tests replace it by one that loses everything that
+//! was not synced.
+
+#[cfg(test)]
+pub(super) mod volatile;
+
+use std::fs::{DirBuilder, File, OpenOptions, Permissions};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+use redb::StorageBackend;
+use redb::backends::FileBackend;
+use tracing::warn;
+
+/// Mode of all state files.
+pub(super) const PRIVATE: u32 = 0o600;
+
+/// The files of a node have names that begin like this.
+const PREFIXES: [&str; 4] = ["replicas.", "voters.", "ringid_", "boot"];
+
+/// A damaged file gets this suffix and a number.
+const DAMAGED: &str = ".damaged-";
+
+/// A new name survives a power failure only after [`Directory::sync`].
+pub(super) trait Directory {
+    type File: StorageBackend;
+
+    fn path(&self) -> &Path;
+    fn names(&self) -> io::Result<Vec<String>>;
+    /// Opens a file for reading and writing, and creates it if it is missing.
+    fn open(&self, name: &str) -> io::Result<Self::File>;
+    fn rename(&self, from: &str, to: &str) -> io::Result<()>;
+    fn sync(&self) -> io::Result<()>;
+
+    fn contains(&self, name: &str) -> io::Result<bool> {
+        Ok(self.names()?.iter().any(|it| it == name))
+    }
+
+    /// Keeps a damaged file under another name. An empty file stands for a missing one.
+    fn set_aside(&self, name: &str) -> io::Result<()> {
+        let names = self.names()?;
+        let mut candidates = (1..).map(|number: u64| format!("{name}{DAMAGED}{number}"));
+        let free = candidates.find(|it| !names.contains(it)).unwrap_or_default();
+        if self.contains(name)? { self.rename(name, &free) } else { self.open(&free).map(drop) }?;
+        self.sync()
+    }
+
+    /// The files that were set aside, until the operator removes them.
+    fn damaged(&self) -> io::Result<Vec<String>> {
+        Ok(self.names()?.into_iter().filter(|it| is_own(it) && it.contains(DAMAGED)).collect())
+    }
+}
+
+fn is_own(name: &str) -> bool {
+    PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// A directory of the file system.
+#[derive(Debug)]
+pub(super) struct StateDir(pub(super) PathBuf);
+
+impl StateDir {
+    /// Creates the directory if it is missing, and makes the files of earlier releases private.
+    /// An existing directory keeps its mode, because it may have other users.
+    pub(super) fn prepare(&self) -> io::Result<()> {
+        self.0.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+        DirBuilder::new().recursive(true).mode(0o700).create(&self.0)?;
+        let paths = self.names()?.into_iter().filter(|it| is_own(it)).map(|it| self.0.join(it));
+        for path in paths.filter(|path| path.is_file()) {
+            if let Err(why) = std::fs::set_permissions(&path, Permissions::from_mode(PRIVATE)) {
+                warn!("cannot make {} private: {why}", path.display());
+            }
+        }
+        // The new directories must survive a power failure, too. A parent may be unreadable.
+        for parent in self.0.canonicalize()?.ancestors().skip(1) {
+            let _ = File::open(parent).and_then(|parent| parent.sync_all());
+        }
+        Ok(())
+    }
+}
+
+impl Directory for StateDir {
+    type File = FileBackend;
+
+    fn path(&self) -> &Path {
+        &self.0
+    }
+
+    fn names(&self) -> io::Result<Vec<String>> {
+        self.0.read_dir()?.map(|it| Ok(it?.file_name().to_string_lossy().into_owned())).collect()
+    }
+
+    fn open(&self, name: &str) -> io::Result<FileBackend> {
+        let mut options = OpenOptions::new();
+        options.read(true).write(true).create(true).truncate(false).mode(PRIVATE);
+        Ok(FileBackend::new(options.open(self.0.join(name))?))
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        std::fs::rename(self.0.join(from), self.0.join(to))
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        File::open(&self.0)?.sync_all()
+    }
+}

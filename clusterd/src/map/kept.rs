@@ -1,0 +1,66 @@
+//! A key or a value that is encoded again as it was received. So a release of a program passes on
+//! the fields that only other releases know.
+
+use std::borrow::Borrow;
+use std::cmp::Ordering;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+
+use crate::Data;
+
+pub(crate) struct Kept<T> {
+    pub(super) value: T,
+    /// The received MessagePack, if this release would encode the value differently.
+    original: Option<Box<[u8]>>,
+}
+
+impl<T> From<T> for Kept<T> {
+    fn from(value: T) -> Self {
+        Self { value, original: None }
+    }
+}
+
+impl<T: Serialize> Serialize for Kept<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Some(mut original) = self.original.as_deref() else {
+            return self.value.serialize(serializer);
+        };
+        rmpv::decode::read_value(&mut original).map_err(ser::Error::custom)?.serialize(serializer)
+    }
+}
+
+impl<'de, T: Data> Deserialize<'de> for Kept<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (received, mut original) = (rmpv::Value::deserialize(deserializer)?, Vec::new());
+        rmpv::encode::write_value(&mut original, &received).map_err(de::Error::custom)?;
+        let value = rmp_serde::from_slice(&original).map_err(de::Error::custom)?;
+        let is_same = rmp_serde::to_vec_named(&value).is_ok_and(|own| own == original);
+        Ok(Self { value, original: (!is_same).then(|| original.into()) })
+    }
+}
+
+impl<T> Borrow<T> for Kept<T> {
+    fn borrow(&self) -> &T {
+        &self.value
+    }
+}
+
+impl<T: Ord> Ord for Kept<T> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.value.cmp(&other.value)
+    }
+}
+
+impl<T: Ord> PartialOrd for Kept<T> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<T: Ord> PartialEq for Kept<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.value == other.value
+    }
+}
+
+impl<T: Ord> Eq for Kept<T> {}
