@@ -8,6 +8,7 @@ use daemon::settings::KeySource;
 
 use crate::configuration::Configuration;
 use crate::host::system::{Local, System};
+use crate::node::Options;
 use crate::{Error, Node};
 
 /// Limits for the length of a key, bytes. A daemon uses 128 bytes of its key file.
@@ -23,6 +24,7 @@ pub struct Builder {
     key: KeySource,
     duplicate: Option<u32>,
     local: Local,
+    options: Options,
 }
 
 impl Builder {
@@ -32,6 +34,7 @@ impl Builder {
             key: KeySource::Configured(key.to_vec()),
             duplicate: None,
             local: Local::default(),
+            options: Options::default(),
         }
     }
 
@@ -56,10 +59,24 @@ impl Builder {
     }
 
     /// Sets the time after which a silent node is removed from the view (the token timeout). Writes
-    /// pause for about this time when a host fails. Leases do not depend on it. The default is
-    /// 300 ms.
+    /// and the renewals of leases pause for up to 1.5 times this when any host fails, so a lease
+    /// should last at least twice as long. [`Node::lead`] refuses a lease that is not longer than
+    /// the value given here. The default is 300 ms.
     pub const fn failure_timeout(mut self, timeout: Duration) -> Self {
         self.configuration.failure_timeout = timeout;
+        self.options.failure_timeout = Some(timeout);
+        self
+    }
+
+    /// Forbids this node to found a cluster: without a state, it waits with
+    /// [`Wait::NoCluster`](crate::Wait::NoCluster) until it reaches voters that have one. After
+    /// that, it takes part in the first start of new maps and machines.
+    ///
+    /// Set this for every start except the first one of the cluster. Otherwise, nodes that have lost
+    /// their state and cannot reach the others found a second cluster, if their list of voters has
+    /// only themselves.
+    pub const fn join_only(mut self) -> Self {
+        self.options.is_join_only = true;
         self
     }
 
@@ -86,12 +103,12 @@ impl Builder {
     }
 
     /// Starts the voter with this id, as tasks of the current runtime. Waits until its own name
-    /// resolves, and not for other nodes.
+    /// resolves, and not for other nodes. Cancel safe: the node stops again.
     ///
     /// # Errors
     /// [`Error::Invalid`] for a setting, and [`Error::Io`] if a port or directory cannot be used.
     pub async fn start(self, id: u32) -> Result<Node, Error> {
-        let Self { configuration, key, duplicate, local } = self;
+        let Self { configuration, key, duplicate, local, options } = self;
         if let KeySource::Configured(key) = &key
             && !(MIN_KEY..=MAX_KEY).contains(&key.len())
         {
@@ -103,7 +120,7 @@ impl Builder {
         }
         let application = configuration.cluster.clone();
         let system = System::embed(id, configuration, key, local).await?;
-        Node::new(Arc::new(system), id, &application, None).await
+        Node::new(Arc::new(system), id, &application, options).await
     }
 }
 
@@ -113,11 +130,12 @@ impl Builder {
 pub struct Connector {
     application: String,
     local: Local,
+    is_join_only: bool,
 }
 
 impl Connector {
     pub(crate) fn new(application: &str) -> Self {
-        Self { application: application.to_owned(), local: Local::default() }
+        Self { application: application.to_owned(), local: Local::default(), is_join_only: false }
     }
 
     /// Sets the directory with the sockets of `clusterd` and `fenced`. By default, the variables
@@ -133,6 +151,12 @@ impl Connector {
         self
     }
 
+    /// Like [`Builder::join_only`].
+    pub const fn join_only(mut self) -> Self {
+        self.is_join_only = true;
+        self
+    }
+
     /// Like [`Builder::transfer_port`]. Each application on a host needs another port.
     pub const fn transfer_port(mut self, port: u16) -> Self {
         self.local.transfer_port = port;
@@ -140,6 +164,7 @@ impl Connector {
     }
 
     /// Connects to the daemon. After that, the node connects again whenever the daemon restarts.
+    /// Cancel safe.
     ///
     /// # Errors
     /// [`Error::Io`] if the daemon is not running or the directory cannot be used.
@@ -150,6 +175,8 @@ impl Connector {
         let run_dir = run_dir.unwrap_or_else(|| "/run/cluster".into());
         let socket = socket.unwrap_or_else(|| run_dir.join("clusterd.sock"));
         let (system, id) = System::connect(socket, self.local).await?;
-        Node::new(Arc::new(system), id, &self.application, Some(run_dir)).await
+        let (run_dir, is_join_only) = (Some(run_dir), self.is_join_only);
+        let options = Options { run_dir, is_join_only, failure_timeout: None };
+        Node::new(Arc::new(system), id, &self.application, options).await
     }
 }

@@ -97,6 +97,13 @@ pub(crate) struct Proposal {
     pub(crate) text: String,
     /// Whether the cluster may lose quorum. A single node has none until a second one starts.
     pub(crate) force: bool,
+    /// The voters before the change, ascending.
+    pub(crate) before: Vec<u32>,
+}
+
+/// The token timeout in the text of an embedded node or a daemon.
+pub(crate) fn failure_timeout(text: &[u8]) -> Option<Duration> {
+    Some(confdb::load::configuration(SOURCE, text).ok()?.cluster.ring.timers.token)
 }
 
 /// Returns the next version of a text, in which node `id` has this host, or is absent without one.
@@ -107,7 +114,8 @@ pub(crate) fn with_voter(
     host: Option<&str>,
 ) -> Result<Option<Proposal>, Error> {
     let mut configuration = Configuration::parse(text).ok_or_else(|| invalid(NOT_EMBEDDED))?;
-    let force = configuration.voters.len() == 1;
+    let before: Vec<u32> = configuration.voters.keys().copied().collect();
+    let force = before.len() == 1;
     let previous = match host {
         Some(host) => configuration.voters.insert(id, host.to_owned()),
         None => configuration.voters.remove(&id),
@@ -119,7 +127,16 @@ pub(crate) fn with_voter(
         }
         (_, _) => configuration.version += 1,
     }
-    Ok(Some(Proposal { text: configuration.text()?, force }))
+    Ok(Some(Proposal { text: configuration.text()?, force, before }))
+}
+
+/// Returns the `other` text as a proposal, if it differs from the own one only by later voters.
+pub(crate) fn with_later_voters(own: &[u8], other: &[u8]) -> Option<Proposal> {
+    let (own, Configuration { version, voters, .. }) =
+        (Configuration::parse(own)?, Configuration::parse(other)?);
+    let (is_later, before) = (version > own.version, own.voters.keys().copied().collect());
+    let text = Configuration { version, voters, ..own }.text().ok()?;
+    (is_later && text.as_bytes() == other).then_some(Proposal { text, force: true, before })
 }
 
 fn invalid(why: impl std::fmt::Display) -> Error {

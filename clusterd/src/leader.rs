@@ -12,13 +12,16 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::sleep_until;
 
-use self::table::Table;
+pub(crate) use self::lease::Leases;
 use crate::host::Host;
-use crate::{Error, Replica, lock};
+use crate::{Error, lock};
 
 const MAX_NAME: usize = 255;
 const MIN_LEASE: Duration = Duration::from_millis(100);
 const MAX_LEASE: Duration = Duration::from_secs(24 * 3600);
+
+/// Interval at which [`Leader::lost`] reads the clock. The timers of tokio stop during a suspend.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How a new leader is protected from the previous one. All candidates for a name must use the same
 /// value.
@@ -27,7 +30,9 @@ const MAX_LEASE: Duration = Duration::from_secs(24 * 3600);
 pub enum Safety {
     /// The leadership ends by the leader's own clock before another one can begin, unless a
     /// majority renews it in the background. A failed leader is replaced 110 % of this duration
-    /// after its last renewal has arrived. The duration is 100 ms to one day.
+    /// after its last renewal has arrived. The duration is 100 ms to one day. Renewals pause when
+    /// any node fails, so it should be at least twice the
+    /// [`failure_timeout`](crate::Builder::failure_timeout).
     ///
     /// The rates of the clocks must differ by less than 10 %. A process can be paused between a
     /// check and an action, so resources should reject a token below the highest they have seen.
@@ -107,7 +112,7 @@ impl Term {
 }
 
 pub(crate) async fn acquire(
-    table: &Replica<Table>,
+    leases: &Leases,
     run_dir: Option<&Path>,
     name: &str,
     safety: Safety,
@@ -120,10 +125,10 @@ pub(crate) async fn acquire(
         Safety::Fenced => {
             let text = "Safety::Fenced needs the daemon and fenced: use Node::connect";
             let run_dir = run_dir.ok_or_else(|| Error::Invalid(text.to_owned()))?;
-            fenced::acquire(&table.host, run_dir, name).await
+            fenced::acquire(&leases.table().host, run_dir, name).await
         }
         Safety::Lease(duration) if (MIN_LEASE..=MAX_LEASE).contains(&duration) => {
-            lease::acquire(table, name, duration).await
+            leases.acquire(name, duration).await
         }
         Safety::Lease(duration) => {
             Err(Error::Invalid(format!("a lease lasts from 100 ms to one day, not {duration:?}")))
@@ -160,7 +165,8 @@ impl Leader {
             if !self.is_valid() {
                 return;
             }
-            let end = lock(end).unwrap_or(host.now() + MAX_LEASE);
+            let now = host.now();
+            let end = lock(end).map_or(now + MAX_LEASE, |end| end.min(now + CHECK_INTERVAL));
             tokio::select! {
                 biased;
                 () = ended => {}
@@ -170,7 +176,8 @@ impl Leader {
     }
 
     /// Runs `work` while the leadership lasts. The clock is read before each poll, so `work` never
-    /// resumes from an `await` after the end. Tasks that it has spawned are not stopped.
+    /// resumes from an `await` after the end. Tasks that it has spawned are not stopped. Cancel safe
+    /// if `work` is.
     ///
     /// # Errors
     /// [`Error::Lost`] if the leadership has ended first. `work` has been dropped then.
@@ -191,6 +198,7 @@ impl Leader {
     }
 
     /// Like dropping the leader, and waits for at most 5 seconds until the cluster has recorded it.
+    /// Cancel safe: the release continues.
     pub async fn resign(self) {
         let Self { _record: record, _alive: alive, released, .. } = self;
         drop((record, alive));

@@ -26,9 +26,11 @@ mod host;
 mod leader;
 mod map;
 mod node;
+mod overview;
 mod planted;
 mod replica;
 mod replication;
+mod reunion;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod view;

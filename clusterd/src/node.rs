@@ -4,18 +4,40 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
 
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+use tracing::warn;
+
+use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
 use crate::host::Host;
+use crate::leader::Leases;
 use crate::leader::table::Table;
-use crate::replica::Place;
-use crate::replication::REQUEST_TIMEOUT;
+use crate::overview::{Overview, Summary};
+use crate::replica::{LeaseHooks, Place};
+use crate::replication::{REQUEST_TIMEOUT, Seating};
 use crate::{
-    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, Views, Wait,
-    configuration, leader, lock,
+    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, Status, Views,
+    Wait, configuration, leader, lock, reunion,
 };
 
 /// Maximum length of the name of an application, a map or a state machine, bytes.
 const MAX_NAME: usize = 48;
+
+/// A node makes no first start until twice the failure timeout and this time have passed. By then a
+/// running cluster has given up the previous process of the node, and has found the new one.
+const DISCOVERY_MARGIN: Duration = Duration::from_millis(500);
+
+/// The settings of a node that its host does not need.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Options {
+    /// Run directory of the daemon; `None` for an embedded node.
+    pub(crate) run_dir: Option<PathBuf>,
+    /// The value that the program has set.
+    pub(crate) failure_timeout: Option<Duration>,
+    pub(crate) is_join_only: bool,
+}
 
 /// A node of a cluster. Clones are cheap, and refer to the same node.
 ///
@@ -27,11 +49,12 @@ pub struct Node(Arc<Inner>);
 struct Inner {
     registry: Registry,
     /// The leases of this application. Every node has a replica, so that any node can take one.
-    leases: Replica<Table>,
-    /// Run directory of the daemon; `None` for an embedded node.
-    run_dir: Option<PathBuf>,
+    leases: Leases,
+    options: Options,
+    /// The shortest lease that has been compared with the failure timeout of the cluster.
+    checked_lease: Mutex<Duration>,
     /// Held during a change of the voters.
-    changing: tokio::sync::Mutex<()>,
+    changing: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// Ensures that a process has one replica under each name.
@@ -39,6 +62,7 @@ struct Registry {
     host: Arc<dyn Host>,
     id: u32,
     application: String,
+    overview: Arc<Overview>,
     /// Each replica holds the lock of its group until its last write has completed.
     groups: Mutex<BTreeMap<String, Weak<tokio::sync::Mutex<()>>>>,
 }
@@ -60,11 +84,12 @@ impl Registry {
             groups.insert(group.clone(), Arc::downgrade(&mutex));
             mutex
         };
-        let guard = tokio::time::timeout(REQUEST_TIMEOUT, mutex.lock_owned()).await;
+        let guard = timeout(REQUEST_TIMEOUT, mutex.lock_owned()).await;
         let is_open = |_| Error::Invalid(format!("{name:?} is open already: clone its handle"));
         Ok(Place {
             host: Arc::clone(&self.host),
             node: self.id,
+            overview: Arc::clone(&self.overview),
             group,
             guard: guard.map_err(is_open)?,
         })
@@ -90,14 +115,24 @@ impl Node {
         host: Arc<dyn Host>,
         id: u32,
         application: &str,
-        run_dir: Option<PathBuf>,
+        options: Options,
     ) -> Result<Self, Error> {
         let application = application.to_owned();
-        let registry = Registry { host, id, application, groups: Mutex::default() };
+        let failure_timeout = options.failure_timeout.unwrap_or(DEFAULT_FAILURE_TIMEOUT);
+        let listens_until = host.now() + 2 * failure_timeout + DISCOVERY_MARGIN;
+        let overview = Arc::new(Overview::new(listens_until, !options.is_join_only));
+        let registry = Registry { host, id, application, overview, groups: Mutex::default() };
         let place = registry.reserve("leases", "all").await?;
-        let leases = Replica::open(place, Some(Table::after_loss)).await?;
-        let changing = tokio::sync::Mutex::default();
-        Ok(Self(Arc::new(Inner { registry, leases, run_dir, changing })))
+        let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
+        let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
+        let (checked_lease, changing) = (Mutex::new(Duration::MAX), Arc::default());
+        if options.run_dir.is_none() {
+            let group = format!("clusterd/1/{}/voters", registry.application);
+            let task =
+                reunion::run(Arc::downgrade(&registry.host), id, group, Arc::clone(&changing));
+            registry.host.spawn(Box::pin(async { task.await.unwrap_or_default() }));
+        }
+        Ok(Self(Arc::new(Inner { registry, leases, options, checked_lease, changing })))
     }
 
     /// The id of this node.
@@ -112,27 +147,84 @@ impl Node {
         self.0.registry.host.views().subscribe()
     }
 
-    /// Waits until the caller is the only leader under this name, which has 1 to 255 bytes. This is
-    /// a lock as well: tasks of one process exclude each other, too. Waiters are not served in a
-    /// particular order. Use `tokio::time::timeout` to limit the wait.
+    /// Waits until the lease table and all open maps and machines of this node are up to date, and
+    /// have its vote. In a rolling restart, wait for this before the next node stops. Cancel safe.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for an argument, [`Error::Io`] if `fenced` is needed and does not run, or
-    /// the error that has stopped the node.
+    /// The error that has stopped the node.
+    pub async fn ready(&self) -> Result<(), Error> {
+        self.0.leases.table().ready().await?;
+        self.0.registry.overview.until_all(|replica| replica.is_ready).await;
+        self.0.leases.table().check()
+    }
+
+    /// The condition of the lease table, which says why [`Node::lead`] waits.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        self.0.leases.table().status()
+    }
+
+    /// Like [`Replica::accept_loss`], for the lease table. Maps and machines need their own consent.
+    /// The absent voters must be gone for good: otherwise there can be two leaders.
+    pub async fn accept_loss(&self) {
+        self.0.leases.table().accept_loss().await;
+    }
+
+    /// Waits until the caller is the only leader under this name, which has 1 to 255 bytes. This is
+    /// a lock as well: tasks of one process exclude each other, too. Waiters are not served in a
+    /// particular order.
+    ///
+    /// Cancel safe, so `tokio::time::timeout` can limit the wait. A cancelled call leaves the name
+    /// free, and repeated short calls get it as soon as one long call would.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for an argument, also for a lease within [`Builder::failure_timeout`].
+    /// [`Error::Io`] if `fenced` is needed and does not run, or the error that has stopped the node.
     pub async fn lead(&self, name: &str, safety: Safety) -> Result<Leader, Error> {
-        leader::acquire(&self.0.leases, self.0.run_dir.as_deref(), name, safety).await
+        if let Safety::Lease(duration) = safety {
+            self.check_lease(duration)?;
+        }
+        leader::acquire(&self.0.leases, self.0.options.run_dir.as_deref(), name, safety).await
+    }
+
+    /// Refuses a lease that contradicts a setting of the program. Warns of one that is short for
+    /// the timeout in use, which may be that of a daemon.
+    fn check_lease(&self, lease: Duration) -> Result<(), Error> {
+        let problem = move |limit: Duration| {
+            format!(
+                "a lease of {lease:?} can end when any node fails: make it at least twice the \
+                 failure_timeout (token timeout) of {limit:?}"
+            )
+        };
+        if let Some(limit) = self.0.options.failure_timeout.filter(|limit| lease <= *limit) {
+            return Err(Error::Invalid(problem(limit)));
+        }
+        let mut checked = lock(&self.0.checked_lease);
+        if lease < *checked {
+            *checked = lease;
+            let host = Arc::clone(&self.0.registry.host);
+            self.0.registry.host.spawn(Box::pin(async move {
+                let text = host.configuration().await.unwrap_or_default();
+                if let Some(limit) =
+                    configuration::failure_timeout(&text).filter(|it| lease < 2 * *it)
+                {
+                    warn!("{}", problem(limit));
+                }
+            }));
+        }
+        Ok(())
     }
 
     /// Returns the last holder of a lease, unless it has resigned. The read is linearizable, but
-    /// the lease may have expired.
+    /// the lease may have expired. Cancel safe.
     ///
     /// # Errors
     /// As [`Replica::read`].
     pub async fn leader(&self, name: &str) -> Result<Option<Holder>, Error> {
-        self.0.leases.read(|table| table.holder(name)).await
+        self.0.leases.table().read(|table| table.holder(name)).await
     }
 
-    /// Opens the replica of a map on this node.
+    /// Opens the replica of a map on this node. Cancel safe.
     ///
     /// # Errors
     /// As [`Node::replicate`].
@@ -147,7 +239,7 @@ impl Node {
 
     /// Opens the replica of a state machine on this node, and loads its stored state. All voters
     /// should open the same names and keep them open: the first start needs all of them, and
-    /// commands need a majority.
+    /// commands need a majority. Cancel safe.
     ///
     /// # Errors
     /// [`Error::Invalid`] if the name is open in this process, has more than 48 bytes or contains a
@@ -156,9 +248,11 @@ impl Node {
         Replica::open(self.0.registry.reserve("machine", name).await?, None).await
     }
 
-    /// Adds a voter to the running cluster. Start the new node afterwards, and wait until its
-    /// replicas are ready before the next change. Nodes with a state directory store the new list.
-    /// Without one, add the voter to the settings for later starts, too.
+    /// Adds a voter to the running cluster. Start the new node afterwards. The next change waits
+    /// for up to 5 seconds until that node has a vote in all replicas that are open here. Nodes with
+    /// a state directory store the new list. Add the voter to the settings for later starts, too.
+    ///
+    /// Cancel safe: the change takes effect completely or not at all, and can be repeated.
     ///
     /// # Errors
     /// [`Error::Unavailable`] without quorum or during another change. [`Error::Invalid`] if the
@@ -169,7 +263,8 @@ impl Node {
         self.set_voter(id, Some(host)).await
     }
 
-    /// Removes a voter that has stopped.
+    /// Removes a voter that has stopped, or undoes the addition of one that has never started.
+    /// Waits and can be cancelled like [`Node::add_voter`].
     ///
     /// # Errors
     /// As [`Node::add_voter`].
@@ -178,29 +273,83 @@ impl Node {
     }
 
     async fn set_voter(&self, id: u32, name: Option<&str>) -> Result<(), Error> {
-        let (host, _changing) = (&self.0.registry.host, self.0.changing.lock().await);
-        let Some(proposal) = configuration::with_voter(&host.configuration().await?, id, name)?
-        else {
-            return Ok(());
-        };
-        let (needs_quorum, result) = (!proposal.force, host.reconfigure(proposal).await);
-        let is_refused = needs_quorum && matches!(result, Err(Error::Invalid(_)));
-        if is_refused && self.views().next().await.is_some_and(|view| !view.quorate) {
-            return Err(Error::Unavailable(Wait::Majority));
+        let host = Arc::clone(&self.0.registry.host);
+        let changing = Arc::clone(&self.0.changing).lock_owned().await;
+        let text = host.configuration().await?;
+        let Some(proposal) = configuration::with_voter(&text, id, name)? else { return Ok(()) };
+        if name.is_some() {
+            // Otherwise the first start could follow the change, and would wait for the new node.
+            self.0.leases.table().read(|_| ()).await?;
         }
-        result
+        self.wait_for_seats(&proposal.before, id).await?;
+        let needs_quorum = !proposal.force;
+        let change = self.detach(async move {
+            let _changing = changing;
+            host.reconfigure(proposal).await
+        });
+        let result = change.await.unwrap_or(Err(Error::OutcomeUnknown));
+        if !matches!(result, Err(Error::Invalid(_))) {
+            result
+        } else if self.0.registry.host.configuration().await? != text {
+            Err(Error::Unavailable(Wait::Change))
+        } else if needs_quorum && !self.is_quorate().await {
+            Err(Error::Unavailable(Wait::Majority))
+        } else {
+            result
+        }
+    }
+
+    async fn is_quorate(&self) -> bool {
+        self.views().next().await.is_some_and(|view| view.quorate)
+    }
+
+    /// Waits until the previous change is complete in all replicas, unless that of node `id` undoes it.
+    /// So the seats and the configuration differ by one node at most, and their majorities overlap.
+    async fn wait_for_seats(&self, voters: &[u32], id: u32) -> Result<(), Error> {
+        let overview = &self.0.registry.overview;
+        let is_settled = |replica: &Summary| match &replica.seating {
+            Seating::Empty => true,
+            Seating::Changing => false,
+            Seating::Stable(nodes) => {
+                nodes == voters || nodes.contains(&id) != voters.contains(&id)
+            }
+        };
+        if timeout(REQUEST_TIMEOUT, overview.until_all(is_settled)).await.is_ok() {
+            return Ok(());
+        }
+        let groups = overview.exceptions(is_settled);
+        warn!(?groups, "the voters stay unchanged: not all of them have a vote in these groups");
+        Err(Error::Unavailable(if self.is_quorate().await { Wait::Change } else { Wait::Majority }))
+    }
+
+    /// Runs work to its end, also if the caller is cancelled. Returns `None` if the runtime ends.
+    async fn detach<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        let (sender, result) = oneshot::channel();
+        self.0.registry.host.spawn(Box::pin(async { drop(sender.send(work.await)) }));
+        result.await.ok()
     }
 
     /// Stops all replicas of this node and closes its files. An embedded node leaves the cluster,
-    /// so that the others continue without a timeout. Leases that are still held expire.
+    /// so that the others continue without a timeout. It first waits for up to 5 seconds until the
+    /// leaders that were dropped are released. Leases that are still held expire.
+    ///
+    /// Cancel safe: the node continues to leave.
     pub async fn leave(self) {
-        let Registry { host, groups, .. } = &self.0.registry;
-        host.views().close();
-        let open: Vec<_> = lock(groups).values().filter_map(Weak::upgrade).collect();
-        for group in open {
-            drop(group.lock().await);
-        }
-        host.stop().await;
+        let node = Arc::clone(&self.0);
+        let leave = async move {
+            let Registry { host, groups, .. } = &node.registry;
+            node.leases.close().await;
+            host.views().close();
+            let open: Vec<_> = lock(groups).values().filter_map(Weak::upgrade).collect();
+            for group in open {
+                drop(group.lock().await);
+            }
+            host.stop().await;
+        };
+        self.detach(leave).await;
     }
 }
 

@@ -20,6 +20,17 @@ pub(crate) enum Bug {
     LeaseStartsAtReply,
     NoWaitAfterLoss,
     TokensRestart,
+    RenewalStartsAtReply,
+    AcksEarlierEpoch,
+    JointCountsOnlyNext,
+    PromisesBeforeWrite,
+    // The rules of release 0.4.
+    InheritedReplyCounts,
+    LeasesAlwaysConsent,
+    NewestHistoryWins,
+    SeatsIgnoreConfiguration,
+    RefusedNodesTakePart,
+    AlwaysFounds,
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ pub(crate) mod hash;
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -14,6 +15,7 @@ use tokio::sync::{Notify, OwnedMutexGuard, mpsc, oneshot};
 
 use self::driver::{Driver, Request};
 use crate::host::Host;
+use crate::overview::Overview;
 use crate::replication::State;
 use crate::replication::wire::{Ballot, StateHash};
 use crate::{Error, Wait, lock};
@@ -73,12 +75,18 @@ pub(crate) struct Place {
     pub(crate) host: Arc<dyn Host>,
     pub(crate) node: u32,
     pub(crate) group: String,
+    pub(crate) overview: Arc<Overview>,
     #[expect(dead_code, reason = "a lock is there to be held")]
     pub(crate) guard: OwnedMutexGuard<()>,
 }
 
-/// Called where committed commands may be missing. A machine that has it accepts every loss.
-pub(crate) type LossHandler<M> = fn(&mut M, Ballot);
+/// The events that only the lease table receives. In memory, it accepts every loss.
+pub(crate) struct LeaseHooks<M> {
+    /// Called where committed commands may be missing.
+    pub(crate) on_loss: fn(&mut M, Ballot),
+    /// Called with the current time after commands may have been applied.
+    pub(crate) on_applied: fn(&mut M, Duration),
+}
 
 /// Returns the hash of a machine and its cost, like [`hash::of`].
 pub(crate) type HashFunction<M> = fn(&M) -> Option<(StateHash, usize)>;
@@ -88,25 +96,25 @@ struct Shared<M> {
     status: Mutex<Status>,
     /// Notified after a change of the machine or the status.
     changed: Notify,
-    on_loss: Option<LossHandler<M>>,
+    hooks: Option<LeaseHooks<M>>,
     hash: HashFunction<M>,
 }
 
 impl<M: Machine> Replica<M> {
-    pub(crate) async fn open(place: Place, on_loss: Option<LossHandler<M>>) -> Result<Self, Error> {
-        Self::open_with_hash(place, on_loss, hash::of).await
+    pub(crate) async fn open(place: Place, hooks: Option<LeaseHooks<M>>) -> Result<Self, Error> {
+        Self::open_with_hash(place, hooks, hash::of).await
     }
 
     pub(crate) async fn open_with_hash(
         place: Place,
-        on_loss: Option<LossHandler<M>>,
+        hooks: Option<LeaseHooks<M>>,
         hash: HashFunction<M>,
     ) -> Result<Self, Error> {
         let (unresponsive, differing) = (Vec::new(), Vec::new());
         let status =
             Status { waiting: Some(Wait::Majority), unresponsive, differing, stopped: None };
         let (machine, status) = (Mutex::default(), Mutex::new(status));
-        let shared = Arc::new(Shared { machine, status, changed: Notify::new(), on_loss, hash });
+        let shared = Arc::new(Shared { machine, status, changed: Notify::new(), hooks, hash });
         let (requests, queue) = mpsc::channel(QUEUE);
         let (host, node) = (Arc::clone(&place.host), place.node);
         let driver = Driver::load(place, Arc::clone(&shared), queue).await?;
@@ -115,8 +123,9 @@ impl<M: Machine> Replica<M> {
     }
 
     /// Applies a command on all replicas, and returns its reply after a majority has stored it. The
-    /// command is repeated as needed when nodes fail, and is applied at most once. Dropping the
-    /// future does not withdraw it.
+    /// command is repeated as needed when nodes fail, and is applied at most once. Cancel safe:
+    /// dropping the future withdraws a command that has not been sent, and otherwise leaves its
+    /// outcome unknown.
     ///
     /// # Errors
     /// [`Error::Unavailable`] or [`Error::OutcomeUnknown`] after 5 seconds, the second also if the
@@ -134,7 +143,7 @@ impl<M: Machine> Replica<M> {
     }
 
     /// Reads a state that contains every command that had returned on any node before this call (a
-    /// linearizable read). It costs as much as a command.
+    /// linearizable read). It costs as much as a command. Cancel safe.
     ///
     /// # Errors
     /// [`Error::Unavailable`] after 5 seconds, or the error that has stopped the replica.
@@ -155,7 +164,7 @@ impl<M: Machine> Replica<M> {
     }
 
     /// Waits until this replica is up to date and has the vote of its node. In a rolling restart,
-    /// wait for this before the next node stops.
+    /// wait for this before the next node stops. Cancel safe.
     ///
     /// # Errors
     /// The error that has stopped the replica.
@@ -172,8 +181,9 @@ impl<M: Machine> Replica<M> {
 
     /// Consents to continue with the most recent state among a majority of the voters, even if it
     /// is empty or lacks acknowledged commands. It then replaces the state of all other replicas.
-    /// This ends [`Wait::FirstStart`], [`Wait::StateLost`] and [`Wait::OtherHistory`]. The consent
-    /// expires as soon as this replica is ready.
+    /// This ends [`Wait::FirstStart`], [`Wait::NoCluster`] and [`Wait::StateLost`]. With
+    /// [`Wait::OtherHistory`], it gives up the state of this replica. The consent expires as soon as
+    /// this replica is ready. Cancel safe.
     pub async fn accept_loss(&self) {
         // Fails if the replica has stopped, which the next call reports.
         let _ = self.requests.send(Request::AcceptLoss).await;
@@ -220,8 +230,8 @@ impl<M: Machine> State for Arc<Shared<M>> {
     }
 
     fn after_loss(&mut self, epoch: Ballot) {
-        if let Some(on_loss) = self.on_loss {
-            on_loss(&mut lock(&self.machine), epoch);
+        if let Some(hooks) = &self.hooks {
+            (hooks.on_loss)(&mut lock(&self.machine), epoch);
         }
     }
 

@@ -5,7 +5,8 @@
 //! The ring orders the commands, and majorities make them durable. Time is divided into epochs:
 //!
 //! 1. After each change of the group or the ring, a replica sends `Prepare` with a new ballot.
-//!    Each replica stores the ballot, and sends a `Promise` with the end of its log.
+//!    Each replica sends a `Report` and stores the ballot. Unless the [`reports`] forbid it, it then
+//!    sends a `Promise` with the end of its log.
 //! 2. The epoch starts when a majority has promised. It continues the most recent of their logs.
 //!    Replicas that lack a part of that log fetch it ([`catch_up`]).
 //! 3. Each replica appends the requests in the order of their delivery, stores them, and sends an
@@ -37,14 +38,16 @@
 //! **Lost state.** A replica without a disk, or with a new one, has forgotten its promises. So
 //! votes belong to random replica ids, not to nodes, and the voters are part of the log. An empty
 //! replica has a new id. It gets the vote of its node after it has caught up, by joint consensus
-//! (section 6 of the paper). Nodes are added and removed in the same way. A disk that is reset to
-//! an earlier state breaks this argument.
+//! (section 6 of the paper). Nodes are added and removed in the same way ([`seats`]). A disk that
+//! is reset to an earlier state breaks this argument.
 //!
-//! **Forced epochs.** Without a majority of the previous voters, an epoch starts in two cases only:
-//! all voting nodes are present and empty, or the application accepts the loss. Its first entry
-//! tells the state machine that entries may be missing. So does the first entry of an epoch that
-//! joins replicas from different forced epochs. A replica with a state never follows a history
-//! that began empty, unless an application has consented.
+//! **Forced epochs.** Without a majority of the seats, an epoch starts in three cases only: all
+//! voting nodes are present and empty, the application accepts the loss, or all replicas are
+//! volatile (the lease table without a disk). Its first entry tells the state machine that entries
+//! may be missing. So does the first entry of an epoch that joins replicas from different forced
+//! epochs. A command from before such an entry has an unknown outcome, because it was computed
+//! from an incomplete state. A replica with a state never follows a history that began empty,
+//! unless an application has consented.
 
 mod catch_up;
 mod comparison;
@@ -52,7 +55,12 @@ mod durability;
 mod election;
 mod epoch;
 mod log;
+mod reports;
 mod requests;
+#[cfg(test)]
+#[cfg(feature = "testing")]
+mod search;
+mod seats;
 mod watchdog;
 pub(crate) mod wire;
 
@@ -69,10 +77,12 @@ pub(crate) use self::durability::{Stored, Write};
 use self::election::Election;
 use self::epoch::Epoch;
 use self::log::Log;
+use self::reports::Reports;
 use self::requests::Queue;
+pub(crate) use self::seats::{Roster, Seating};
 use self::watchdog::Watchdog;
 use self::wire::{
-    Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Seat, Snapshot, StateHash, Ticket,
+    Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Snapshot, StateHash, Ticket,
 };
 use crate::planted::{Bug, planted};
 use crate::{Error, Wait, checksum};
@@ -114,7 +124,7 @@ impl Default for Limits {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Output<R> {
     /// Multicast this message to the group, with agreed delivery.
     Send(Bytes),
@@ -126,7 +136,7 @@ pub(crate) enum Output<R> {
     Done(u64, Outcome<R>),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Outcome<R> {
     /// The reply to a command, or `None` for a read barrier.
     Applied(Option<R>),
@@ -135,7 +145,7 @@ pub(crate) enum Outcome<R> {
     Unknown,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Role {
     Idle,
     Electing(Election),
@@ -143,10 +153,13 @@ enum Role {
     Following,
     /// The epoch belongs to another history, which must not replace the state of this replica.
     Excluded,
+    /// The replicas with a seat do not list this node.
+    Unlisted,
 }
 
 /// One replica. The caller sets the time, passes events, calls [`Core::flush`], and then takes the
 /// outputs and the next write.
+#[cfg_attr(test, derive(Clone))]
 pub(crate) struct Core<S: State> {
     node: u32,
     limits: Limits,
@@ -154,8 +167,8 @@ pub(crate) struct Core<S: State> {
     /// Monotonic time and Unix time.
     now: Duration,
     wall: Duration,
-    /// Voting nodes of the cluster, and nodes with a replica in the group, ascending.
-    nodes: Vec<u32>,
+    roster: Roster,
+    /// Nodes with a replica in the group, ascending.
     members: Vec<u32>,
     outputs: VecDeque<Output<S::Reply>>,
 
@@ -167,11 +180,17 @@ pub(crate) struct Core<S: State> {
 
     role: Role,
     epoch: Option<Epoch>,
+    reports: Reports,
+    must_report: bool,
     prepare_at: Duration,
     last_prepared: u64,
     acknowledged: u64,
     requested_seat: bool,
+    /// The earliest time for a first start; `None` if this replica must not take part in one.
+    first_start: Option<Duration>,
     accepts_loss: bool,
+    /// Whether the state machine can continue after a loss without consent.
+    tolerates_loss: bool,
     was_disconnected: bool,
     watchdog: Watchdog,
     comparison: Comparison,
@@ -196,7 +215,7 @@ impl<S: State> Core<S> {
             limits,
             now: Duration::ZERO,
             wall: Duration::ZERO,
-            nodes: Vec::new(),
+            roster: Roster::default(),
             members: Vec::new(),
             outputs: VecDeque::new(),
             state,
@@ -206,11 +225,15 @@ impl<S: State> Core<S> {
             requests: Queue::new(random.u64(..)),
             role: Role::Idle,
             epoch: None,
+            reports: Reports::default(),
+            must_report: false,
             prepare_at: Duration::ZERO,
             last_prepared: 0,
             acknowledged: 0,
             requested_seat: false,
+            first_start: None,
             accepts_loss: false,
+            tolerates_loss: false,
             was_disconnected: false,
             watchdog: Watchdog::default(),
             comparison: Comparison::default(),
@@ -230,9 +253,14 @@ impl<S: State> Core<S> {
         (self.now, self.wall) = (now, wall);
     }
 
-    /// Sets the voting nodes of the cluster.
-    pub(crate) fn set_nodes(&mut self, nodes: Vec<u32>) {
-        self.nodes = nodes;
+    /// Sets the earliest time for a first start, or forbids it.
+    pub(crate) const fn set_first_start(&mut self, at: Option<Duration>) {
+        self.first_start = at;
+    }
+
+    /// Lets the replica continue after a loss without consent, unless it has a disk.
+    pub(crate) const fn tolerate_loss(&mut self) {
+        self.tolerates_loss = true;
     }
 
     /// The group has other members.
@@ -243,12 +271,13 @@ impl<S: State> Core<S> {
 
     /// This replica is no longer in the group.
     pub(crate) fn disconnect(&mut self) {
-        self.was_disconnected |= self.meta.lineage != 0;
+        self.was_disconnected |= self.is_volatile() && self.meta.lineage != 0;
         self.set_members(Vec::new());
     }
 
     /// Gives or withdraws the consent to continue without the state of a majority.
     pub(crate) fn accept_loss(&mut self, accepts: bool) {
+        self.must_report |= accepts && !self.accepts_loss;
         self.accepts_loss = accepts;
         if accepts && matches!(self.role, Role::Excluded) {
             self.interrupt();
@@ -258,7 +287,9 @@ impl<S: State> Core<S> {
     /// Submits a command, or a read barrier. Exactly one [`Output::Done`] has the returned id.
     pub(crate) fn submit(&mut self, command: Option<Bytes>) -> u64 {
         let is_skipped = command.is_none() && planted(Bug::ReadsLocally);
-        let id = self.requests.push(command, self.now + REQUEST_TIMEOUT);
+        // The wait before a first start does not count.
+        let start = self.first_start.filter(|_| self.is_empty()).unwrap_or_default().max(self.now);
+        let id = self.requests.push(command, start + REQUEST_TIMEOUT);
         if is_skipped {
             self.outputs.push_back(Output::Done(id, Outcome::Applied(None)));
         }
@@ -279,6 +310,7 @@ impl<S: State> Core<S> {
         match body {
             Body::Prepare(()) => self.on_prepare(epoch),
             _ if epoch != self.meta.promised => {}
+            Body::Report(report) => self.on_report(from, report),
             Body::Promise(promise) => self.on_promise(from, promise),
             Body::Force(force) => self.on_force(&force),
             Body::Requests(Requests { requests }) => {
@@ -308,7 +340,8 @@ impl<S: State> Core<S> {
     }
 
     /// Handles timeouts, and sends the messages that the events since the last call require.
-    pub(crate) fn flush(&mut self) -> Result<(), Error> {
+    /// A request that `is_cancelled` is refused instead of being sent.
+    pub(crate) fn flush(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Result<(), Error> {
         while let Some((id, is_unknown)) = self.requests.next_expired(self.now) {
             let refused = Outcome::Refused(self.wait().unwrap_or(Wait::Majority));
             let outcome = if is_unknown { Outcome::Unknown } else { refused };
@@ -317,7 +350,8 @@ impl<S: State> Core<S> {
         if self.served_at.take_if(|at| self.now > *at + KEEP_LOG).is_some() {
             self.offer = None;
         }
-        self.watchdog.check(self.now, self.epoch.as_ref(), &self.members);
+        self.watchdog.check(self.now, self.epoch.as_ref(), &self.listed_members());
+        self.report();
         match &self.role {
             Role::Idle | Role::Electing(_) => self.elect(),
             Role::Behind(progress) if progress.deadline <= self.now => {
@@ -326,8 +360,11 @@ impl<S: State> Core<S> {
                 self.interrupt();
                 self.prepare();
             }
-            Role::Behind(_) | Role::Excluded => {}
-            Role::Following => self.participate(),
+            Role::Behind(_) | Role::Excluded | Role::Unlisted => {}
+            Role::Following => {
+                self.acknowledge();
+                self.send_requests(is_cancelled);
+            }
         }
         self.compare();
         self.compact()
@@ -350,6 +387,7 @@ impl<S: State> Core<S> {
     /// Why this replica is not ready; `None` if it is up to date and has the vote of its node.
     pub(crate) fn wait(&self) -> Option<Wait> {
         match (&self.role, &self.epoch) {
+            _ if self.is_refused() => Some(Wait::Refused),
             (Role::Electing(election), _) => Some(self.obstacle(election)),
             (Role::Behind(_), _) => Some(Wait::CatchUp),
             (Role::Excluded, _) => Some(Wait::OtherHistory),
@@ -357,8 +395,16 @@ impl<S: State> Core<S> {
                 let is_seated = epoch.has_stable_voters() && self.own_seat(epoch).is_none();
                 (!is_seated).then_some(Wait::CatchUp)
             }
-            (Role::Idle | Role::Following, _) => Some(Wait::Majority),
+            (Role::Idle | Role::Following | Role::Unlisted, _) => Some(Wait::Majority),
         }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.log.last().index == 0
+    }
+
+    fn is_volatile(&self) -> bool {
+        self.tolerates_loss && (!self.is_durable || planted(Bug::LeasesAlwaysConsent))
     }
 
     fn followed(&self) -> Option<&Epoch> {
@@ -371,7 +417,7 @@ impl<S: State> Core<S> {
         match &mut self.role {
             Role::Following => self.log.push(entry),
             Role::Behind(progress) => progress.keep(entry),
-            Role::Idle | Role::Electing(_) | Role::Excluded => {}
+            Role::Idle | Role::Electing(_) | Role::Excluded | Role::Unlisted => {}
         }
     }
 
@@ -389,8 +435,12 @@ impl<S: State> Core<S> {
             if let Some(request) = &entry.request {
                 let command = request.command.as_deref();
                 let reply = command.map(|command| self.state.apply(command)).transpose()?;
-                if self.requests.complete(request) {
-                    self.outputs.push_back(Output::Done(request.id, Outcome::Applied(reply)));
+                let is_reliable = self.requests.is_own(request) && !self.may_precede_loss(entry);
+                // A read barrier that does not count is sent again.
+                if (is_reliable || reply.is_some()) && self.requests.complete(request) {
+                    let outcome =
+                        if is_reliable { Outcome::Applied(reply) } else { Outcome::Unknown };
+                    self.outputs.push_back(Output::Done(request.id, outcome));
                 }
             }
             self.applied = Position { epoch: entry.epoch, index: self.applied.index + 1 };
@@ -400,14 +450,20 @@ impl<S: State> Core<S> {
         Ok(())
     }
 
-    /// Sends the acknowledgement, a change of the voters, and new requests.
-    fn participate(&mut self) {
+    /// Whether a forced epoch may have inherited this entry, which is the next one to apply.
+    fn may_precede_loss(&self, entry: &Entry) -> bool {
+        let has_loss = || self.log.entries_after(self.applied.index).any(|it| it.after_loss);
+        self.followed().is_none_or(|epoch| epoch.ballot != entry.epoch && has_loss())
+            && !planted(Bug::InheritedReplyCounts)
+    }
+
+    /// Sends the acknowledgement, and a change of the voters.
+    fn acknowledge(&mut self) {
         let Some(epoch) = &self.epoch else { return };
-        let ballot = epoch.ballot;
-        let has_room = epoch.head - epoch.commit.max(epoch.base.index) < MAX_UNCOMMITTED;
         let seat = self.own_seat(epoch).or_else(|| self.obsolete_seat(epoch));
         let seat = seat.filter(|seat| !self.requested_seat && epoch.changed_by(*seat).is_some());
-        let stored = self.durable().last.filter(|last| last.epoch == ballot);
+        let stored = self.durable().last;
+        let stored = stored.filter(|it| it.epoch == epoch.ballot || planted(Bug::AcksEarlierEpoch));
         if let Some(Position { index, .. }) = stored.filter(|it| it.index > self.acknowledged) {
             self.acknowledged = index;
             self.send(Body::Ack(Ack { id: self.meta.id, index }));
@@ -416,22 +472,19 @@ impl<S: State> Core<S> {
             self.requested_seat = true;
             self.send(Body::Seat(seat));
         }
-        while has_room && let Some(requests) = self.requests.next_batch(ballot) {
+    }
+
+    fn send_requests(&mut self, is_cancelled: impl Fn(u64) -> bool) {
+        let Some(&Epoch { ballot, base, head, commit, .. }) = self.epoch.as_ref() else { return };
+        if head - commit.max(base.index) >= MAX_UNCOMMITTED || !self.requests.can_send() {
+            return;
+        }
+        for id in self.requests.withdraw(is_cancelled) {
+            self.outputs.push_back(Output::Done(id, Outcome::Refused(Wait::Majority)));
+        }
+        while let Some(requests) = self.requests.next_batch(ballot) {
             self.send(Body::Requests(Requests { requests }));
         }
-    }
-
-    /// The change that makes the vote of this replica agree with the configuration of its node.
-    fn own_seat(&self, epoch: &Epoch) -> Option<Seat> {
-        let wanted = self.nodes.contains(&self.node).then_some(self.meta.id);
-        let differs = epoch.voters.current.get(&self.node).copied() != wanted;
-        differs.then_some(Seat { node: self.node, id: wanted.unwrap_or(0) })
-    }
-
-    /// The change that removes a voter that has left the configuration and cannot do so itself.
-    fn obsolete_seat(&self, epoch: &Epoch) -> Option<Seat> {
-        let is_gone = |node: &&u32| !self.nodes.contains(node) && !self.members.contains(node);
-        epoch.voters.current.keys().find(is_gone).map(|&node| Seat { node, id: 0 })
     }
 
     /// A random number that is neither 0 nor 1, which have special meanings.

@@ -32,6 +32,7 @@ use self::host::SimulatedHost;
 pub use self::process::spawn;
 use self::world::{Disk, Shared, World};
 use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
+use crate::node::Options;
 use crate::replication::Limits;
 use crate::{Node, lock};
 
@@ -189,6 +190,12 @@ impl Cluster {
         self.shared.world().faults(id).max_packet = size;
     }
 
+    /// Ends the connections of all replicas of a node, like a restart of its daemon.
+    #[cfg(test)]
+    pub(crate) fn disconnect(&self, id: u32) {
+        self.shared.world().on_node(id, world::Running::close_all);
+    }
+
     /// Bytes of all packets of the ring that have arrived at a node.
     #[cfg(test)]
     pub(crate) fn received(&self, id: u32) -> usize {
@@ -281,9 +288,22 @@ impl Cluster {
     /// Starts a node after a crash, or a new one after [`Node::add_voter`]. A running node crashes
     /// first.
     pub async fn start(&self, id: u32) -> Node {
+        self.start_with(id, false).await
+    }
+
+    /// Like [`Cluster::start`], for a program that calls
+    /// [`Builder::join_only`](crate::Builder::join_only).
+    pub async fn join(&self, id: u32) -> Node {
+        self.start_with(id, true).await
+    }
+
+    async fn start_with(&self, id: u32, is_join_only: bool) -> Node {
         self.crash(id);
         let host = SimulatedHost::boot(&self.shared, id);
-        let node = Node::new(Arc::new(host), id, world::CLUSTER, None).await;
+        let timeout = Some(self.shared.peek().settings.failure_timeout);
+        let failure_timeout = timeout.filter(|it| *it != DEFAULT_FAILURE_TIMEOUT);
+        let options = Options { run_dir: None, failure_timeout, is_join_only };
+        let node = Node::new(Arc::new(host), id, world::CLUSTER, options).await;
         let node = node.expect("a simulated disk does not fail");
         lock(&self.nodes).insert(id, node.clone());
         node

@@ -1,12 +1,15 @@
 //! Tests on the simulated cluster: scenarios for each promise, and random histories.
 
 mod campaign;
+mod cancellation;
+mod consent;
 mod damage;
 mod history;
 mod kit;
 mod leaders;
 mod planted;
 mod replicas;
+mod returns;
 
 use crate::Map;
 use crate::testing::Cluster;

@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use tokio::sync::broadcast::{self, error::RecvError};
 
 use crate::lock;
+use crate::replication::Roster;
 
 /// Number of views that a subscriber can be behind without missing one.
 const BACKLOG: usize = 1024;
@@ -14,7 +15,8 @@ const BACKLOG: usize = 1024;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct View {
-    /// The nodes that are in contact, by ascending id. Empty while the daemon is not running.
+    /// The nodes that are in contact, by ascending id. Empty while the daemon is not running,
+    /// and while the cluster refuses this node.
     pub members: Vec<Member>,
     /// The configured nodes that have a vote, present or not, by ascending id.
     pub voters: Vec<Member>,
@@ -40,6 +42,14 @@ impl View {
         };
         let voters = table.iter().filter(|(_, votes)| *votes).map(|(node, _)| node.clone());
         Self { members: members.iter().map(member).collect(), voters: voters.collect(), quorate }
+    }
+
+    /// The view as the replicas of this node need it.
+    pub(crate) fn roster(&self, node: u32) -> Roster {
+        let voters: Vec<u32> = self.voters.iter().map(|voter| voter.id).collect();
+        let members = || self.members.iter().map(|member| member.id);
+        let observers = members().filter(|id| !voters.contains(id)).collect();
+        Roster { voters, observers, is_admitted: members().any(|id| id == node) }
     }
 }
 

@@ -11,18 +11,18 @@
 //!
 //! # Lost state
 //!
-//! If a majority has lost its state, the table continues without asking the application, and may
-//! lack a lease that is still running. That lease cannot be renewed without a majority. So after a
-//! loss, candidates wait for their own lease duration, also if the name is free. This is why all
-//! candidates for a name must use the same duration. The first start looks like such a loss.
+//! After a loss, the table may lack a lease that is still running. With a disk that needs the
+//! consent of the application, and in memory it does not. No lease from before a loss is renewed
+//! after it. So candidates wait for their own lease duration, also if the name is free. This is why
+//! all candidates for a name must use the same duration. The first start looks like such a loss.
 //!
 //! # Tokens
 //!
 //! Tokens are a counter in the table. A loss raises it to the number of the epoch, which is at
 //! least the Unix time in microseconds. Between two losses with a grant lies at least one lease, so
-//! tokens also rise then, if the wall clocks differ by less than that.
+//! tokens also rise then, if the wall clocks differ by less than that and are never set back.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -31,7 +31,7 @@ use crate::planted::{Bug, planted};
 use crate::replication::wire::Ballot;
 use crate::{Holder, Machine};
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Table {
     leases: BTreeMap<String, Lease>,
     last_token: u64,
@@ -39,6 +39,21 @@ pub(crate) struct Table {
     loss: u64,
     /// A candidate has waited this long after the last loss, so the others need not.
     waited: Duration,
+    #[serde(skip)]
+    local: Local,
+}
+
+/// Observations of this replica. They are not replicated, and start again after a snapshot.
+#[derive(Clone, Debug, Default)]
+struct Local {
+    /// Since when this replica has had the table, with its last loss.
+    since: Option<Duration>,
+    /// Since when it has had the version of each lease that has changed after that.
+    versions: BTreeMap<String, Duration>,
+    /// Names whose version is newer than the last [`Table::stamp`].
+    changed: BTreeSet<String>,
+    /// The claim of the command that has granted each lease.
+    claims: BTreeMap<String, u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -58,31 +73,64 @@ pub(crate) struct Version {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Command {
-    Acquire { name: String, node: u32, duration: Duration, seen: Version },
-    Renew { name: String, token: u64 },
-    Release { name: String, token: u64 },
+    Acquire {
+        name: String,
+        node: u32,
+        duration: Duration,
+        seen: Version,
+        /// A random number by which the candidate finds a grant whose reply is lost.
+        #[serde(default)]
+        claim: u64,
+    },
+    Renew {
+        name: String,
+        token: u64,
+    },
+    Release {
+        name: String,
+        token: u64,
+    },
 }
 
 impl Table {
     pub(crate) fn after_loss(&mut self, epoch: Ballot) {
-        (self.loss, self.waited) = (epoch.nonce, Duration::ZERO);
+        (self.loss, self.waited, self.local.since) = (epoch.nonce, Duration::ZERO, None);
         if !planted(Bug::TokensRestart) {
             self.last_token = self.last_token.max(epoch.number);
         }
+    }
+
+    /// Records the time for all changes so far. The clock must be read after they were applied.
+    pub(crate) fn stamp(&mut self, now: Duration) {
+        let Local { since, versions, changed, .. } = &mut self.local;
+        since.get_or_insert(now);
+        versions.extend(std::mem::take(changed).into_iter().map(|name| (name, now)));
+    }
+
+    pub(super) fn granted_to(&self, name: &str, claim: u64) -> Option<u64> {
+        let is_own = self.local.claims.get(name) == Some(&claim);
+        self.leases.get(name).filter(|_| is_own).map(|lease| lease.token)
+    }
+
+    pub(crate) const fn has_loss_since(&self, version: Version) -> bool {
+        self.loss != version.loss
     }
 
     pub(crate) fn holder(&self, name: &str) -> Option<Holder> {
         self.leases.get(name).map(|lease| Holder { node: lease.node, token: lease.token })
     }
 
-    /// Returns the version of a name, and for how long a candidate must have seen it. Returns
-    /// `None` before the table has started.
-    pub(super) fn observe(&self, name: &str, duration: Duration) -> Option<(Version, Duration)> {
-        let version = self.version(name);
+    /// Returns the version of a name, and the time from which a candidate may replace it. Returns
+    /// `None` before the table has started, and until the next [`Table::stamp`].
+    pub(crate) fn observe(&self, name: &str, duration: Duration) -> Option<(Version, Duration)> {
+        let is_known = self.loss != 0 && !self.local.changed.contains(name);
+        let (since, version) = (self.local.since.filter(|_| is_known)?, self.version(name));
+        let expiry = |since: Duration, duration: Duration| since + duration + duration / 10;
         let is_settled = self.waited >= duration || planted(Bug::NoWaitAfterLoss);
-        let unknown = if is_settled { Duration::ZERO } else { duration };
-        let longest = version.lease.map_or(unknown, |lease| lease.duration.max(unknown));
-        (self.loss != 0).then_some((version, longest + longest / 10))
+        let unknown = if is_settled { Duration::ZERO } else { expiry(since, duration) };
+        let seen = self.local.versions.get(name).map_or(since, |seen| since.max(*seen));
+        let known = version.lease.map_or(Duration::ZERO, |lease| expiry(seen, lease.duration));
+        Some((version, known.max(unknown)))
     }
 
     fn version(&self, name: &str) -> Version {
@@ -97,23 +145,31 @@ impl Machine for Table {
 
     fn apply(&mut self, command: Command) -> Option<u64> {
         match command {
-            Command::Acquire { name, node, duration, seen } => {
+            Command::Acquire { name, node, duration, seen, claim } => {
                 if seen != self.version(&name) {
                     return None;
                 }
                 self.waited = self.waited.max(duration);
                 self.last_token += 1;
                 let token = self.last_token;
+                self.local.changed.insert(name.clone());
+                self.local.claims.insert(name.clone(), claim);
                 self.leases.insert(name, Lease { node, token, renewals: 0, duration });
                 Some(token)
             }
             Command::Renew { name, token } => {
                 let lease = self.leases.get_mut(&name).filter(|lease| lease.token == token)?;
-                lease.renewals += u64::from(!planted(Bug::LeaseIgnoresRenewal));
+                if !planted(Bug::LeaseIgnoresRenewal) {
+                    lease.renewals += 1;
+                    self.local.changed.insert(name);
+                }
                 Some(token)
             }
             Command::Release { name, token } => {
                 self.leases.get(&name).filter(|lease| lease.token == token)?;
+                self.local.changed.remove(&name);
+                self.local.versions.remove(&name);
+                self.local.claims.remove(&name);
                 self.leases.remove(&name).map(|lease| lease.token)
             }
         }

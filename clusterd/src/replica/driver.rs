@@ -15,6 +15,7 @@ use tracing::{error, info, warn};
 
 use super::{Machine, Place, Shared, Status};
 use crate::host::{Event, Link, Storage, Task};
+use crate::overview::Summary;
 use crate::replication::wire::Position;
 use crate::replication::{Core, Outcome, Output};
 use crate::{Error, Member, View, Views, Wait, lock};
@@ -71,11 +72,14 @@ impl<M: Machine> Driver<M> {
     ) -> Result<Self, Error> {
         let host = &place.host;
         let mut core = Core::new(place.node, Arc::clone(&shared), host.random()?, host.limits());
-        core.accept_loss(shared.on_loss.is_some());
+        if shared.hooks.is_some() {
+            core.tolerate_loss();
+        }
         let storage = host.storage(&place.group);
         if let Some(storage) = &storage {
             core.load(storage.load().await?)?;
         }
+        place.overview.publish(&place.group, Summary { is_ready: false, seating: core.seating() });
         Ok(Self {
             shared,
             core,
@@ -118,8 +122,8 @@ impl<M: Machine> Driver<M> {
             tokio::select! {
                 biased;
                 view = self.views.next() => {
-                    let voters = &self.view.insert(view.ok_or(Error::Stopped)?).voters;
-                    self.core.set_nodes(voters.iter().map(|voter| voter.id).collect());
+                    let view = self.view.insert(view.ok_or(Error::Stopped)?);
+                    self.core.set_roster(view.roster(self.place.node));
                 }
                 result = finished(&mut self.write) => {
                     result?;
@@ -136,6 +140,7 @@ impl<M: Machine> Driver<M> {
                 }
             }
             self.core.set_time(host.now(), host.wall());
+            self.core.set_first_start(self.place.overview.first_start());
             if let Some((donor, part)) = part {
                 self.on_collected(donor, part)?;
             }
@@ -190,7 +195,7 @@ impl<M: Machine> Driver<M> {
     }
 
     fn flush(&mut self) -> Result<(), Error> {
-        self.core.flush()?;
+        self.core.flush(|id| self.callers.get(&id).is_none_or(Caller::is_closed))?;
         if let Some(storage) = &self.storage
             && let Some(write) = self.core.next_write()
         {
@@ -249,8 +254,13 @@ impl<M: Machine> Driver<M> {
     fn publish(&mut self) {
         let waiting = self.outside.as_ref().map(|(wait, _)| *wait).or_else(|| self.core.wait());
         if waiting.is_none() {
-            self.core.accept_loss(self.shared.on_loss.is_some());
+            self.core.accept_loss(false);
         }
+        if let Some(hooks) = &self.shared.hooks {
+            (hooks.on_applied)(&mut lock(&self.shared.machine), self.place.host.now());
+        }
+        let summary = Summary { is_ready: waiting.is_none(), seating: self.core.seating() };
+        self.place.overview.publish(&self.place.group, summary);
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
         let new = Status { waiting, unresponsive, differing, stopped: None };
@@ -311,6 +321,7 @@ fn missing(view: &View, replicas: &[u32]) -> Option<String> {
 impl<M: Machine> Drop for Driver<M> {
     fn drop(&mut self) {
         lock(&self.shared.status).stopped.get_or_insert(Error::Stopped);
+        self.place.overview.remove(&self.place.group);
         self.shared.changed.notify_waiters();
     }
 }

@@ -37,7 +37,7 @@ const MIN_FETCH_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) const MAX_FETCH_TIMEOUT: Duration = Duration::from_secs(64);
 
 /// Progress of a replica that is behind.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct CatchUp {
     /// The next request continues here.
     cursor: Position,
@@ -48,7 +48,7 @@ pub(super) struct CatchUp {
 }
 
 /// The progress that outlasts an epoch.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Download {
     transfer: u64,
     chunks: BytesMut,
@@ -95,7 +95,7 @@ impl CatchUp {
 }
 
 /// A reply of the donor that only one node needs.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Part {
     pub(crate) to: u32,
     pub(crate) content: Bytes,
@@ -110,7 +110,7 @@ impl Part {
 }
 
 /// A snapshot that other replicas are fetching.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Offer {
     position: Position,
     transfer: u64,

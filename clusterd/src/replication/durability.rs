@@ -45,7 +45,7 @@ pub(super) struct Receipt {
     pub(super) last: Option<Position>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Compaction {
     /// Applied index at the last compaction. The next one removes the entries up to it from memory.
     index: u64,

@@ -1,10 +1,11 @@
-//! The start of an epoch: `Prepare`, `Promise`, and `Force` when no majority has a state.
+//! The start of an epoch: `Prepare`, `Report`, `Promise`, and `Force` when no majority has a state.
 
 use std::time::Duration;
 
 use super::catch_up::{CatchUp, Download};
 use super::epoch::{Epoch, Promises, is_majority};
-use super::wire::{Ballot, Body, Entry, Force, Promise};
+use super::reports::Reports;
+use super::wire::{Ballot, Body, Entry, Force, Promise, Report};
 use super::{Core, Role, State};
 use crate::Wait;
 use crate::planted::{Bug, planted};
@@ -15,15 +16,16 @@ const PREPARE_DELAY: Duration = Duration::from_millis(100);
 /// Interval between attempts to start an epoch.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Time that a forced start waits for the promises of all members. A late one may have a newer log.
-const PROMISE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time that an election waits for all members, unless a majority has the same lineage. A late
+/// member may have a newer log.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Lineage in the promises of a replica that was disconnected. Another process may have voted for
-/// its node in the meantime.
+/// Lineage in the promises of a volatile replica that was disconnected. Another process may have
+/// voted for its node in the meantime.
 const UNKNOWN_LINEAGE: u64 = 1;
 
 /// Promises for the ballot that this replica has promised.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Election {
     promises: Promises,
     since: Duration,
@@ -40,12 +42,13 @@ impl<S: State> Core<S> {
             self.download.on_interruption();
         }
         (self.role, self.epoch) = (Role::Idle, None);
-        let is_first = self.members.first() == Some(&self.node);
+        let is_first = self.listed_members().first() == Some(&self.node);
         self.prepare_at = self.now + if is_first { Duration::ZERO } else { PREPARE_DELAY };
     }
 
     pub(super) fn has_majority(&self) -> bool {
-        is_majority(&self.nodes, |node| self.members.contains(node))
+        self.roster.is_admitted
+            && is_majority(&self.roster.voters, |node| self.members.contains(node))
     }
 
     /// Proposes a new epoch.
@@ -67,6 +70,7 @@ impl<S: State> Core<S> {
             return;
         }
         self.meta.promised = ballot;
+        (self.reports, self.must_report) = (Reports::default(), true);
         self.interrupt();
         if self.has_majority() {
             self.role = Role::Electing(Election { since: self.now, ..Election::default() });
@@ -74,7 +78,32 @@ impl<S: State> Core<S> {
         }
     }
 
+    /// Sends a report, if one is due.
+    pub(super) fn report(&mut self) {
+        if !std::mem::take(&mut self.must_report) || self.members.is_empty() {
+            return;
+        }
+        let report = self.roster.is_admitted.then(|| Report {
+            log: self.promise(),
+            voters: self.roster.voters.clone(),
+            observers: self.roster.observers.clone(),
+            accepts_loss: self.accepts_loss,
+            is_volatile: self.is_volatile(),
+        });
+        self.send(Body::Report(report.unwrap_or_default()));
+    }
+
+    pub(super) fn on_report(&mut self, from: u32, report: Report) {
+        self.reports.insert(from, report);
+        if matches!(self.role, Role::Unlisted)
+            && self.epoch.as_ref().is_some_and(|epoch| self.is_listed_in(epoch))
+        {
+            self.interrupt();
+        }
+    }
+
     pub(super) fn on_promise(&mut self, from: u32, promise: Promise) {
+        self.reports.on_promise(from, &promise, &self.roster.voters);
         let Role::Electing(election) = &mut self.role else { return };
         election.promises.insert(from, promise);
         if let Some((epoch, first)) = Epoch::start(self.meta.promised, &election.promises) {
@@ -94,53 +123,143 @@ impl<S: State> Core<S> {
         if self.has_majority() && self.prepare_at <= self.now {
             self.prepare();
         }
-        let is_stored = self.durable().promised == self.meta.promised;
-        let force = self.force();
-        let Role::Electing(election) = &mut self.role else { return };
-        if is_stored && !std::mem::replace(&mut election.has_promised, true) {
-            let last = self.log.last();
-            let voters = self.log.voters_at(last.index).clone();
-            let lineage = if self.was_disconnected { UNKNOWN_LINEAGE } else { self.meta.lineage };
-            self.send(Body::Promise(Promise { id: self.meta.id, last, voters, lineage }));
-        } else if let Some(force) = force
-            && !std::mem::replace(&mut election.has_forced, true)
-        {
-            self.send(Body::Force(force));
+        let Role::Electing(election) = &self.role else { return };
+        let message = if election.has_promised {
+            self.force(election).filter(|_| !election.has_forced).map(Body::Force)
+        } else {
+            self.may_promise(election).then(|| Body::Promise(self.promise()))
+        };
+        if let (Some(message), Role::Electing(election)) = (message, &mut self.role) {
+            election.has_forced = std::mem::replace(&mut election.has_promised, true);
+            self.send(message);
         }
     }
 
-    /// Returns the message that starts the epoch without the previous voters, if that is allowed.
-    fn force(&self) -> Option<Force> {
-        let Role::Electing(election) = &self.role else { return None };
-        let has_promised = |node: &u32| election.promises.contains_key(node);
-        let consented = self.accepts_loss || planted(Bug::StartsWithoutConsent);
-        let obstacle = self.obstacle(election);
-        let is_first_start = obstacle == Wait::FirstStart
-            && self.nodes.iter().chain(&self.members).all(has_promised);
-        let is_allowed = is_first_start || (consented && obstacle != Wait::Majority);
-        is_allowed.then(|| Force { nodes: self.nodes.clone(), consented })
+    fn promise(&self) -> Promise {
+        let last = self.log.last();
+        let voters = self.log.voters_at(last.index).clone();
+        let lineage = if self.was_disconnected { UNKNOWN_LINEAGE } else { self.meta.lineage };
+        Promise { id: self.meta.id, last, voters, lineage }
     }
 
-    /// Why the promises so far do not start an epoch.
-    pub(super) fn obstacle(&self, election: &Election) -> Wait {
-        let has_promised = |node: &u32| election.promises.contains_key(node);
+    fn may_promise(&self, election: &Election) -> bool {
+        let is_stored = self.durable().promised == self.meta.promised;
+        if !is_stored && !planted(Bug::PromisesBeforeWrite) {
+            return false;
+        }
+        let Some(own) = self.reports.get(self.node) else { return false };
+        let lineage = own.log.voters.lineage;
+        let is_undisputed = self.have_strangers_replied()
+            && self.reports.is_majority(&own.voters, |it| it.log.voters.lineage == lineage);
+        // A newer lineage promises first. Otherwise this one could start without seeing it.
+        let goes_first = |(node, other): (u32, &Report)| {
+            other.log.voters.lineage != lineage
+                && other.log.last > own.log.last
+                && self.awaits(election, node)
+        };
+        // This promise would mark a loss, so the others first try to start without it.
+        let holds_back = self.was_disconnected
+            && self.now < election.since + REPORT_TIMEOUT
+            && self.reports.about(self.node).any(|(node, other)| {
+                other.log.lineage != UNKNOWN_LINEAGE && self.awaits(election, node)
+            });
+        let is_in_turn = (is_undisputed || self.has_all_reports(election))
+            && !self.reports.about(self.node).any(goes_first)
+            && !holds_back;
+        (is_in_turn || planted(Bug::SeatsIgnoreConfiguration))
+            && !self.reports.must_abstain(self.node)
+            && !self.lacks_cluster()
+    }
+
+    /// Whether the promise of a node that has reported is still to come.
+    fn awaits(&self, election: &Election, node: u32) -> bool {
+        !election.promises.contains_key(&node) && !self.reports.must_abstain(node)
+    }
+
+    /// Whether the members that the configuration does not list have replied. They may be the
+    /// cluster whose newer configuration this node is about to receive.
+    fn have_strangers_replied(&self) -> bool {
+        self.members.iter().all(|node| self.roster.lists(*node) || self.reports.has_replied(*node))
+    }
+
+    /// Whether a majority has reported, and all other members have reported or timed out.
+    fn has_all_reports(&self, election: &Election) -> bool {
+        let has_reported = |node: &u32| self.reports.get(*node).is_some();
         let is_complete =
-            self.members.iter().all(has_promised) || self.now >= election.since + PROMISE_TIMEOUT;
-        if !is_complete || !is_majority(&self.nodes, has_promised) {
+            self.listed_members().iter().all(has_reported) && self.have_strangers_replied();
+        is_majority(&self.roster.voters, has_reported)
+            && (is_complete || self.now >= election.since + REPORT_TIMEOUT)
+    }
+
+    fn any_report(&self, matches: impl Fn(&Report) -> bool) -> bool {
+        self.reports.about(self.node).any(|(_, report)| matches(report))
+    }
+
+    /// Whether only a first start is possible, in which this replica must not take part.
+    fn lacks_cluster(&self) -> bool {
+        let may_found = self.first_start.is_some() || planted(Bug::AlwaysFounds);
+        !may_found && !self.any_report(|report| report.has_state() || report.accepts_loss)
+    }
+
+    /// Returns the message that starts the epoch without a majority of the seats, if that is
+    /// allowed.
+    fn force(&self, election: &Election) -> Option<Force> {
+        let has_promised = |node: &u32| election.promises.contains_key(node);
+        let nodes = &self.roster.voters;
+        // A node with another list may be about to be refused, or this one may.
+        let agrees = |node: &u32| self.reports.get(*node).is_some_and(|it| it.voters == *nodes);
+        if !is_majority(nodes, has_promised)
+            || !election.promises.keys().all(agrees)
+            || self.reports.about(self.node).any(|(node, _)| self.awaits(election, node))
+        {
+            return None;
+        }
+        let consents = self.accepts_loss || planted(Bug::StartsWithoutConsent);
+        let is_volatile = self.is_volatile() && !self.any_report(|report| !report.is_volatile);
+        let obstacle = self.obstacle(election);
+        let (is_allowed, consented) = if obstacle == Wait::FirstStart {
+            let is_complete = nodes.iter().chain(&self.listed_members()).all(has_promised);
+            let has_listened = self.first_start.is_none_or(|at| at <= self.now);
+            ((is_complete || consents || is_volatile) && has_listened, consents)
+        } else {
+            // The absent nodes with a seat must be too few to continue by themselves.
+            let is_alone =
+                election.promises.values().max_by_key(|it| it.last).is_some_and(|best| {
+                    !best.voters.has_majority_without(has_promised)
+                        || planted(Bug::SeatsIgnoreConfiguration)
+                });
+            (obstacle == Wait::StateLost && (consents || (is_volatile && is_alone)), true)
+        };
+        is_allowed.then(|| Force { nodes: nodes.clone(), consented })
+    }
+
+    /// Why the election so far does not start an epoch.
+    pub(super) fn obstacle(&self, election: &Election) -> Wait {
+        let with_state = || self.reports.about(self.node).filter(|(_, it)| it.has_state());
+        let abstains = |node: u32| self.reports.must_abstain(node);
+        if !self.has_all_reports(election) {
             Wait::Majority
-        } else if election.promises.values().all(|promise| promise.last.index == 0) {
-            Wait::FirstStart
+        } else if with_state().next().is_none() {
+            if self.lacks_cluster() { Wait::NoCluster } else { Wait::FirstStart }
+        } else if abstains(self.node) || with_state().all(|(node, _)| abstains(node)) {
+            Wait::OtherHistory
+        } else if self.reports.about(self.node).any(|(node, _)| self.awaits(election, node)) {
+            Wait::Majority
         } else {
             Wait::StateLost
         }
     }
 
     fn enter(&mut self, epoch: Epoch, first: Entry) {
-        let (base, origin) = (epoch.base, epoch.voters.origin);
+        let (base, origin, is_listed) =
+            (epoch.base, epoch.voters.origin, self.is_listed_in(&epoch));
         self.watchdog.restart(self.now, epoch.head);
         (self.epoch, self.acknowledged, self.requested_seat) = (Some(epoch), 0, false);
         let own = self.log.voters_at(self.applied.index).origin;
-        if self.applied.index > 0 && ![0, own].contains(&origin) && !self.accepts_loss {
+        let consents = self.accepts_loss || self.is_volatile();
+        if !is_listed {
+            self.role = Role::Unlisted;
+        } else if self.applied.index > 0 && ![0, own].contains(&origin) && !consents {
             self.role = Role::Excluded;
         } else if base.index >= self.applied.index && self.log.contains(base) {
             self.log.truncate(base.index);

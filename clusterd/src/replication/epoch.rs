@@ -30,17 +30,27 @@ fn majority_index(seats: &Seats, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
 }
 
 impl Voters {
+    /// Whether the nodes with a seat have a majority without those that are `is_present`.
+    pub(super) fn has_majority_without(&self, is_present: impl Fn(&u32) -> bool) -> bool {
+        let has_majority = |seats: &Seats| {
+            is_majority(&seats.keys().copied().collect::<Vec<_>>(), |node| !is_present(node))
+        };
+        has_majority(&self.current) || has_majority(&self.next)
+    }
+
     fn majority_index(&self, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
         let current = majority_index(&self.current, reached);
         if self.next.is_empty() {
             current
+        } else if planted(Bug::JointCountsOnlyNext) {
+            majority_index(&self.next, reached)
         } else {
             current.min(majority_index(&self.next, reached))
         }
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Epoch {
     pub(super) ballot: Ballot,
     /// End of the log that the epoch continues.
@@ -165,5 +175,33 @@ impl Epoch {
     /// The highest index that the replica on a node has acknowledged.
     pub(super) fn acknowledged(&self, node: u32) -> u64 {
         self.acks.get(&node).map_or(0, |ack| ack.index)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_planted_bug_is_found() {
+        crate::planted::PLANTED.set(Some(Bug::JointCountsOnlyNext));
+        assert!(
+            std::panic::catch_unwind(a_change_of_the_seats_needs_a_majority_of_both_sets).is_err()
+        );
+    }
+
+    #[test]
+    fn a_change_of_the_seats_needs_a_majority_of_both_sets() {
+        let current = Seats::from([(1, 11), (2, 12), (3, 13)]);
+        let next = Seats::from([(1, 21), (2, 12), (3, 13)]);
+        let voters = Voters { current, next, ..Voters::default() };
+        for id in [11, 21] {
+            let base = Position::default();
+            let (mut epoch, _) = Epoch::begin(Ballot::default(), 1, base, voters.clone());
+            epoch.on_ack(1, Ack { id, index: 1 });
+            epoch.on_ack(2, Ack { id: 12, index: 1 });
+            assert_eq!(epoch.commit, 0);
+            assert!(epoch.on_ack(3, Ack { id: 13, index: 1 }).is_some() && epoch.commit == 1);
+        }
     }
 }

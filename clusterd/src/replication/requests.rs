@@ -19,7 +19,7 @@ const MAX_IN_FLIGHT: usize = 4 << 20;
 /// A message takes no further request when it has this size, bytes.
 const BATCH: usize = 64 << 10;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Pending {
     command: Option<Bytes>,
     sent_in: Option<Ballot>,
@@ -32,7 +32,7 @@ impl Pending {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
     session: u64,
     last_id: u64,
@@ -46,12 +46,26 @@ impl Queue {
         Self { session, ..Self::default() }
     }
 
-    /// Adds a request and returns its id. Deadlines must not decrease.
+    /// Adds a request and returns its id. It does not expire before the earlier ones.
     pub(super) fn push(&mut self, command: Option<Bytes>, deadline: Duration) -> u64 {
         self.last_id += 1;
         self.pending.insert(self.last_id, Pending { command, sent_in: None, deadline });
         self.unsent.insert(self.last_id);
         self.last_id
+    }
+
+    /// Removes the unsent requests that are `is_cancelled`, and returns their ids.
+    pub(super) fn withdraw(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Vec<u64> {
+        let ids: Vec<u64> = self.unsent.iter().copied().filter(|id| is_cancelled(*id)).collect();
+        for id in &ids {
+            self.remove(*id);
+        }
+        ids
+    }
+
+    /// Whether [`Queue::next_batch`] has a result.
+    pub(super) fn can_send(&self) -> bool {
+        self.in_flight < MAX_IN_FLIGHT && !self.unsent.is_empty()
     }
 
     /// Takes the requests for the next message.
@@ -68,9 +82,13 @@ impl Queue {
         (!batch.is_empty()).then_some(batch)
     }
 
+    pub(super) const fn is_own(&self, request: &Request) -> bool {
+        request.session == self.session
+    }
+
     /// Removes a request that has been applied. Returns whether a local caller waits for it.
     pub(super) fn complete(&mut self, request: &Request) -> bool {
-        request.session == self.session && self.remove(request.id).is_some()
+        self.is_own(request) && self.remove(request.id).is_some()
     }
 
     /// Removes a request. Returns whether it is a command that may still take effect.

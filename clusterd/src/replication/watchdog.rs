@@ -9,7 +9,7 @@ use super::epoch::Epoch;
 /// Time in which a replica must acknowledge an entry. It is named after at most twice this time.
 const ACK_TIMEOUT: Duration = Duration::from_secs(2);
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Watchdog {
     /// Start of the current interval, and the last index at that time.
     since: Duration,

@@ -106,7 +106,7 @@ pub(crate) struct Meta {
 pub(super) struct Envelope {
     #[prost(message, required, tag = "1")]
     pub(super) epoch: Ballot,
-    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 20, 21")]
+    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, 21")]
     pub(super) body: Option<Body>,
 }
 
@@ -132,10 +132,32 @@ pub(super) enum Body {
     Chunk(Chunk),
     #[prost(message, tag = "11")]
     Parcel(Parcel),
+    #[prost(message, tag = "12")]
+    Report(Report),
     #[prost(message, tag = "20")]
     Compare(()),
     #[prost(message, tag = "21")]
     Digest(Digest),
+}
+
+/// The reply to each `Prepare`, before any promise. It is repeated when the configuration or the
+/// consent changes. A node that the cluster refuses sends an empty one.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Report {
+    /// The promise that the sender would make.
+    #[prost(message, required, tag = "1")]
+    pub(super) log: Promise,
+    /// The voting nodes in the configuration of the sender.
+    #[prost(uint32, repeated, tag = "2")]
+    pub(super) voters: Vec<u32>,
+    /// The members without a vote.
+    #[prost(uint32, repeated, tag = "3")]
+    pub(super) observers: Vec<u32>,
+    #[prost(bool, tag = "4")]
+    pub(super) accepts_loss: bool,
+    /// Whether the sender continues after a loss without consent.
+    #[prost(bool, tag = "5")]
+    pub(super) is_volatile: bool,
 }
 
 /// The sender will not acknowledge entries of earlier epochs.

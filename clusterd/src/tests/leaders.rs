@@ -102,3 +102,19 @@ pub(super) fn a_grant_that_arrives_late_is_not_used() {
         assert!(timeout(LEASE, first).await.is_err() && second.is_valid());
     });
 }
+
+#[test]
+pub(super) fn a_renewal_counts_from_its_request() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let first = lead(cluster, 1).await;
+        (1..=3).for_each(|id| cluster.set_disk_delay(id, Duration::from_millis(200)));
+        sleep(LEASE / 5 + Duration::from_millis(100)).await;
+        cluster.hang(1);
+        sleep(LEASE / 2).await;
+        // Node 1 reads the old reply from its queue, and can send nothing.
+        cluster.partition(&[1]);
+        cluster.resume(1);
+        let _second = lead(cluster, 2).await;
+        assert!(!first.is_valid());
+    });
+}

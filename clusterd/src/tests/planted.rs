@@ -2,7 +2,7 @@
 
 use std::panic::catch_unwind;
 
-use super::{campaign, leaders, replicas};
+use super::{campaign, consent, leaders, replicas, returns};
 use crate::host::database::tests as database;
 use crate::planted::{Bug, PLANTED};
 
@@ -25,6 +25,11 @@ fn planted_bugs_are_found() {
         (Bug::LeaseIgnoresRenewal, leaders::a_leader_stays_while_others_fail),
         (Bug::LeaseStartsAtReply, leaders::a_grant_that_arrives_late_is_not_used),
         (Bug::NoWaitAfterLoss, leaders::a_majority_that_has_lost_its_state_waits_for_the_lease),
+        (Bug::RenewalStartsAtReply, leaders::a_renewal_counts_from_its_request),
+        (Bug::AlwaysFounds, consent::a_node_that_only_joins_founds_nothing),
+        (Bug::InheritedReplyCounts, returns::a_request_from_before_a_loss_is_no_grant),
+        (Bug::LeasesAlwaysConsent, returns::a_standby_with_its_own_disk_gives_no_second_leader),
+        (Bug::RefusedNodesTakePart, returns::a_node_that_was_never_added_takes_no_part),
         (Bug::TokensRestart, leaders::tokens_rise_after_all_nodes_have_restarted),
     ];
     let is_missed = |(bug, test): (Bug, fn())| {

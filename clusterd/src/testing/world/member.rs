@@ -155,6 +155,11 @@ impl Running {
         }
     }
 
+    #[cfg(test)]
+    pub(in crate::testing) fn close_all(&mut self) {
+        self.sessions.keys().copied().collect::<Vec<_>>().into_iter().for_each(|it| self.close(it));
+    }
+
     pub(in crate::testing) fn leave(&mut self) {
         self.command(OWN, Command::Stop);
     }

@@ -1,0 +1,115 @@
+//! The reports of one ballot, and the rules for which replica may promise. There is no I/O.
+//!
+//! An epoch starts with the first majority of the seats, and ignores later promises. That is safe
+//! within one history. But a node with a lost disk and an old list of voters can begin a second
+//! history, in which it is a majority by itself. So each replica first reports its log and its
+//! configuration to all others, and the replicas of a history that must not continue abstain.
+//!
+//! These rules only withhold messages. The conclusions from a message are those of release 0.4,
+//! whose replicas ignore reports and always promise.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::epoch::is_majority;
+use super::wire::{Promise, Report, Seats};
+use crate::planted::{Bug, planted};
+
+impl Report {
+    pub(super) const fn has_state(&self) -> bool {
+        self.log.last.index > 0
+    }
+
+    /// Whether the configuration of the sender has this node.
+    pub(super) fn lists(&self, node: u32) -> bool {
+        self.voters.contains(&node) || self.observers.contains(&node)
+    }
+
+    const fn origin(&self) -> u64 {
+        self.log.voters.origin
+    }
+}
+
+/// The last report of each node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reports {
+    admitted: BTreeMap<u32, Report>,
+    /// Nodes that the cluster refuses.
+    refused: BTreeSet<u32>,
+    /// Nodes of release 0.4.
+    former: BTreeSet<u32>,
+}
+
+impl Reports {
+    pub(super) fn insert(&mut self, node: u32, report: Report) {
+        if report.lists(node) {
+            self.admitted.insert(node, report);
+        } else {
+            self.admitted.remove(&node);
+            self.refused.insert(node);
+        }
+    }
+
+    /// A promise without a report is from release 0.4, and stands for its report.
+    pub(super) fn on_promise(&mut self, node: u32, log: &Promise, voters: &[u32]) {
+        if !self.has_replied(node) {
+            let (log, voters) = (log.clone(), voters.to_vec());
+            let report = Report { log, voters, is_volatile: true, ..Report::default() };
+            self.admitted.insert(node, report);
+            self.former.insert(node);
+        }
+    }
+
+    pub(super) fn get(&self, node: u32) -> Option<&Report> {
+        self.admitted.get(&node)
+    }
+
+    pub(super) fn has_replied(&self, node: u32) -> bool {
+        self.admitted.contains_key(&node) || self.refused.contains(&node)
+    }
+
+    fn is_former(&self, node: u32) -> bool {
+        self.former.contains(&node)
+    }
+
+    /// The reports that concern a node: its own, and those of the nodes that list it.
+    pub(super) fn about(&self, node: u32) -> impl Iterator<Item = (u32, &Report)> {
+        let reports = self.admitted.iter().map(|(sender, report)| (*sender, report));
+        reports.filter(move |(sender, report)| report.lists(node) || self.is_former(*sender))
+    }
+
+    /// Whether a majority of these voters has a state, and a report for which `matches` holds.
+    pub(super) fn is_majority(&self, voters: &[u32], matches: impl Fn(&Report) -> bool) -> bool {
+        let counts = |report: &Report| report.has_state() && matches(report);
+        is_majority(voters, |node| self.admitted.get(node).is_some_and(counts))
+    }
+
+    /// Whether the replica on a node must not promise, because another history has precedence.
+    ///
+    /// The history of a majority of the voters has precedence over all others. Without one, a
+    /// history continues only if the replicas of the others consent, or if it is the result of a
+    /// later consent. The list of the other replica counts, because its own may be outdated.
+    pub(super) fn must_abstain(&self, node: u32) -> bool {
+        let Some(own) = self.admitted.get(&node).filter(|own| own.has_state()) else {
+            return false;
+        };
+        let has_precedence = |other: &Report| {
+            let prevails = |origin| self.is_majority(&other.voters, |it| it.origin() == origin);
+            let newer = if own.log.last < other.log.last { other } else { own };
+            let gives_way = other.accepts_loss || other.is_volatile || newer.origin() == 0;
+            !prevails(own.origin()) && (prevails(other.origin()) || !gives_way)
+        };
+        let is_rival = |other: &&Report| other.has_state() && other.origin() != own.origin();
+        let mut rivals = self.about(node).map(|(_, report)| report).filter(is_rival);
+        rivals.any(has_precedence) && !planted(Bug::NewestHistoryWins)
+    }
+
+    /// Whether another replica with a seat lists this node, or none of them has reported.
+    pub(super) fn admits(&self, node: u32, seats: &Seats) -> bool {
+        let is_seated = |(sender, report): &(&u32, &Report)| {
+            **sender != node && seats.get(sender) == Some(&report.log.id)
+        };
+        let mut seated = self.admitted.iter().filter(is_seated).peekable();
+        seated.peek().is_none()
+            || seated.any(|(it, report)| report.lists(node) || self.is_former(*it))
+    }
+}

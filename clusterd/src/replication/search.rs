@@ -1,0 +1,188 @@
+//! Exhaustive search (model checking) of the shipped election, epoch and lease table.
+//!
+//! The search is breadth-first, so a failure prints a shortest history. [`model`] has the steps and
+//! the properties, and [`fingerprint`] decides which states are equivalent.
+
+mod fingerprint;
+mod model;
+
+use std::collections::BTreeSet;
+
+use self::model::{Fault, Model, Step, Tear};
+use crate::planted::{Bug, PLANTED};
+
+/// The bounds of a search.
+#[derive(Clone, Copy, Debug)]
+struct Scope {
+    /// Number of running nodes. Those that are not voters list themselves.
+    nodes: u32,
+    /// Number of voters at the first start. Their programs keep that list.
+    founders: u32,
+    /// Number of voters when the search begins; 0 if it begins before the first start.
+    voters: u32,
+    is_durable: bool,
+    /// Whether the programs forbid a first start after the real one.
+    is_join_only: bool,
+    /// Maximum number of changes of the voters, of disk faults, and of torn rings.
+    changes: u8,
+    disks: u8,
+    tears: u8,
+    /// The kinds of message at which a ring can tear.
+    tear_at: &'static [Tear],
+    /// Maximum number of steps.
+    depth: usize,
+}
+
+const THREE: Scope = Scope {
+    nodes: 3,
+    founders: 3,
+    voters: 3,
+    is_durable: true,
+    is_join_only: true,
+    changes: 0,
+    disks: 0,
+    tears: 0,
+    tear_at: &[Tear::Promise, Tear::Force, Tear::Seat, Tear::Request, Tear::Ack],
+    depth: 0,
+};
+
+/// A request is cut off, and a node in memory restarts.
+const RESTART: Scope =
+    Scope { is_durable: false, disks: 1, tears: 1, tear_at: &[Tear::Request], depth: 4, ..THREE };
+/// The founder of a cluster that has grown loses its disk.
+const GROWN: Scope = Scope { founders: 1, disks: 1, depth: 3, ..THREE };
+const GROWN_MAY_FOUND: Scope = Scope { is_join_only: false, ..GROWN };
+/// A node runs with another disk, and then with its own again.
+const STANDBY: Scope = Scope { disks: 2, depth: 4, ..THREE };
+/// Two voters are added to three in memory.
+const ADDED: Scope = Scope { nodes: 5, is_durable: false, changes: 2, depth: 4, ..THREE };
+/// A node that was never added is running.
+const STRANGER: Scope = Scope { nodes: 4, depth: 1, ..THREE };
+
+impl Scope {
+    /// Every partition, with each of its nodes as the first one.
+    fn rings(&self) -> Vec<Vec<u32>> {
+        let subset = |bits: u32| (1..=self.nodes).filter(|id| bits >> (id - 1) & 1 == 1).collect();
+        let rotations = |ring: Vec<u32>| {
+            (0..ring.len()).map(move |first| [&ring[first..], &ring[..first]].concat())
+        };
+        (1..1 << self.nodes).map(subset).flat_map(rotations).collect()
+    }
+
+    fn steps(&self) -> Vec<Step> {
+        let mut steps = Vec::new();
+        for node in 1..=self.nodes {
+            steps.push(Step::Disk(node, Fault::Wipe));
+            steps.extend(self.is_durable.then_some(Step::Disk(node, Fault::Swap)));
+        }
+        for ring in self.rings() {
+            steps.push(Step::Ring(ring.clone()));
+            steps.push(Step::LateViews(ring.clone()));
+            for &at in self.tear_at {
+                let reached = BTreeSet::from([1, ring.len() - 1]).into_iter();
+                let reached = reached.filter(|count| (1..ring.len()).contains(count));
+                steps.extend(reached.map(|count| Step::Torn(ring.clone(), at, count)));
+            }
+            if ring.is_sorted() {
+                let absent = (1..=self.nodes).filter(|node| !ring.contains(node));
+                steps.extend(absent.map(|node| Step::Change(ring.clone(), node)));
+            }
+        }
+        steps
+    }
+
+    /// Returns the number of states, or a violation with its history.
+    fn search(self) -> Result<usize, String> {
+        let (steps, first) = (self.steps(), Model::new(self)?);
+        let mut seen = BTreeSet::from([first.fingerprint()]);
+        let mut level = vec![(first, Vec::new())];
+        for depth in 1..=self.depth {
+            let is_last = depth == self.depth;
+            for (model, history) in std::mem::take(&mut level) {
+                for step in steps.iter().filter(|step| model.allows(step)) {
+                    let (mut next, history) = (model.clone(), [&history[..], &[step]].concat());
+                    next.take(step).map_err(|why| format!("{why} after {history:?}"))?;
+                    if seen.insert(next.fingerprint()) && !is_last {
+                        level.push((next, history));
+                    }
+                }
+            }
+        }
+        Ok(seen.len())
+    }
+
+    fn expect_safety(self) {
+        let states = self.search().unwrap_or_else(|why| panic!("{why}\nin {self:?}"));
+        println!("{states} states in {self:?}");
+        assert!(states > self.depth, "the model does not move");
+    }
+
+    /// Requires that the search finds a violation with this text if a bug is planted.
+    fn expect_violation(self, bug: Bug, text: &str) {
+        PLANTED.set(Some(bug));
+        let result = self.search();
+        PLANTED.set(None);
+        println!("{bug:?}: {result:?}");
+        assert!(result.as_ref().is_err_and(|why| why.contains(text)), "{bug:?}: {result:?}");
+    }
+}
+
+#[test]
+fn a_request_from_before_a_loss_grants_nothing() {
+    RESTART.expect_violation(Bug::InheritedReplyCounts, "two leaders");
+    RESTART.expect_safety();
+}
+
+#[test]
+fn a_founder_without_its_disk_does_not_replace_the_cluster() {
+    GROWN.expect_violation(Bug::AlwaysFounds, "a second cluster");
+    GROWN.expect_safety();
+    GROWN_MAY_FOUND.expect_violation(Bug::NewestHistoryWins, "does not work");
+    GROWN_MAY_FOUND.expect_safety();
+}
+
+#[test]
+fn a_disk_that_returns_revives_no_history() {
+    STANDBY.expect_violation(Bug::LeasesAlwaysConsent, "token");
+    STANDBY.expect_safety();
+}
+
+#[test]
+fn added_voters_form_no_second_majority() {
+    ADDED.expect_violation(Bug::SeatsIgnoreConfiguration, "token");
+    ADDED.expect_safety();
+}
+
+#[test]
+fn a_node_that_was_never_added_takes_no_part() {
+    STRANGER.expect_violation(Bug::RefusedNodesTakePart, "is not a voter");
+    STRANGER.expect_safety();
+}
+
+#[test]
+fn replicas_state_only_what_they_have_stored() {
+    let scope = Scope { depth: 1, ..THREE };
+    scope.expect_violation(Bug::PromisesBeforeWrite, "has not stored");
+    scope.expect_violation(Bug::AcksEarlierEpoch, "has not stored");
+}
+
+/// All kinds of fault together. `SEEDS=A..B` selects scopes, and the default is the small first one.
+#[test]
+fn all_faults_together() {
+    let all = Scope { changes: 2, disks: 2, tears: 1, ..THREE };
+    let in_memory = Scope { is_durable: false, is_join_only: false, ..all };
+    let scopes = [
+        Scope { voters: 0, depth: 2, ..all },
+        Scope { voters: 0, depth: 6, ..all },
+        Scope { voters: 0, depth: 6, ..in_memory },
+        Scope { founders: 1, is_join_only: false, depth: 6, ..all },
+        Scope { nodes: 4, depth: 5, ..all },
+        Scope { nodes: 5, tears: 0, depth: 6, ..all },
+        Scope { nodes: 5, tears: 0, depth: 6, ..in_memory },
+        Scope { nodes: 5, voters: 5, tears: 0, is_join_only: false, depth: 5, ..all },
+    ];
+    let seeds = kit::seeds(0..1);
+    for (_, scope) in (0..).zip(scopes).filter(|(number, _)| seeds.contains(number)) {
+        scope.expect_safety();
+    }
+}

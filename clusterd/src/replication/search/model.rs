@@ -1,0 +1,467 @@
+//! The steps of the search, and the properties that it checks.
+//!
+//! The replicas and the lease table are the shipped code. The ring, the disks, the exchange of
+//! configurations and the candidate are models. In a step with a ring, its nodes exchange messages
+//! until none is left, and the first node then waits for the lease and requests it. The writes of
+//! the last node complete only when no message is left. Nobody calls `accept_loss`.
+//!
+//! # Properties
+//!
+//! - No lease is granted before the previous one has ended, and each token is higher.
+//! - A node that is not a voter gets no lease and no seat.
+//! - A replica has stored everything that it promises or acknowledges.
+//! - A majority of the voters that has kept its state is ready, with that state.
+//! - Nodes that must not found a cluster do not begin a second history.
+
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message;
+
+use super::Scope;
+use crate::leader::table::{Command, Table};
+use crate::replication::epoch::is_majority;
+use crate::replication::wire::{Ballot, Body, Envelope};
+use crate::replication::{Core, Limits, Outcome, Output, Roster, State, Stored};
+use crate::{Error, Machine};
+
+pub(super) const NAME: &str = "job";
+pub(super) const LEASE: Duration = Duration::from_secs(3600);
+
+/// Delays after which the timers of an election have expired, one after the other.
+const DELAYS: [u64; 3] = [1, 200, 1100];
+
+/// More rounds of messages than this are a livelock.
+const MAX_ROUNDS: usize = 200;
+
+#[derive(Clone, Debug)]
+pub(super) enum Step {
+    Ring(Vec<u32>),
+    /// The replicas use their own configurations, until the ring has become idle.
+    LateViews(Vec<u32>),
+    /// From the first message of a kind on, only this many nodes receive messages.
+    Torn(Vec<u32>, Tear, usize),
+    /// The ring adds or removes a voter, without waiting for the previous change.
+    Change(Vec<u32>, u32),
+    Disk(u32, Fault),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Tear {
+    Promise,
+    Force,
+    Seat,
+    Request,
+    Ack,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Fault {
+    Wipe,
+    /// The node restarts with its other disk, which is empty at first.
+    Swap,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Leases(pub(super) Table);
+
+impl State for Leases {
+    type Reply = Option<u64>;
+
+    fn apply(&mut self, command: &[u8]) -> Result<Option<u64>, Error> {
+        Ok(self.0.apply(rmp_serde::from_slice(command).unwrap()))
+    }
+
+    fn after_loss(&mut self, epoch: Ballot) {
+        self.0.after_loss(epoch);
+    }
+
+    fn save(&self) -> Result<Bytes, Error> {
+        Ok(rmp_serde::to_vec(&self.0).unwrap().into())
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), Error> {
+        self.0 = rmp_serde::from_slice(snapshot).unwrap();
+        Ok(())
+    }
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Config {
+    pub(super) version: u32,
+    pub(super) voters: Vec<u32>,
+}
+
+#[derive(Clone)]
+pub(super) struct Replica {
+    pub(super) core: Core<Leases>,
+    pub(super) config: Config,
+    disk: Stored,
+    /// When the candidate has submitted the command that has no result yet.
+    pub(super) request: Option<Duration>,
+}
+
+#[derive(Clone)]
+pub(super) struct Host {
+    pub(super) running: Replica,
+    pub(super) spare: Option<Replica>,
+    pub(super) program: Config,
+}
+
+#[derive(Clone)]
+pub(super) struct Model {
+    scope: Scope,
+    pub(super) hosts: Vec<Rc<Host>>,
+    pub(super) now: Duration,
+    boots: u64,
+    /// Number of changes, disk faults and tears so far.
+    pub(super) used: [u8; 3],
+    pub(super) latest: Config,
+    /// Nodes that have ever been voters.
+    added: u32,
+    /// Nodes that have kept their disks since all of the latest voters were ready together.
+    pub(super) intact: Vec<u32>,
+    /// The history of the first lease, and the token and the end of the last one.
+    pub(super) origin: Option<u64>,
+    pub(super) last_token: u64,
+    pub(super) led_until: Duration,
+}
+
+/// The messages of one ring.
+struct Traffic<'a> {
+    ring: &'a [u32],
+    tear: Option<(Tear, usize)>,
+    /// Number of nodes that receive messages.
+    reached: usize,
+    queue: VecDeque<(u32, Bytes)>,
+}
+
+fn up_to(last: u32) -> Vec<u32> {
+    (1..=last).collect()
+}
+
+impl Model {
+    pub(super) fn new(scope: Scope) -> Result<Self, String> {
+        let mut model = Self {
+            scope,
+            hosts: Vec::new(),
+            now: Duration::from_secs(1),
+            boots: 0,
+            used: [0; 3],
+            latest: Config { version: 1, voters: up_to(scope.founders) },
+            added: scope.founders,
+            intact: Vec::new(),
+            origin: None,
+            last_token: 0,
+            led_until: Duration::ZERO,
+        };
+        for node in 1..=scope.nodes {
+            let program = Config { version: 1, voters: up_to(scope.founders.max(node)) };
+            let running = model.boot(node, program.clone(), Stored::default());
+            model.hosts.push(Rc::new(Host { running, spare: None, program }));
+        }
+        for voters in scope.founders..=scope.voters {
+            if voters > scope.founders {
+                model.take(&Step::Change(up_to(voters - 1), voters))?;
+            }
+            model.take(&Step::Ring(up_to(voters)))?;
+            assert_eq!(model.intact, up_to(voters), "the cluster does not start");
+        }
+        Ok(Self { used: [0; 3], ..model })
+    }
+
+    fn boot(&mut self, node: u32, config: Config, disk: Stored) -> Replica {
+        self.boots += 1;
+        let mut core = Core::new(node, Leases::default(), self.boots, Limits::default());
+        core.tolerate_loss();
+        let is_join_only = self.scope.is_join_only && self.origin.is_some();
+        core.set_first_start((!is_join_only).then_some(Duration::ZERO));
+        if self.scope.is_durable {
+            core.load(disk.clone()).unwrap();
+        }
+        Replica { core, config, disk, request: None }
+    }
+
+    fn host(&self, node: u32) -> &Host {
+        &self.hosts[usize::try_from(node).unwrap() - 1]
+    }
+
+    fn host_mut(&mut self, node: u32) -> &mut Host {
+        Rc::make_mut(&mut self.hosts[usize::try_from(node).unwrap() - 1])
+    }
+
+    /// The highest version wins, and among equal ones that of the lowest node.
+    fn config_of(&self, ring: &[u32]) -> &Config {
+        let config = |node: u32| &self.host(node).running.config;
+        config(*ring.iter().max_by_key(|node| (config(**node).version, !**node)).unwrap())
+    }
+
+    fn is_admitted(&self, node: u32, config: &Config) -> bool {
+        let own = &self.host(node).running.config;
+        own == config || (own.version < config.version && config.voters.contains(&node))
+    }
+
+    pub(super) fn allows(&self, step: &Step) -> bool {
+        let [changes, disks, tears] = self.used;
+        match step {
+            Step::Ring(_) => true,
+            Step::LateViews(ring) => {
+                ring.iter().any(|node| self.host(*node).running.config != *self.config_of(ring))
+            }
+            Step::Torn(..) => tears < self.scope.tears,
+            Step::Disk(..) => disks < self.scope.disks,
+            Step::Change(ring, node) => {
+                let has_quorum = |voters: &[u32]| is_majority(voters, |it| ring.contains(it));
+                let before = &self.latest.voters;
+                changes < self.scope.changes
+                    && *node <= self.added + 1
+                    && *self.config_of(ring) == self.latest
+                    && ring.iter().all(|node| self.is_admitted(*node, &self.latest))
+                    && has_quorum(before)
+                    && (before.len() == 1 || has_quorum(&self.changed(*node).voters))
+            }
+        }
+    }
+
+    fn changed(&self, node: u32) -> Config {
+        let is_voter = |it: &u32| self.latest.voters.contains(it) != (*it == node);
+        let voters = (1..=self.scope.nodes).filter(is_voter).collect();
+        Config { version: self.latest.version + 1, voters }
+    }
+
+    pub(super) fn take(&mut self, step: &Step) -> Result<(), String> {
+        match step {
+            Step::Ring(ring) => self.form(ring, None, false),
+            Step::LateViews(ring) => self.form(ring, None, true),
+            Step::Torn(ring, at, reached) => self.form(ring, Some((*at, *reached)), false),
+            Step::Change(ring, node) => {
+                self.used[0] += 1;
+                (self.latest, self.added) = (self.changed(*node), self.added.max(*node));
+                self.intact.clear();
+                self.host_mut(ring[0]).running.config = self.latest.clone();
+                self.form(ring, None, false)
+            }
+            Step::Disk(node, fault) => {
+                self.used[1] += 1;
+                self.intact.retain(|it| it != node);
+                self.replace_disk(*node, *fault);
+                Ok(())
+            }
+        }
+    }
+
+    fn replace_disk(&mut self, node: u32, fault: Fault) {
+        let Host { running, spare, program } = self.host(node).clone();
+        // Without a disk, the guide requires that the list of the program follows each change.
+        let is_updated = !self.scope.is_durable && self.latest.voters.contains(&node);
+        let program = if is_updated { self.latest.clone() } else { program };
+        let (next, spare) = match fault {
+            Fault::Wipe => (None, spare),
+            Fault::Swap => (spare, Some(running)),
+        };
+        let (config, disk) = next.map_or((program, Stored::default()), |it| (it.config, it.disk));
+        let running = self.boot(node, config, disk);
+        let host = self.host_mut(node);
+        (host.running, host.spare) = (running, spare);
+    }
+
+    fn form(
+        &mut self,
+        ring: &[u32],
+        tear: Option<(Tear, usize)>,
+        is_late: bool,
+    ) -> Result<(), String> {
+        let (config, mut members) = (self.config_of(ring).clone(), ring.to_vec());
+        let mut traffic = Traffic { ring, tear, reached: ring.len(), queue: VecDeque::new() };
+        members.sort_unstable();
+        for &node in ring {
+            let (now, replica) = (self.now, &mut self.host_mut(node).running);
+            let voters = replica.config.voters.clone();
+            replica.core.set_time(now, now);
+            replica.core.set_roster(Roster { voters, observers: Vec::new(), is_admitted: true });
+            replica.core.set_members(members.clone());
+        }
+        if is_late {
+            self.settle(&mut traffic)?;
+            self.lead(&mut traffic)?;
+        }
+        for &node in ring {
+            let is_admitted = self.is_admitted(node, &config);
+            let replica = &mut self.host_mut(node).running;
+            if is_admitted {
+                replica.config = config.clone();
+            }
+            let voters = replica.config.voters.clone();
+            replica.core.set_roster(Roster { voters, observers: Vec::new(), is_admitted });
+        }
+        self.settle(&mut traffic)?;
+        let token = self.last_token;
+        self.lead(&mut traffic)?;
+        if self.last_token != token && !config.voters.contains(&ring[0]) {
+            return Err(format!("node {} leads, and is not a voter", ring[0]));
+        }
+        if traffic.reached < ring.len() {
+            self.used[2] += 1;
+            return Ok(());
+        }
+        self.check_progress(ring, &config)
+    }
+
+    /// Runs the ring until all its replicas are ready, or no timer of the election is left.
+    fn settle(&mut self, traffic: &mut Traffic) -> Result<(), String> {
+        for delay in DELAYS {
+            self.now += Duration::from_millis(delay);
+            self.run(traffic)?;
+            if traffic.ring.iter().all(|node| self.host(*node).running.core.wait().is_none()) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// The first node waits until its table allows the lease, and requests it.
+    fn lead(&mut self, traffic: &mut Traffic) -> Result<(), String> {
+        let node = traffic.ring[0];
+        let Replica { core, request, .. } = &self.host(node).running;
+        let observed = core.state.0.observe(NAME, LEASE);
+        let is_possible = request.is_none() && core.followed().is_some();
+        let Some((seen, free_at)) = observed.filter(|_| is_possible) else { return Ok(()) };
+        self.now = self.now.max(free_at);
+        let command = Command::Acquire { name: NAME.into(), node, duration: LEASE, seen, claim: 0 };
+        let (now, replica) = (self.now, &mut self.host_mut(node).running);
+        replica.core.set_time(now, now);
+        replica.core.submit(Some(rmp_serde::to_vec(&command).unwrap().into()));
+        replica.request = Some(now);
+        self.run(traffic)
+    }
+
+    fn run(&mut self, traffic: &mut Traffic) -> Result<(), String> {
+        let (ring, mut is_idle) = (traffic.ring, false);
+        for _ in 0..MAX_ROUNDS {
+            let mut has_written = false;
+            for &node in &ring[..traffic.reached] {
+                has_written |= self.flush(node, is_idle || ring.last() != Some(&node), traffic)?;
+            }
+            if is_idle && !has_written && traffic.queue.is_empty() {
+                return Ok(());
+            }
+            is_idle = !has_written && traffic.queue.is_empty();
+            while let Some((from, message)) = traffic.queue.pop_front() {
+                if let Some((_, reached)) = traffic.tear.filter(|(at, _)| at.matches(&message)) {
+                    traffic.reached = reached;
+                }
+                for &node in &ring[..traffic.reached] {
+                    self.host_mut(node).running.core.on_message(from, message.clone()).unwrap();
+                }
+            }
+        }
+        Err("the replicas never stop sending".into())
+    }
+
+    /// Does the work of the driver. Returns whether a write has completed.
+    fn flush(&mut self, node: u32, writes: bool, traffic: &mut Traffic) -> Result<bool, String> {
+        let (now, added) = (self.now, self.added);
+        let Replica { core, disk, request, .. } = &mut self.host_mut(node).running;
+        core.set_time(now, now);
+        core.flush(|_| false).unwrap();
+        core.state.0.stamp(now);
+        let mut grant = None;
+        while let Some(output) = core.next_output() {
+            match output {
+                Output::Send(message) => {
+                    if core.is_durable && !is_stored(&message, disk) {
+                        return Err(format!("node {node} has not stored what it states"));
+                    }
+                    traffic.queue.push_back((node, message));
+                }
+                Output::Deposit(part) => traffic.queue.push_back((node, part.content)),
+                Output::Collect(..) => unreachable!("all parts travel on the ring"),
+                Output::Done(_, Outcome::Applied(Some(Some(token)))) => {
+                    grant = request.take().map(|start| (token, start));
+                }
+                Output::Done(..) => *request = None,
+            }
+        }
+        let voters = core.log.voters_at(u64::MAX);
+        if let Some(node) = voters.current.keys().find(|node| **node > added) {
+            return Err(format!("node {node} has a seat, and is not a voter"));
+        }
+        let origin = voters.origin;
+        let write = if writes { core.next_write() } else { None };
+        let has_written = write.map(|write| (disk.apply(write), core.on_written())).is_some();
+        if let Some((token, start)) = grant {
+            self.check_grant(node, origin, token, start)?;
+        }
+        Ok(has_written)
+    }
+
+    fn check_grant(
+        &mut self,
+        node: u32,
+        origin: u64,
+        token: u64,
+        start: Duration,
+    ) -> Result<(), String> {
+        let is_second = *self.origin.get_or_insert(origin) != origin && origin != 0;
+        if is_second && self.scope.is_durable {
+            // Nodes that may found a cluster cannot know of one that they do not reach.
+            let is_allowed = !self.scope.is_join_only;
+            return if is_allowed { Ok(()) } else { Err("a second cluster has begun".into()) };
+        }
+        if node > self.added {
+            return Err(format!("node {node} leads, and is not a voter"));
+        }
+        if token <= self.last_token || self.now < self.led_until {
+            let what = if self.now < self.led_until { "two leaders" } else { "one leader" };
+            return Err(format!("{what}, with token {token} after {}", self.last_token));
+        }
+        (self.last_token, self.led_until) = (token, start + LEASE);
+        Ok(())
+    }
+
+    fn check_progress(&mut self, ring: &[u32], config: &Config) -> Result<(), String> {
+        let works = |node: &u32| {
+            let core = &self.host(*node).running.core;
+            let origin = core.log.voters_at(u64::MAX).origin;
+            let is_first = !self.scope.is_durable || origin == 0 || self.origin == Some(origin);
+            ring.contains(node) && core.wait().is_none() && is_first
+        };
+        let present: Vec<u32> =
+            self.intact.iter().copied().filter(|it| ring.contains(it)).collect();
+        if is_majority(&self.latest.voters, |it| present.contains(it)) && !present.iter().all(works)
+        {
+            return Err(format!("the majority {present:?} has its state, and does not work"));
+        }
+        if *config == self.latest && config.voters.iter().all(works) {
+            self.intact.clone_from(&config.voters);
+        }
+        Ok(())
+    }
+}
+
+impl Tear {
+    fn matches(self, message: &Bytes) -> bool {
+        matches!(
+            (self, Envelope::decode(message.clone()).unwrap().body),
+            (Self::Promise, Some(Body::Promise(_)))
+                | (Self::Force, Some(Body::Force(_)))
+                | (Self::Seat, Some(Body::Seat(_)))
+                | (Self::Request, Some(Body::Requests(_)))
+                | (Self::Ack, Some(Body::Ack(_)))
+        )
+    }
+}
+
+/// Whether a message is true after a power failure.
+fn is_stored(message: &Bytes, disk: &Stored) -> bool {
+    let Envelope { epoch, body } = Envelope::decode(message.clone()).unwrap();
+    let snapshot = disk.snapshot.as_ref().map(|it| it.position).unwrap_or_default();
+    let last = disk.entries.last().map_or(snapshot.epoch, |entry| entry.epoch);
+    let index = snapshot.index + u64::try_from(disk.entries.len()).unwrap();
+    if let Some(Body::Ack(ack)) = &body {
+        return last == epoch && index >= ack.index;
+    }
+    !matches!(body, Some(Body::Promise(_))) || disk.meta.is_some_and(|it| it.promised == epoch)
+}

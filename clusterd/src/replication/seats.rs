@@ -1,0 +1,87 @@
+//! Which nodes take part, and how the seats follow the configuration.
+//!
+//! Only seats count for a majority. The configuration says which nodes should have one. Each node
+//! has its own copy of it, which is outdated on a node that was removed or never added. So a
+//! replica takes part only while the cluster admits its node, and only if a replica with a seat
+//! lists it. The second condition holds even before the node has learned of its refusal.
+
+use super::epoch::Epoch;
+use super::wire::{Seat, Voters};
+use super::{Core, Role, State};
+use crate::planted::{Bug, planted};
+
+/// The nodes of the cluster, as this node sees them. Both lists ascend.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Roster {
+    /// The configured nodes with a vote.
+    pub(crate) voters: Vec<u32>,
+    /// Members without a vote.
+    pub(crate) observers: Vec<u32>,
+    /// Whether this node is a member.
+    pub(crate) is_admitted: bool,
+}
+
+impl Roster {
+    pub(super) fn lists(&self, node: u32) -> bool {
+        self.voters.contains(&node) || self.observers.contains(&node)
+    }
+}
+
+/// The seats of a replica, for the decision whether the voters may change.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Seating {
+    /// The replica has had no first start.
+    Empty,
+    Changing,
+    /// The nodes with a seat, ascending.
+    Stable(Vec<u32>),
+}
+
+impl<S: State> Core<S> {
+    pub(crate) fn set_roster(&mut self, mut roster: Roster) {
+        roster.is_admitted |= planted(Bug::RefusedNodesTakePart) && !roster.voters.is_empty();
+        if roster.is_admitted != self.roster.is_admitted {
+            self.interrupt();
+        }
+        self.must_report |= roster != self.roster;
+        self.roster = roster;
+    }
+
+    pub(crate) fn seating(&self) -> Seating {
+        let stable = |voters: &Voters| Seating::Stable(voters.current.keys().copied().collect());
+        match &self.epoch {
+            Some(epoch) if epoch.has_stable_voters() => stable(&epoch.voters),
+            None if self.is_empty() => Seating::Empty,
+            Some(_) | None => Seating::Changing,
+        }
+    }
+
+    /// The members of the group that the configuration lists.
+    pub(super) fn listed_members(&self) -> Vec<u32> {
+        self.members.iter().copied().filter(|node| self.roster.lists(*node)).collect()
+    }
+
+    pub(super) fn is_listed_in(&self, epoch: &Epoch) -> bool {
+        self.reports.admits(self.node, &epoch.voters.current) || planted(Bug::RefusedNodesTakePart)
+    }
+
+    /// Whether the other nodes refuse this one.
+    pub(super) fn is_refused(&self) -> bool {
+        matches!(self.role, Role::Unlisted) || (!self.roster.is_admitted && self.members.len() > 1)
+    }
+
+    /// The change that makes the vote of this replica agree with the configuration of its node.
+    pub(super) fn own_seat(&self, epoch: &Epoch) -> Option<Seat> {
+        let wanted = self.roster.voters.contains(&self.node).then_some(self.meta.id);
+        let differs = epoch.voters.current.get(&self.node).copied() != wanted;
+        differs.then_some(Seat { node: self.node, id: wanted.unwrap_or(0) })
+    }
+
+    /// The change that takes the seat from a node that is no longer a voter. A node that reports as
+    /// a member keeps it: it may have the later configuration, and would request the seat again.
+    pub(super) fn obsolete_seat(&self, epoch: &Epoch) -> Option<Seat> {
+        let is_obsolete =
+            |node: &&u32| !self.roster.voters.contains(node) && self.reports.get(**node).is_none();
+        epoch.voters.current.keys().find(is_obsolete).map(|&node| Seat { node, id: 0 })
+    }
+}

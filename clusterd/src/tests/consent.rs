@@ -1,0 +1,100 @@
+//! The calls by which a program allows or forbids a new history, and the reasons that it sees.
+
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+
+use super::returns::{grow, lead, try_lead};
+use super::{Numbers, open, open_all, restart, value};
+use crate::testing::Simulation;
+use crate::{Error, Wait};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn leases_on_disks_wait_for_consent_after_a_loss() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let first = lead(cluster, 1).await;
+        for id in [2, 3] {
+            cluster.wipe(id);
+            cluster.start(id).await;
+        }
+        assert!(try_lead(cluster, 2).await.is_none());
+        assert_eq!(cluster.node(2).status().waiting, Some(Wait::StateLost));
+        cluster.node(2).accept_loss().await;
+        assert!(lead(cluster, 2).await.token() > first.token());
+    });
+}
+
+#[test]
+fn the_first_lease_needs_all_voters_with_disks_and_a_majority_in_memory() {
+    for (simulation, leads) in [(Simulation::new(3), true), (Simulation::new(3).durable(), false)] {
+        simulation.run(async |cluster| {
+            cluster.crash(3);
+            assert_eq!(try_lead(cluster, 1).await.is_some(), leads);
+            assert_eq!(cluster.node(1).status().waiting, (!leads).then_some(Wait::FirstStart));
+        });
+    }
+}
+
+#[test]
+pub(super) fn a_node_that_only_joins_founds_nothing() {
+    for simulation in [Simulation::new(1), Simulation::new(1).durable()] {
+        simulation.run(async |cluster| {
+            let _maps = grow(cluster).await;
+            cluster.wipe(1);
+            cluster.partition(&[1]);
+            let node = cluster.join(1).await;
+            let map = open(cluster, 1).await;
+            assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::NoCluster)));
+            assert!(try_lead(cluster, 1).await.is_none());
+            cluster.heal();
+            node.ready().await.unwrap();
+            assert_eq!(map.get_local(&1).unwrap().value, 10);
+            let mut new: Vec<Numbers> = Vec::new();
+            for id in 1..=3 {
+                new.push(cluster.node(id).map("new").await.unwrap());
+            }
+            new[0].put(1, 1).await.unwrap();
+        });
+    }
+}
+
+#[test]
+fn one_node_that_only_joins_prevents_a_first_start_until_consent() {
+    Simulation::new(3).durable().run(async |cluster| {
+        cluster.join(3).await;
+        let maps = [open(cluster, 1).await, open(cluster, 2).await, open(cluster, 3).await];
+        assert_eq!(maps[0].get(&1).await, Err(Error::Unavailable(Wait::FirstStart)));
+        maps[2].accept_loss().await;
+        assert_eq!(value(&maps[0], 1).await, None);
+        cluster.node(3).ready().await.unwrap();
+    });
+}
+
+#[test]
+fn a_node_is_ready_when_all_its_replicas_are() {
+    Simulation::new(3).run(async |cluster| {
+        let (node, map) = (cluster.node(1), open(cluster, 1).await);
+        assert!(timeout(5 * SECOND, node.ready()).await.is_err());
+        drop(map);
+        node.ready().await.unwrap();
+        cluster.node(1).leave().await;
+        assert_eq!(node.ready().await, Err(Error::Stopped));
+    });
+}
+
+#[test]
+fn a_refused_node_says_so_and_joins_when_it_is_added() {
+    Simulation::new(3).run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 10).await.unwrap();
+        let map = restart(cluster, 4).await;
+        assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::Refused)));
+        assert_eq!((map.get_local(&1), a.status().unresponsive), (None, Vec::new()));
+        cluster.crash(4);
+        sleep(SECOND).await;
+        cluster.node(1).add_voter(4, "node4").await.unwrap();
+        assert_eq!(value(&restart(cluster, 4).await, 1).await, Some(10));
+    });
+}
