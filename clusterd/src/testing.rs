@@ -184,6 +184,12 @@ impl Cluster {
         self.shared.world().has_firewall = is_closed;
     }
 
+    /// Changes a bit in the next large group message that a node delivers.
+    #[cfg(test)]
+    pub(crate) fn garble(&self, id: u32) {
+        self.shared.world().on_node(id, |node| node.garbles = true);
+    }
+
     /// Drops the packets of a node that are larger than this, bytes.
     #[cfg(test)]
     pub(crate) fn set_max_packet(&self, id: u32, size: Option<usize>) {

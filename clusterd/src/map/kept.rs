@@ -64,3 +64,36 @@ impl<T: Ord> PartialEq for Kept<T> {
 }
 
 impl<T: Ord> Eq for Kept<T> {}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::ffi::CString;
+    use std::net::{IpAddr, Ipv6Addr};
+
+    use super::*;
+
+    #[test]
+    fn every_kind_of_value_is_passed_on_unchanged() {
+        let numbers = (u128::MAX, i64::MIN, u64::MAX, -1_i8, 0.1_f32, 0.1_f64);
+        let others = ('é', c"bytes".to_owned(), IpAddr::from(Ipv6Addr::LOCALHOST), Some(()));
+        let map = BTreeMap::from([((1_u8, true), Ok::<_, ()>(vec![None, Some(1_u8)]))]);
+        let encoded = rmp_serde::to_vec_named(&(numbers, others, map)).unwrap();
+        type Numbers = (u128, i64, u64, i8, f32, f64);
+        type Known = (Numbers, (char, CString, IpAddr, Option<()>), Map);
+        type Map = BTreeMap<(u8, bool), Result<Vec<Option<u8>>, ()>>;
+        assert_eq!(rmp_serde::from_slice::<Kept<Known>>(&encoded).unwrap().original, None);
+        let unknown: Kept<Unknown> = rmp_serde::from_slice(&encoded).unwrap();
+        assert_eq!(rmp_serde::to_vec_named(&unknown).unwrap(), encoded);
+    }
+
+    #[derive(Serialize, Deserialize)]
+    #[serde(from = "de::IgnoredAny")]
+    struct Unknown;
+
+    impl From<de::IgnoredAny> for Unknown {
+        fn from(_: de::IgnoredAny) -> Self {
+            Self
+        }
+    }
+}

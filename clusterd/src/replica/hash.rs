@@ -11,8 +11,8 @@ use serde::{Serialize, Serializer, ser};
 
 use crate::replication::wire::StateHash;
 
-/// Hashing blocks the replica, so it gives up above this cost: [`VALUE_COST`] for each value, and
-/// one for each byte of a string.
+/// The hash of a whole state blocks the replica, so it ends at this cost: [`VALUE_COST`] for each
+/// value, and one for each byte of a string.
 const MAX_COST: usize = 8 << 20;
 const VALUE_COST: usize = 32;
 
@@ -25,17 +25,17 @@ pub(crate) struct Sum {
 }
 
 impl Sum {
-    /// Returns the cost, or `None` if the value is too large or cannot be serialized.
-    pub(crate) fn add(&mut self, value: &impl Serialize) -> Option<usize> {
-        self.update(value, 1)
+    pub(crate) fn add(&mut self, value: &impl Serialize) {
+        self.update(value, 1, usize::MAX);
     }
 
     pub(crate) fn remove(&mut self, value: &impl Serialize) {
-        self.update(value, -1);
+        self.update(value, -1, usize::MAX);
     }
 
-    fn update(&mut self, value: &impl Serialize, sign: isize) -> Option<usize> {
-        let mut walk = Walk { layouts: &mut self.layouts, sign, cost: 0 };
+    /// Returns the cost, or `None` if that exceeds the limit or the value cannot be serialized.
+    fn update(&mut self, value: &impl Serialize, sign: isize, limit: usize) -> Option<usize> {
+        let mut walk = Walk { layouts: &mut self.layouts, sign, cost: 0, limit };
         let hash = value.serialize(Hasher { walk: &mut walk, field: 0 }).ok()?;
         self.hash = self.hash.wrapping_add(if sign > 0 { hash } else { hash.wrapping_neg() });
         Some(walk.cost)
@@ -54,7 +54,7 @@ impl Sum {
 /// The hash of a whole state, and its cost.
 pub(crate) fn of<T: Serialize>(state: &T) -> Option<(StateHash, usize)> {
     let mut sum = Sum::default();
-    sum.add(state).map(|cost| (sum.finish(), cost))
+    sum.update(state, 1, MAX_COST).map(|cost| (sum.finish(), cost))
 }
 
 /// Appends a number to a hash, with the finalizer of SplitMix64.
@@ -74,6 +74,7 @@ struct Walk<'a> {
     layouts: &'a mut BTreeMap<(u64, u64), isize>,
     sign: isize,
     cost: usize,
+    limit: usize,
 }
 
 /// Serializes one value to its hash.
@@ -87,7 +88,7 @@ struct Hasher<'a, 'b> {
 impl<'a, 'b> Hasher<'a, 'b> {
     const fn leaf(self, hash: u64, size: usize) -> Result<u64, Error> {
         self.walk.cost += VALUE_COST + size;
-        if self.walk.cost > MAX_COST { Err(Error) } else { Ok(hash) }
+        if self.walk.cost > self.walk.limit { Err(Error) } else { Ok(hash) }
     }
 
     const fn begin(self, kind: Kind) -> Compound<'a, 'b> {

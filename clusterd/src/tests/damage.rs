@@ -35,6 +35,25 @@ fn a_damaged_replica_has_no_vote_until_it_is_rebuilt() {
     }
 }
 
+#[test]
+fn a_changed_bit_in_a_command_or_in_a_transfer_is_not_applied() {
+    for simulation in [Simulation::new(3), Simulation::new(3).force_snapshots()] {
+        simulation.run(async |cluster| {
+            let open = async |id| -> Map<u32, String> { cluster.node(id).map("it").await.unwrap() };
+            let ([a, _b, c], text) =
+                ([open(1).await, open(2).await, open(3).await], "x".repeat(999));
+            c.ready().await.unwrap();
+            cluster.garble(3);
+            a.put(1, text.clone()).await.unwrap();
+            assert_eq!(c.get(&1).await.unwrap().unwrap().value, text);
+            cluster.set_firewall(true);
+            cluster.start(3).await;
+            cluster.garble(3);
+            assert_eq!(open(3).await.get(&1).await.unwrap().unwrap().value, text);
+        });
+    }
+}
+
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct OldJob {
     name: String,

@@ -72,6 +72,8 @@ pub(in crate::testing) struct Running {
     pub(super) id: NodeId,
     pub(super) process: Arc<Process>,
     pub(super) views: Arc<Publisher>,
+    /// Whether a bit changes in the next large group message that is delivered here.
+    pub(in crate::testing) garbles: bool,
     /// The stored ring sequence.
     pub(super) ring: RingSeq,
     pub(super) deadline: Option<Duration>,
@@ -97,6 +99,7 @@ impl Running {
             id,
             process,
             views,
+            garbles: false,
             ring: config.last,
             deadline: None,
             stack: Stack::new(config, instant(now)),
@@ -249,7 +252,13 @@ impl Running {
         if matches!(notice, Notice::View(_) | Notice::ConfigUpdate { .. }) {
             self.command(OWN, Command::Nodes);
         }
-        let Some(event) = socket::event(daemon::internal::notice(notice)) else { return };
+        let Some(mut event) = socket::event(daemon::internal::notice(notice)) else { return };
+        if let Event::Message { payload, .. } = &mut event
+            && payload.len() > 500
+            && std::mem::take(&mut self.garbles)
+        {
+            *payload = [&payload[..500], &[payload[500] ^ 1], &payload[501..]].concat().into();
+        }
         // The daemon disconnects a program that does not read, too.
         if self.sessions.get(&session).is_some_and(|it| it.events.try_send(event).is_err()) {
             self.close(session);
