@@ -1,54 +1,16 @@
 //! Style and architecture rules that rustfmt and clippy cannot check: file lengths, module heads,
-//! and dependencies between crates. The tests only read the source code and need no additional
-//! tools.
+//! and dependencies between crates. The tests only read the source code and the manifests.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use self::arrows::{Crate, crates};
+
+mod arrows;
 mod language;
 mod layers;
 mod limits;
 mod remedies;
-
-const CRATES: &[&str] = &[
-    "totem",
-    "quorum",
-    "confdb",
-    "client",
-    "managers/health",
-    "client/capi",
-    "client/text",
-    "daemon/stack",
-    "daemon/testbed",
-    "host",
-    "daemon",
-    "daemon/ldap",
-    "clusterd",
-    "tools",
-    "tests",
-    "tests/lab",
-    "tests/races",
-    "tests/simulator",
-];
-
-/// Crates above the others, which must not refer to them.
-const MANAGERS: &[&str] = &[
-    "managers/agents",
-    "managers/api",
-    "managers/common",
-    "managers/fence",
-    "managers/files",
-    "managers/memroot",
-    "managers/monitor",
-    "managers/qdisk",
-    "managers/resources",
-    "managers/services",
-    "tools/top",
-    "tests/failover",
-    "tests/kernel",
-    "tests/kit",
-    "tests/world",
-];
 
 /// A source file with its path relative to the workspace.
 struct Source {
@@ -77,9 +39,9 @@ fn walk(folder: &Path, found: &mut Vec<PathBuf>) {
 fn sources() -> Vec<Source> {
     let root = root();
     let mut files = Vec::new();
-    for name in CRATES.iter().chain(MANAGERS) {
+    for Crate { directory, .. } in crates() {
         for part in ["src", "tests", "benches", "examples", "fuzz/fuzz_targets"] {
-            walk(&root.join(name).join(part), &mut files);
+            walk(&root.join(directory).join(part), &mut files);
         }
     }
     files.retain(|path| path.extension().is_some_and(|kind| kind == "rs"));
@@ -119,7 +81,7 @@ fn nothing(found: &[String], rule: &str) {
 #[test]
 fn every_crate_has_source_files() {
     let sources = sources();
-    for name in CRATES.iter().chain(MANAGERS) {
+    for Crate { directory: name, .. } in crates() {
         let prefix = format!("{name}/");
         assert!(sources.iter().any(|source| source.path.starts_with(&prefix)), "{name} is empty");
     }

@@ -1,7 +1,7 @@
-//! Architecture rules: which crates and modules must not use which others. An exception needs a
+//! Architecture rules: which modules must not use which others. An exception needs a
 //! comment with its reason.
 
-use super::{CRATES, Source, nothing, root, sources};
+use super::{Source, nothing, sources};
 
 fn of<'a>(sources: &'a [Source], prefix: &'a str) -> impl Iterator<Item = &'a Source> {
     sources.iter().filter(move |source| source.path.starts_with(prefix) && !source.is_test())
@@ -100,63 +100,4 @@ fn only_capi_and_the_watchdog_ioctls_contain_unsafe_code() {
         .flat_map(|source| source.naming(&word))
         .collect();
     nothing(&found, "unsafe code outside the C interface");
-}
-
-/// Dependencies of a crate on other crates of the workspace, without those for tests.
-fn dependencies(name: &str) -> Vec<String> {
-    let path = root().join(name).join("Cargo.toml");
-    let manifest = std::fs::read_to_string(path).expect("every crate has a manifest");
-    let mut inside = false;
-    let mut found = Vec::new();
-    for line in manifest.lines() {
-        if line.starts_with('[') {
-            inside = line == "[dependencies]";
-        } else if inside {
-            let word: String = line
-                .chars()
-                .take_while(|letter| letter.is_alphanumeric() || *letter == '-')
-                .collect();
-            if CRATES.iter().any(|name| name.rsplit('/').next() == Some(&word)) {
-                found.push(word);
-            }
-        }
-    }
-    found.sort();
-    found
-}
-
-#[test]
-fn crates_depend_only_on_lower_layers() {
-    let allowed: &[(&str, &[&str])] = &[
-        ("totem", &[]),
-        ("confdb", &[]),
-        ("client", &[]),
-        ("client/text", &[]),
-        ("managers/health", &["client"]),
-        ("client/capi", &["client", "confdb"]),
-        ("quorum", &["totem"]),
-        ("daemon/stack", &["confdb", "quorum", "totem"]),
-        ("daemon/testbed", &["host"]),
-        ("daemon", &["client", "confdb", "quorum", "stack", "testbed", "totem"]),
-        ("clusterd", &["client", "confdb", "daemon", "totem"]),
-        ("daemon/ldap", &["confdb", "daemon", "testbed"]),
-        ("tools", &["client", "confdb", "health", "totem"]),
-        // The lab and the simulator do not depend on each other, so that a change of one does not
-        // rebuild the other.
-        ("tests/lab", &["client", "confdb", "testbed"]),
-        ("tests/races", &["client", "daemon", "lab", "testbed", "totem"]),
-        ("tests/simulator", &["confdb", "daemon", "quorum", "totem"]),
-        ("tests", &["daemon", "lab", "races", "simulator", "testbed"]),
-    ];
-    for (name, below) in allowed {
-        let strangers: Vec<String> = dependencies(name)
-            .into_iter()
-            // `text` depends on nothing, and every crate may use it.
-            .filter(|dependency| {
-                !["text", "host"].contains(&dependency.as_str())
-                    && !below.contains(&dependency.as_str())
-            })
-            .collect();
-        nothing(&strangers, &format!("{name} may not depend on these"));
-    }
 }

@@ -1,0 +1,125 @@
+//! Dependencies between the crates, as cargo reports them. `ARCHITECTURE.md` draws the same arrows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::process::Command;
+use std::sync::OnceLock;
+
+use serde_json::Value;
+
+use super::{nothing, root};
+
+/// These depend on no other crate, and every crate may use them.
+const LEAVES: [&str; 2] = ["host", "text"];
+
+/// Every crate with the crates that it may depend on, directly or through them. A row names only
+/// crates of earlier rows.
+const ARROWS: &[(&str, &[&str])] = &[
+    ("host", &[]),
+    ("text", &[]),
+    ("totem", &[]),
+    ("quorum", &["totem"]),
+    ("confdb", &[]),
+    ("stack", &["confdb", "quorum"]),
+    ("client", &[]),
+    ("capi", &["client", "confdb"]),
+    ("testbed", &[]),
+    ("daemon", &["client", "stack", "testbed"]),
+    ("ldap", &["daemon"]),
+    ("clusterd", &["daemon"]),
+    ("agents", &[]),
+    ("common", &["client"]),
+    ("health", &["client"]),
+    ("resources", &["agents", "common", "confdb"]),
+    ("qdisk", &["agents", "common", "confdb"]),
+    ("fence", &["agents", "common", "confdb", "health"]),
+    ("memroot", &["fence"]),
+    ("services", &["fence", "resources"]),
+    ("api", &["memroot", "services"]),
+    ("tools", &["api", "totem"]),
+    ("top", &["tools"]),
+    ("files", &["api"]),
+    ("monitor", &["files"]),
+    ("kit", &[]),
+    // The lab and the simulator do not depend on each other, so that a change of one does not
+    // rebuild the other.
+    ("lab", &["client", "confdb", "kit", "testbed"]),
+    ("simulator", &["daemon", "kit"]),
+    ("races", &["daemon", "lab"]),
+    ("kernel", &["fence", "lab"]),
+    ("failover", &["daemon", "services"]),
+    ("world", &[]),
+    ("tests", &["races", "simulator"]),
+];
+
+pub(super) struct Crate {
+    name: String,
+    /// Relative to the workspace.
+    pub(super) directory: String,
+    /// Crates of the workspace, without those that only its tests use.
+    dependencies: Vec<String>,
+}
+
+impl Crate {
+    fn from_metadata(package: &Value) -> Self {
+        let text = |value: &Value| value.as_str().expect("cargo prints a string").to_owned();
+        let manifest = text(&package["manifest_path"]);
+        let directory = Path::new(&manifest).parent().and_then(|it| it.strip_prefix(root()).ok());
+        let dependencies = package["dependencies"].as_array().expect("cargo prints a list").iter();
+        let own = dependencies.filter(|it| it["path"].is_string() && it["kind"] != "dev");
+        Self {
+            name: text(&package["name"]),
+            directory: directory.expect("it is in the workspace").display().to_string(),
+            dependencies: own.map(|it| text(&it["name"])).collect(),
+        }
+    }
+
+    fn is_shipped(&self) -> bool {
+        !Path::new(&self.directory).starts_with("tests")
+    }
+}
+
+/// The members of the workspace.
+pub(super) fn crates() -> &'static [Crate] {
+    static CRATES: OnceLock<Vec<Crate>> = OnceLock::new();
+    CRATES.get_or_init(|| {
+        let json = cargo(&["metadata", "--no-deps", "--format-version=1"]);
+        let metadata: Value = serde_json::from_str(&json).expect("cargo prints JSON");
+        let packages = metadata["packages"].as_array().expect("cargo prints a list");
+        packages.iter().map(Crate::from_metadata).collect()
+    })
+}
+
+fn cargo(words: &[&str]) -> String {
+    let ran = Command::new(env!("CARGO")).args(words).current_dir(root()).output().unwrap();
+    assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
+    String::from_utf8(ran.stdout).expect("cargo prints text")
+}
+
+#[test]
+fn crates_depend_only_on_lower_layers() {
+    let mut allowed: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (name, direct) in ARROWS {
+        let indirect = direct.iter().flat_map(|it| allowed[it].clone());
+        let leaves = LEAVES.into_iter().filter(|_| !LEAVES.contains(name));
+        allowed.insert(name, indirect.chain(direct.iter().copied()).chain(leaves).collect());
+    }
+    let mut found = Vec::new();
+    for Crate { name, dependencies, .. } in crates() {
+        let below = allowed.remove(name.as_str()).unwrap_or_else(|| panic!("{name} has no row"));
+        let others = dependencies.iter().filter(|it| !below.contains(it.as_str()));
+        found.extend(others.map(|other| format!("{name} depends on {other}")));
+    }
+    nothing(&found, "these arrows are not in the architecture");
+    assert_eq!(allowed, BTreeMap::new(), "these rows have no crate");
+}
+
+#[test]
+fn nothing_that_ships_depends_on_a_crate_of_the_tests() {
+    let is_test = |name: &&String| crates().iter().any(|it| it.name == **name && !it.is_shipped());
+    let mut found = Vec::new();
+    for Crate { name, dependencies, .. } in crates().iter().filter(|it| it.is_shipped()) {
+        found.extend(dependencies.iter().filter(is_test).map(|it| format!("{name} uses {it}")));
+    }
+    nothing(&found, "move this code out of tests/");
+}
