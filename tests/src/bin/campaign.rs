@@ -18,7 +18,7 @@ struct Options {
     /// Kind of the simulated worlds
     #[arg(long, default_value = "usual", value_parser = Kind::ALL.map(|(name, _)| name))]
     world: String,
-    /// Number of seeds
+    /// Number of seeds; the variable SEEDS=FIRST..END replaces this and --from
     #[arg(long, default_value_t = 1_000)]
     seeds: u64,
     /// First seed
@@ -42,7 +42,10 @@ struct Options {
 }
 
 fn main() -> ExitCode {
-    let options = Options::parse();
+    let mut options = Options::parse();
+    if let Some(seeds) = kit::chosen_seeds() {
+        (options.from, options.seeds) = (seeds.start, seeds.end - seeds.start);
+    }
     install_panic_hook();
     let named = Kind::ALL.into_iter().find(|(name, _)| *name == options.world);
     let (_, kind) = named.expect("the parser accepts no other names");

@@ -1,0 +1,1 @@
+"""The program behind `tests/run`. Start reading at `__main__.py`."""

@@ -1,0 +1,202 @@
+"""Runs one suite, and records its result."""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import BinaryIO
+
+from . import record
+from .inputs import Inputs, git
+from .table import Suite
+
+#: Variables that change what a test does. A pass with one of them would prove something else.
+SWITCHES = re.compile(
+    r"SEEDS|PLANTED|REGENERATE|FILES|FILES_BUG|HOSTS|TAKEOVERS|TRANSPORT_NODES|PROPTEST_.*"
+    r"|NEXTEST_.*|CARGO_TARGET_DIR|CLUSTER_(?!SYSTEM$).*"
+)
+
+#: Seconds for a build, and for a command in addition to three times the minutes of its suite.
+BUILD_TIMEOUT = 3600
+
+#: Seconds between SIGTERM and SIGKILL, in which tests remove their hosts.
+STOP_TIMEOUT = 20
+
+
+class Stopped(Exception):
+    """The operator has stopped the runner. The suite has no result."""
+
+
+class Commands:
+    """Runs shell commands in process groups of their own, so that they can be ended completely."""
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()
+        self._running: set[subprocess.Popen[bytes]] = set()
+        self.is_stopped = False
+
+    def stop(self) -> None:
+        """Ends the running commands, and refuses further ones."""
+        with self._lock:
+            self.is_stopped = True
+            for process in self._running:
+                self._end(process)
+
+    def _end(self, process: subprocess.Popen[bytes]) -> None:
+        def send(number: int) -> None:
+            with self._lock, contextlib.suppress(ProcessLookupError):
+                if process in self._running:
+                    os.killpg(process.pid, number)
+
+        send(signal.SIGTERM)
+        _after(STOP_TIMEOUT, lambda: send(signal.SIGKILL))
+
+    def run(self, words: list[str], job: "Job", timeout: float) -> bool:
+        """Passes each line of the output to the job. Returns whether the exit status is 0."""
+        with self._lock:
+            if self.is_stopped:
+                raise Stopped
+            process = subprocess.Popen(
+                words,
+                cwd=job.checkout,
+                env=job.environment,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                process_group=0,
+            )
+            self._running.add(process)
+
+        def copy() -> None:
+            assert process.stdout is not None
+            with process.stdout:
+                for line in process.stdout:
+                    job.on_line(line)
+
+        reader = threading.Thread(target=copy, daemon=True)
+        reader.start()
+        try:
+            status = process.wait(timeout)
+        except subprocess.TimeoutExpired:
+            job.on_line(f"timed out after {timeout:.0f} s\n".encode())
+            self._end(process)
+            process.wait()
+            status = 1
+        # A process that the command has left behind can keep the pipe open forever.
+        reader.join(STOP_TIMEOUT)
+        with self._lock:
+            self._running.remove(process)
+            if self.is_stopped:
+                raise Stopped
+        return status == 0
+
+
+def _after(seconds: float, action: Callable[[], None]) -> None:
+    timer = threading.Timer(seconds, action)
+    timer.daemon = True
+    timer.start()
+
+
+@dataclass
+class Job:
+    """One run of a suite."""
+
+    checkout: Path
+    environment: dict[str, str]
+    output: BinaryIO
+    skips: int = 0
+
+    def on_line(self, line: bytes) -> None:
+        # The test harness may have begun the line with the name of a test.
+        self.skips += bool(re.search(rb"(^|\.\.\. )\s*SKIPPED\b", line))
+        if not self.output.closed:
+            self.output.write(line)
+            self.output.flush()
+
+
+@dataclass
+class Runner:
+    #: The checkout that has the record.
+    root: Path
+    #: The checkout that is tested.
+    checkout: Path
+    #: All suites of that checkout.
+    table: list[Suite]
+    #: Whether a skipped test is a failure. Otherwise a run with a skip is not recorded.
+    is_strict: bool
+    wait_for_packages: Callable[[], None]
+    #: Seeds that the caller has chosen for a campaign. Such a run is not recorded.
+    seeds: str | None = None
+    commands: Commands = field(default_factory=Commands)
+
+    def run(self, suite: Suite, output: BinaryIO) -> bool:
+        """Returns whether the suite has passed."""
+        job = Job(self.checkout, self._environment(suite), output)
+        inputs = Inputs(self.checkout).hash(suite)
+        commit = git(self.checkout, "describe", "--always", "--abbrev=8", "--exclude=*")
+        start = time.monotonic()
+        has_passed = not suite.build or self._shell(suite, suite.build, job, BUILD_TIMEOUT)
+        self.wait_for_packages()
+        seeds = "-"
+        if suite.batch:
+            has_passed, seeds = self._campaign(suite, job, has_passed)
+        elif has_passed:
+            has_passed = self._command(suite, job)
+        if job.skips and self.is_strict:
+            job.on_line(f"{suite.name} has failed: {job.skips} checks did not run\n".encode())
+            has_passed = False
+        if reason := self._why_not_recorded(suite, job, inputs):
+            job.on_line(f"{suite.name} is not recorded: {reason}\n".encode())
+        else:
+            ended = time.strftime("%Y-%m-%dT%H:%MZ", time.gmtime())
+            word, seconds = "passed" if has_passed else "failed", f"{time.monotonic() - start:.0f}"
+            result = record.Result(suite.name, word, inputs, commit, ended, seconds, seeds)
+            record.add(self.root, result)
+        return has_passed
+
+    def _why_not_recorded(self, suite: Suite, job: Job, inputs: str) -> str | None:
+        if job.skips and not self.is_strict:
+            return f"{job.skips} checks did not run"
+        if suite.batch and self.seeds:
+            return "SEEDS is set"
+        if Inputs(self.checkout).hash(suite) != inputs:
+            return "its inputs have changed during the run"
+        return None
+
+    def _campaign(self, suite: Suite, job: Job, is_built: bool) -> tuple[bool, str]:
+        """Runs batches of seeds for the minutes of the suite. Returns the seeds for the record."""
+        if self.seeds:
+            is_single = self.seeds.isdecimal()
+            chosen = f"{self.seeds}..{int(self.seeds) + 1}" if is_single else self.seeds
+            job.environment["SEEDS"] = chosen
+            return is_built and self._command(suite, job), self.seeds
+        last = record.read(self.root).get(suite.name)
+        first = end = last.next_seed if last else 0
+        deadline = time.monotonic() + 60 * suite.minutes
+        while end == first or time.monotonic() < deadline:
+            batch = job.environment["SEEDS"] = f"{end}..{end + suite.batch}"
+            if not (is_built and self._command(suite, job)):
+                job.on_line(f"to repeat it: SEEDS={batch} tests/run {suite.name}\n".encode())
+                return False, batch
+            end += suite.batch
+        return True, f"{first}..{end}"
+
+    def _command(self, suite: Suite, job: Job) -> bool:
+        return self._shell(suite, suite.command, job, BUILD_TIMEOUT + 180 * suite.minutes)
+
+    def _shell(self, suite: Suite, script: str, job: Job, timeout: float) -> bool:
+        priority = ["nice", "-n", "15"] if suite.lane == "seeds" else []
+        words = [*priority, "bash", "-euo", "pipefail", "-c", script]
+        return self.commands.run(words, job, timeout)
+
+    def _environment(self, suite: Suite) -> dict[str, str]:
+        kept = {name: value for name, value in os.environ.items() if not SWITCHES.fullmatch(name)}
+        listed = " | ".join(f"({' '.join(it.tests.split())})" for it in self.table if it.tests)
+        own = {"TESTS": " ".join(suite.tests.split()), "LISTED_TESTS": listed}
+        return kept | own | ({"CLUSTER_NO_SKIPS": "1"} if self.is_strict else {})

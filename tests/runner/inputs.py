@@ -1,0 +1,109 @@
+"""The hash of the files that can change the result of a suite.
+
+A pass stays valid while this hash is the same. So a change of one manager does not repeat the
+campaigns of the ring. The hash covers the files as they are on the disk, committed or not.
+"""
+
+import dataclasses
+import hashlib
+import os
+import subprocess
+import tomllib
+from pathlib import Path
+from typing import Any
+
+from .table import TABLE, Refused, Suite
+
+#: Inputs of every suite.
+COMMON = (".cargo/config.toml", "Cargo.lock", "Cargo.toml", "rust-toolchain.toml")
+
+#: Files that are inputs only for a suite that names them. The row of a suite is hashed separately.
+NAMED_ONLY = (TABLE, "tests/passed.tsv", "tests/runner")
+
+
+def git(root: Path, *words: str) -> str:
+    """Runs git in a checkout, and returns its output."""
+    ran = subprocess.run(["git", "-C", str(root), *words], capture_output=True, text=True)
+    if ran.returncode != 0:
+        raise Refused(f"git {' '.join(words)}: {ran.stderr.strip()}")
+    return ran.stdout.removesuffix("\n")
+
+
+def owner(path: str, crates: dict[str, str]) -> str:
+    """The name of the nearest crate above a file, because crates are nested. Empty without one."""
+    while path and path not in crates:
+        path = path.rpartition("/")[0]
+    return crates.get(path, "")
+
+
+class Inputs:
+    """The files and crates of a checkout, at the time of the construction."""
+
+    def __init__(self, root: Path) -> None:
+        self._root = root
+        self._digests: dict[str, bytes] = {}
+        listed = git(root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+        self._files = {path for path in listed.split("\0") if os.path.isfile(f"{root}/{path}")}
+        members = self._manifest(".")["workspace"]["members"]
+        manifests = {member: self._manifest(member) for member in members}
+        self._crates = {it["package"]["name"]: it for it in manifests.values()}
+        names = {member: it["package"]["name"] for member, it in manifests.items()}
+        named_only = {path for prefix in NAMED_ONLY for path in self._below(prefix)}
+        self._owners = {
+            path: owner(path, names)
+            for path in self._files
+            if not path.endswith(".md") and path not in named_only
+        }
+
+    def _below(self, prefix: str) -> list[str]:
+        directory = prefix + "/"
+        return [path for path in self._files if path == prefix or path.startswith(directory)]
+
+    def _manifest(self, directory: str) -> dict[str, Any]:
+        return tomllib.loads((self._root / directory / "Cargo.toml").read_text())
+
+    def _dependencies(self, crate: str, kinds: list[str]) -> set[str]:
+        manifest = self._crates[crate]
+        tables = [manifest, *manifest.get("target", {}).values()]
+        named = {name for table in tables for kind in kinds for name in table.get(kind, {})}
+        return named & self._crates.keys()
+
+    def _closure(self, suite: Suite) -> set[str]:
+        """The crates of a suite, with everything that they and their tests depend on."""
+        if suite.crates == ["*"]:
+            return set(self._crates)
+        if unknown := set(suite.crates) - self._crates.keys():
+            raise Refused(f"{TABLE}: {suite.name}: there is no crate {min(unknown)}")
+        found = set(suite.crates)
+        for crate in suite.crates:
+            found |= self._dependencies(crate, ["dev-dependencies"])
+        waiting = list(found)
+        while waiting:
+            new = self._dependencies(waiting.pop(), ["dependencies", "build-dependencies"]) - found
+            found |= new
+            waiting.extend(new)
+        return found
+
+    def files(self, suite: Suite) -> list[str]:
+        """The inputs of a suite. Pages are among them only if the suite names them."""
+        crates = self._closure(suite)
+        found = {path for path, crate in self._owners.items() if crate in crates}
+        for prefix in suite.files:
+            if not (named := self._below(prefix)):
+                raise Refused(f"{TABLE}: {suite.name}: there is no file {prefix}")
+            found.update(named)
+        return sorted(found | self._files.intersection(COMMON))
+
+    def _digest(self, path: str) -> bytes:
+        if path not in self._digests:
+            file = self._root / path
+            head = f"{path}\0{file.stat().st_mode & 0o100}\0".encode()
+            self._digests[path] = hashlib.sha256(head + file.read_bytes()).digest()
+        return self._digests[path]
+
+    def hash(self, suite: Suite) -> str:
+        """Covers the files of a suite, and the fields of its row that select what runs."""
+        minutes = suite.minutes if suite.batch else 0
+        row = dataclasses.replace(suite, about="", minutes=minutes, lane="", packages=[])
+        digests = b"".join(map(self._digest, self.files(suite)))
+        return hashlib.sha256(repr(row).encode() + digests).hexdigest()[:16]

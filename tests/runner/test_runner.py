@@ -1,0 +1,173 @@
+"""Runs the real `tests/run` in a small repository with three crates."""
+
+import os
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from . import record, table
+from .inputs import Inputs, git
+
+ROOT = Path(__file__).resolve().parents[2]
+
+#: `top` depends on `low`, and `low/nested` on nothing.
+FILES = {
+    ".gitignore": "target/\n",
+    "Cargo.toml": '[workspace]\nmembers = ["low", "low/nested", "top"]\n',
+    "low/Cargo.toml": '[package]\nname = "low"\n',
+    "low/lib.rs": "",
+    "low/nested/Cargo.toml": '[package]\nname = "nested"\n',
+    "low/nested/lib.rs": "",
+    "top/Cargo.toml": '[package]\nname = "top"\n[dependencies]\nlow.workspace = true\n',
+    "top/README.md": "",
+}
+
+
+def row(name: str, command: str = "true", more: str = 'crates = ["top"]') -> str:
+    command = f'echo {name} ${{SEEDS:-}} >>"$CALLS"; {command}'
+    return f"[[suite]]\nname = '{name}'\nabout = ''\nminutes = 0\ncommand = '{command}'\n{more}\n"
+
+
+class Runs(unittest.TestCase):
+    def setUp(self) -> None:
+        self.scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.root = self.scratch / "repository"
+        shutil.copytree(ROOT / "tests/runner", self.root / "tests/runner")
+        shutil.copy(ROOT / "tests/run", self.root / "tests")
+        git(self.root, "init", "--quiet")
+        self.environment = {"PATH": os.environ["PATH"], "CALLS": str(self.scratch / "calls")}
+        for path, text in FILES.items():
+            self.write(path, text)
+
+    def write(self, path: str, text: str) -> None:
+        (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / path).write_text(text)
+
+    def commit(self, *rows: str) -> None:
+        if rows:
+            self.write(table.TABLE, "".join(rows))
+        git(self.root, "add", ".")
+        git(self.root, "-c", "user.name=t", "-c", "user.email=t@example.com", "commit", "-qmt")
+
+    def expect(self, status: int, *words: str, **variables: str) -> list[str]:
+        """Runs the runner. Returns the suites that it has started."""
+        calls = self.scratch / "calls"
+        calls.write_text("")
+        command, environment = [str(self.root / "tests/run"), *words], self.environment | variables
+        ran = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120)
+        self.assertEqual(ran.returncode, status, ran.stdout + ran.stderr)
+        return calls.read_text().splitlines()
+
+    def test_only_suites_with_changed_inputs_run_again(self) -> None:
+        self.commit(row("a"), row("b", more='crates = ["nested"]'))
+        self.expect(1, "--status")
+        self.assertEqual(self.expect(0, "--all"), ["a", "b"])
+        self.write("top/README.md", "a page is no input")
+        self.expect(0, "--status")
+        for path, suite in [("low/lib.rs", "a"), ("low/nested/new.rs", "b")]:
+            self.write(path, "changed")
+            self.expect(1, "--status")
+            self.commit()
+            self.assertEqual(self.expect(0, "--all"), [suite])
+            self.expect(0, "--status")
+        self.commit(row("a"), row("b", "true true", 'crates = ["nested"]'))
+        self.assertEqual(self.expect(0, "--all"), ["b"])
+
+    def test_all_tests_the_commit_and_not_the_working_tree(self) -> None:
+        self.commit(row("a", "test ! -s low/lib.rs"))
+        self.write("low/lib.rs", "broken")
+        self.expect(0, "--all")
+        self.expect(1, "--status")
+        self.expect(1, "a")
+
+    def test_a_failure_stays_and_runs_first(self) -> None:
+        self.commit(row("a"), row("b", "test -s low/lib.rs"))
+        self.expect(1, "--all")
+        self.expect(1, "--status")
+        self.write("low/lib.rs", "repaired")
+        self.commit()
+        self.assertEqual(self.expect(0, "--all"), ["b", "a"])
+
+    def test_a_skip_is_never_a_pass(self) -> None:
+        self.commit(row("a", "echo SKIPPED: no root"))
+        self.expect(0, "a")
+        self.assertEqual(record.read(self.root), {})
+        self.expect(1, "a", CI="true")
+        self.expect(1, "--all")
+
+    def test_an_edit_during_the_run_voids_the_result(self) -> None:
+        self.commit(row("a", "echo more >>low/lib.rs"))
+        self.expect(0, "a")
+        self.assertEqual(record.read(self.root), {})
+
+    def test_an_edited_record_counts_as_missing(self) -> None:
+        self.commit(row("a", "false"))
+        self.expect(1, "a")
+        self.write(record.RECORD, (self.root / record.RECORD).read_text().replace("fail", "pass"))
+        self.expect(1, "--status")
+
+    def test_a_campaign_continues_with_new_seeds_and_repeats_failed_ones(self) -> None:
+        self.commit(row("a", "test $SEEDS != 10..15", "batch = 5"))
+        self.assertEqual(self.expect(0, "a"), ["a 0..5"])
+        self.assertEqual(self.expect(0, "a", SEEDS="70..80"), ["a 70..80"])
+        self.assertEqual(self.expect(0, "a"), ["a 5..10"])
+        self.assertEqual(self.expect(1, "a"), ["a 10..15"])
+        self.assertEqual(self.expect(1, "--all"), ["a 10..15"])
+
+    def test_switches_of_the_caller_do_not_reach_a_suite(self) -> None:
+        self.commit(row("a", 'test -z "${CLUSTER_BIN:-}"'))
+        self.assertEqual(self.expect(0, "a", SEEDS="1", CLUSTER_BIN="/old"), ["a"])
+
+    def test_a_stopped_run_resumes(self) -> None:
+        pipe = self.scratch / "pipe"
+        os.mkfifo(pipe)
+        self.commit(row("a"), row("b", f"test ! -p {pipe} || cat {pipe}"))
+        command = [str(self.root / "tests/run"), "--all"]
+        with subprocess.Popen(command, env=self.environment, stdout=subprocess.DEVNULL) as running:
+            # The pipe opens when the second suite runs.
+            with pipe.open("w"):
+                self.expect(2, "--all")
+                running.send_signal(signal.SIGTERM)
+                self.assertEqual(running.wait(60), 130)
+        pipe.unlink()
+        self.assertEqual(self.expect(0, "--all"), ["b"])
+
+    def test_figures_are_not_required(self) -> None:
+        self.commit(row("a", "false", "tier = 'figures'"))
+        self.assertEqual(self.expect(0, "--all"), [])
+
+    def test_mistakes_are_refused(self) -> None:
+        for more in ["crates = ['none']", "files = ['none']", "lane = 'none'", "none = 1"]:
+            self.commit(row("a", more=more))
+            self.expect(2, "--status")
+        self.commit(row("a"))
+        self.expect(2, "none")
+        self.expect(2, "--all", "none")
+
+
+class Project(unittest.TestCase):
+    def test_the_manual_has_the_table(self) -> None:
+        page = ROOT / "docs/tests.md"
+        text, rows = page.read_text(), table.markdown(table.read(ROOT))
+        wanted, count = re.subn(r"\| suite \|.*\n(\|.*\n)+", lambda _: rows, text)
+        if "REGENERATE" in os.environ:
+            page.write_text(wanted)
+        self.assertEqual((count, page.read_text()), (1, wanted), "run tests/regenerate")
+
+    def test_every_script_belongs_to_a_suite(self) -> None:
+        suites = table.read(ROOT)
+        commands = " ".join(suite.build + suite.command for suite in suites)
+        scripts = [it for it in ROOT.glob("tests/*") if it.is_file() and os.access(it, os.X_OK)]
+        commands += (ROOT / "tests/commit").read_text()
+        helpers = {"former", "regenerate", "run", "system"}
+        unused = {it.name for it in scripts if f"tests/{it.name}" not in commands} - helpers
+        self.assertEqual(unused, set())
+
+    def test_every_suite_has_inputs(self) -> None:
+        inputs = Inputs(ROOT)
+        for suite in table.read(ROOT):
+            self.assertTrue(any(it.endswith(".rs") for it in inputs.files(suite)), suite.name)
