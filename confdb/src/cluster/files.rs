@@ -1,6 +1,7 @@
 //! Groups of files that are identical on all their nodes (`<files>`), for `cluster-files`. The
 //! meaning of the patterns is that of csync2.
 
+mod overlap;
 mod policy;
 
 use super::Cluster;
@@ -126,6 +127,7 @@ pub(super) fn read(reader: &mut Reader<'_>, files: Handle, cluster: &Cluster) ->
     }
     check_prefixes(reader, files, &settings);
     check_own_file(reader, files);
+    overlap::check(reader, files, &settings, cluster);
     policy::check(reader, files, &settings, cluster);
     settings
 }

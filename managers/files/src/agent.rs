@@ -1,7 +1,14 @@
 //! Decides what this node does next for a group, from the replicated state and from what is
 //! installed and prepared here.
+//!
+//! A node never installs a lower version than its own. It reports the higher one as agreed, and the
+//! other nodes catch up, each with a version that descends from the one that it has installed.
 
-use crate::table::{Change, Replaces, Table, Version};
+use std::collections::BTreeMap;
+
+use common::planted;
+
+use crate::table::{Change, Replaces, Report, Table, Version};
 
 /// State of a group on this node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -36,7 +43,8 @@ pub enum Next {
     Commit,
     /// Remove the prepared change.
     Discard,
-    /// Get the agreed version from one of these nodes. Edited files stay.
+    /// Get the agreed version from one of these nodes, and merge it if it has diverged. Edited
+    /// files stay.
     Update {
         version: Version,
         sources: Vec<u32>,
@@ -66,7 +74,9 @@ pub fn next(table: &Table, name: &str, me: u32, local: &Local) -> Next {
             Next::Discard
         };
     }
-    if !local.installed.has_same_files(&group.agreed) {
+    if is_ahead(&local.installed, &group.agreed) && !planted!(HighestWins) {
+        return Next::Nothing;
+    } else if !local.installed.has_same_files(&group.agreed) {
         let has_it = |node: &u32| {
             let installed = table.report(*node).and_then(|report| report.installed.get(name));
             *node != me && installed.is_some_and(|it| it.has_same_files(&group.agreed))
@@ -92,5 +102,56 @@ pub fn next(table: &Table, name: &str, me: u32, local: &Local) -> Next {
     }
 }
 
+/// Like [`next`], but gives up a version that none of the configured `nodes` of the group has or
+/// has prepared. Its nodes were wiped or restored, so waiting would block the group forever.
+pub(crate) fn next_among(nodes: &[u32], table: &Table, name: &str, me: u32, local: &Local) -> Next {
+    let next = next(table, name, me, local);
+    let Next::WaitFor(version) = &next else { return next };
+    let lacks_it = |node: &u32| {
+        let awaited = table.note(*node, name).and_then(|it| it.awaited.as_ref());
+        awaited.is_some_and(|it| it.has_same_files(version))
+    };
+    let installed = |node: &u32| Some((table.report(*node)?.installed.get(name)?.number, *node));
+    if nodes.iter().all(lacks_it) && nodes.iter().max_by_key(|it| installed(it)) == Some(&me) {
+        return Next::Update { version: version.clone(), sources: Vec::new() };
+    }
+    next
+}
+
+/// The agreed version if this node waits for it, for its note.
+pub(crate) fn awaited(table: &Table, name: &str, me: u32, local: &Local) -> Option<Version> {
+    if let Next::WaitFor(version) = next(table, name, me, local) { Some(version) } else { None }
+}
+
+/// Orders versions without their terms. A successor is ahead of all its ancestors.
+pub(crate) fn is_ahead(one: &Version, other: &Version) -> bool {
+    (one.number, &one.digest) > (other.number, &other.digest)
+}
+
+/// The versions that a node has to store and then report as agreed. The agreed and the installed
+/// version get the highest term, so that no term outranks a version that a node has installed.
+pub(crate) fn to_record(table: &Table, own: &Report) -> BTreeMap<String, Version> {
+    let mut all = own.agreed.clone();
+    for (name, group) in table.groups() {
+        let known = all.entry(name.to_owned()).or_default();
+        *known = known.clone().max(group.agreed.clone());
+        let candidates = own.installed.get(name).into_iter().chain([&group.agreed]);
+        for version in candidates.filter(|_| !planted!(HighestWins)) {
+            *known = known.clone().max(Version { term: known.term, ..version.clone() });
+        }
+    }
+    all
+}
+
+/// Whether a node has to send its report. The end of a change can undo the effect of the last one.
+pub(crate) fn must_report(table: &Table, me: u32, own: &Report) -> bool {
+    let is_behind = |(name, version): (&String, &Version)| {
+        table.group(name).is_some_and(|group| group.agreed < *version)
+    };
+    table.report(me) != Some(own) || own.agreed.iter().any(is_behind)
+}
+
+#[cfg(test)]
+mod search;
 #[cfg(test)]
 mod tests;

@@ -53,6 +53,17 @@ impl Backups {
         paths.filter(|(_, path)| fs::symlink_metadata(path).is_ok())
     }
 
+    /// Opens the copy of a file that has the content of `entry`.
+    pub(crate) fn find(&self, file: &Path, entry: &Entry) -> io::Result<File> {
+        let open = |(_, path): (u32, PathBuf)| {
+            let place = Place::of(&path).ok()?;
+            place.stat().ok()?.filter(|it| it.is_file() && it.size == entry.size)?;
+            let digest = metadata::digest(&place.open().ok()?, entry.size).ok()?;
+            place.open().ok().filter(|_| digest == entry.content)
+        };
+        self.generations_of(file).find_map(open).ok_or_else(|| ErrorKind::NotFound.into())
+    }
+
     fn is_off(&self) -> bool {
         self.generations == 0 || planted!(NoBackup)
     }

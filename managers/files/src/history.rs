@@ -235,6 +235,16 @@ impl History {
         record.filter(|it| it.number == number && it.previous < number).ok_or_else(missing)
     }
 
+    /// The whole log of a version, if it can be read.
+    pub(crate) fn log(&self, number: u64) -> Option<(Record, Vec<Item>)> {
+        let mut items = Vec::new();
+        let record = self.read(number, |item| {
+            items.push(item);
+            Ok(())
+        });
+        Some((record.ok()?, items))
+    }
+
     /// The files of the older version `wanted`, from those of the version `number`.
     pub(crate) fn version(
         &self,

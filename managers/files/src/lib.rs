@@ -12,6 +12,7 @@
 //! | [`store`], [`backup`] | installs a version on this host, and keeps what it replaces |
 //! | [`table`], [`agent`] | the replicated state, and the next step of this node |
 //! | `member`, `selection`, `notes` | the steps, the files of a push, and their results |
+//! | `lineage` | the ancestry of a version, removed files, and the merge of diverged versions |
 //! | `history` | older versions with their authors and contents |
 //! | `place`, `mounts`, `accounts`, `protected` | links, file systems, owners, host files |
 //! | [`hosts`] | copies of files that belong to one host, for its replacement |
@@ -30,6 +31,7 @@ pub mod entry;
 mod history;
 pub mod hosts;
 pub mod index;
+mod lineage;
 pub mod manifest;
 mod member;
 mod metadata;

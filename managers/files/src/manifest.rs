@@ -264,12 +264,21 @@ impl Manifest {
         if format == Format::List {
             return self.digest();
         }
-        let [high, low] = self.sum.get_or_init(|| {
+        let [high, low] = self.sum();
+        format!("{SUM}{high:032x}{low:032x}")
+    }
+
+    /// A short digest that does not depend on the format of the version.
+    pub(crate) fn checksum(&self) -> u64 {
+        u64::try_from(self.sum()[0] >> 64).unwrap_or_default()
+    }
+
+    fn sum(&self) -> [u128; 2] {
+        *self.sum.get_or_init(|| {
             let mut sum = [0; 2];
             self.entries().for_each(|entry| add(&mut sum, entry, u128::wrapping_add));
             sum
-        });
-        format!("{SUM}{high:032x}{low:032x}")
+        })
     }
 }
 

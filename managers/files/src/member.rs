@@ -1,7 +1,10 @@
 //! The part of this node in one group: performs the steps that [`agent`](crate::agent) decides,
 //! with the store and the other nodes. The daemon and the simulation both use it.
 
+mod automatic;
 mod propose;
+mod revert;
+mod update;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
@@ -10,28 +13,25 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use common::planted;
-use confdb::cluster::files::Policy;
+use confdb::cluster::files::{Conflicts, Policy};
 
 use crate::agent::{Local, Next};
 use crate::control::Adopted;
 use crate::entry::{Entry, Kind, argument, as_path, display};
 use crate::history::Record;
-use crate::manifest::{Format, Manifest};
+use crate::manifest::Format;
 use crate::notes::Note;
 use crate::selection::is_named;
 use crate::store::{Changed, Contest, FetchError, Kept, Mode, Refusal, Source, Store, Update};
 use crate::table::{self, Replaces, Table, Version};
-use crate::transfer::Unreadable;
 use crate::transfer::client::{Peer, Peers};
 use crate::transfer::export::{Export, Proposal};
+use crate::transfer::{Details, Unreadable};
 
 pub(crate) use self::propose::{Plan, Request};
 
 /// Number of ids in [`Export::recent`].
 const MAX_RECENT: usize = 32;
-
-/// Maximum number of logs that a returning node copies.
-const MAX_IMPORTED: usize = 1000;
 
 /// The other nodes of a group.
 pub(crate) struct Network<'a> {
@@ -62,6 +62,14 @@ pub(crate) struct Roles {
 impl Roles {
     fn name(&self, node: u32) -> &str {
         self.nodes.iter().find(|(id, _)| *id == node).map_or("", |(_, name)| name)
+    }
+
+    /// The rule that decides between a change from `source` and an edit on `node`, if there is one.
+    fn contest(&self, details: &Details, source: u32, node: u32) -> Option<Contest> {
+        let position = |node| self.nodes.iter().position(|(id, _)| *id == node);
+        let (rule, order) = (self.policy.conflicts, Some(position(source).cmp(&position(node))));
+        let applies = rule != Conflicts::Stop && !details.is_automatic && !details.is_revert;
+        applies.then_some(Contest { rule, order })
     }
 
     fn check_sender(&self, node: u32) -> Result<(), String> {
@@ -127,6 +135,8 @@ impl Member {
             unreadable: Arc::new(unreadable.collect()),
             change: self.proposal.clone(),
             history: Some(Arc::clone(store.history())),
+            lineage: Some(Arc::clone(store.lineage())),
+            backups: Some(store.backups().clone()),
         }
     }
 
@@ -174,6 +184,7 @@ impl Member {
             unmounted: unmounted
                 .map(|it| format!("cannot read {}: {}", display(it), crate::mounts::reason(it))),
             edited,
+            awaited: None,
         }
     }
 
@@ -262,7 +273,10 @@ impl Member {
             }
         };
         let (result, format) = (&change.result, Format::of(&change.result.digest));
-        if self.store.base().manifest.with_shared(&entries).digest_as(format) != result.digest {
+        let base = self.store.base();
+        if result.number != base.number + 1
+            || base.manifest.with_shared(&entries).digest_as(format) != result.digest
+        {
             return Err("the nodes disagree on the present version: try again".to_owned().into());
         }
         if details.record.id.is_empty() {
@@ -270,19 +284,14 @@ impl Member {
             details.record.time = jiff::Timestamp::now().as_second();
         }
         self.save_edits(change, &entries, network)?;
-        let position = |node| self.roles.nodes.iter().position(|(id, _)| *id == node);
-        let order = Some(position(change.source).cmp(&position(network.me)));
-        let contest = Contest { rule: self.roles.policy.conflicts, order };
+        let contest = self.roles.contest(&details, change.source, network.me);
         let record = Record { id: change.id.clone(), number: result.number, ..details.record };
         let mode = if replace { Mode::Replace } else { Mode::Refuse };
         let update = Update {
             is_own: change.source == network.me && !details.is_revert,
-            contest: if details.is_automatic || details.is_revert {
-                Contest::default()
-            } else {
-                contest
-            },
+            contest: contest.unwrap_or_default(),
             may_renumber: details.may_renumber,
+            is_automatic: details.is_automatic,
             ..Update::new(record, entries, mode, &result.digest)
         };
         let peer = if update.is_own { None } else { Some((network.connect)(change.source)?) };
@@ -339,55 +348,6 @@ impl Member {
         Ok(())
     }
 
-    /// Installs the agreed version, which the nodes in `sources` have. Edited files stay.
-    fn update(
-        &mut self,
-        version: &Version,
-        sources: &[u32],
-        network: &Network<'_>,
-    ) -> Result<(), String> {
-        let (mut peers, mut manifest) = (Vec::new(), None);
-        let mut failure = "no node has the agreed version".to_owned();
-        for node in sources {
-            let found = (network.connect)(*node).and_then(|mut peer| {
-                if manifest.is_none() {
-                    let found: Manifest =
-                        peer.version(&version.digest, |it| self.share(it))?.into_iter().collect();
-                    if found.digest_as(Format::of(&version.digest)) != version.digest {
-                        return Err("the node has sent another version".to_owned());
-                    }
-                    manifest = Some(found);
-                }
-                Ok(peer)
-            });
-            match found {
-                Ok(peer) => peers.push(peer),
-                Err(why) => failure = why,
-            }
-        }
-        let entries = self.store.base().manifest.differences(&manifest.ok_or(failure)?);
-        let (number, before, mut peers) =
-            (version.number, self.store.base().number, Peers::new(peers));
-        let (id, time) = (format!("update{number}"), jiff::Timestamp::now().as_second());
-        let update = Update::new(
-            Record { id, number, time, ..Record::default() },
-            entries,
-            Mode::Keep,
-            &version.digest,
-        );
-        self.store.prepare_update(update, &mut peers).map_err(|refusal| refusal.why)?;
-        self.commit()?;
-        let mut next = number;
-        for _ in 0..MAX_IMPORTED {
-            let log = peers.first().filter(|_| next > before).and_then(|peer| peer.log(next).ok());
-            // The history is no condition of an installation.
-            let Some((record, items)) = log else { break };
-            let _ = self.store.history().import(&record, items);
-            next = record.previous;
-        }
-        Ok(())
-    }
-
     /// Installs pending files.
     fn repair(&mut self, network: &Network<'_>) -> Result<(), String> {
         let pending = self
@@ -399,15 +359,20 @@ impl Member {
         self.reinstall(entries, Mode::Keep, network).map(drop)
     }
 
-    /// Reinstalls the local paths `files`, over edited ones too. An empty list stands for all.
+    /// Reinstalls the local paths `files`, over edited ones too, and removes those that the cluster
+    /// has removed. An empty list stands for all.
     pub(crate) fn adopt(
         &mut self,
         files: &[Vec<u8>],
         network: &Network<'_>,
     ) -> Result<Adopted, String> {
-        let entries = self.store.base().manifest.shared();
-        let entries = entries.filter(|it| is_named(self.store.scope(), files, &it.path));
-        self.reinstall(entries.cloned().collect(), Mode::Adopt, network)
+        let (scope, manifest) = (self.store.scope(), &self.store.base().manifest);
+        let removed = self.store.lineage().removed(manifest);
+        let removed = removed.filter(|path| scope.includes(&scope.local(path)));
+        let entries =
+            manifest.shared().cloned().chain(removed.map(|it| manifest.version_shared(it)));
+        let entries = entries.filter(|it| is_named(scope, files, &it.path)).collect();
+        self.reinstall(entries, Mode::Adopt, network)
     }
 
     fn reinstall(

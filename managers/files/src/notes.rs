@@ -11,7 +11,7 @@ use common::planted;
 use common::replica::Shared;
 use serde::{Deserialize, Serialize};
 
-use crate::table::{Command, Table};
+use crate::table::{Command, Table, Version};
 
 /// The notes of a node by group.
 pub(crate) type Notes = BTreeMap<String, Note>;
@@ -34,6 +34,8 @@ pub(crate) struct Note {
     pub(crate) unmounted: Option<String>,
     /// Number of edited files.
     pub(crate) edited: usize,
+    /// The agreed version, if the node has not prepared it, and no present node has installed it.
+    pub(crate) awaited: Option<Version>,
 }
 
 impl Note {
@@ -67,12 +69,19 @@ impl Table {
         self.is_mixed && !self.notes.contains_key(&node)
     }
 
-    pub(crate) fn progress(&self, node: u32, group: &str, number: u64) -> Progress {
-        let installed = self.report(node).and_then(|report| report.installed.get(group));
-        let has_it = installed.is_some_and(|it| it.number >= number);
+    /// The progress of a node with a version that the node `me` has pushed. A number alone proves
+    /// nothing, because the node may have a diverged version.
+    pub(crate) fn progress(&self, node: u32, group: &str, version: &Version, me: u32) -> Progress {
+        let installed = |node| self.report(node).and_then(|report| report.installed.get(group));
+        let own = installed(me).filter(|it| it.number > version.number);
+        let reached = installed(node)
+            .filter(|it| it.has_same_files(version) || own.is_some_and(|own| own == *it));
+        let number = version.number;
         match self.note(node, group) {
-            None if has_it && self.is_older(node) => Progress::Done,
-            Some(note) if note.done >= number || note.failure.is_some() => {
+            None if reached.is_some() && self.is_older(node) => Progress::Done,
+            Some(note)
+                if reached.is_some_and(|it| note.done >= it.number) || note.failure.is_some() =>
+            {
                 match note.problems_since(number) {
                     problems if problems.is_empty() || planted!(SilentFailure) => Progress::Done,
                     problems => Progress::Failed(problems),

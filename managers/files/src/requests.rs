@@ -139,8 +139,10 @@ pub(crate) struct Pushed {
     /// Numbers of all changed and all removed files, listed or not.
     pub(crate) changed_count: usize,
     pub(crate) removed_count: usize,
-    /// Nodes and files of the edits that `--force` or `accept` replaces or removes, and the number
-    /// of all of them.
+    /// Number of files that the patterns no longer include. They leave the version, and stay.
+    pub(crate) excluded_count: usize,
+    /// Nodes and files of the edits that `--force`, `accept` or a rule for conflicts replaces or
+    /// removes, and the number of all of them.
     pub(crate) replaced: Vec<(String, String)>,
     pub(crate) replaced_count: usize,
     /// Files that were left out for another reason than an error.

@@ -15,7 +15,7 @@ use common::planted;
 
 use crate::accounts::Accounts;
 use crate::entry::{Entry, Kind, as_path};
-use crate::index::Index;
+use crate::index::{Identity, Index};
 use crate::manifest::{Base, Manifest};
 use crate::mounts::{self, Mounts};
 use crate::place::{Place, Stat, Tree, join, names, optional, parents, split};
@@ -382,13 +382,24 @@ impl<'a> Scanner<'a> {
         }
     }
 
+    /// Whether a path is on the recorded file system. A record of release 0.4 may be a device
+    /// number, so it counts only if some of the agreed files are there.
+    fn has_identity(&self, path: &[u8], recorded: Identity) -> bool {
+        let is_there = |agreed: &Arc<Entry>| {
+            agreed.kind() != Kind::Directory && self.result.manifest.get(&agreed.path).is_some()
+        };
+        mounts::identity(&self.scope.tree, path).is_ok_and(|it| it == recorded)
+            || (mounts::former_identity(&self.scope.tree, path).is_ok_and(|it| it == recorded)
+                && self.scope.below(self.known, path).iter().any(is_there))
+    }
+
     /// Compares the file systems with the recorded ones, see [`mounts`].
     fn check_mounts(&mut self, is_changing: bool) {
         let (scope, recorded) = (self.scope, self.reader.mounts().clone());
         let mut accepted = self.mounts.clone();
         for path in recorded.keys().chain(self.mounts.clone().keys()) {
             let has_moved = match recorded.get(path) {
-                Some(before) => mounts::identity(&scope.tree, path).ok() != Some(*before),
+                Some(before) => !self.has_identity(path, *before),
                 None => scope.tree.root_of(path).is_some_and(|root| recorded.contains_key(root)),
             };
             let differs = |agreed: &Arc<Entry>| {

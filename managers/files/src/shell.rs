@@ -37,9 +37,10 @@ use self::context::{Context, ProposalUpdate};
 use self::save::Save;
 use self::watch::Watch;
 use self::worker::{Done, Finished, Handle, Job, Published};
-use crate::agent::{Local, Next, next};
+use crate::agent::{self, Local, Next};
 use crate::entry::{display, parse};
 use crate::hosts;
+use crate::member::Plan;
 use crate::notes::{Message, Note, Notes, Replicated};
 use crate::requests::{GroupSummary, Reply, Request};
 use crate::table::{Command, Refusal, Report, Table};
@@ -123,8 +124,8 @@ enum Event {
     Done(Done),
     Proposal(ProposalUpdate),
     Saved(Result<(), String>),
-    /// An automatic push of a group has ended, with the number of its files.
-    Pushed(String, Result<usize, String>),
+    /// An automatic push of a group has ended.
+    Pushed(String, Result<Box<Plan>, String>),
     /// The files of a group have to be scanned.
     Scan(String),
     /// A file has changed.
@@ -302,11 +303,7 @@ impl Manager {
     /// Stores numbers of agreed versions, and reports them. They have to survive a restart before
     /// anything is installed.
     fn record(&mut self, table: &Table) {
-        let mut agreed = self.report.agreed.clone();
-        for (name, group) in table.groups() {
-            let known = agreed.entry(name.to_owned()).or_default();
-            *known = known.clone().max(group.agreed.clone());
-        }
+        let agreed = agent::to_record(table, &self.report);
         if agreed != self.report.agreed {
             let path = self.paths.lib_dir.join(DIRECTORY).join(AGREED);
             let text = serde_json::to_vec(&agreed).expect("names and numbers can be serialised");
@@ -325,7 +322,7 @@ impl Manager {
         }
     }
 
-    fn notes(&self) -> Notes {
+    fn notes(&self, table: &Table) -> Notes {
         let failed = |why: &String| Note {
             failure: Some(format!("cannot read its state: {why}")),
             ..Note::default()
@@ -334,6 +331,7 @@ impl Manager {
         let notes = self.groups.iter().filter_map(|(name, group)| {
             let mut note = group.note.clone()?;
             note.failure = note.failure.or_else(|| self.record_failure.clone());
+            note.awaited = agent::awaited(table, name, self.me, &group.local);
             let stopped = group.automatic.failure.as_ref();
             note.unmounted = note
                 .unmounted
@@ -384,7 +382,7 @@ impl Manager {
         self.summarize(table);
         self.record(table);
         let mut commands: Vec<Command> = self.proposed.values().cloned().collect();
-        if table.report(self.me) != Some(&self.report) {
+        if agent::must_report(table, self.me, &self.report) {
             commands.push(Command::Report(self.report.clone()));
         }
         for name in self.groups.keys().cloned().collect::<Vec<_>>() {
@@ -392,24 +390,32 @@ impl Manager {
         }
         let mut needed: Vec<Message> = commands.into_iter().map(Message::Command).collect();
         needed.extend(
-            Some(self.notes())
+            Some(self.notes(table))
                 .filter(|it| table.notes.get(&self.me) != Some(it))
                 .map(Message::Notes),
         );
         self.save(now);
-        self.push_automatically(now);
+        self.push_automatically(table, now);
         let due = self.outbox.due(now, needed, |one, other| one == other);
         due.into_iter().for_each(|command| self.replica.send(command));
+    }
+
+    /// The configured nodes of a group. All nodes keep the files of a host.
+    fn nodes_of(&self, name: &str) -> Vec<u32> {
+        let group = self.settings.iter().flat_map(|it| &it.groups).find(|it| it.name == name);
+        let nodes = self.names.iter().filter(|(_, node)| group.is_none_or(|it| it.has_node(node)));
+        nodes.map(|(id, _)| *id).collect()
     }
 
     /// Begins the next step of a group, or returns its command.
     fn step_group(&mut self, name: String, table: &Table, now: Duration) -> Option<Command> {
         let is_early = name == hosts::group_of(&self.name) && !self.save.has_inventory();
+        let nodes = self.nodes_of(&name);
         let group = self.groups.get_mut(&name)?;
         let (note, change) =
             (group.note.as_ref()?, table.group(&name).and_then(|it| it.change.as_ref()));
         group.refused.take_if(|(id, _)| change.is_none_or(|it| it.id != *id));
-        let next = next(table, &name, self.me, &group.local);
+        let next = agent::next_among(&nodes, table, &name, self.me, &group.local);
         // A node that cannot follow must not let the others wait.
         let failure = match &next {
             Next::WaitFor(version) => {

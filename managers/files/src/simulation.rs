@@ -8,6 +8,7 @@
 mod checks;
 mod host;
 mod users;
+mod variants;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,8 +26,9 @@ use nix::sched::{CloneFlags, unshare};
 
 use self::host::{Host, Mix, USERS};
 use self::users::{Expected, Running, Users};
+use self::variants::Variant;
 use crate::accounts::Class;
-use crate::agent::{Next, next};
+use crate::agent::{Next, awaited, next_among, to_record};
 use crate::backup::Backups;
 use crate::disk::{call_after, interrupt_after, is_interrupted};
 use crate::entry::{Entry, Kind};
@@ -77,6 +79,7 @@ struct Node {
 }
 
 struct World {
+    variant: Variant,
     random: Rng,
     users: Rc<RefCell<Users>>,
     nodes: [Node; 3],
@@ -90,18 +93,20 @@ struct World {
 }
 
 impl World {
-    fn new(seed: u64, directory: &Path) -> Self {
-        let mut hosts: Vec<Host> =
-            (0..3).map(|id| Host::new(id, directory.join(id.to_string()))).collect();
+    fn new(variant: Variant, seed: u64, directory: &Path) -> Self {
+        let host = |id| Host::new(id, directory.join(id.to_string()), variant == Variant::Xfs);
+        let mut hosts: Vec<Host> = (0..3).map(host).collect();
         let mut random = Rng::with_seed(seed);
         let (mix, quiet) = (Mix::new(&mut random), random.usize(..5));
         let mix = if seed % 16 == 13 { mix.with_links() } else { mix };
-        hosts.iter_mut().filter(|_| random.u8(..4) == 0).for_each(Host::mount_early);
+        let mix = if variant == Variant::Xfs { mix.with_mount() } else { mix };
+        let is_mounted = |_: &&mut Host| random.u8(..4) == 0 || variant == Variant::Xfs;
+        hosts.iter_mut().filter(is_mounted).for_each(Host::mount_early);
         let seen =
             BTreeSet::from([Vec::new(), <sha2::Sha256 as sha2::Digest>::digest([]).to_vec()]);
         let users = Rc::new(RefCell::new(Users { hosts, seen, mix, quiet, ..Users::default() }));
         let (nodes, members, table, forced) = Default::default();
-        Self { random, users, nodes, members, table, forced, completed: 0 }
+        Self { variant, random, users, nodes, members, table, forced, completed: 0 }
     }
 
     fn trace(&self, text: String) {
@@ -137,8 +142,9 @@ impl World {
         let has_state = self.members.intersection(&members).next().is_some();
         let mut table = self.table.take().filter(|_| has_state).unwrap_or_default();
         table.on_view(members.iter().map(|id| (*id, announce(1, Replicated::RULES))));
+        let quorum = if self.variant == Variant::Returning { 1 } else { 2 };
         (self.members, self.table) =
-            if members.len() < 2 { Default::default() } else { (members, Some(table)) };
+            if members.len() < quorum { Default::default() } else { (members, Some(table)) };
         let running = &mut self.users.borrow_mut().running;
         running.take_if(|it| !self.members.contains(&it.node));
         running.iter_mut().for_each(|it| it.calm.retain(|it| self.members.contains(it)));
@@ -258,7 +264,9 @@ impl World {
                 .map(|it| host::contents(&source.root.join("disk").join(it)))
                 .unwrap_or_default();
             let agreed = &base.inode(path).content;
-            let is_hidden = hidden.values().any(|it| it == agreed) && !users.seen.contains(agreed);
+            let is_erased = source.erased.contains(agreed) && request.version.is_none();
+            let is_hidden = is_erased || hidden.values().any(|it| it == agreed);
+            let is_hidden = is_hidden && !users.seen.contains(agreed);
             assert!(!(entry.is_missing() && is_hidden), "an unmounted file is removed");
             let [found, rights] = source.describe(name);
             let is_nameless = entry.user.is_empty()
@@ -274,11 +282,10 @@ impl World {
             let rights = is_original.then_some(rights);
             files.insert(name.to_owned(), Expected { content, rights, first });
         }
-        let number = plan.result.number;
         users.running = Some(Running {
             id,
             node,
-            number,
+            version: plan.result.clone(),
             is_agreed: false,
             result,
             files,
@@ -308,16 +315,15 @@ impl World {
             self.users.borrow_mut().owed[index(node)].retain(|it| !has_run(it));
             member.acted(Vec::new());
         }
-        for (name, group) in table.0.groups() {
-            let known = agreed.entry(name.to_owned()).or_default();
-            *known = known.clone().max(group.agreed.clone());
-        }
-        let (local, note) = (member.local(), member.note(0));
+        let (local, mut note) = (member.local(), member.note(0));
         let installed = BTreeMap::from([(GROUP.to_owned(), local.installed.clone())]);
-        let report = Report { installed, agreed: agreed.clone(), ..Report::default() };
+        let mut report = Report { installed, agreed: agreed.clone(), ..Report::default() };
+        *agreed = to_record(&table.0, &report);
+        report.agreed.clone_from(agreed);
         table.on_command(node, Message::Command(Command::Report(report)));
+        note.awaited = awaited(&table.0, GROUP, node, &local);
         table.on_command(node, Message::Notes([(GROUP.to_owned(), note.clone())].into()));
-        match next(&table.0, GROUP, node, &local) {
+        match next_among(&[0, 1, 2], &table.0, GROUP, node, &local) {
             Next::Confirm(id) => self.send(node, Command::Prepared { group: GROUP.to_owned(), id }),
             Next::WaitFor(_) => {}
             Next::Nothing
@@ -367,7 +373,8 @@ impl World {
             note.problems()
         ));
         self.check_step(host, is_forced);
-        if !is_killed {
+        // A merge and a wiped state make conflicts of files that no user has edited.
+        if !is_killed && self.variant != Variant::Returning {
             self.check_edits(host);
         }
         if is_killed {
@@ -382,6 +389,7 @@ impl World {
 
     fn step(&mut self) {
         let node = self.random.u32(..NODES);
+        self.vary(node);
         match self.random.u8(..100) {
             0..14 => self.users.borrow_mut().act(node, false, &mut self.random),
             14..26 => self.push(node),
@@ -412,9 +420,9 @@ impl World {
 }
 
 /// Runs one seed. Returns the number of checked pushes, or the steps that have led to a failure.
-fn run(seed: u64, directory: &Path) -> Result<usize, String> {
+fn run(variant: Variant, seed: u64, directory: &Path) -> Result<usize, String> {
     host::tmpfs(directory, "size=1m");
-    let mut world = World::new(seed, directory);
+    let mut world = World::new(variant, seed, directory);
     let result = catch_unwind(AssertUnwindSafe(|| world.run()));
     interrupt_after(None);
     call_after(None);
@@ -445,7 +453,7 @@ fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
     let mut failed = Vec::new();
     let kept = REGRESSIONS.into_iter().filter(|_| kit::chosen_seeds().is_none());
     for seed in seeds.chain(kept) {
-        match run(seed, directory.path()) {
+        match run(Variant::Plain, seed, directory.path()) {
             Ok(pushes) => completed += pushes,
             Err(trace) if count == 1 => panic!("{trace}"),
             Err(_) => {
@@ -499,9 +507,9 @@ fn the_simulation_finds_planted_bugs() {
     for (bug, first) in BUGS.into_iter().filter(|(bug, _)| bug.contains(&only)) {
         let finds = |seed: &u64| {
             planted::plant(Some(bug));
-            let has_failed = run(*seed, directory.path()).is_err();
+            let has_failed = run(Variant::Plain, *seed, directory.path()).is_err();
             planted::plant(None);
-            has_failed && run(*seed, directory.path()).is_ok()
+            has_failed && run(Variant::Plain, *seed, directory.path()).is_ok()
         };
         match kit::seeds(first..first + 100).find(finds) {
             Some(seed) => println!("(\"{bug}\", {seed}),"),

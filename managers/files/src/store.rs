@@ -36,6 +36,7 @@ use crate::backup::Backups;
 use crate::entry::{Entry, display};
 use crate::history::History;
 use crate::index::Index;
+use crate::lineage::{Lineage, Side};
 use crate::manifest::{Base, hex};
 use crate::protected::Protected;
 use crate::rules::{Rules, TEMPORARY, is_below};
@@ -114,6 +115,8 @@ pub(crate) struct Options {
     pub(crate) account_files: Vec<(Class, Vec<u8>)>,
     /// The files are copies that only root can reach, in directories of its own.
     pub(crate) is_private: bool,
+    /// The files belong to this host alone, so none of them is a [leftover](Store::is_leftover).
+    pub(crate) is_own_host: bool,
     /// The group has no actions, so changed files need not be recorded.
     pub(crate) has_no_actions: bool,
     /// No action runs on the node that distributes the files.
@@ -223,6 +226,7 @@ impl Store {
             changed: changed.map_err(|why| damaged(why.into()))?,
             missed: BTreeMap::new(),
         };
+        store.state.trace(&store.history);
         store.recover().map_err(damaged)?;
         Ok(store)
     }
@@ -286,7 +290,12 @@ impl Store {
                 && self.scan.manifest.version_shared(path).is_same(&manifest.version_shared(path))
                 && (manifest.get(path).is_none() || self.scope.includes(&self.scope.local(path)))
         };
-        let settled: Vec<Vec<u8>> = kept.keys().filter(is_settled).cloned().collect();
+        let mut settled: Vec<Vec<u8>> = kept.keys().filter(is_settled).cloned().collect();
+        let is_gone = |path: &&Vec<u8>| {
+            self.scan.reason(path).is_none() && self.scan.manifest.get(path).is_none()
+        };
+        let gone = self.state.leftovers.keys().filter(|it| is_gone(it) && !kept.contains_key(*it));
+        settled.extend(gone.cloned());
         if !settled.is_empty() && self.journal.as_ref().is_none_or(|it| !it.has_begun) {
             // The next scan tries again.
             let _ = self.state.set_kept(&[], &settled);
@@ -322,6 +331,25 @@ impl Store {
 
     pub(crate) const fn history(&self) -> &Arc<History> {
         &self.history
+    }
+
+    pub(crate) const fn lineage(&self) -> &Arc<Lineage> {
+        &self.state.lineage
+    }
+
+    /// The installed version with its ancestry.
+    pub(crate) fn side(&self) -> Side<'_> {
+        Side {
+            number: self.base().number,
+            manifest: &self.base().manifest,
+            lineage: self.lineage(),
+        }
+    }
+
+    /// Whether a file that no version has is not the work of a user: this host had it before it
+    /// joined the group, or it is a removed directory that stays for its excluded files.
+    pub(crate) fn is_leftover(&self, edit: &Entry) -> bool {
+        self.state.leftovers.get(&edit.path).is_some_and(|it| it.is_same(edit))
     }
 
     pub(crate) fn accounts(&self) -> Accounts {

@@ -5,12 +5,17 @@
 //! confirmation makes it the agreed version. One refusal, or the loss of the node that has the new
 //! files, ends it everywhere. Nodes that are away install the agreed version when they return.
 //!
-//! The replicated state is lost when all nodes end at the same time. So every node stores each
+//! The replicated state is lost when all daemons end at the same time. So every node stores each
 //! agreed version, also of groups that it does not belong to, and a version is installed only when
-//! all present nodes have stored it. These are a majority, and any later majority has one of them.
-//! After a restart of the whole cluster, nothing is changed before all present nodes have reported.
-//! Then a new [term](Version::term) begins, as in Raft. It supersedes versions that only absent
-//! nodes have stored, because these were never installed.
+//! all present nodes have stored it. After such a restart, nothing is changed before all present
+//! nodes have reported. Then a new [term](Version::term) begins, which supersedes versions that
+//! absent nodes have stored but not installed.
+//!
+//! The present daemons need not be a majority: the quorum is that of the cluster. So the agreed
+//! version is only the one that the nodes have to catch up with, and may be older than that of a
+//! node that joins, or have diverged from it. That node reports its own version in the present term
+//! if it is higher, and merges the two otherwise: see [`agent`](crate::agent). These are ordinary
+//! reports, so nodes of older releases follow.
 //!
 //! The contents and the lists of files are not in this state: nodes get them from each other, see
 //! [`transfer`](crate::transfer).

@@ -27,6 +27,7 @@ use prost::{Message, Oneof};
 
 use crate::entry::Entry;
 use crate::history::{Item, Record};
+use crate::lineage::{Fact, Stamp};
 
 /// Time for each message. A hanging disk or host ends the connection.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
@@ -53,7 +54,7 @@ const SEND_BUFFER: usize = 128 << 10;
 struct Request {
     #[prost(string, tag = "1")]
     group: String,
-    #[prost(oneof = "Query", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "Query", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     query: Option<Query>,
 }
 
@@ -86,6 +87,12 @@ enum Query {
     /// The log of a version.
     #[prost(uint64, tag = "10")]
     Log(u64),
+    /// The lineage of the installed version, which must be this one. New in 0.5, as is the next.
+    #[prost(message, tag = "11")]
+    Lineage(Stamp),
+    /// The content of this entry, from the backups.
+    #[prost(message, boxed, tag = "12")]
+    Backup(Box<Entry>),
 }
 
 /// The reply of a node to a request that it does not support.
@@ -126,6 +133,12 @@ struct Part {
     len: u64,
 }
 
+impl Part {
+    fn whole(entry: &Entry) -> Self {
+        Self { path: entry.path.clone(), offset: 0, len: entry.size }
+    }
+}
+
 /// One message of a reply. The last one has `is_last`.
 #[derive(Clone, PartialEq, Eq, Message)]
 struct Reply {
@@ -149,6 +162,8 @@ struct Reply {
     details: Option<Details>,
     #[prost(message, repeated, tag = "8")]
     items: Vec<Item>,
+    #[prost(message, repeated, tag = "9")]
+    facts: Vec<Fact>,
 }
 
 /// A file that a node cannot read.

@@ -102,9 +102,14 @@ impl Session<'_> {
             writeln!(self.out, "Not installed: {file}, which was edited on the other nodes")?;
         }
         is_complete &= unavailable.is_empty();
+        let installed = Hardware::read();
         let has_hardware = hardware.keep(&self.backups()?, self.out)?;
         if !keep {
-            is_complete &= self.set_units(&plan.units, &plan.enabled_before)?;
+            // A machine that keeps its own settings of disks or networks needs their units.
+            let mut spared = plan.enabled_before.clone();
+            let has_own = installed != Hardware::read();
+            spared.retain(|unit| has_own || !plan.disabled.contains(unit));
+            is_complete &= self.set_units(&plan.units, &spared)?;
         }
         let succeeds = force || is_complete && (has_hardware || !unattended);
         if succeeds || !unattended {
@@ -149,15 +154,15 @@ impl Session<'_> {
         Ok(Some(adopted))
     }
 
-    /// Enables units, and disables those that only a new package has enabled. Returns whether all
-    /// units exist.
+    /// Enables units, and disables all others that are not `spared`. Returns whether all units
+    /// exist.
     fn set_units(
         &mut self,
         wanted: &BTreeSet<String>,
-        before: &BTreeSet<String>,
+        spared: &BTreeSet<String>,
     ) -> io::Result<bool> {
         let now = enabled();
-        let unwanted = now.iter().filter(|unit| !wanted.contains(*unit) && !before.contains(*unit));
+        let unwanted = now.iter().filter(|unit| !wanted.contains(*unit) && !spared.contains(*unit));
         for unit in unwanted {
             set_unit("disable", unit)?;
         }

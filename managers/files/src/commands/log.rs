@@ -11,13 +11,18 @@ use crate::requests::{Logged, Reply, Request, Selector};
 
 impl Session<'_> {
     pub(super) fn log(&mut self, scope: Selector, count: usize) -> io::Result<u8> {
+        let subject = if scope.files.is_empty() { "" } else { " that has changed these files" };
         let reply = self.request(&Request::Log { scope, count })?;
         if self.json {
             return self.print_json(&reply);
         }
         let Reply::Log(versions) = reply else { return self.refused(reply) };
         if versions.is_empty() {
-            writeln!(self.out, "The history of this node has no such version.")?;
+            writeln!(
+                self.out,
+                "The history of this node has no version{subject} yet. It begins with the first \
+                 push of release 0.4 or later."
+            )?;
         }
         for Logged { group, version, time: at, node, user, message, files, more } in versions {
             let head = format!("{group} version {version}  {}  {node}  {user}", time(at));

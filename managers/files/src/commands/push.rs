@@ -51,7 +51,7 @@ impl Session<'_> {
         {
             return self.refused(reply);
         }
-        let reply = self.request(&Request::Push(push.clone()))?;
+        let reply = self.request(&Request::Push(push.clone())).map_err(interrupted)?;
         if self.json {
             return self.print_json(&reply);
         }
@@ -87,8 +87,13 @@ impl Session<'_> {
         writeln!(self.out, "{label:<22} cluster files accept {other} {file}")
     }
 
-    /// Lists the edits that `--force` or `accept` replaces.
+    /// Counts the files that the push takes out of the version, and lists the edits that it
+    /// replaces.
     fn print_replaced(&mut self, pushed: &Pushed, would: &str) -> io::Result<()> {
+        if let count @ 1.. = pushed.excluded_count {
+            let files = if count == 1 { "file" } else { "files" };
+            writeln!(self.out, "{count} excluded {files} {would}left in place on all nodes.")?;
+        }
         let count = pushed.replaced_count;
         if count > 0 {
             let edits = if count == 1 { "edit" } else { "edits" };
@@ -107,8 +112,10 @@ impl Session<'_> {
         let changed: Vec<_> =
             pushed.files.iter().filter(|it| !pushed.removed.contains(it)).collect();
         let would = if push.base.dry_run { "would be " } else { "" };
-        if pushed.files.is_empty() && pushed.replaced_count == 0 {
-            let text = if push.revert.is_some() {
+        if pushed.files.is_empty() && pushed.replaced_count + pushed.excluded_count == 0 {
+            let text = if push.revert.is_some() && !pushed.problems.is_empty() {
+                "The newest version has these files already."
+            } else if push.revert.is_some() {
                 "The files have that version already."
             } else {
                 "This node has not changed any file."
@@ -162,6 +169,17 @@ impl Session<'_> {
         }
         Ok(if pushed.problems.is_empty() && pushed.stopped.is_none() { 0 } else { EXIT_DIFFERENT })
     }
+}
+
+/// Explains the end of the daemon during a push.
+fn interrupted(why: io::Error) -> io::Error {
+    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+    if !matches!(why.kind(), UnexpectedEof | ConnectionReset | BrokenPipe) {
+        return why;
+    }
+    io::Error::other(
+        "the daemon has ended, so the result is unknown. When it runs again, repeat this command",
+    )
 }
 
 /// The path whose change conflicts with an edit of `file` on another node: the file, or a directory

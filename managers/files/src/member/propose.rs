@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
 use std::sync::Arc;
 
 use common::planted;
 
 use super::{Member, Network};
-use crate::disk::{self, Sparse};
 use crate::entry::{Entry, Kind, argument, display};
-use crate::manifest::{Format, Manifest, hex};
-use crate::metadata;
+use crate::lineage::Stamp;
+use crate::manifest::{Format, Manifest};
+use crate::place::{parents, split};
+use crate::rules::is_below;
 use crate::selection::{self, is_named};
-use crate::store::{Contest, Store, fetch};
+use crate::store::{Contest, Store};
 use crate::table::{Change, Command, Replaces, Version};
 use crate::transfer::Details;
 use crate::transfer::export::Proposal;
@@ -30,6 +30,8 @@ pub(crate) struct Request {
     pub(crate) version: Option<u64>,
     /// For an automatic push: the edits of a moment ago. Files that have changed since stay.
     pub(crate) settled: Option<Arc<Vec<Arc<Entry>>>>,
+    /// For an automatic push: the last [`Plan::withheld`].
+    pub(crate) withheld: BTreeSet<Vec<u8>>,
     /// Common paths that are left out.
     pub(crate) without: BTreeSet<Vec<u8>>,
     pub(crate) force: bool,
@@ -58,13 +60,20 @@ pub(crate) struct Plan {
     pub(crate) proposal: Arc<Proposal>,
     pub(crate) base: Version,
     pub(crate) result: Version,
+    pub(crate) stamp: Stamp,
+    /// The rule of `conflicts` for the edits of each node, if one applies.
+    pub(crate) contests: BTreeMap<u32, Contest>,
+    /// Directories whose removals an automatic push has left out, because they need consent.
+    pub(crate) withheld: BTreeSet<Vec<u8>>,
+    /// Names the removals that an automatic push has left to a user.
+    pub(crate) waiting: Option<String>,
     /// Why the change needs `--allow-removals`, if the user has not given it.
     pub(crate) large_removal: Option<String>,
     /// Local paths that the user has named, and that are not in the group, with the reason.
     pub(crate) unmatched: BTreeMap<String, String>,
-    /// Local paths that cannot be read, and those that are never distributed, with the reason.
+    /// Local paths that cannot be read, and those that are not distributed, with the reason.
     pub(crate) unreadable: BTreeMap<String, String>,
-    pub(crate) protected: BTreeMap<String, String>,
+    pub(crate) left_out: BTreeMap<String, String>,
 }
 
 impl Plan {
@@ -97,9 +106,10 @@ impl Member {
                 self.store.rescan_paths(&request.files);
             }
         }
+        let mut left_out = BTreeMap::new();
         let mut entries = match request.version {
-            Some(version) => self.reverted(request, version)?,
-            None => self.edited(request, network)?,
+            Some(version) => self.reverted(request, version, network, &mut left_out)?,
+            None => self.edited(request, network, &mut left_out)?,
         };
         selection::leave_out(&self.store, &mut entries, request.without.clone());
         self.settle_orphans(&mut entries, request, network)?;
@@ -108,20 +118,11 @@ impl Member {
             self.roles.check_sender(request.source)?;
         }
         let store = &self.store;
-        let mut result = store.base().manifest.with_shared(&entries);
-        let mut large_removal =
+        let withheld = request.settled.as_ref().map(|_| self.withhold(&mut entries, request));
+        let withheld = withheld.unwrap_or_default();
+        let result = store.base().manifest.with_shared(&entries);
+        let large_removal =
             selection::large_removal(store, &entries, &result).filter(|_| !request.allow_removals);
-        if request.settled.is_some() && large_removal.take().is_some() {
-            let base = &store.base().manifest;
-            let is_removal = |it: &&Arc<Entry>| {
-                it.is_missing()
-                    || (it.kind() == Kind::Directory
-                        && base.get(&it.path).is_some_and(|it| it.kind() != Kind::Directory))
-            };
-            let removals = entries.iter().filter(is_removal).map(|it| it.path.clone()).collect();
-            selection::leave_out(store, &mut entries, removals);
-            result = store.base().manifest.with_shared(&entries);
-        }
         check_directories(store, &entries, &result)?;
         let base = store.installed();
         let format = if request.may_sum { Format::Sum } else { Format::of(&base.digest) };
@@ -130,9 +131,15 @@ impl Member {
         } else {
             result.digest_as(format)
         };
+        let stamp = Stamp::of(base.number + 1, &result);
         let result = Version { number: base.number + 1, digest, term: 0 };
-        let mut plan = Plan { base, result, large_removal, ..self.left_out(request, &entries) };
+        let mut plan = Plan { base, result, stamp, ..self.left_out(request, &entries) };
+        plan.left_out.append(&mut left_out);
+        plan.waiting = self.waiting(request, &withheld);
+        (plan.large_removal, plan.withheld) = (large_removal, withheld);
         let details = Details { is_revert: request.version.is_some(), ..request.details.clone() };
+        let contest = |node| Some((node, self.roles.contest(&details, request.source, node)?));
+        plan.contests = network.table.members(network.group).filter_map(contest).collect();
         let mut proposal = Proposal { details, entries, contents: None };
         let is_offered =
             !request.dry_run && plan.large_removal.is_none() && !proposal.entries.is_empty();
@@ -243,7 +250,12 @@ impl Member {
 
     /// The edits of the source. Files that the user has named are sent even if the source has not
     /// changed them, because another node may have.
-    fn edited(&self, request: &Request, network: &Network<'_>) -> Result<Vec<Arc<Entry>>, String> {
+    fn edited(
+        &self,
+        request: &Request,
+        network: &Network<'_>,
+        left_out: &mut BTreeMap<String, String>,
+    ) -> Result<Vec<Arc<Entry>>, String> {
         let (store, is_own) = (&self.store, request.source == network.me);
         let edits = if is_own {
             self.with_directories(store.user_edits())
@@ -257,6 +269,9 @@ impl Member {
             edits.unwrap_or(Ok(Vec::new()))?.into_iter().map(Arc::new).collect()
         };
         let mut entries = selection::named(store, &request.files, edits);
+        if is_own {
+            self.skip_leftovers(request, &mut entries, left_out);
+        }
         let contest = Contest { rule: self.roles.policy.conflicts, order: None };
         let is_outdated = |entry: &&Arc<Entry>| store.base().kept.contains_key(&entry.path);
         let mut outdated = entries.iter().filter(is_outdated).filter(|_| !planted!(OutdatedPush));
@@ -288,6 +303,37 @@ impl Member {
         Ok(entries)
     }
 
+    /// Leaves out the [leftovers](Store::is_leftover), unless the user has named them or a leftover
+    /// directory above them, or another edit needs them.
+    fn skip_leftovers(
+        &self,
+        request: &Request,
+        edits: &mut Vec<Arc<Entry>>,
+        left_out: &mut BTreeMap<String, String>,
+    ) {
+        let (store, scope) = (&self.store, self.store.scope());
+        let is_new = |file: &&Vec<u8>| store.base().manifest.get(&scope.common(file)).is_none();
+        let named: Vec<&Vec<u8>> = request.files.iter().filter(is_new).collect();
+        let is_skipped = |edit: &Entry| {
+            store.is_leftover(edit)
+                && !named.iter().any(|it| is_below(&scope.local(&edit.path), it))
+        };
+        let others = edits.iter().filter(|it| !is_skipped(it));
+        let firsts =
+            others.clone().filter(|it| it.kind() == Kind::Hardlink).map(|it| &it.content[..]);
+        let needed = firsts.flat_map(|it| parents(it).chain([it]));
+        let needed: BTreeSet<&[u8]> =
+            others.flat_map(|it| parents(&it.path)).chain(needed).collect();
+        let skipped = edits.iter().filter(|it| is_skipped(it) && !needed.contains(&it.path[..]));
+        let skipped: BTreeSet<Vec<u8>> = skipped.map(|it| it.path.clone()).collect();
+        edits.retain(|it| !skipped.contains(&it.path));
+        for path in skipped.iter().filter(|it| !skipped.contains(split(it).0)) {
+            let remedy = format!("cluster files push {}", argument(&scope.local(path)));
+            let why = format!("is a leftover on this node. To distribute it: {remedy}");
+            left_out.insert(store.display(path), why);
+        }
+    }
+
     /// Adds the directories of edited files that the agreed version has removed or replaced.
     fn with_directories(&self, mut edits: Vec<Arc<Entry>>) -> Vec<Arc<Entry>> {
         let (store, present) = (&self.store, &self.store.scan().manifest);
@@ -309,84 +355,6 @@ impl Member {
         edits.sort_by(|one, other| one.path.cmp(&other.path));
         edits.dedup_by(|one, other| one.path == other.path);
         edits
-    }
-
-    /// Edits that an automatic push leaves out: those that are still changing, removed directories
-    /// with their files, and all removals while more files disappear.
-    fn unsettled(&self, edits: &[Arc<Entry>], settled: &[Arc<Entry>]) -> Vec<Vec<u8>> {
-        let is_new = |edit: &Entry| {
-            let index = settled.binary_search_by(|it| it.path.cmp(&edit.path));
-            !index.is_ok_and(|it| settled[it].is_same(edit))
-        };
-        let is_removing = edits.iter().any(|it| it.is_missing() && is_new(it));
-        let base = &self.store.base().manifest;
-        let is_tree = |edit: &Entry| {
-            edit.kind() != Kind::Directory && base.below(&edit.path).nth(1).is_some()
-        };
-        let unsettled =
-            edits.iter().filter(|it| is_new(it) || (it.is_missing() && is_removing) || is_tree(it));
-        unsettled.map(|it| it.path.clone()).collect()
-    }
-
-    /// The entries that lead back to an older version. Files that were edited here are among them.
-    fn reverted(&self, request: &Request, version: u64) -> Result<Vec<Arc<Entry>>, String> {
-        let (store, base) = (&self.store, self.store.base());
-        if version == 0 || version > base.number {
-            return Err(format!("there is no version {version}: see cluster files log"));
-        }
-        let old = store.history().version(base.number, &base.manifest, version)?;
-        let mut entries = base.manifest.differences(&old);
-        let edited =
-            store.user_edits().into_iter().filter_map(|it| old.get_shared(&it.path).cloned());
-        entries.extend(edited);
-        entries.sort_by(|one, other| one.path.cmp(&other.path));
-        entries.dedup_by(|one, other| one.path == other.path);
-        entries.retain(|it| store.scope().includes(&store.scope().local(&it.path)));
-        Ok(selection::named(store, &request.files, entries))
-    }
-
-    /// Gets the contents of a revert from the history and the files of all nodes.
-    fn collect(&self, entries: &[Arc<Entry>], network: &Network<'_>) -> Result<(), String> {
-        let (store, mut peers) = (&self.store, network.others());
-        let files = entries.iter().filter(|it| it.kind() == Kind::File);
-        let mut present: BTreeMap<&[u8], Option<&Entry>> =
-            files.clone().map(|it| (&it.content[..], None)).collect();
-        for entry in store.scan().manifest.entries() {
-            present.get_mut(&entry.content[..]).into_iter().for_each(|it| *it = Some(entry));
-        }
-        fs::create_dir_all(&self.contents)
-            .map_err(|why| disk::explain(&self.contents, &why).to_string())?;
-        for entry in files {
-            let Some(copy) = present.remove(&entry.content[..]) else { continue };
-            let path = self.contents.join(hex(&entry.content));
-            let attempt = |write: &mut dyn FnMut(&mut fs::File) -> std::io::Result<()>| {
-                let mut file = disk::create(&path)?;
-                write(&mut file)?;
-                let is_right = metadata::digest(&file, entry.size)? == entry.content;
-                if is_right { Ok(()) } else { Err(std::io::Error::other("its content is damaged")) }
-            };
-            let stored = attempt(&mut |file| {
-                let mut target = Sparse::new(file);
-                store.history().content(&entry.content, |part| target.write_all(part))?;
-                target.finish()
-            });
-            let mut local = |file: &mut fs::File| {
-                let from = store
-                    .scope()
-                    .tree
-                    .open_file(&store.scope().local(&copy.unwrap_or(entry).path))?;
-                metadata::copy_content(&from, entry.size, file)
-            };
-            let mut remote = |file: &mut fs::File| {
-                fetch(entry, Path::new(""), file, &mut peers)
-                    .map_err(|it| std::io::Error::other(it.into_text()))
-            };
-            let found = stored.or_else(|_| attempt(&mut local)).or_else(|_| attempt(&mut remote));
-            found.map_err(|why| {
-                format!("{} cannot be restored: {why}", store.display(&entry.path))
-            })?;
-        }
-        Ok(())
     }
 
     /// Describes the files that the user has named, and that are not among `entries`.
@@ -412,7 +380,7 @@ impl Member {
         plan.unreadable = unknown.map(|(path, why)| (store.display(path), why.clone())).collect();
         let protected =
             store.found().protected.iter().filter(|it| is_named(scope, &request.files, it));
-        plan.protected = protected
+        plan.left_out = protected
             .filter_map(|it| Some((display(it), scope.protected.reason(it)?.to_owned())))
             .collect();
         plan
@@ -426,7 +394,7 @@ fn check_directories(
     result: &Manifest,
 ) -> Result<(), String> {
     let has_no_directory = |entry: &&Arc<Entry>| {
-        let parent = result.get(crate::place::split(&entry.path).0);
+        let parent = result.get(split(&entry.path).0);
         !entry.is_missing() && parent.is_some_and(|it| it.kind() != Kind::Directory)
     };
     if let Some(entry) = entries.iter().find(has_no_directory) {

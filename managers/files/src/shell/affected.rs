@@ -87,7 +87,8 @@ impl Affected {
         let (export, shared, me) = (context.export(group), context.shared(), context.me);
         let (base, entries) = (&export.installed.1, &plan.proposal.entries);
         let has_only_changes = entries.iter().all(|it| is_change(base, it));
-        if entries.is_empty() || (has_only_changes && request.replaces(me) == Replaces::None) {
+        let may_replace = request.replaces(me) != Replaces::None || !plan.contests.is_empty();
+        if entries.is_empty() || (has_only_changes && !may_replace) {
             return Self::default();
         }
         let files = request.files.iter().map(|file| export.scope.common(file));
@@ -139,16 +140,21 @@ impl Affected {
         me: u32,
         plan: &Plan,
     ) -> Vec<&(u32, Entry)> {
-        let is_replaced = |node: u32| match request.replaces(me) {
-            Replaces::None => false,
-            Replaces::Proposer => node == me,
-            Replaces::All => true,
-        };
         if self.edits.is_empty() {
             return Vec::new();
         }
         let footprint = Footprint::of(before, plan);
-        self.edits.iter().filter(|(node, it)| is_replaced(*node) && footprint.affects(it)).collect()
+        let loses = |node: u32, edit: &Entry| {
+            let pushed = footprint.get(&edit.path).cloned().unwrap_or_default();
+            plan.contests.get(&node).is_some_and(|it| it.wins(&pushed, edit))
+        };
+        let is_replaced = |node: u32, edit: &Entry| match request.replaces(me) {
+            Replaces::None => loses(node, edit),
+            Replaces::Proposer => node == me || loses(node, edit),
+            Replaces::All => true,
+        };
+        let edits = self.edits.iter().filter(|(_, edit)| footprint.affects(edit));
+        edits.filter(|(node, edit)| is_replaced(*node, edit)).collect()
     }
 }
 

@@ -1,15 +1,18 @@
 //! Automatic pushes, for groups with `auto_push`.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::{info, warn};
 
 use super::push::push_group;
-use super::{Event, Manager};
+use super::{DIRECTORY, Event, Manager};
 use crate::entry::Entry;
-use crate::member::Request;
+use crate::hosts::{ADOPTION, OWN};
+use crate::member::{Plan, Request};
 use crate::requests::{Pushed, Reply};
+use crate::table::Table;
 use crate::transfer::Details;
 use crate::transfer::export::Provider;
 
@@ -26,16 +29,28 @@ pub(super) struct Automatic {
     /// The edits of the last attempt, and the time of the next one for them.
     tried: Arc<Vec<Arc<Entry>>>,
     pub(super) retry_at: Duration,
-    /// Why the last attempt has failed.
+    /// Directories whose removals wait for a push of a user.
+    withheld: BTreeSet<Vec<u8>>,
+    /// Why the last attempt has failed, or has left out removals.
     pub(super) failure: Option<String>,
 }
 
 impl Manager {
-    pub(super) fn push_automatically(&mut self, now: Duration) {
+    /// Whether the edits of this node may be the work of its users. A node without a version may be
+    /// new while the others are away, and the packages of an adoption bring files of their own.
+    fn may_push(&self, table: &Table, name: &str) -> bool {
+        let has_version = self.groups.get(name).is_some_and(|it| it.local.installed.number > 0);
+        let is_present = |node: &u32| table.members(name).any(|it| it == *node);
+        (has_version || self.nodes_of(name).iter().all(is_present))
+            && !self.paths.lib_dir.join(DIRECTORY).join(OWN).join(ADOPTION).exists()
+    }
+
+    pub(super) fn push_automatically(&mut self, table: &Table, now: Duration) {
         let policies = self.policies.groups.iter();
         let names =
             policies.filter(|(_, it)| it.auto_push && !it.receive_only.contains(&self.name));
-        for name in names.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+        let names = names.map(|(name, _)| name.clone()).filter(|it| self.may_push(table, it));
+        for name in names.collect::<Vec<_>>() {
             let (Some(group), Some(export)) =
                 (self.groups.get_mut(&name), self.worker.export(&name))
             else {
@@ -43,7 +58,7 @@ impl Manager {
             };
             let state = &mut group.automatic;
             if export.edits.is_empty() {
-                (state.tried, state.failure) = Default::default();
+                (state.tried, state.withheld, state.failure) = Default::default();
             }
             if state.is_busy
                 || export.edits.is_empty()
@@ -53,14 +68,15 @@ impl Manager {
             }
             (state.is_busy, state.tried, state.retry_at) =
                 (true, Arc::clone(&export.edits), now + RETRY_DELAY);
-            let (mut context, events) = (self.context(), self.events.0.clone());
             let request = Request {
                 details: Details { is_automatic: true, ..Details::default() },
                 source: self.me,
                 settled: Some(export.edits),
+                withheld: state.withheld.clone(),
                 is_scanned: true,
                 ..Request::default()
             };
+            let (mut context, events) = (self.context(), self.events.0.clone());
             tokio::spawn(async move {
                 tokio::time::sleep(SETTLE_TIME).await;
                 let _lock = Arc::clone(&context.push_lock).lock_owned().await;
@@ -70,24 +86,26 @@ impl Manager {
                 "automatic push".clone_into(&mut request.details.record.message);
                 let result =
                     push_group(&mut context, &group, request, &mut Pushed::default()).await;
-                let result =
-                    result.map(|plan| plan.proposal.entries.len()).map_err(Reply::into_text);
+                let result = result.map(Box::new).map_err(Reply::into_text);
                 // Without a receiver, the daemon is ending.
                 let _ = events.send(Event::Pushed(name, result));
             });
         }
     }
 
-    pub(super) fn on_pushed(&mut self, name: &str, result: Result<usize, String>) {
+    pub(super) fn on_pushed(&mut self, name: &str, result: Result<Box<Plan>, String>) {
         let Some(state) = self.groups.get_mut(name).map(|it| &mut it.automatic) else { return };
-        match &result {
-            Ok(0) => {}
-            Ok(count) => {
+        let failure = result.map_or_else(Some, |plan| {
+            let count = plan.proposal.entries.len();
+            if count > 0 {
                 info!(group = name, "group {name}: distributed {count} files automatically");
             }
-            Err(why) if state.failure.as_ref() == Some(why) => {}
-            Err(why) => warn!(group = name, error = why, "group {name}: no automatic push: {why}"),
+            state.withheld = plan.withheld;
+            plan.waiting
+        });
+        if let Some(why) = failure.as_ref().filter(|_| failure != state.failure) {
+            warn!(group = name, error = why, "group {name}: no automatic push: {why}");
         }
-        (state.is_busy, state.failure) = (false, result.err());
+        (state.is_busy, state.failure) = (false, failure);
     }
 }

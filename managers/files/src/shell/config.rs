@@ -178,6 +178,7 @@ impl Manager {
             let generations = if *host == self.name { files.backup_generations } else { 0 };
             let options = Options {
                 is_private: *host != self.name,
+                is_own_host: *host == self.name,
                 accounts: Accounts::new(*host != self.name),
                 has_no_actions: true,
                 ..Options::default()

@@ -64,13 +64,14 @@ fn times() -> Vec<SystemTime> {
     paths.filter_map(|path| fs::metadata(path).ok()?.modified().ok()).collect()
 }
 
-/// Lists packages and enabled units. Lists that this host does not have are left out.
+/// Lists packages, and enabled and disabled units. Lists that this host does not have are left out.
 async fn list() -> String {
     let mut text = String::new();
     for (kind, program, arguments) in [
         ("package", "apt-mark", &["showmanual"][..]),
         ("automatic", "apt-mark", &["showauto"]),
         ("unit", "systemctl", &["--root=/", "list-unit-files", "--state=enabled", "--no-legend"]),
+        ("off", "systemctl", &["--root=/", "list-unit-files", "--state=disabled", "--no-legend"]),
     ] {
         let arguments = arguments.iter().map(Into::into).collect();
         let outcome = agents::run(&Call { arguments, keep: 1 << 20, ..Call::new(program) }).await;

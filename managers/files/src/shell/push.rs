@@ -66,23 +66,32 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
     for (group, request, plan) in planned {
         if push.base.from.is_none() {
             pushed.unreadable.extend(plan.unreadable.clone());
-            pushed.left_out.extend(plan.protected.clone());
+            pushed.left_out.extend(plan.left_out.clone());
         }
         let affected = Affected::find(context, &group.name, &request, &plan).await;
         let export = context.export(&group.name);
         let listing = Listing { group: &group.name, export, request: &request, affected, max };
-        if push.base.dry_run || plan.proposal.entries.is_empty() {
+        if push.base.dry_run {
             listing.add(context, &plan, &mut pushed);
             continue;
         } else if listing.affected.is_idle(&listing.export.installed.1, &plan) {
-            // The named files are in the present version, which a node may still lack.
-            finish(context, &group, plan.base.number, &mut pushed).await;
+            // A node may still lack the present version, or its command may have failed.
+            if plan.base.number > 0 {
+                finish(context, &group, &plan.base, &mut pushed).await;
+            }
             continue;
         }
         drop(plan);
         let request = Request { dry_run: false, is_scanned: true, ..request.clone() };
         match push_group(context, &group, request, &mut pushed).await {
-            Ok(plan) => listing.add(context, &plan, &mut pushed),
+            Ok(plan) => {
+                let before = pushed.replaced.len();
+                listing.add(context, &plan, &mut pushed);
+                for (node, file) in &pushed.replaced[before..] {
+                    let group = &group.name;
+                    info!(group, file, "group {group}: replaced the edit of {file} on {node}");
+                }
+            }
             Err(refusal) if pushed.versions.is_empty() => return Err(refusal),
             Err(refusal) => {
                 pushed.stopped = Some((group.name, Box::new(refusal)));
@@ -117,7 +126,7 @@ async fn plan(
         ready(context, &group.name).await?;
         let files = context.paths(&group.name, &push.base.files);
         context.report("the search for changed files".to_owned());
-        if push.base.force || source != context.me {
+        if push.base.force || source != context.me || push.revert.is_some() {
             refresh(context, &group.name, &files).await;
         }
         let record =
@@ -176,6 +185,10 @@ impl Listing<'_> {
     fn add(&self, context: &Context, plan: &Plan, pushed: &mut Pushed) {
         let is_needed = self.affected.is_needed(&self.export.installed.1);
         for entry in plan.proposal.entries.iter().filter(|it| is_needed(it)) {
+            if !self.export.scope.includes(&self.export.scope.local(&entry.path)) {
+                pushed.excluded_count += 1;
+                continue;
+            }
             let Pushed { removed_count, changed_count, .. } = pushed;
             let count = if entry.is_missing() { removed_count } else { changed_count };
             *count += 1;
@@ -270,8 +283,13 @@ pub(super) async fn push_group(
         context.worker.give(Job::EndProposal(name.to_owned()));
         let (node, mut refusal) = match outcome.map_err(refused)? {
             Outcome::Agreed => {
+                let problems = pushed.problems.len();
+                finish(context, group, &plan.result, pushed).await;
+                if is_superseded(context, name, &plan) {
+                    pushed.problems.truncate(problems);
+                    continue;
+                }
                 pushed.versions.insert(name.to_owned(), plan.result.number);
-                finish(context, group, plan.result.number, pushed).await;
                 return Ok(plan);
             }
             Outcome::Overtaken => continue,
@@ -291,6 +309,13 @@ pub(super) async fn push_group(
         last = Some(Reply::Refused(refusal.why));
     }
     Err(last.unwrap_or_else(|| refused("other changes were faster: try again".to_owned())))
+}
+
+/// Whether the version of a joining node has replaced an agreed one before its installation.
+fn is_superseded(context: &Context, group: &str, plan: &Plan) -> bool {
+    let agreed = context.shared().0.group(group).map(|it| it.agreed.clone()).unwrap_or_default();
+    !agreed.has_same_files(&plan.result)
+        && context.export(group).lineage.is_some_and(|it| !it.has(plan.stamp))
 }
 
 enum Outcome {
@@ -394,52 +419,55 @@ fn probe(context: &Context, group: &str, nodes: &[u32], probes: &mut Probes, nex
     }
 }
 
+/// The node that keeps all others from installing the version `number`, because it cannot store it.
+fn blocker(table: &Table, group: &str, number: u64) -> Option<u32> {
+    let is_behind = |node: u32| {
+        table
+            .report(node)
+            .is_some_and(|it| it.agreed.get(group).is_none_or(|it| it.number < number))
+    };
+    let has_failed = |node: u32| {
+        let notes = table.notes.get(&node);
+        notes.is_some_and(|it| !it.is_empty() && it.values().all(|it| it.failure.is_some()))
+    };
+    table.present().find(|it| is_behind(*it) && has_failed(*it))
+}
+
 /// Waits until all present nodes have installed a version and run their actions, or have failed.
-async fn finish(context: &mut Context, group: &files::Group, number: u64, pushed: &mut Pushed) {
+async fn finish(
+    context: &mut Context,
+    group: &files::Group,
+    version: &Version,
+    pushed: &mut Pushed,
+) {
+    let (number, me) = (version.number, context.me);
     let (name, began, mut working) = (&group.name[..], Instant::now(), context.nodes(group));
     let (mut probes, mut next_probe) = (Probes::new(), began + PROBE_INTERVAL);
     while !working.is_empty() && !context.is_cancelled() {
-        let has_news = |table: &Table| {
-            working
-                .iter()
-                .any(|it| {
-                    !table.present().any(|node| node == *it)
-                        || table.progress(*it, name, number) != Progress::Working
-                })
-                .then_some(())
+        let has_ended = |table: &Table, node: u32| {
+            !table.present().any(|it| it == node)
+                || table.progress(node, name, version, me) != Progress::Working
         };
-        context.wait(TICK, has_news).await;
+        context
+            .wait(TICK, |it| working.iter().any(|node| has_ended(it, *node)).then_some(()))
+            .await;
         let (shared, probed) = (context.shared(), probes.try_join_next().and_then(Result::ok));
-        // No node installs a version before all have stored its number.
-        let is_behind = |node: u32| {
-            shared
-                .0
-                .report(node)
-                .is_some_and(|it| it.agreed.get(name).is_none_or(|it| it.number < number))
-        };
-        let has_failed = |node: u32| {
-            shared
-                .0
-                .notes
-                .get(&node)
-                .is_some_and(|it| !it.is_empty() && it.values().all(|it| it.failure.is_some()))
-        };
-        let blocker = shared
-            .0
-            .present()
-            .find(|it| is_behind(*it) && has_failed(*it) && began.elapsed() > PROBE_INTERVAL);
+        let is_slow = began.elapsed() > PROBE_INTERVAL;
+        let blocker = blocker(&shared.0, name, number).filter(|_| is_slow);
+        let is_dropped = is_slow && shared.0.group(name).is_none_or(|it| it.agreed.number < number);
         working.retain(|node| {
             let limit = if shared.0.is_older(*node) { OLDER_TIMEOUT } else { CHANGE_TIMEOUT };
-            let problems = match (shared.0.progress(*node, name, number), &probed) {
+            let problems = match (shared.0.progress(*node, name, version, me), &probed) {
                 (Progress::Done, _) => Vec::new(),
                 (Progress::Failed(problems), _) => problems,
-                _ if !context.is_quorate() && began.elapsed() > PROBE_INTERVAL => {
+                _ if !context.is_quorate() && is_slow => {
                     vec!["is unknown: this node has lost the quorum".to_owned()]
                 }
                 _ if !shared.0.present().any(|it| it == *node) => {
                     pushed.later.push(context.name(*node));
                     Vec::new()
                 }
+                _ if is_dropped => vec!["has returned to an older version: try again".to_owned()],
                 _ if blocker.is_some() => {
                     vec![format!("waits for {}", context.list(blocker.as_slice()))]
                 }

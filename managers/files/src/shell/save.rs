@@ -83,7 +83,10 @@ impl Manager {
             });
         }
         let table = &Arc::clone(&self.states.borrow().shared).0;
-        let is_ready = table.report(self.me).is_some();
+        // Without a version, this may be a new machine, and absent nodes may have the real files.
+        let is_known =
+            group.local.installed.number > 0 || 2 * table.members(&name).count() > self.names.len();
+        let is_ready = table.report(self.me).is_some() && is_known;
         let is_current =
             table.group(&name).is_none_or(|it| it.agreed.has_same_files(&group.local.installed));
         self.save.is_needed = group.note.as_ref().is_some_and(|it| it.edited > 0)

@@ -107,7 +107,10 @@ fn describe(
         let failure = edits.get(node).and_then(|edits| edits.as_ref().err().cloned());
         // A file that cannot be read has a line of its own.
         let problems = table.note(*node, &group.name).map(|it| it.problems_since(since).join("; "));
-        let failure = problems.filter(|it| !it.is_empty()).or(failure);
+        let has_diverged =
+            installed.is_some_and(|it| it.number >= agreed.number && !it.has_same_files(&agreed));
+        let merging = has_diverged.then(|| "has a diverged version, and is merging it".to_owned());
+        let failure = problems.filter(|it| !it.is_empty()).or(failure).or(merging);
         Node {
             name: name.clone(),
             version: installed.map(|version| version.number),

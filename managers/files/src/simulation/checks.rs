@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 
 use super::host::{PATHS, contents, is_temporary, walk};
-use super::{GROUP, ROOT, World, content_of, index, name_of};
+use super::{GROUP, ROOT, Variant, World, content_of, index, name_of};
 use crate::entry::Kind;
 use crate::notes::Progress;
 
@@ -99,8 +99,14 @@ impl World {
         let table = &table.0;
         let last = table.group(GROUP).and_then(|it| it.last.as_ref()).filter(|it| it.id == push.id);
         push.is_agreed |= last.is_some_and(|it| it.refused.is_none());
-        let progress = |node: &u32| table.progress(*node, GROUP, push.number);
-        if push.is_agreed && self.members.iter().all(|it| progress(it) != Progress::Working) {
+        let agreed = table.group(GROUP).map(|it| &it.agreed);
+        let is_superseded =
+            push.is_agreed && agreed.is_some_and(|it| !it.has_same_files(&push.version));
+        let progress = |node: &u32| table.progress(*node, GROUP, &push.version, push.node);
+        if is_superseded && self.variant == Variant::Returning {
+            // A merge may have contested its files.
+        } else if push.is_agreed && self.members.iter().all(|it| progress(it) != Progress::Working)
+        {
             for node in self
                 .members
                 .iter()
@@ -113,7 +119,7 @@ impl World {
                 assert_eq!(
                     lacking, None,
                     "node {node} lacks a file of version {}: {:?}",
-                    push.number, push.files
+                    push.version.number, push.files
                 );
                 let is_owed = |it: &String| users.owed[index(*node)].contains(it);
                 let has_acted = progress(node) != Progress::Done || !push.files.keys().any(is_owed);

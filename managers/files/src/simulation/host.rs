@@ -11,6 +11,8 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use rustix::fs::{IFlags, XattrFlags, ioctl_setflags, lgetxattr, lsetxattr};
 use sha2::{Digest, Sha256};
 
+use super::variants::Xfs;
+
 /// Paths in the group. `m` is a mount point.
 pub(super) const PATHS: [&str; 9] = ["a", "b", "c", "d", "d/a", "d/e", "d/e/a", "m/a", "m/b"];
 
@@ -86,6 +88,12 @@ impl Mix {
         mix
     }
 
+    /// Half of the edits are on the disk that can be formatted.
+    pub(super) fn with_mount(self) -> Self {
+        let paths = self.paths.iter().zip(["m/a", "m/b"].iter().cycle());
+        Self { paths: paths.flat_map(|(one, other)| [*one, *other]).collect(), ..self }
+    }
+
     /// A hard link has to be pushed and then written to, which other mixes rarely achieve.
     pub(super) fn with_links(self) -> Self {
         let edits = [vec![Edit::Link], vec![Edit::Write; 4]].concat();
@@ -104,6 +112,9 @@ pub(super) struct Host {
     locked: Vec<File>,
     bound: Vec<PathBuf>,
     pub(super) is_mounted: bool,
+    /// The device of the disk, and the contents that a new file system on it has erased.
+    xfs: Option<Xfs>,
+    pub(super) erased: BTreeSet<Content>,
 }
 
 pub(super) fn tmpfs(path: &Path, options: &str) {
@@ -151,16 +162,28 @@ pub(super) fn contents(path: &Path) -> BTreeMap<PathBuf, Content> {
 }
 
 impl Host {
-    pub(super) fn new(id: usize, root: PathBuf) -> Self {
+    pub(super) fn new(id: usize, root: PathBuf, has_xfs: bool) -> Self {
         for disk in ["target", "state", "backups", "disk"] {
             tmpfs(&root.join(disk), "size=384k,mode=755");
         }
+        let [_, xfs] = ["target", "disk"].map(|it| has_xfs.then(|| Xfs::new(&root.join(it))));
         // Shows the files that mounts hide.
         fs::create_dir(root.join("raw")).unwrap();
         assert!(bind(&root.join("target"), &root.join("raw")));
         fs::create_dir_all(root.join("target/out/e")).unwrap();
         fs::write(root.join("target/out/a"), "outside").unwrap();
-        Self { id, root, locked: Vec::new(), bound: Vec::new(), is_mounted: false }
+        let (locked, bound, erased) = Default::default();
+        Self { id, root, locked, bound, is_mounted: false, xfs, erased }
+    }
+
+    /// Makes a new file system on the device of the mounted disk.
+    pub(super) fn format(&mut self) {
+        self.unlock();
+        let (Some(xfs), disk) = (&self.xfs, self.root.join("disk")) else { return };
+        self.erased.extend(contents(&disk).into_values());
+        [&self.path("m"), &disk].into_iter().for_each(|it| unmount(it));
+        xfs.format(&disk);
+        assert!(bind(&disk, &self.path("m")));
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {

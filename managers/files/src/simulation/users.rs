@@ -8,6 +8,7 @@ use fastrand::Rng;
 use super::host::{Content, Edit, Host, Mix, PATHS, Snapshot};
 use super::index;
 use crate::manifest::Manifest;
+use crate::table::Version;
 
 /// A file of a push, as it is on the sender.
 #[derive(Debug)]
@@ -23,7 +24,7 @@ pub(super) struct Expected {
 pub(super) struct Running {
     pub(super) id: String,
     pub(super) node: u32,
-    pub(super) number: u64,
+    pub(super) version: Version,
     pub(super) is_agreed: bool,
     pub(super) result: Manifest,
     pub(super) files: BTreeMap<String, Expected>,

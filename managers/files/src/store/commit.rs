@@ -3,7 +3,7 @@
 //! Users keep working in the meantime. So each file is compared again right before it is replaced,
 //! and once more after the exchange. A file that has changed, or cannot be replaced, is kept.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
@@ -13,6 +13,7 @@ use rustix::io::Errno;
 
 use super::journal::{Action, BEGUN, Journal, PREPARED, Step};
 use super::prepare::WAS_EDITED;
+use super::state::Exceptions;
 use super::{CHANGED, Changed, INDEX, Store};
 use crate::disk::{self, Unsynced};
 use crate::entry::{Entry, Kind, as_path};
@@ -29,6 +30,8 @@ struct Installer<'a> {
     reader: Reader<'a>,
     /// An earlier attempt may have done some of the steps.
     is_resumed: bool,
+    /// Local paths of removed directories that stay for their excluded files.
+    stayed: BTreeSet<Vec<u8>>,
     unsynced: Unsynced,
 }
 
@@ -74,6 +77,7 @@ impl Store {
                 agreed: self.base().manifest.with_shared(&journal.entries),
                 reader: Reader::new(&mut index, self.accounts()),
                 is_resumed,
+                stayed: BTreeSet::new(),
                 unsynced: Unsynced::default(),
             };
             let failed = installer.run();
@@ -100,18 +104,46 @@ impl Store {
             self.add_changed(&done, if is_local { &journal.entries } else { &[] })?;
         }
         kept.extend(journal.held.iter().map(|held| (held.path.clone(), held.why.clone())));
-        let origins = kept.keys().map(|path| self.base().origin(path)).collect();
+        let agreed = self.base().manifest.with_shared(&journal.entries);
+        let mut origins: BTreeMap<_, _> =
+            kept.keys().map(|path| (path, self.base().origin(path))).collect();
+        // With its own version as the origin, a contested file would be pending, and be replaced.
+        let contested = journal.held.iter().filter(|it| it.is_contested);
+        origins.extend(contested.map(|it| (&it.path, agreed.version(&it.path))));
+        let leftovers = self.leftovers(journal, &agreed, &kept);
         let settled = done.iter().filter(|it| self.base().kept.contains_key(&it.path));
         let settled = settled.map(|it| it.path.clone()).collect();
         self.history.commit(journal.head.number);
         let is_repair = journal.head.number == self.base().number;
-        self.state.install(&journal.head, &journal.entries, origins, settled)?;
+        let exceptions = Exceptions { kept: origins.into_values().collect(), settled, leftovers };
+        self.state.install(journal, exceptions)?;
         for (path, why) in kept {
             let before = self.missed.get(&path).filter(|_| is_repair);
             let number = before.map_or(journal.head.number, |(number, _)| *number);
             self.missed.insert(path, (number, why));
         }
         Ok(())
+    }
+
+    /// The [leftovers](Store::is_leftover) of an installation.
+    fn leftovers(
+        &self,
+        journal: &Journal,
+        agreed: &Manifest,
+        kept: &BTreeMap<Vec<u8>, String>,
+    ) -> Vec<Entry> {
+        let is_joining =
+            self.base().number == 0 && !journal.facts.is_empty() && !self.options.is_own_host;
+        let before = self.scan.manifest.entries().take_while(|_| is_joining);
+        let has_stayed = |entry: &&Entry| {
+            entry.kind() == Kind::Directory
+                && self.scope.tree.directory(&self.scope.local(&entry.path)).is_ok()
+        };
+        let replaced = journal.steps.iter().filter_map(|it| it.present.as_deref());
+        let found = before.chain(replaced.filter(has_stayed));
+        let found =
+            found.filter(|it| agreed.get(&it.path).is_none() && !kept.contains_key(&it.path));
+        found.cloned().collect()
     }
 
     /// Files with pending actions, also from before a restart.
@@ -329,7 +361,10 @@ impl Installer<'_> {
             let flags = rustix::fs::AtFlags::REMOVEDIR;
             return match rustix::fs::unlinkat(&target.directory, &target.name[..], flags) {
                 // It has files that do not belong to the group, or that were kept.
-                Err(Errno::NOTEMPTY) if is_removal && !self.has_files(target, local)? => Ok(()),
+                Err(Errno::NOTEMPTY) if is_removal && !self.has_files(target, local)? => {
+                    self.stayed.insert(local.to_vec());
+                    Ok(())
+                }
                 Err(why) => Err(why.into()),
                 Ok(()) if is_removal => Ok(()),
                 Ok(()) => rename(staged, target),
@@ -357,10 +392,12 @@ impl Installer<'_> {
         restored.and(Err(edited()))
     }
 
-    /// Whether a directory has files of the group.
+    /// Whether a directory has files of the group, other than directories that stay for their
+    /// excluded files.
     fn has_files(&self, directory: &Place, local: &[u8]) -> io::Result<bool> {
-        let names = crate::place::names(directory.open()?)?;
-        Ok(names.iter().any(|name| self.store.scope.includes(&crate::place::join(local, name))))
+        let (scope, names) = (&self.store.scope, crate::place::names(directory.open()?)?);
+        let mut paths = names.iter().map(|name| crate::place::join(local, name));
+        Ok(paths.any(|path| scope.includes(&path) && !self.stayed.contains(&path)))
     }
 }
 

@@ -59,8 +59,8 @@ struct Comparison<'a> {
     future: Manifest,
     held: BTreeMap<Vec<u8>, String>,
     conflicts: BTreeSet<Vec<u8>>,
-    /// Why the version cannot be installed.
-    failure: Option<String>,
+    /// Files that keep the version from being installed, with the reason.
+    failures: BTreeMap<Vec<u8>, String>,
 }
 
 impl Store {
@@ -73,7 +73,7 @@ impl Store {
             future: self.scan.manifest.clone(),
             held: BTreeMap::new(),
             conflicts: BTreeSet::new(),
-            failure: None,
+            failures: BTreeMap::new(),
         };
         for entry in &update.entries {
             comparison.decide(entry);
@@ -106,8 +106,8 @@ impl Store {
         steps.extend(links.into_iter().filter(|it| it.kind() == Kind::Hardlink));
         steps.sort_by(|one, other| one.path.cmp(&other.path));
         steps.dedup_by(|one, other| one.path == other.path);
-        match (comparison.failure, comparison.conflicts.first()) {
-            (Some(why), _) => Err(why.into()),
+        match (comparison.failures.values().next().cloned(), comparison.conflicts.first()) {
+            (Some(why), _) => Err(update.refusal(why, comparison.failures.into_keys().collect())),
             (None, Some(first)) => {
                 let why = format!("{} was changed there", self.display(first));
                 Err(Refusal::conflicts(why, comparison.conflicts))
@@ -132,7 +132,7 @@ impl Comparison<'_> {
             let why = "does not belong to the group on this node: its configuration differs";
             let is_protected = store.scope.protected.reason(&local).is_some();
             if !entry.is_missing() && !is_protected && !mode.keeps_obstacles() {
-                self.failure = Some(format!("{} {why}", store.display(path)));
+                self.failures.insert(path.to_vec(), format!("{} {why}", store.display(path)));
             }
             return self.hold(path, why);
         }
@@ -144,14 +144,15 @@ impl Comparison<'_> {
             return self.hold(path, HAS_CHANGED);
         } else if let Some(why) = unknown {
             if !mode.keeps_obstacles() {
-                self.failure = Some(format!("{} cannot be read: {why}", store.display(path)));
+                let why = format!("{} cannot be read: {why}", store.display(path));
+                self.failures.insert(path.to_vec(), why);
             }
             return self.hold(path, why);
         }
         let is_replaced = matches!(mode, Mode::Replace | Mode::Adopt)
             || self.accounts.is_same(&present, &store.base().origin(path))
             || self.update.contest.wins(entry, &present);
-        if is_replaced {
+        if is_replaced && !self.update.contested.contains(path) {
             self.future.set_shared(entry);
             return true;
         } else if mode == Mode::Refuse {

@@ -13,6 +13,7 @@ use prost::{Enumeration, Message};
 use super::Store;
 use crate::disk;
 use crate::entry::{Entry, as_path};
+use crate::lineage::Fact;
 use crate::place::{Place, Stat, names, optional, split};
 
 pub(super) const STAGING: &str = "staging";
@@ -24,6 +25,7 @@ const HEAD: u32 = 1;
 const ENTRY: u32 = 2;
 const STEP: u32 = 3;
 const HELD: u32 = 4;
+const FACT: u32 = 5;
 
 /// A prepared version.
 #[derive(Clone, Debug, Default)]
@@ -34,6 +36,8 @@ pub(super) struct Journal {
     /// In the order of the local paths.
     pub(super) steps: Vec<Step>,
     pub(super) held: Vec<Held>,
+    /// Additions to the lineage if this node catches up. Those of a push follow from its entries.
+    pub(super) facts: Vec<Fact>,
     pub(super) has_begun: bool,
 }
 
@@ -62,6 +66,9 @@ pub(super) struct Held {
     pub(super) path: Vec<u8>,
     #[prost(string, tag = "2")]
     pub(super) why: String,
+    /// The file has a diverged version. It becomes a conflict, although no user has edited it.
+    #[prost(bool, tag = "3")]
+    pub(super) is_contested: bool,
 }
 
 /// A file of this host that will be replaced, created or removed.
@@ -141,6 +148,7 @@ impl Journal {
             disk::put(file, HEAD, &self.head)?;
             self.entries.iter().try_for_each(|entry| disk::put(file, ENTRY, &**entry))?;
             self.held.iter().try_for_each(|held| disk::put(file, HELD, held))?;
+            self.facts.iter().try_for_each(|fact| disk::put(file, FACT, fact))?;
             self.steps.iter().try_for_each(|step| {
                 let index = self.entries.binary_search_by(|it| it.path.cmp(&step.entry.path)).ok();
                 let stored = StoredStep {
@@ -164,6 +172,7 @@ impl Journal {
                 Ok(HEAD) => journal.head = field.decode()?,
                 Ok(ENTRY) => journal.entries.push(Arc::new(field.decode()?)),
                 Ok(HELD) => journal.held.push(field.decode()?),
+                Ok(FACT) => journal.facts.push(field.decode()?),
                 Ok(STEP) => {
                     let stored: StoredStep = field.decode()?;
                     let StoredStep { index, anchor, number, needs_backup, .. } = stored;
@@ -223,7 +232,9 @@ impl Store {
                 let digest = self.base().manifest.with_shared(&entries).digest();
                 let held = steps.into_iter().map(|step| step.entry).chain(kept);
                 let why = "an upgrade has interrupted the installation";
-                let held = held.map(|it| Held { path: it.path, why: why.to_owned() }).collect();
+                let held =
+                    held.map(|it| Held { path: it.path, why: why.into(), is_contested: false });
+                let held = held.collect();
                 let head = Head { id: change, number, digest, is_own, anchors: Vec::new() };
                 let journal = Journal { head, entries, held, ..Journal::default() };
                 journal.write(&self.directory.join(if has_begun { BEGUN } else { PREPARED }))?;

@@ -11,6 +11,7 @@ use super::{Source, Store};
 use crate::disk::Unsynced;
 use crate::entry::{Entry, Kind, display};
 use crate::history::Record;
+use crate::lineage::Fact;
 use crate::manifest::{Format, Manifest};
 
 /// Maximum number of files in each list of a refusal.
@@ -46,6 +47,11 @@ pub(crate) struct Update {
     pub(crate) contest: Contest,
     /// The user has agreed that lists of accounts may change numbers.
     pub(crate) may_renumber: bool,
+    /// A refusal lists obstacles as conflicts, which the next attempt leaves out.
+    pub(crate) is_automatic: bool,
+    /// See [`Successor`](crate::lineage::Successor).
+    pub(crate) contested: BTreeSet<Vec<u8>>,
+    pub(crate) facts: Vec<Fact>,
 }
 
 impl Update {
@@ -59,7 +65,15 @@ impl Update {
             mode,
             contest,
             may_renumber: mode == Mode::Adopt,
+            is_automatic: false,
+            contested: BTreeSet::new(),
+            facts: Vec::new(),
         }
+    }
+
+    /// The refusal for files that cannot be replaced.
+    pub(super) fn refusal(&self, why: String, paths: BTreeSet<Vec<u8>>) -> Refusal {
+        if self.is_automatic { Refusal::conflicts(why, paths) } else { why.into() }
     }
 }
 
@@ -153,6 +167,10 @@ impl Store {
             update.entries.sort_by(|one, other| one.path.cmp(&other.path));
         }
         self.rescan_entries(&update.entries);
+        // A kept file does not have the diverged version, and the owner of a copy has its original.
+        update
+            .contested
+            .retain(|it| !self.base().kept.contains_key(it) && !self.options.is_private);
         let agreed = self.base().manifest.with_shared(&update.entries);
         let compared = self.compare(&update, &agreed)?;
         let Record { id, number, .. } = update.record.clone();
@@ -162,9 +180,13 @@ impl Store {
         let written = stage.plan(compared.steps, source, &mut head).and_then(|()| {
             stage.write(source, &head)?;
             let (steps, held, mut unsynced) = stage.finish();
-            let held = held.into_iter().map(|(path, why)| Held { path, why }).collect();
+            let is_contested = |path: &Vec<u8>| update.contested.contains(path);
+            let held = held.into_iter();
+            let held =
+                held.map(|(path, why)| Held { is_contested: is_contested(&path), path, why });
+            let (held, facts) = (held.collect(), update.facts.clone());
             let (head, entries) = (head.clone(), update.entries.clone());
-            let journal = Journal { head, entries, steps, held, has_begun: false };
+            let journal = Journal { head, entries, steps, held, facts, has_begun: false };
             self.record_history(&update.record, &journal, &agreed, &mut unsynced);
             // Before other nodes learn that everything is here.
             unsynced.sync()?;

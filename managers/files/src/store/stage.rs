@@ -94,7 +94,11 @@ impl<'a> Stage<'a> {
             Failure::Obstacle(why) if self.update.mode.keeps_obstacles() => {
                 self.held.insert(path.to_vec(), why);
             }
-            Failure::Obstacle(why) | Failure::Fetch(FetchError::Failed(why)) => {
+            Failure::Obstacle(why) => {
+                let why = format!("{}: {why}", self.store.display(path));
+                return Err(self.update.refusal(why, [path.to_vec()].into()));
+            }
+            Failure::Fetch(FetchError::Failed(why)) => {
                 return Err(format!("{}: {why}", self.store.display(path)).into());
             }
         }

@@ -1,6 +1,7 @@
 //! The installed version on disk: a list of all entries, as release 0.3 has written it, and the
 //! changes that were appended since. So a small change takes the same time in every group.
 
+use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
@@ -9,8 +10,11 @@ use std::sync::Arc;
 use prost::Message;
 use sha2::{Digest, Sha256};
 
+use super::journal::Journal;
 use crate::disk::{self, Field};
 use crate::entry::Entry;
+use crate::history::History;
+use crate::lineage::{Fact, Lineage, Stamp};
 use crate::manifest::{Base, Format, Installed};
 
 const INSTALLED: &str = "installed";
@@ -20,6 +24,8 @@ const NUMBER: u64 = 1;
 const ENTRY: u32 = 2;
 const KEPT: u32 = 3;
 const DELTA: u32 = 4;
+const FACT: u32 = 5;
+const LEFTOVER: u32 = 6;
 
 /// The list is written again after changes of this many entries, and a quarter of its length.
 const MAX_APPENDED: usize = 1000;
@@ -39,6 +45,19 @@ struct Delta {
     kept: Vec<Entry>,
     #[prost(bytes = "vec", repeated, tag = "6")]
     settled: Vec<Vec<u8>>,
+    #[prost(message, repeated, tag = "7")]
+    facts: Vec<Fact>,
+    #[prost(message, repeated, tag = "8")]
+    leftovers: Vec<Entry>,
+}
+
+/// The files of this host that differ from a version after its installation.
+#[derive(Debug, Default)]
+pub(super) struct Exceptions {
+    /// Origins of the files that were kept, and paths that are no longer kept.
+    pub(super) kept: Vec<Entry>,
+    pub(super) settled: Vec<Vec<u8>>,
+    pub(super) leftovers: Vec<Entry>,
 }
 
 /// An encoded [`Delta`] with its SHA-256, which shows a write that a crash has interrupted.
@@ -56,6 +75,9 @@ pub(super) struct State {
     path: PathBuf,
     pub(super) base: Base,
     pub(super) format: Format,
+    pub(super) lineage: Arc<Lineage>,
+    /// See [`Store::is_leftover`](super::Store::is_leftover).
+    pub(super) leftovers: Arc<BTreeMap<Vec<u8>, Entry>>,
     /// Id of the last change that was installed.
     pub(super) change: String,
     /// Size of the appended changes in entries; `None` if nothing can be appended to the file.
@@ -73,6 +95,11 @@ impl State {
                 (Ok(KEPT), _) => {
                     let entry: Entry = field.decode()?;
                     state.base.kept.insert(entry.path.clone(), entry);
+                }
+                (Ok(FACT), _) => Arc::make_mut(&mut state.lineage).extend([&field.decode()?]),
+                (Ok(LEFTOVER), _) => {
+                    let entry: Entry = field.decode()?;
+                    Arc::make_mut(&mut state.leftovers).insert(entry.path.clone(), entry);
                 }
                 (Ok(DELTA), _) => {
                     let Sealed { delta, digest } = field.decode()?;
@@ -103,6 +130,16 @@ impl State {
         Ok(state)
     }
 
+    /// Completes the lineage from the history if an older release has installed the version. The
+    /// next change stores it.
+    pub(super) fn trace(&mut self, history: &History) {
+        let Base { number, manifest, .. } = &self.base;
+        if self.lineage.head() != Stamp::of(*number, manifest) {
+            self.lineage = Arc::new(self.lineage.trace(*number, manifest, |it| history.log(it)));
+            self.appended = None;
+        }
+    }
+
     fn apply(&mut self, delta: &Delta, entries: &[Arc<Entry>]) {
         let Base { number, manifest, kept } = &mut self.base;
         (*number, self.format) = (delta.number, Format::new(delta.is_sum));
@@ -113,8 +150,19 @@ impl State {
         }
         delta.settled.iter().for_each(|path| drop(kept.remove(path)));
         kept.extend(delta.kept.iter().map(|entry| (entry.path.clone(), entry.clone())));
-        *self.appended.get_or_insert(0) +=
-            1 + entries.len() + delta.kept.len() + delta.settled.len();
+        for path in entries.iter().map(|it| &it.path).chain(&delta.settled) {
+            if self.leftovers.contains_key(path) {
+                Arc::make_mut(&mut self.leftovers).remove(path);
+            }
+        }
+        for entry in &delta.leftovers {
+            Arc::make_mut(&mut self.leftovers).insert(entry.path.clone(), entry.clone());
+        }
+        if !delta.facts.is_empty() {
+            Arc::make_mut(&mut self.lineage).extend(&delta.facts);
+        }
+        let size = entries.len().max(delta.facts.len()) + delta.leftovers.len();
+        *self.appended.get_or_insert(0) += 1 + size + delta.kept.len() + delta.settled.len();
     }
 
     fn unchanged(&self) -> Delta {
@@ -129,16 +177,17 @@ impl State {
     }
 
     /// Records an installation.
-    pub(super) fn install(
-        &mut self,
-        head: &super::journal::Head,
-        entries: &[Arc<Entry>],
-        kept: Vec<Entry>,
-        settled: Vec<Vec<u8>>,
-    ) -> io::Result<()> {
-        let (number, change) = (head.number, head.id.clone());
+    pub(super) fn install(&mut self, journal: &Journal, exceptions: Exceptions) -> io::Result<()> {
+        let Journal { head, entries, .. } = journal;
+        let Exceptions { kept, settled, leftovers } = exceptions;
+        let (number, change, mut facts) = (head.number, head.id.clone(), journal.facts.clone());
+        if facts.is_empty() && number != self.base.number {
+            let stamp = Stamp::of(number, &self.base.manifest.with_shared(entries));
+            facts = Lineage::step(self.base.number, stamp, entries.iter().map(|it| &it.path[..]));
+        }
         let is_sum = Format::of(&head.digest) == Format::Sum;
-        self.store(Delta { number, is_sum, change, kept, settled, entries: Vec::new() }, entries)
+        let delta = Delta { number, is_sum, change, kept, settled, ..Delta::default() };
+        self.store(Delta { facts, leftovers, ..delta }, entries)
     }
 
     /// Changes the state on disk, and then in memory.
@@ -155,11 +204,14 @@ impl State {
         } else {
             disk::replace_with(&self.path, |file| {
                 let Base { number, manifest, kept } = &next.base;
+                Arc::make_mut(&mut next.lineage).trim(manifest);
                 file.write_all(
                     &Installed { number: *number, ..Installed::default() }.encode_to_vec(),
                 )?;
                 manifest.entries().try_for_each(|entry| disk::put(file, ENTRY, entry))?;
                 kept.values().try_for_each(|entry| disk::put(file, KEPT, entry))?;
+                next.lineage.facts().try_for_each(|fact| disk::put(file, FACT, &fact))?;
+                next.leftovers.values().try_for_each(|entry| disk::put(file, LEFTOVER, entry))?;
                 put_delta(file, &next.unchanged())
             })?;
             next.appended = Some(0);

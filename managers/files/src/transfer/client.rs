@@ -19,6 +19,7 @@ use super::{
 use crate::disk::Sparse;
 use crate::entry::Entry;
 use crate::history::{Item, Record};
+use crate::lineage::{Lineage, Stamp};
 use crate::place::Place;
 use crate::store::{FetchError, Source};
 use crate::table::Report;
@@ -195,22 +196,46 @@ impl Peer {
         }
     }
 
-    pub(crate) fn log(&mut self, number: u64) -> Result<(Record, Vec<Item>), String> {
+    /// The lineage of the installed `version`; `None` if the node has an older release.
+    pub(crate) fn lineage(&mut self, version: Stamp) -> Result<Option<Lineage>, String> {
+        let mut lineage = Lineage::default();
+        let result = self.request(Query::Lineage(version), |reply| {
+            lineage.extend(&reply.facts);
+            Ok(())
+        });
+        match result {
+            Err(FetchError::Changed(why)) if why == UNSUPPORTED => Ok(None),
+            result => result.map(|()| Some(lineage)).map_err(FetchError::into_text),
+        }
+    }
+
+    /// The log of a version; `None` if the node does not have it.
+    pub(crate) fn log(&mut self, number: u64) -> Result<Option<(Record, Vec<Item>)>, String> {
         let (mut details, mut items) = (None, Vec::new());
         let result = self.request(Query::Log(number), |reply| {
             items.extend(reply.items);
             details = reply.details.or(details.take());
             Ok(())
         });
-        result.map_err(FetchError::into_text)?;
-        Ok((details.ok_or(UNSUPPORTED)?.record, items))
+        match result {
+            Ok(()) => Ok(details.map(|it| (it.record, items))),
+            Err(FetchError::Changed(_)) => Ok(None),
+            Err(FetchError::Failed(why)) => Err(why),
+        }
     }
 
-    /// Gets a content from the history of the node.
+    /// Gets a content from the history or the backups of the node.
     pub(crate) fn stored(&mut self, entry: &Entry, target: &mut File) -> Result<(), FetchError> {
-        let mut target = Sparse::new(target);
-        self.read(Query::Content(entry.content.clone()), &mut target)?;
-        Ok(target.finish()?)
+        let mut read = |query| {
+            target.set_len(0).and_then(|()| target.rewind())?;
+            let mut target = Sparse::new(target);
+            self.read(query, &mut target)?;
+            Ok(target.finish()?)
+        };
+        match read(Query::Content(entry.content.clone())) {
+            Err(FetchError::Changed(_)) => read(Query::Backup(Box::new(entry.clone()))),
+            result => result,
+        }
     }
 
     /// Bytes of file contents that were received so far.
@@ -317,7 +342,7 @@ fn decompress(data: &[u8]) -> io::Result<Vec<u8>> {
 }
 
 fn whole(entry: &Entry) -> Query {
-    Query::Read(Part { path: entry.path.clone(), offset: 0, len: entry.size })
+    Query::Read(Part::whole(entry))
 }
 
 impl Source for Peer {
@@ -411,7 +436,6 @@ impl Source for Peers {
         if !std::mem::take(&mut self.is_stored) {
             return peer.fetch(entry, old, target);
         }
-        target.rewind()?;
         peer.stored(entry, target).map_err(|why| match why {
             FetchError::Changed(_) => {
                 FetchError::Changed("no node has this content any more".to_owned())

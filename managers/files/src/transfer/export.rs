@@ -10,8 +10,10 @@ use prost::Message;
 
 use super::{Details, MAX_PART, Part, Query, Reply, Request, UNSUPPORTED, Unreadable, blocks};
 use crate::accounts::Accounts;
-use crate::entry::Entry;
+use crate::backup::Backups;
+use crate::entry::{Entry, as_path};
 use crate::history::History;
+use crate::lineage::{Lineage, Stamp};
 use crate::manifest::{Manifest, hex};
 use crate::metadata;
 use crate::place::{Place, Stat, is_plain};
@@ -45,6 +47,8 @@ pub(crate) struct Export {
     pub(crate) unreadable: Arc<Vec<Unreadable>>,
     pub(crate) change: Option<Arc<Proposal>>,
     pub(crate) history: Option<Arc<History>>,
+    pub(crate) lineage: Option<Arc<Lineage>>,
+    pub(crate) backups: Option<Backups>,
 }
 
 /// The groups of this node.
@@ -131,8 +135,28 @@ impl Export {
                     ..Reply::default()
                 })
             }
+            Query::Lineage(version) => self.send_lineage(version, send),
+            Query::Backup(entry) => {
+                let (path, part) = (self.scope.local(&entry.path), Part::whole(&entry));
+                let backups = self.backups.as_ref().filter(|_| self.scope.includes(&path));
+                read(
+                    &part,
+                    backups.ok_or(io::ErrorKind::NotFound)?.find(as_path(&path), &entry)?,
+                    send,
+                )
+            }
             Query::Scan(_) => Ok(()),
         }
+    }
+
+    fn send_lineage(&self, version: Stamp, send: Sink<'_>) -> io::Result<()> {
+        let lineage = self.lineage.as_ref().ok_or_else(|| io::Error::other(UNSUPPORTED))?;
+        if lineage.head() != version {
+            return Err(io::Error::other("the node has another version"));
+        }
+        let mut batch = Batch::new(send);
+        lineage.facts().try_for_each(|fact| batch.add(fact, |it| &mut it.facts))?;
+        batch.flush()
     }
 
     /// Opens a file of the group. Other files of this host are private.

@@ -6,6 +6,8 @@ mod commands;
 mod etc;
 mod faults;
 mod machines;
+mod results;
+mod returning;
 mod ring;
 mod speed;
 

@@ -19,6 +19,8 @@ pub(super) struct Plan {
     pub(super) automatic: BTreeSet<String>,
     /// Enabled units of the replaced host.
     pub(super) units: BTreeSet<String>,
+    /// Its disabled units. Inventories of older releases do not have them.
+    pub(super) disabled: BTreeSet<String>,
     /// Units that were enabled on this machine before the adoption.
     pub(super) enabled_before: BTreeSet<String>,
 }
@@ -34,6 +36,7 @@ impl Plan {
             packages: list("package"),
             automatic: list("automatic"),
             units: list("unit"),
+            disabled: list("off"),
             enabled_before: list("before"),
         }
     }
@@ -53,6 +56,7 @@ impl Plan {
             ("package", &self.packages),
             ("automatic", &self.automatic),
             ("unit", &self.units),
+            ("off", &self.disabled),
             ("before", &self.enabled_before),
         ] {
             text.extend(names.iter().map(|name| format!("{kind} {name}\n")));

@@ -78,6 +78,7 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
     }
     (0..3).for_each(|host| hosts.until(host, "cluster-files status | grep '^etc: '"));
     let _ = run(&hosts, 2, INSTALL);
+    let _ = hosts.run_ok(2, "systemctl disable apt-daily.timer");
     hosts.until(2, "clustat | grep 'iscsi3 .* started' && systemctl is-active nginx");
     // The lists of users differ, because only this host has the package.
     let refused = hosts.run(2, "cluster-files push");
@@ -98,7 +99,7 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
     let _ = hosts.run_ok(
         2,
         "useradd --system --uid 701 worker && install -d -o worker /var/lib/work && \
-         systemctl start ssh",
+         systemctl start ssh && systemctl enable apt-daily.timer",
     );
     // A daemon that starts during the checks looks like another program on the ports.
     hosts.until(2, "cman_tool status");
@@ -116,8 +117,8 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
     let adopted = run(&hosts, 2, "cluster-files adopt");
     assert!(adopted.contains("Reboot"), "{adopted}");
     // The cluster decides where the service runs. Nothing starts before its files are complete.
-    let states = hosts.run(2, "systemctl is-enabled nginx memcached").stdout;
-    assert_eq!(states, "disabled\nenabled\n");
+    let states = hosts.run(2, "systemctl is-enabled nginx memcached apt-daily.timer").stdout;
+    assert_eq!(states, "disabled\nenabled\ndisabled\n");
     let _ = hosts.run_ok(2, &format!("! {STARTED}"));
     // Users have the same number on all nodes.
     let user = hosts.run_ok(0, "id -u memcache");

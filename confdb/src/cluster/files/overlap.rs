@@ -1,0 +1,135 @@
+//! Warns of groups with common files. Each takes the installations of the other for edits.
+
+use super::{Files, Group};
+use crate::cluster::Cluster;
+use crate::cluster::reader::Reader;
+use crate::error::Fault;
+use crate::tree::Handle;
+
+pub(super) fn check(reader: &mut Reader<'_>, files: Handle, settings: &Files, cluster: &Cluster) {
+    let groups = reader.tree().children_named(files, "group").zip(&settings.groups);
+    for (index, (object, group)) in groups.enumerate() {
+        for other in &settings.groups[..index] {
+            let nodes = cluster.nodes.iter().map(|node| &node.name[..]);
+            let mut nodes = nodes.filter(|it| group.has_node(it) && other.has_node(it));
+            let common = nodes.find_map(|node| {
+                let [one, other] = [group, other].map(|it| patterns(settings, it, node));
+                let paths = one.iter().chain(&other).map(|(path, _)| path);
+                let mut paths = paths.filter(|path| path.starts_with('/'));
+                paths.find(|path| includes(&one, path) && includes(&other, path)).cloned()
+            });
+            if let Some(path) = common {
+                let text = format!(
+                    "{path} is also in the group {:?}, and each group can undo the changes of the \
+                     other: exclude it from one of them",
+                    other.name
+                );
+                reader.warning(Some(object), None, Fault::new(text));
+            }
+        }
+    }
+}
+
+/// The patterns of a group on a node, and whether each includes files.
+fn patterns(settings: &Files, group: &Group, node: &str) -> Vec<(String, bool)> {
+    let expand = |path: &str| {
+        let path = path.strip_prefix("%csync2%").unwrap_or(path);
+        let mut prefixes = settings.prefixes.iter().filter(|it| matches(&it.host, node));
+        let expanded = prefixes.find_map(|it| {
+            let rest = path.strip_prefix(&format!("%{}%", it.name))?;
+            Some(format!("{}{rest}", it.path.trim_end_matches('/')))
+        });
+        expanded.as_deref().unwrap_or(path).replace("%host%", node)
+    };
+    group.patterns.iter().map(|it| (expand(&it.path), it.include)).collect()
+}
+
+/// Whether patterns include a path. The last match for the path decides, and that for each name.
+fn includes(patterns: &[(String, bool)], path: &str) -> bool {
+    let parts = |path| str::split(path, '/').filter(|it| !it.is_empty());
+    let covers = |pattern| {
+        let mut names = parts(path);
+        parts(pattern).all(|part| names.next().is_some_and(|name| matches(part, name)))
+    };
+    let last_first = || patterns.iter().rev();
+    let is_excluded = |name| {
+        let last = last_first().find(|(it, _)| !it.contains('/') && matches(it, name));
+        last.is_some_and(|(_, include)| !include)
+    };
+    let last = last_first().find(|(it, _)| it.starts_with('/') && covers(it));
+    last.is_some_and(|(_, include)| *include) && !parts(path).any(is_excluded)
+}
+
+/// Matches a name against `*`, `?` and classes such as `[1-3]`, in quadratic time.
+fn matches(pattern: &str, name: &str) -> bool {
+    let (mut rest, bytes) = (pattern.as_bytes(), name.as_bytes());
+    // Whether the pattern so far matches the beginning of the name with each length.
+    let mut ends: Vec<bool> = (0..=bytes.len()).map(|len| len == 0).collect();
+    while let [first, after @ ..] = rest {
+        let class = after.iter().position(|it| *it == b']').filter(|_| *first == b'[');
+        let accepts = |byte: u8| match class.map(|end| &after[..end]) {
+            Some([b'!' | b'^', class @ ..]) => !is_in(class, byte),
+            Some(class) => is_in(class, byte),
+            None => *first == b'?' || *first == byte,
+        };
+        ends = if *first == b'*' {
+            let start = ends.iter().position(|it| *it);
+            (0..ends.len()).map(|len| start.is_some_and(|it| it <= len)).collect()
+        } else {
+            let next = ends.iter().zip(bytes).map(|(end, byte)| *end && accepts(*byte));
+            [false].into_iter().chain(next).collect()
+        };
+        rest = &after[class.map_or(0, |end| end + 1)..];
+    }
+    pattern == name || ends[bytes.len()]
+}
+
+fn is_in(class: &[u8], byte: u8) -> bool {
+    let is_in_range = |it: &[u8]| it[1] == b'-' && (it[0]..=it[2]).contains(&byte);
+    class.contains(&byte) || class.windows(3).any(is_in_range)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::cluster::Cluster;
+    use crate::load::parse;
+
+    #[test]
+    fn groups_with_common_files_get_a_warning() {
+        let group = |name: &str, words: &str| {
+            let nodes = words.split(' ').filter_map(|it| it.strip_prefix('@')).collect::<String>();
+            let patterns = words.split(' ').filter(|it| !it.starts_with('@')).map(|word| {
+                let (kind, path) = word.strip_prefix('-').map_or(("in", word), |it| ("ex", it));
+                format!("<{kind}clude path=\"{path}\"/>")
+            });
+            format!("<group name='{name}' nodes='{nodes}'>{}</group>", patterns.collect::<String>())
+        };
+        for (one, other, common) in [
+            ("/srv/e", "/srv/e/sub", Some("/srv/e/sub")),
+            ("/srv/e/sub", "/srv/e/", Some("/srv/e/sub")),
+            ("/srv/*/www", "/srv/a/www/x", Some("/srv/a/www/x")),
+            ("%home%/bob", "/export", Some("/export/bob")),
+            ("@n1 %home%/bob", "/export", None),
+            ("/srv/e -/srv/e/sub", "/srv/e/sub", None),
+            ("/srv/e -s?b", "/srv/e/sub", None),
+            ("/srv/e", "/srv/else", None),
+            ("/etc/*.conf", "/etc/*.d", None),
+            ("@n1 /srv", "@n2 /srv", None),
+        ] {
+            let text = format!(
+                "<cluster name='c' config_version='1'><clusternodes>\
+                 <clusternode name='n1' nodeid='1'/><clusternode name='n2' nodeid='2'/>\
+                 </clusternodes><files><prefix name='home' host='n[2-4]' path='/export'/>\
+                 <prefix name='home' path='/home'/>{}{}</files></cluster>",
+                group("a", one),
+                group("b", other)
+            );
+            let reading = Cluster::read(&parse("cluster.conf", text.as_bytes()).tree).unwrap();
+            let mut warnings = reading.warnings.iter().map(ToString::to_string);
+            let found = warnings.find_map(|it| {
+                Some(it.split_once(" is also in the group")?.0.rsplit(' ').next()?.to_owned())
+            });
+            assert_eq!(found.as_deref(), common, "{one} and {other}");
+        }
+    }
+}

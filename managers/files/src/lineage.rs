@@ -1,0 +1,183 @@
+//! The ancestry of the installed version: which versions it descends from, and which of them has
+//! last changed or removed each file. Removed files stay in the list as tombstones.
+//!
+//! Numbers cannot tell a successor from a diverged version, because any quorate partition counts
+//! on, even one whose hosts were away, wiped or restored from a copy. So a version is identified by
+//! its number together with its files. Nothing depends on a counter that a host could repeat.
+//!
+//! The lineage is independent of the [`history`](crate::history), which may be trimmed or off.
+
+mod merge;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use prost::{Enumeration, Message};
+
+use crate::history::{Item, Record};
+use crate::manifest::Manifest;
+
+pub(crate) use self::merge::{Side, Successor};
+
+/// Number of versions whose ancestry and removals are remembered.
+const MAX_VERSIONS: usize = 100_000;
+
+/// Identifies a version among all histories. The default is the empty state before the first one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Message)]
+pub(crate) struct Stamp {
+    #[prost(uint64, tag = "1")]
+    number: u64,
+    #[prost(fixed64, tag = "2")]
+    checksum: u64,
+}
+
+impl Stamp {
+    pub(crate) fn of(number: u64, manifest: &Manifest) -> Self {
+        Self { number, checksum: if number == 0 { 0 } else { manifest.checksum() } }
+    }
+}
+
+/// One item of a [`Lineage`]. Also the format on disk and on the network.
+#[derive(Clone, PartialEq, Eq, Hash, Message)]
+pub(crate) struct Fact {
+    #[prost(enumeration = "Field", tag = "1")]
+    field: i32,
+    #[prost(message, required, tag = "2")]
+    stamp: Stamp,
+    #[prost(bytes = "vec", tag = "3")]
+    path: Vec<u8>,
+}
+
+/// The field of [`Lineage`] that a fact belongs to.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Enumeration)]
+#[repr(i32)]
+enum Field {
+    Version = 0,
+    Horizon = 1,
+    Origin = 2,
+    Change = 3,
+    Contested = 4,
+}
+
+impl Fact {
+    fn new(field: Field, stamp: Stamp, path: &[u8]) -> Self {
+        Self { field: field.into(), stamp, path: path.to_vec() }
+    }
+
+    fn horizon(number: u64) -> Self {
+        Self::new(Field::Horizon, Stamp { number, checksum: 0 }, b"")
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct Lineage {
+    /// The installed version, which is the last one, and its ancestors.
+    versions: BTreeSet<Stamp>,
+    /// Versions up to this number count as ancestors. They are too old to be listed, or an older
+    /// release has installed them without a history.
+    horizon: u64,
+    /// The first version. Existing files that are not in `changes` come from it.
+    origin: Stamp,
+    /// The version that has last written or removed each path.
+    changes: BTreeMap<Arc<[u8]>, Stamp>,
+    /// Changes that a merge has left out. No user has replaced them, so their nodes keep them.
+    contested: BTreeSet<(Vec<u8>, Stamp)>,
+}
+
+impl Lineage {
+    /// Whether a version is the installed one or one of its ancestors.
+    pub(crate) fn has(&self, version: Stamp) -> bool {
+        version.number <= self.horizon || self.versions.contains(&version)
+    }
+
+    pub(crate) fn head(&self) -> Stamp {
+        self.versions.last().copied().unwrap_or_default()
+    }
+
+    /// The version that has last changed a path of the installed `manifest`.
+    fn last_change(&self, manifest: &Manifest, path: &[u8]) -> Stamp {
+        let origin = || manifest.get(path).map(|_| self.origin);
+        self.changes.get(path).copied().or_else(origin).unwrap_or_default()
+    }
+
+    /// The tombstones: paths that an ancestor of the installed `manifest` has had.
+    pub(crate) fn removed<'a>(&'a self, manifest: &'a Manifest) -> impl Iterator<Item = &'a [u8]> {
+        self.changes.keys().map(|path| &path[..]).filter(|path| manifest.get(path).is_none())
+    }
+
+    pub(crate) fn facts(&self) -> impl Iterator<Item = Fact> {
+        let versions = self.versions.iter().map(|it| Fact::new(Field::Version, *it, b""));
+        let changes = self.changes.iter().map(|(path, it)| Fact::new(Field::Change, *it, path));
+        let contested =
+            self.contested.iter().map(|(path, it)| Fact::new(Field::Contested, *it, path));
+        let start = [Fact::horizon(self.horizon), Fact::new(Field::Origin, self.origin, b"")];
+        start.into_iter().chain(versions).chain(changes).chain(contested)
+    }
+
+    /// The facts of a `version` that follows the number `previous`, and changes these paths.
+    pub(crate) fn step<'p>(
+        previous: u64,
+        version: Stamp,
+        paths: impl Iterator<Item = &'p [u8]>,
+    ) -> Vec<Fact> {
+        let mut facts = vec![Fact::new(Field::Version, version, b"")];
+        if previous == 0 {
+            facts.push(Fact::new(Field::Origin, version, b""));
+        } else {
+            facts.extend(paths.map(|path| Fact::new(Field::Change, version, path)));
+        }
+        facts.extend((version.number > previous + 1).then(|| Fact::horizon(version.number - 1)));
+        facts
+    }
+
+    /// Derives the lineage of a version from its logs, for a state or a node of an older release.
+    /// It continues this lineage if the logs lead back to it.
+    pub(crate) fn trace(
+        &self,
+        mut number: u64,
+        manifest: &Manifest,
+        mut log: impl FnMut(u64) -> Option<(Record, Vec<Item>)>,
+    ) -> Self {
+        let mut stamp = Stamp::of(number, manifest);
+        let (mut manifest, mut steps) = (manifest.clone(), Vec::new());
+        while number > 0 && stamp != self.head() {
+            let found = log(number).filter(|(record, _)| record.previous < number);
+            let (Record { previous, .. }, items) = found.unwrap_or_default();
+            steps.push(Self::step(previous, stamp, items.iter().map(|it| &it.before.path[..])));
+            items.into_iter().for_each(|item| manifest.set(item.before));
+            (number, stamp) = (previous, Stamp::of(previous, &manifest));
+        }
+        let mut lineage = if number == 0 { Self::default() } else { self.clone() };
+        lineage.extend(steps.iter().rev().flatten());
+        lineage
+    }
+
+    /// Forgets the oldest versions above the limit, with their tombstones.
+    pub(crate) fn trim(&mut self, manifest: &Manifest) {
+        let Some(newest) = self.versions.iter().nth_back(MAX_VERSIONS) else { return };
+        let horizon = self.horizon.max(newest.number);
+        self.versions.retain(|it| it.number > horizon);
+        self.changes.retain(|path, it| it.number > horizon || manifest.get(path).is_some());
+        self.contested.retain(|(_, it)| it.number > horizon);
+        self.horizon = horizon;
+    }
+}
+
+impl<'f> Extend<&'f Fact> for Lineage {
+    fn extend<T: IntoIterator<Item = &'f Fact>>(&mut self, facts: T) {
+        for Fact { field, stamp, path } in facts {
+            match Field::try_from(*field) {
+                Ok(Field::Version) => drop(self.versions.insert(*stamp)),
+                Ok(Field::Horizon) => self.horizon = self.horizon.max(stamp.number),
+                Ok(Field::Origin) => self.origin = *stamp,
+                Ok(Field::Change) => drop(self.changes.insert(path[..].into(), *stamp)),
+                Ok(Field::Contested) => drop(self.contested.insert((path.clone(), *stamp))),
+                // A newer release has written it.
+                Err(_) => {}
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

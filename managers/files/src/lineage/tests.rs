@@ -1,0 +1,159 @@
+use fastrand::Rng;
+
+use super::*;
+use crate::entry::{Entry, Kind};
+use crate::place::split;
+
+/// The versions of one node, with their logs.
+#[derive(Clone, Default)]
+struct Line {
+    number: u64,
+    manifest: Manifest,
+    lineage: Lineage,
+    logs: BTreeMap<u64, (Record, Vec<Item>)>,
+}
+
+impl Line {
+    /// Makes a version of words: `/a=1` is a file, `/d/` a directory, `/l>/a` a hard link, and `/a`
+    /// a removal.
+    fn push(mut self, words: &str) -> Self {
+        let entry = |word: &str| {
+            let (kind, (path, content)) = match (word.split_once('='), word.split_once('>')) {
+                (Some(parts), _) => (Kind::File, parts),
+                (_, Some(parts)) => (Kind::Hardlink, parts),
+                _ if word.ends_with('/') => (Kind::Directory, (word.trim_end_matches('/'), "")),
+                _ => (Kind::Missing, (word, "")),
+            };
+            Entry { kind: kind.into(), content: content.into(), ..Entry::missing(path.as_ref(), 0) }
+        };
+        let entries: Vec<Entry> = words.split(' ').map(entry).collect();
+        let item = |it: &Entry| Item { before: self.manifest.version(&it.path), is_removed: false };
+        let record = Record { number: self.number + 1, previous: self.number, ..Record::default() };
+        self.logs.insert(record.number, (record, entries.iter().map(item).collect()));
+        self.manifest = self.manifest.with(&entries);
+        let (stamp, paths) =
+            (Stamp::of(self.number + 1, &self.manifest), entries.iter().map(|it| &it.path[..]));
+        self.lineage.extend(&Lineage::step(self.number, stamp, paths));
+        self.number += 1;
+        self
+    }
+
+    fn side(&self) -> Side<'_> {
+        Side { number: self.number, manifest: &self.manifest, lineage: &self.lineage }
+    }
+
+    /// Catches up, and returns the contested paths.
+    fn follow(&mut self, agreed: &Self) -> String {
+        let Successor { number, manifest, entries, contested, facts } =
+            self.side().follow(&agreed.side());
+        assert_eq!(self.manifest.with_shared(&entries), manifest);
+        (self.number, self.manifest) = (number, manifest);
+        self.lineage.extend(&facts);
+        String::from_utf8(Vec::from_iter(contested).join(&b' ')).unwrap()
+    }
+
+    /// The same version on a node of an older release, whose logs begin with the version `first`.
+    fn traced(&self, first: u64) -> Self {
+        let log = |number| self.logs.get(&number).filter(|_| number >= first).cloned();
+        let lineage = Lineage::default().trace(self.number, &self.manifest, log);
+        Self { lineage, ..self.clone() }
+    }
+}
+
+fn base() -> Line {
+    Line::default().push("/a=0 /b=0 /d/ /d/a=0")
+}
+
+#[test]
+fn a_merge_has_the_changes_of_both_sides_and_contests_those_that_collide() {
+    for (own, agreed, merged, contested) in [
+        ("/a=1 /n=1", "/b=2", "/a=1 /n=1 /b=2", ""),
+        ("/a", "/b", "/a /b", ""),
+        ("/a=1 /b=1", "/a=1", "/a=1 /b=1", ""),
+        ("/a=1 /b=1", "/a=2", "/a=2 /b=1", "/a"),
+        ("/a", "/a=2", "/a=2", "/a"),
+        ("/a=1", "/a", "/a", "/a"),
+        ("/d/n=1", "/d /d/a", "/d /d/a", "/d/n"),
+        ("/d/e/ /d/e/n=1", "/d=2 /d/a", "/d=2 /d/a", "/d/e /d/e/n"),
+        ("/d /d/a", "/d/n=2", "/d/a /d/n=2", "/d"),
+        ("/l>/a", "/a", "/a", "/l"),
+        ("/a", "/l>/a", "/l>/a", "/a"),
+        ("/l>/a /a=1", "/b=2", "/l>/a /a=1 /b=2", ""),
+    ] {
+        let (mut node, mut other) = (base().push(own), base().push(agreed));
+        let mut twin = node.clone();
+        assert_eq!(node.follow(&other), contested, "{own} and {agreed}");
+        assert_eq!(node.manifest, base().push(merged).manifest, "{own} and {agreed}");
+        // The other nodes of both sides need no further merge.
+        assert_eq!([other.follow(&node), twin.follow(&node)], ["", contested]);
+        assert_eq!([node.number, other.number, twin.number], [3; 3]);
+    }
+}
+
+#[test]
+fn the_logs_of_an_older_release_give_the_same_lineage() {
+    let line = base().push("/a=1 /n=1").push("/b /n").push("/d/a=2");
+    assert_eq!(line.traced(0).lineage, line.lineage);
+    let continued = base().lineage.trace(4, &line.manifest, |it| line.logs.get(&it).cloned());
+    assert_eq!(continued, line.lineage);
+}
+
+#[test]
+fn without_logs_a_lower_number_is_an_ancestor_and_an_equal_one_a_conflict() {
+    let (old, new) = (base().push("/a=1"), base().push("/a=1").push("/a=2").push("/b"));
+    for first in 2..6 {
+        let mut node = old.traced(first);
+        assert_eq!((node.follow(&new.traced(first)), node.number), (String::new(), 4));
+        assert_eq!(Vec::from_iter(node.lineage.removed(&node.manifest)), [b"/b"]);
+    }
+    assert_eq!(old.traced(9).follow(&base().push("/a=2").traced(9)), "/a");
+}
+
+#[test]
+fn a_new_node_learns_the_removed_paths() {
+    let agreed = base().push("/n=1").push("/n /b");
+    let mut node = Line::default();
+    let entries = node.side().follow(&agreed.side()).entries;
+    let removed = entries.iter().filter(|it| it.is_missing()).map(|it| &it.path);
+    assert_eq!(Vec::from_iter(removed), [b"/b", b"/n"]);
+    node.follow(&agreed);
+    assert_eq!(node.lineage, agreed.lineage);
+}
+
+#[test]
+fn the_oldest_versions_and_tombstones_are_forgotten() {
+    let mut line = base().push("/a").push("/b");
+    let newest = u64::try_from(MAX_VERSIONS).unwrap() + 2;
+    line.lineage.versions.extend((4..=newest).map(|number| Stamp { number, checksum: 0 }));
+    line.lineage.trim(&line.manifest);
+    assert_eq!(line.lineage.versions.len(), MAX_VERSIONS);
+    assert_eq!(Vec::from_iter(line.lineage.removed(&line.manifest)), [b"/b"]);
+    assert!(line.lineage.has(base().lineage.head()));
+}
+
+#[test]
+fn every_merge_is_a_tree_whose_links_have_a_file() {
+    let is_valid = |manifest: &Manifest| {
+        manifest.entries().all(|entry| {
+            let (parent, first) = (split(&entry.path).0, manifest.version(&entry.content));
+            (parent.len() < 2 || manifest.is_directory(parent))
+                && (entry.kind() != Kind::Hardlink || first.kind() == Kind::File)
+        })
+    };
+    let (mut random, paths) = (Rng::with_seed(1), ["/a", "/b", "/d", "/d/a", "/d/a/x", "/l"]);
+    let mut diverge = || {
+        (0..12).fold(base(), |line, _| {
+            let [path, first] = [0; 2].map(|_| paths[random.usize(..paths.len())]);
+            let ends = ["", "", "/", "=1", "=2", &format!(">{first}")].map(str::to_owned);
+            let next = line.clone().push(&format!("{path}{}", ends[random.usize(..ends.len())]));
+            if is_valid(&next.manifest) { next } else { line }
+        })
+    };
+    for _ in 0..200 {
+        let mut sides = [diverge(), diverge()];
+        sides.sort_by_key(|it| it.number);
+        let [own, agreed] = &mut sides;
+        own.follow(agreed);
+        assert!(is_valid(&own.manifest), "{:?}", own.manifest);
+    }
+}

@@ -1,0 +1,113 @@
+//! The entries and the contents of a revert.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::{Member, Network, Request};
+use crate::disk::{self, Sparse};
+use crate::entry::{Entry, Kind, as_path};
+use crate::lineage::Stamp;
+use crate::manifest::hex;
+use crate::metadata;
+use crate::selection::{self, is_named};
+use crate::store::fetch;
+
+impl Member {
+    /// The entries that lead back to an older version. Files that were edited on any node are among
+    /// them. New files that no version has stay, and are named.
+    pub(super) fn reverted(
+        &self,
+        request: &Request,
+        version: u64,
+        network: &Network<'_>,
+        left_out: &mut BTreeMap<String, String>,
+    ) -> Result<Vec<Arc<Entry>>, String> {
+        let (store, base) = (&self.store, self.store.base());
+        if version == 0 || version > base.number {
+            return Err(format!("there is no version {version}: see cluster files log"));
+        }
+        let old = store.history().version(base.number, &base.manifest, version)?;
+        // An interrupted merge may have left logs of both sides.
+        if !store.lineage().has(Stamp::of(version, &old)) {
+            return Err(format!("the history of this node lacks version {version}"));
+        }
+        let mut entries = base.manifest.differences(&old);
+        for node in network.table.members(network.group) {
+            let name = self.roles.name(node);
+            let edits = if node == network.me {
+                store.user_edits()
+            } else {
+                let edits = (network.connect)(node).and_then(|mut peer| peer.edits());
+                edits.map_err(|why| format!("{name}: {why}"))?.into_iter().map(Arc::new).collect()
+            };
+            for edit in edits.iter().filter(|it| is_named(store.scope(), &request.files, &it.path))
+            {
+                entries.extend(old.get_shared(&edit.path).cloned());
+                if old.get(&edit.path).or(base.manifest.get(&edit.path)).is_none() {
+                    let why = format!("is a new file on {name}, and in no version");
+                    left_out.insert(store.display(&edit.path), why);
+                }
+            }
+        }
+        entries.sort_by(|one, other| one.path.cmp(&other.path));
+        entries.dedup_by(|one, other| one.path == other.path);
+        entries.retain(|it| store.scope().includes(&store.scope().local(&it.path)));
+        Ok(selection::named(store, &request.files, entries))
+    }
+
+    /// Gets the contents of a revert from the history, the files and the backups of all nodes.
+    pub(super) fn collect(
+        &self,
+        entries: &[Arc<Entry>],
+        network: &Network<'_>,
+    ) -> Result<(), String> {
+        let (store, mut peers) = (&self.store, network.others());
+        let files = entries.iter().filter(|it| it.kind() == Kind::File);
+        let mut present: BTreeMap<&[u8], Option<&Entry>> =
+            files.clone().map(|it| (&it.content[..], None)).collect();
+        for entry in store.scan().manifest.entries() {
+            present.get_mut(&entry.content[..]).into_iter().for_each(|it| *it = Some(entry));
+        }
+        fs::create_dir_all(&self.contents)
+            .map_err(|why| disk::explain(&self.contents, &why).to_string())?;
+        for entry in files {
+            let Some(copy) = present.remove(&entry.content[..]) else { continue };
+            let path = self.contents.join(hex(&entry.content));
+            let attempt = |write: &mut dyn FnMut(&mut fs::File) -> std::io::Result<()>| {
+                let mut file = disk::create(&path)?;
+                write(&mut file)?;
+                let is_right = metadata::digest(&file, entry.size)? == entry.content;
+                if is_right { Ok(()) } else { Err(std::io::Error::other("its content is damaged")) }
+            };
+            let stored = attempt(&mut |file| {
+                let mut target = Sparse::new(file);
+                store.history().content(&entry.content, |part| target.write_all(part))?;
+                target.finish()
+            });
+            let mut local = |file: &mut fs::File| {
+                let from = store
+                    .scope()
+                    .tree
+                    .open_file(&store.scope().local(&copy.unwrap_or(entry).path))?;
+                metadata::copy_content(&from, entry.size, file)
+            };
+            let mut remote = |file: &mut fs::File| {
+                fetch(entry, Path::new(""), file, &mut peers)
+                    .map_err(|it| std::io::Error::other(it.into_text()))
+            };
+            let mut backup = |file: &mut fs::File| {
+                let from =
+                    store.backups().find(as_path(&store.scope().local(&entry.path)), entry)?;
+                metadata::copy_content(&from, entry.size, file)
+            };
+            let found = stored.or_else(|_| attempt(&mut local)).or_else(|_| attempt(&mut backup));
+            let found = found.or_else(|_| attempt(&mut remote));
+            found.map_err(|why| {
+                format!("{} cannot be restored: {why}", store.display(&entry.path))
+            })?;
+        }
+        Ok(())
+    }
+}

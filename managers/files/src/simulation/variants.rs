@@ -1,0 +1,108 @@
+//! The model with nodes that run alone or lose their state, and on XFS. `SEEDS=A..B` selects seeds.
+
+use std::fs::{self, File};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use common::planted;
+use nix::mount::{MsFlags, mount};
+
+use super::{World, index, private_mounts, run};
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Variant {
+    Plain,
+    /// A single daemon can push, so versions diverge. Hosts lose their state.
+    Returning,
+    /// The files are on XFS, and disks are formatted.
+    Xfs,
+}
+
+/// A loop device. The kernel detaches it when it is closed and unmounted.
+pub(super) struct Xfs {
+    device: PathBuf,
+    _open: File,
+}
+
+fn output(command: &mut Command) -> String {
+    let output = command.output().unwrap_or_else(|why| panic!("{command:?}: {why}"));
+    assert!(output.status.success(), "{command:?}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+impl Xfs {
+    pub(super) fn new(mount_point: &Path) -> Self {
+        // The smallest size that `mkfs.xfs` accepts. The file is sparse.
+        let image = tempfile::NamedTempFile::new_in("/dev/shm").unwrap();
+        image.as_file().set_len(300 << 20).unwrap();
+        let device = output(Command::new("losetup").args(["--find", "--show"]).arg(image.path()));
+        let xfs = Self { device: device.trim().into(), _open: File::open(device.trim()).unwrap() };
+        output(Command::new("losetup").arg("--detach").arg(&xfs.device));
+        xfs.format(mount_point);
+        xfs
+    }
+
+    pub(super) fn format(&self, mount_point: &Path) {
+        output(Command::new("mkfs.xfs").args(["-q", "-f"]).arg(&self.device));
+        mount(Some(&self.device), mount_point, Some("xfs"), MsFlags::empty(), None::<&str>)
+            .unwrap();
+    }
+}
+
+impl World {
+    /// Adds the faults of the variant to a step.
+    pub(super) fn vary(&mut self, node: u32) {
+        if self.variant == Variant::Plain {
+            return;
+        }
+        match (self.variant, self.random.u8(..100)) {
+            (Variant::Returning, 0..3) => {
+                (0..3).for_each(|node| self.kill(node));
+                self.join(node);
+            }
+            (Variant::Returning, 3) if self.random.bool() => self.wipe(node),
+            (Variant::Xfs, 0) if self.users.borrow().hosts[index(node)].is_mounted => {
+                self.trace(format!("host {node}: format"));
+                let users = &mut *self.users.borrow_mut();
+                users.sample(index(node));
+                users.hosts[index(node)].format();
+                users.owed[index(node)].clear();
+                users.running.iter_mut().for_each(|push| push.calm.retain(|it| *it != node));
+            }
+            _ => {}
+        }
+    }
+
+    fn wipe(&mut self, node: u32) {
+        self.trace(format!("host {node}: wipe"));
+        self.kill(node);
+        self.nodes[index(node)].agreed.clear();
+        let users = &mut *self.users.borrow_mut();
+        let _ = fs::remove_dir_all(users.hosts[index(node)].root.join("state/etc"));
+        users.owed[index(node)].clear();
+    }
+}
+
+/// Runs the seeds, and then finds a planted bug with one of the seeds from `first`.
+fn campaign(variant: Variant, default: Range<u64>, (bug, first): (&'static str, u64)) {
+    let Some(directory) = private_mounts() else { return };
+    for seed in kit::seeds(default) {
+        if let Err(trace) = run(variant, seed, directory.path()) {
+            panic!("{trace}\nrepeat it with SEEDS={seed}..{}", seed + 1);
+        }
+    }
+    planted::plant(Some(bug));
+    let found = (first..first + 30).find(|seed| run(variant, *seed, directory.path()).is_err());
+    println!("seed {} finds {bug}", found.expect("no seed finds the bug"));
+}
+
+#[test]
+fn no_edit_is_lost_when_nodes_push_alone_or_are_wiped() {
+    campaign(Variant::Returning, 0..12, ("HighestWins", 0));
+}
+
+#[test]
+fn no_edit_is_lost_on_xfs_and_a_new_file_system_removes_nothing() {
+    campaign(Variant::Xfs, 0..2, ("DeviceIsIdentity", 0));
+}

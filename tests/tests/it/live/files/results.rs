@@ -1,0 +1,134 @@
+//! The output and the exit status of a push describe what has happened to the files.
+
+use std::fs;
+use std::time::Instant;
+
+use lab::TIMEOUT;
+use rustix::process::Signal;
+
+use super::Hosts;
+
+fn with_policy(policy: &str) -> Option<Hosts> {
+    Hosts::start_with(|conf| conf.replace("name=\"web\"", &format!("name=\"web\" {policy}")))
+}
+
+#[test]
+fn a_revert_covers_the_edits_of_all_nodes_and_finds_contents_in_backups() {
+    let small = |conf: String| conf.replace("<files ", "<files history_size=\"1\" ");
+    let Some(hosts) = Hosts::start_with(small) else { return };
+    hosts.expect(0, "cluster-files log", 0, "has no version yet");
+    hosts.change(0, "echo 1 >a && seq 200000 >large");
+    hosts.check_all(&[
+        |hosts| {
+            hosts.write(1, "a", "broken\n");
+            hosts.write(0, "new", "1\n");
+            hosts.expect(0, "cluster-files revert 1", 3, "iscsi2 has refused");
+            let printed = hosts.expect(0, "cluster-files revert 1 --force", 0, "iscsi2: ").stdout;
+            assert!(printed.contains("new, which is a new file on iscsi1"), "{printed}");
+            assert_eq!(hosts.contents("a"), ["1\n"; 3]);
+        },
+        |hosts| {
+            hosts.change(0, "echo 2 >large");
+            hosts.ok(0, &format!("cluster-files revert 1 {}", hosts.path(0, "large")));
+            assert!(hosts.contents("large").iter().all(|it| it.ends_with("\n200000\n")));
+        },
+    ]);
+}
+
+#[test]
+fn a_second_push_reports_the_failure_of_the_first() {
+    let failing = "<run command=\"false\"/></group>";
+    let Some(hosts) = Hosts::start_with(|it| it.replace("</group>", failing)) else { return };
+    hosts.write(0, "a", "1\n");
+    (0..2).for_each(|_| drop(hosts.expect(0, "cluster-files push", 1, "iscsi2 failed to run")));
+}
+
+#[test]
+fn a_push_names_excluded_files_replaced_edits_and_the_end_of_its_daemon() {
+    let Some(mut hosts) = with_policy("conflicts=\"first\"") else { return };
+    hosts.change(0, "echo 1 | tee a cache");
+    hosts.check_all(&[
+        |hosts| {
+            (0..2).for_each(|host| hosts.write(host, "a", &host.to_string()));
+            let named = format!("replaced or removed:\n  iscsi2: {}\n", hosts.path(0, "a"));
+            hosts.expect(0, "cluster-files push -n", 0, &named);
+            hosts.expect(0, "cluster-files push", 0, &named);
+            assert!(hosts.logs().contains("replaced the edit of"));
+        },
+        |hosts| {
+            let conf = hosts.lab.home(0).dir().join("cluster.conf");
+            let text = fs::read_to_string(&conf).expect("the file is ours");
+            let text = text.replace("<exclude", "<exclude path=\"cache\"/><exclude");
+            fs::write(conf, text.replace("_version=\"1\"", "_version=\"2\"")).expect("it is ours");
+            hosts.ok(0, "cman_tool version -r");
+            hosts.until(0, "cluster-files push -n", |it| it.stdout.contains("1 "));
+            let pushed = hosts.expect(0, "cluster-files push", 0, "1 excluded file left in place");
+            assert!(!pushed.stdout.contains("removed"), "{pushed:?}");
+        },
+    ]);
+    hosts.write(0, "b", "2\n");
+    hosts.signal(2, Signal::STOP);
+    let (mut push, errors) = hosts.begin(0, "push");
+    hosts.until(1, "true", |_| hosts.has_prepared(1));
+    drop(hosts.daemons[0].take());
+    hosts.signal(2, Signal::CONT);
+    push.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
+    let errors = fs::read_to_string(errors).unwrap_or_default();
+    assert!(errors.contains("the result is unknown"), "{errors}");
+    hosts.restart(0);
+    hosts.ok(0, "cluster-files push");
+    assert_eq!(hosts.contents("b"), ["2\n"; 3]);
+}
+
+#[test]
+fn a_removed_directory_with_an_excluded_file_does_not_come_back() {
+    let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
+    hosts.change(0, "mkdir -p tree/sub && touch a tree/sub/file");
+    hosts.write(1, "tree/sub/file~", "excluded\n");
+    hosts.change(0, "rm -r tree");
+    hosts.write(1, "a", "2\n");
+    hosts.until(0, "true", |_| hosts.contents("a") == ["2\n"; 3]);
+    assert!(!hosts.file(0, "tree").exists());
+}
+
+#[test]
+fn removals_that_need_consent_are_a_warning_and_hold_up_no_others() {
+    let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
+    hosts.change(0, "mkdir many && echo 1 | tee a site many/kept $(seq -f many/%g 60)");
+    // The daemon must not see a part of the removals.
+    hosts.signal(0, Signal::STOP);
+    hosts.ok(0, &format!("cd {} && rm $(seq -f many/%g 60)", hosts.path(0, "")));
+    hosts.signal(0, Signal::CONT);
+    hosts.until(1, "cluster status --full", |it| it.stdout.contains("need consent"));
+    fs::remove_file(hosts.file(0, "site")).expect("the file is ours");
+    hosts.until(0, "true", |_| hosts.contents("site") == [""; 3]);
+    assert_eq!(hosts.contents("many/1"), ["", "1\n", "1\n"]);
+    let status = hosts.expect(1, "cluster status --full", 1, "need consent: ").stdout;
+    let remedy = status.split_once("need consent: ").and_then(|it| it.1.lines().next());
+    hosts.ok(0, remedy.expect("it has a command"));
+    assert_eq!(hosts.contents("many/1"), [""; 3]);
+}
+
+#[test]
+fn an_unmounted_directory_holds_up_no_automatic_push_of_other_files() {
+    let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
+    hosts.change(0, "mkdir disk && echo 1 >disk/data");
+    hosts.beside(1, &format!("mount -t tmpfs test {}", hosts.path(1, "disk")));
+    ["disk/data", "other"].iter().for_each(|name| hosts.write(0, name, "2\n"));
+    hosts.until(0, "true", |_| hosts.contents("other") == ["2\n"; 3]);
+    assert_eq!(hosts.contents("disk/data"), ["2\n", "1\n", "1\n"]);
+}
+
+#[test]
+fn a_new_xfs_on_the_same_device_removes_nothing() {
+    let Some(hosts) = Hosts::start() else { return };
+    let (image, disk) = (hosts.path(0, "../image"), hosts.path(0, "disk"));
+    let new = format!("truncate -s 300M {image} && mkfs.xfs -q {image} && mkdir {disk}");
+    hosts.beside(0, &format!("{new} && mount -o loop {image} {disk} && echo 1 >{disk}/data"));
+    hosts.change(0, "touch other");
+    // The open descriptor keeps the loop device.
+    let device = format!("device=$(findmnt -no SOURCE {disk}) && exec 3<$device && umount {disk}");
+    hosts.beside(0, &format!("{device} && mkfs.xfs -qf $device && mount $device {disk}"));
+    hosts.expect(0, "cluster-files push", 0, "cluster files refill");
+    assert_eq!(hosts.contents("disk/data")[1], "1\n");
+}

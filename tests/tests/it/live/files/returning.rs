@@ -1,0 +1,189 @@
+//! Hosts that return with an old, diverged or lost state, also beside daemons of release 0.4.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use lab::programs;
+
+use super::Hosts;
+
+impl Hosts {
+    /// Starts with the files `a`, `b` and `old` as the first version.
+    fn with_version() -> Option<Self> {
+        let hosts = Self::start()?;
+        hosts.push_first();
+        Some(hosts)
+    }
+
+    fn push_first(&self) {
+        self.change(0, "echo 1 | tee a b old");
+    }
+
+    /// Runs a command in the directory of the group, and pushes.
+    pub(super) fn change(&self, host: usize, line: &str) {
+        self.ok(host, &format!("cd {} && {line} && cluster-files push", self.path(host, "")));
+    }
+
+    fn stop_all(&mut self) {
+        self.daemons.fill_with(|| None);
+    }
+
+    /// Starts a daemon that is the only one, and waits until it has begun a term.
+    fn start_alone(&mut self, host: usize, programs: &Path) {
+        self.stop_all();
+        self.launch(host, programs);
+        self.ok(host, "cluster-files push -n");
+    }
+
+    fn state(&self, host: usize) -> PathBuf {
+        self.lab.home(host).dir().join("lib/files")
+    }
+
+    fn wipe(&mut self, host: usize) {
+        drop(self.daemons[host].take());
+        fs::remove_dir_all(self.state(host)).expect("the directory is ours");
+    }
+
+    /// Waits until all nodes have the same version.
+    fn converge(&self) {
+        self.until(0, "cluster-files status --json", |ran| {
+            let status: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap_or_default();
+            let group = &status["status"]["groups"][0];
+            let has_it = |host: usize| group["nodes"][host]["version"] == group["version"];
+            group["version"].is_u64() && (0..3).all(has_it) && !ran.stdout.contains("diverged")
+        });
+    }
+
+    fn has_everywhere(&self, files: &[(&str, &str)]) {
+        self.converge();
+        for (name, content) in files {
+            assert_eq!(self.contents(name), [*content; 3], "{name}\n{}", self.logs());
+        }
+    }
+}
+
+#[test]
+fn a_node_that_was_away_and_starts_first_rolls_nothing_back() {
+    let Some(mut hosts) = Hosts::with_version() else { return };
+    drop(hosts.daemons[2].take());
+    hosts.change(0, "echo 2 | tee a new && rm old");
+    hosts.start_alone(2, &programs().expect("they are there"));
+    (0..2).for_each(|host| hosts.restart(host));
+    hosts.has_everywhere(&[("a", "2\n"), ("new", "2\n"), ("old", "")]);
+    hosts.change(2, "echo 3 >a");
+    hosts.expect(2, "cluster-files log", 0, "web version 3");
+}
+
+#[test]
+fn diverged_versions_are_merged_and_a_file_of_both_is_a_conflict() {
+    let Some(mut hosts) = Hosts::with_version() else { return };
+    let programs = programs().expect("they are there");
+    hosts.start_alone(0, &programs);
+    hosts.change(0, "echo one | tee a both && rm old");
+    hosts.start_alone(1, &programs);
+    hosts.change(1, "echo two >b");
+    hosts.change(1, "echo two >both");
+    [0, 2].into_iter().for_each(|host| hosts.restart(host));
+    hosts.until(0, "true", |_| hosts.contents("a") == ["one\n"; 3]);
+    hosts.has_everywhere(&[("b", "two\n"), ("old", "")]);
+    assert_eq!(hosts.contents("both"), ["one\n", "two\n", "two\n"]);
+    hosts.expect(1, "cluster-files status", 1, "iscsi1: keeps its own edit");
+    let log = |host| hosts.ok(host, "cluster-files log").replace(&hosts.path(host, ""), "");
+    assert!(log(0).contains("merge of the diverged version 2"), "{}", log(0));
+    assert_eq!([log(1), log(2)], [log(0), log(0)]);
+    hosts.restart(0);
+    hosts.expect(0, "cluster-files push", 3, "was changed on other nodes");
+    hosts.ok(0, "cluster-files push --force && cluster-files status");
+    hosts.ok(0, "cluster-files revert 2");
+    hosts.has_everywhere(&[("a", "1\n"), ("b", "two\n"), ("old", "1\n"), ("both", "")]);
+}
+
+#[test]
+fn a_restored_host_that_pushes_alone_undoes_nothing() {
+    let Some(mut hosts) = Hosts::with_version() else { return };
+    drop(hosts.daemons[2].take());
+    let (state, etc) = (hosts.state(2).display().to_string(), hosts.path(2, ""));
+    hosts.ok(2, &format!("cp -a {state} {state}.copy && cp -a {etc} {etc}.copy"));
+    hosts.restart(2);
+    hosts.change(2, "echo 2 >a && rm old");
+    hosts.stop_all();
+    hosts.ok(2, &format!("for it in {state} {etc}; do rm -r $it && mv $it.copy $it; done"));
+    hosts.restart(2);
+    (2..4).for_each(|content| hosts.change(2, &format!("echo {content} >b")));
+    (0..2).for_each(|host| hosts.restart(host));
+    hosts.until(0, "true", |_| hosts.contents("b") == ["3\n"; 3]);
+    hosts.has_everywhere(&[("a", "2\n"), ("old", "")]);
+    hosts.ok(0, "cluster-files status");
+}
+
+#[test]
+fn a_version_that_no_node_has_any_more_does_not_block_the_group() {
+    let Some(mut hosts) = Hosts::with_version() else { return };
+    hosts.stop_all();
+    (0..3).for_each(|host| drop(fs::remove_dir_all(hosts.state(host).join("groups/web"))));
+    (0..3).for_each(|host| hosts.restart(host));
+    hosts.converge();
+    hosts.write(0, "new", "2\n");
+    hosts.ok(0, &format!("cluster-files push {}", hosts.path(0, "new")));
+    hosts.has_everywhere(&[("a", "1\n"), ("new", "2\n")]);
+}
+
+#[test]
+fn a_new_machine_pushes_nothing_that_it_had_and_adopt_removes_the_removed_files() {
+    let policy = "name=\"web\" auto_push=\"yes\"";
+    let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else {
+        return;
+    };
+    hosts.push_first();
+    hosts.change(0, "rm old");
+    hosts.wipe(2);
+    ["old", "stray"].iter().for_each(|name| hosts.write(2, name, "package\n"));
+    hosts.start_alone(2, &programs().expect("they are there"));
+    (0..2).for_each(|host| hosts.restart(host));
+    hosts.converge();
+    hosts.restart(2);
+    hosts.write(2, "edit", "2\n");
+    hosts.until(0, "true", |_| hosts.contents("edit") == ["2\n"; 3]);
+    for name in ["old", "stray"] {
+        assert_eq!(hosts.contents(name), ["", "", "package\n"], "{name}");
+    }
+    hosts.expect(2, "cluster-files push", 3, "old was changed on other nodes");
+    hosts.write(2, "../own/network", "3\n");
+    hosts.until(2, "cluster-files adopt -n", |ran| ran.code == Some(0));
+    hosts.ok(2, "cluster-files adopt");
+    assert_eq!(hosts.contents("old"), [""; 3]);
+    let printed = hosts.expect(2, "cluster-files push", 0, "stray, which is a leftover").stdout;
+    assert_eq!(hosts.contents("stray"), ["", "", "package\n"]);
+    hosts.ok(2, printed.split_once("To distribute it: ").expect("it has a command").1);
+    assert_eq!(hosts.contents("stray"), ["package\n"; 3]);
+}
+
+#[test]
+fn the_state_of_release_0_4_gives_ancestry_and_removals_and_its_daemons_follow_a_merge() {
+    let Some(mut hosts) = Hosts::start() else { return };
+    let Some(old) = lab::old_release::built("0.4.0") else { return };
+    (0..3).for_each(|host| hosts.wipe(host));
+    (0..3).for_each(|host| hosts.launch(host, &old.programs));
+    hosts.push_first();
+    hosts.change(1, "rm old");
+    hosts.start_alone(0, &old.programs);
+    hosts.change(0, "echo one >a");
+    hosts.start_alone(1, &old.programs);
+    (1..3).for_each(|content| hosts.change(1, &format!("echo {content}{content} >b")));
+    hosts.restart(0);
+    hosts.launch(2, &old.programs);
+    hosts.until(0, "true", |_| hosts.contents("a") == ["one\n"; 3]);
+    hosts.has_everywhere(&[("b", "22\n")]);
+    for host in [1, 0] {
+        hosts.change(host, &format!("echo {host} >new"));
+        hosts.has_everywhere(&[("new", &format!("{host}\n"))]);
+    }
+    hosts.wipe(2);
+    hosts.write(2, "old", "package\n");
+    hosts.restart(2);
+    hosts.converge();
+    hosts.expect(2, "cluster-files push", 3, "old was changed on other nodes");
+    hosts.restart(1);
+    hosts.ok(1, &format!("cluster-files revert 1 {}", hosts.path(1, "b")));
+    hosts.has_everywhere(&[("b", "1\n")]);
+}
