@@ -36,6 +36,8 @@ pub mod directory;
 pub mod dump;
 pub mod edit;
 pub mod error;
+#[doc(hidden)]
+pub mod internal;
 pub mod ldif;
 pub mod link_overlap;
 pub mod load;

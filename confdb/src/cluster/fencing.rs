@@ -3,6 +3,8 @@
 //! These checks report warnings only. The wiring of a device is not in the configuration, and a
 //! cluster that has run with it must still start.
 
+pub(crate) mod limits;
+pub(crate) mod off;
 pub mod power_off;
 pub mod trust;
 mod typos;
@@ -104,6 +106,7 @@ pub(super) fn check(reader: &mut Reader<'_>, cluster: Handle) {
     let all = devices.values().copied().chain(uses.iter().map(|it| it.device));
     all.take(typos::MAX_DEVICES).for_each(|device| typos::device(reader, device));
     typos::nodes(reader, cluster);
+    limits::check(reader);
     shared_ports(reader);
     trust::check(reader, &devices, &uses);
     only_on_node_power(reader, &uses);

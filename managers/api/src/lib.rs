@@ -13,7 +13,10 @@
 
 pub mod facts;
 pub mod files;
+#[doc(hidden)]
+pub mod internal;
 pub mod managers;
+mod power;
 pub mod questions;
 
 pub use fence::domain::{Proof, Record as FenceRecord};

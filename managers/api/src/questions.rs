@@ -12,7 +12,7 @@ use resources::order::Layout;
 use resources::runner::Host;
 use resources::{Folders, Plan, Runner, Service, Types, rg_test};
 
-fn block_on<T>(work: impl Future<Output = T>) -> io::Result<T> {
+pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> io::Result<T> {
     Ok(tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work))
 }
 

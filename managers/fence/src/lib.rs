@@ -20,6 +20,8 @@
 pub mod dlm;
 pub mod domain;
 pub mod fencing_sequence;
+#[doc(hidden)]
+pub mod internal;
 pub mod locks;
 pub mod node_agent;
 pub mod plan;

@@ -16,8 +16,9 @@ use confdb::tree::{Handle, Tree};
 
 pub use self::agents::{Agents, MAX_ROUND, MAX_TIMEOUT, MIN_TIMEOUT};
 
-/// Maximum number of methods of a node and of devices of a method, as in CMAN.
-pub const MAX_DEVICES: usize = 8;
+/// Maximum number of methods of a node and of devices of a method, as in CMAN. The validation
+/// enforces it. A plan contains all that are configured, so that no power supply stays on.
+pub const MAX_DEVICES: usize = confdb::internal::MAX_DEVICES;
 
 /// Fence configuration of all nodes.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -85,18 +86,14 @@ impl Plan {
             let device = |device: Handle| Device::read(tree, device, &name, &devices);
             let method = |method: Handle| Method {
                 name: text(tree, method, "name").unwrap_or_default(),
-                devices: tree
-                    .children_named(method, "device")
-                    .take(MAX_DEVICES)
-                    .map(device)
-                    .collect(),
+                devices: tree.children_named(method, "device").map(device).collect(),
             };
             let methods = below(tree, node, &["fence", "method"]);
             let unfence = below(tree, node, &["unfence", "device"]);
             Some(NodePlan {
                 id,
-                methods: methods.into_iter().take(MAX_DEVICES).map(method).collect(),
-                unfence: unfence.into_iter().take(MAX_DEVICES).map(device).collect(),
+                methods: methods.into_iter().map(method).collect(),
+                unfence: unfence.into_iter().map(device).collect(),
                 name,
             })
         };

@@ -4,12 +4,13 @@
 //! fence devices of such a node then requests their power state. If all devices of a method report
 //! "off", the daemon removes the node without waiting for the token timeout.
 //!
-//! A report is never a proof: some agents report every unknown state as "off", and a guest that has
-//! migrated is off on its old host. The node is fenced as usual before its services start
-//! elsewhere.
+//! The node is then fenced as usual, but that does not correct a wrong report: the agent asks the
+//! same question, and switches nothing off. So only devices whose "off" means that the machine has
+//! no power are asked (`trust.rs`).
 
 mod cib;
 pub mod pacemaker;
+pub(crate) mod trust;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -21,15 +22,16 @@ use client::Error;
 use client::map::{KeyChange, Map, Track, Value};
 use client::proto::notice;
 use client::tasks::Daemon;
-use confdb::cluster::fencing::trust::relies_on_watchdog;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};
 use tracing::info;
 
+use self::trust::Trust;
 use crate::plan::{Agents, Device, Method, NodePlan};
-use crate::shell::call::call;
+use crate::shell::call::status;
 use crate::tools::check::Checked;
+use crate::tools::node::member::token_timeout;
 
 /// Key of the map with the ids of the nodes whose power state this node would request, separated by
 /// spaces.
@@ -42,30 +44,20 @@ const OFF: &str = "runtime.off.";
 /// Minimum time between two requests to a device during one silence.
 const QUERY_INTERVAL: Duration = Duration::from_secs(2);
 
+/// Time for which a member has been silent when the daemon names it.
+const SILENCE: Duration = Duration::from_secs(1);
+
 /// Nodes by id, each with only those methods whose power state counts.
 pub(crate) type Trusted = BTreeMap<u32, NodePlan>;
 
-/// The methods of a node whose devices all have `trust_status`. None if the node also relies on a
-/// watchdog, which does not reset a host that is only paused.
-pub(crate) fn configured(node: &NodePlan) -> Vec<Method> {
-    let mut devices = node.methods.iter().flat_map(|method| &method.devices);
-    if devices.any(|device| relies_on_watchdog(&device.agent)) {
-        return Vec::new();
-    }
-    let trusts = |method: &&Method| {
-        method.flaw().is_none() && method.devices.iter().all(Device::trusts_status)
-    };
-    node.methods.iter().filter(trusts).cloned().collect()
-}
-
-/// The node with those [`configured`] methods whose devices have all reported "on" in a check while
-/// it ran. `None` if there are none.
-pub(crate) fn passed(node: &NodePlan, found: &[Checked]) -> Option<NodePlan> {
+/// The node with those trusted methods whose devices have all reported "on" in a check while it
+/// ran. `None` if there are none.
+pub(crate) fn passed(node: &NodePlan, trust: Trust, found: &[Checked]) -> Option<NodePlan> {
     let has_passed = |method: &Method| {
         let its = found.iter().filter(|it| it.node == node.name && it.method == method.name);
         its.clone().count() >= method.devices.len() && its.clone().all(|it| it.works && it.checked)
     };
-    let methods: Vec<Method> = configured(node).into_iter().filter(has_passed).collect();
+    let methods: Vec<Method> = trust.methods.into_iter().filter(has_passed).collect();
     (!methods.is_empty()).then(|| NodePlan { methods, ..node.clone() })
 }
 
@@ -89,7 +81,9 @@ pub(crate) async fn watch(
         tokio::select! {
             notice = daemon.next() => {
                 if let notice::What::MapChange(change) = notice? {
-                    queries.on_change(&change.try_into()?);
+                    let token = daemon.ask(|daemon| Ok(token_timeout(daemon))).await?;
+                    let lost = Instant::now() + token.saturating_sub(SILENCE);
+                    queries.on_change(&change.try_into()?, lost);
                 }
             }
             Ok(()) = updates.changed() => {
@@ -124,8 +118,7 @@ struct Off {
     devices: String,
 }
 
-/// One task for each trusted method of each silent node. Aborting a task kills its agent, which
-/// frees the device for the fencing.
+/// One task for each trusted method of each silent node.
 #[derive(Default)]
 struct Queries {
     trusted: Trusted,
@@ -134,7 +127,8 @@ struct Queries {
 }
 
 impl Queries {
-    fn on_change(&mut self, change: &KeyChange) {
+    /// `lost` is the end of the token timeout, if the change begins a silence.
+    fn on_change(&mut self, change: &KeyChange, lost: Instant) {
         let id = change.key.strip_prefix(SILENT).and_then(|id| id.parse().ok());
         let Some(node) = id else { return };
         self.abort(node);
@@ -144,7 +138,7 @@ impl Queries {
         for Method { devices, .. } in plan.methods.clone() {
             let (name, silence) = (plan.name.clone(), silence.clone());
             let task = self.tasks.spawn(async move {
-                wait_until_off(&name, &devices).await;
+                wait_until_off(&name, &devices, lost).await;
                 Off { node, name, silence, devices: names(&devices) }
             });
             self.running.push((node, task));
@@ -177,16 +171,23 @@ fn names<'d>(devices: impl IntoIterator<Item = &'d Device>) -> String {
     names.join(" and ")
 }
 
-async fn wait_until_off(name: &str, devices: &[Device]) {
+/// Repeats the request as long as it can end well before the node is `lost`. The fencing begins
+/// then, and many devices accept only one login.
+async fn wait_until_off(name: &str, devices: &[Device], lost: Instant) {
     let mut is_logged = false;
     loop {
-        let next = Instant::now() + QUERY_INTERVAL;
+        let began = Instant::now();
         match are_off(devices).await {
             Ok(true) => return,
             Err(why) if !std::mem::replace(&mut is_logged, true) => {
                 info!("{name} is silent, and its power state is unknown: {why}");
             }
             Ok(false) | Err(_) => {}
+        }
+        let took = began.elapsed();
+        let next = began + took.max(QUERY_INTERVAL);
+        if next + 2 * took > lost {
+            return std::future::pending().await;
         }
         sleep_until(next).await;
     }
@@ -195,7 +196,7 @@ async fn wait_until_off(name: &str, devices: &[Device]) {
 /// Whether all devices report "off", or the error of the first one that fails.
 async fn are_off(devices: &[Device]) -> Result<bool, String> {
     for device in devices {
-        let called = call(device, Some("status"), &Agents::default()).await;
+        let called = status(device, &Agents::default()).await;
         if called.worked() {
             return Ok(false);
         }

@@ -20,6 +20,8 @@
 pub mod clones;
 pub mod colocation;
 pub mod forecast;
+#[doc(hidden)]
+pub mod internal;
 pub mod machine;
 pub mod node_agent;
 pub mod placement;

@@ -8,7 +8,7 @@
 //! The module does no I/O and reads no clock. Times are relative to a point that the caller
 //! chooses.
 
-mod fencing;
+pub(crate) mod fencing;
 mod notes;
 
 use std::collections::{BTreeMap, BTreeSet};

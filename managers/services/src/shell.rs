@@ -162,7 +162,7 @@ pub enum End {
 /// Results of background tasks.
 enum Chore {
     Read(Result<Settings, Error>),
-    Fenced(u32, Option<String>),
+    Fenced(u32, Option<fence_client::Failure>),
     /// Whether the cluster daemon has restarted in time after a crash.
     Returned(bool),
 }
@@ -354,7 +354,10 @@ impl Manager {
         match chore {
             Chore::Read(Ok(settings)) => self.configured(settings),
             Chore::Read(Err(why)) => self.lost(&why.to_string()),
-            Chore::Fenced(node, failure) => self.step(Input::Fenced { node, failure }),
+            Chore::Fenced(node, failure) => {
+                let input = fence_client::ended(&mut self.node_agent, node, failure);
+                self.step(input);
+            }
             Chore::Returned(_) => self.give_up_waiting(),
         }
     }

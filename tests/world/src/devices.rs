@@ -101,10 +101,13 @@ impl World {
         }
         let supply = STRIP.iter().position(|outlet| *outlet == name);
         let dark = self.hosts[&victim].dark;
+        let is_believed = matches!(caller, Caller::Fenced(_)) && self.is_migrating(victim);
         let luck = if self.calm { 0 } else { self.rng.u32(0..10) };
         let takes = self.rng.u64(200..4000);
         let (acts, ends, worked) = match luck {
             _ if dark => (None, takes, false),
+            // The agent finds the host "already off".
+            _ if is_believed => (None, takes, true),
             0..=5 => (Some(takes / 2), takes, true),
             6 => (None, VALIDATION_TIMEOUT, false),
             // The device acts, and the agent reports a failure.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use common::replica::Standing;
-use fence::domain::{self, Command, Domain, Report, STILL_MEMBER, Seen};
+use fence::domain::{self, Command, Domain, Report, Seen};
 use fence::node_agent::{Action, Claimed, Delays, Input, NodeAgent};
 use fence::plan::{Device, Method, NodePlan, Plan};
 
@@ -160,8 +160,7 @@ impl World {
     fn claimed(&mut self, by: u32, node: u32, claimed: Claimed) {
         self.log(format_args!("fenced {by}: {node} {claimed:?}"));
         if self.waiting.remove(&(by, node)) {
-            let failure = (claimed == Claimed::StillMember).then(|| STILL_MEMBER.to_owned());
-            self.fenced_for(by, node, failure);
+            self.switched_for(by, node, claimed == Claimed::StillMember);
         }
     }
 

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fence::domain::STILL_MEMBER;
 use services::node_agent::{Input, Proof};
 
 use crate::agents::{Agent, Running};
@@ -252,7 +251,7 @@ impl World {
         self.waiting = kept;
         for (_, victim) in lost {
             let stays = self.ring_of(id).members.contains(&victim);
-            self.fenced_for(id, victim, stays.then(|| STILL_MEMBER.to_owned()));
+            self.switched_for(id, victim, stays);
         }
     }
 

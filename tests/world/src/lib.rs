@@ -13,7 +13,7 @@
 //! stop follows the configured policy (`oracle.rs`). In every fifth world some hosts have managers
 //! with the rules of release 0.2.0-edec647: all copies stay alike. In some worlds, watchdogs are
 //! the only fence devices, and often fire late. In two of eleven worlds, services run together or
-//! apart. In some, the power state of the fence devices is trusted although they lie (`power.rs`).
+//! apart. In some, the fence devices have `trust_status`, and answer late or lie (`power.rs`).
 //!
 //! `SEEDS=0..20000 cargo test -p world worlds` simulates more clusters, and
 //! `SEEDS=7` a single one.

@@ -94,6 +94,15 @@ impl World {
         self.step_manager(id, Input::Fenced { node, failure });
     }
 
+    /// Ends a `fence_node` whose devices have reported success. It fails if the node `stays`.
+    pub(crate) fn switched_for(&mut self, id: u32, node: u32, stays: bool) {
+        let host = self.hosts.get_mut(&id).expect("it exists");
+        if let Some(node_agent) = &mut host.manager.node_agent {
+            services::internal::set_fenced_in_vain(node_agent, node, stays);
+        }
+        self.fenced_for(id, node, stays.then(|| fence::domain::STILL_MEMBER.to_owned()));
+    }
+
     /// Exchanges proofs, node weights and guard requests between `rgmanager` and `fenced` on a
     /// host.
     pub(crate) fn fences_of(&mut self, id: u32) {

@@ -84,6 +84,7 @@ const BUGS: [(&str, u64); 51] = [
     ("CallBeforeBegun", 1839),
     ("CrashIsLoss", 23),
     ("DependIgnored", 0),
+    ("EveryOffIsTrusted", 28),
     ("ExclusiveIgnored", 6),
     ("FailureIsSuccess", 4),
     ("FalseSuccessCounts", 111),

@@ -19,7 +19,7 @@ use crate::hangs::{self, Hang};
 use crate::hosts::Host;
 use crate::managers::SETTLED;
 use crate::oracle::Ledger;
-use crate::power::{self, OffReport};
+use crate::power::PowerStates;
 use crate::ring::Ring;
 use crate::stalls::Stall;
 use crate::watchdogs::{self, Watchdogs};
@@ -79,8 +79,8 @@ pub(crate) struct World {
     /// Single managers hang while their hosts run, one at a time.
     pub(crate) hangs: bool,
     pub(crate) hang: Option<Hang>,
-    /// Pending reports of the fence devices, if their power state is trusted.
-    pub(crate) reports: Option<Vec<OffReport>>,
+    /// Present if the fence devices have `trust_status`.
+    pub(crate) power: Option<PowerStates>,
     /// Cluster daemons crash while their hosts run.
     pub(crate) crashes: bool,
     /// Configurations let services run together or apart.
@@ -146,7 +146,7 @@ impl World {
             stall: None,
             hangs: hangs::are_used(seed) && theme != Theme::Stalls,
             hang: None,
-            reports: power::is_trusted(seed).then(Vec::new),
+            power: PowerStates::new(seed),
             crashes: seed % 48 == 23,
             colocated,
             log: logs.then(RefCell::default),
@@ -303,7 +303,7 @@ impl World {
         let watchdogs = self.watchdogs.iter().flat_map(Watchdogs::event_times);
         let event_times = hosts.chain(groups).chain(rings).chain(calls).chain(watchdogs);
         let hang = self.hang.iter().flat_map(Hang::event_times);
-        let reports = self.reports.iter().flatten().map(|report| report.at);
+        let reports = self.power.iter().flat_map(|it| &it.reports).map(|report| report.at);
         let event_times = event_times.chain(reports).chain(hang).chain([fault, FAULTS]);
         let next = event_times.filter(|at| *at > self.now).min();
         next.unwrap_or(u64::MAX).min(self.now + MAX_STEP)

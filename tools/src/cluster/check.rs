@@ -54,6 +54,7 @@ impl Report<'_> {
         self.add(super::adopt::findings(hosts, conf));
         self.add(diagnosis::safety::safety(hosts, &conf.cluster, &conf.tree, &self.findings));
         self.add(ineffective_settings(hosts, conf));
+        self.add(super::fence::ignored_trust(&conf.tree));
         self.add(hanging_managers(remote, hosts));
         self.add(services(remote, hosts));
         fence_devices(remote, hosts, conf, &mut self);

@@ -321,8 +321,13 @@ pub(super) fn findings(
     host: &str,
     refuses: impl Fn(&Problem) -> bool,
 ) -> Vec<Finding> {
+    // These are no errors only so that a node with such a configuration still starts.
+    let excess = confdb::internal::excess_fencing(editor.tree()).into_iter();
+    let excess: Vec<String> = excess.map(|it| editor.tree().path(it).to_string()).collect();
     let finding = |problem: Problem| {
-        let is_wrong = problem.severity == Severity::Error || refuses(&problem);
+        let is_wrong = problem.severity == Severity::Error
+            || refuses(&problem)
+            || excess.contains(&problem.path);
         let node = node_of(editor.tree(), &problem.path);
         finding_of(problem, node.as_deref().unwrap_or(host), is_wrong)
     };

@@ -16,8 +16,9 @@ use std::path::Path;
 
 use confdb::Tree;
 use confdb::cluster::fencing::port_conflicts;
-use confdb::cluster::fencing::trust::{TRUST_STATUS, relies_on_watchdog};
+use confdb::cluster::fencing::trust::TRUST_STATUS;
 use confdb::error::MAX_VALUE_LEN;
+use confdb::internal::off::{self, Off};
 use serde_json::json;
 use text::quote;
 
@@ -131,16 +132,30 @@ fn activate(draft: &Draft, request: &Request<'_>) -> Checked<Plan> {
     Ok(plan.with_result(format!("{name} fences {nodes}")))
 }
 
-/// Points to `--trust-status` for devices with ports, such as hypervisors and power strips. A BMC
-/// does not answer when its host has lost power.
+/// Points to `--trust-status` for devices with ports, such as power strips, if their "off" is known
+/// to mean no power. A BMC does not answer when its host has lost power.
 fn offer_trust(mut plan: Plan, request: &Request<'_>) -> Plan {
     let is_decided = request.arguments.iter().any(|(name, _)| name == TRUST_STATUS);
     let has_ports = request.targets.iter().any(|target| target.port.is_some());
-    if has_ports && !is_decided && !relies_on_watchdog(request.agent.name()) {
+    let (agent, names) = (request.agent.name(), request.arguments.iter().map(|(name, _)| &**name));
+    let meaning = off::of_agent(agent);
+    let is_proof =
+        meaning.is_some_and(Off::is_proof) && off::doubt(agent, meaning, names).is_none();
+    if has_ports && !is_decided && is_proof {
         let command = format!("cluster fence change {} --trust-status", quote(request.name));
         plan.steps.push(Step::Note(format!("for a faster failover after a power loss: {command}")));
     }
     plan
+}
+
+/// Warnings of `cluster check` about devices whose `trust_status` has no effect.
+pub(super) fn ignored_trust(tree: &Tree) -> Vec<Finding> {
+    let finding = |((device, why), nodes): ((String, String), Vec<String>)| {
+        let what = format!("trust_status of {device} is ignored, because {why}");
+        Finding::warning(&nodes, what, "remove the attribute: release 0.4 may still follow it")
+    };
+    // Without open files, the test of the devices reports the error.
+    api::internal::ignored_trust(tree).unwrap_or_default().into_iter().map(finding).collect()
 }
 
 fn add<'a>(

@@ -161,3 +161,43 @@ fn trust_status_without_effect_causes_a_warning() {
         assert!(found.iter().any(|it| it.contains(expected)), "{expected}: {found:?}");
     }
 }
+
+#[test]
+fn trust_status_causes_a_warning_where_off_is_no_proof() {
+    for (device, own, expected) in [
+        ("agent='fence_virsh'", "", "fence_virsh can mean that the guest has migrated"),
+        ("agent='/usr/sbin/fence_vmware_rest'", "", "can mean that the machine is suspended"),
+        ("agent='fence_scsi'", "", "has no key"),
+        ("agent='fence_apc'", "agent='fence_pve'", "of fence_pve"),
+        ("agent='fence_hpblade' missing_as_off='0'", "", "with missing_as_off"),
+        ("agent='my_agent'", "missing-as-off='1'", "with missing_as_off"),
+    ] {
+        let devices = format!("<fencedevice name='s' trust_status='1' {device}/>");
+        let first = method(&format!("'s' port='1' {own}"));
+        let mut found = warnings(&first, &method("'s' port='2' trust_status='0'"), &devices);
+        found.retain(|it| it.contains("trust_status is ignored"));
+        assert!(matches!(&found[..], [one] if one.contains(expected)), "{device}: {found:?}");
+    }
+}
+
+#[test]
+fn a_ninth_method_or_device_violates_the_schema() {
+    let devices = |count| "<device name='s'/>".repeat(count);
+    let lists = |count| {
+        [
+            format!("<fence><method name='m'>{}</method></fence>", devices(count)),
+            format!("<fence>{}</fence>", method("'s'").repeat(count)),
+            format!("<unfence>{}</unfence>", devices(count)),
+        ]
+    };
+    for (count, expected) in [(8, None), (9, Some(crate::Severity::Schema))] {
+        for list in lists(count) {
+            let node = format!("<clusternode name='a' nodeid='1'>{list}</clusternode>");
+            let text = text("<fencedevices><fencedevice name='s' agent='x'/></fencedevices>")
+                .replace("<clusternode name=\"a\" nodeid=\"1\"/>", &node);
+            let read = configuration("f", text.as_bytes()).expect("a node still starts");
+            let found = read.warnings.iter().find(|it| it.what.contains("more than 8"));
+            assert_eq!(found.map(|it| it.severity), expected, "{list}");
+        }
+    }
+}

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use super::off::{self, Off};
 use super::{DeviceUse, descendants, text, watchdog};
 use crate::boolean::parse_bool;
 use crate::cluster::reader::Reader;
@@ -16,8 +17,7 @@ pub const TRUST_STATUS: &str = "trust_status";
 /// a paused host, so such a node must keep its full timeout.
 #[must_use]
 pub fn relies_on_watchdog(agent: &str) -> bool {
-    let name = agent.rsplit('/').next().unwrap_or(agent);
-    [watchdog::AGENT, "fence_sbd", "fence_watchdog"].contains(&name)
+    off::of_agent(agent) == Some(Off::Watchdog)
 }
 
 /// Warns about attributes that have no effect.
@@ -51,12 +51,21 @@ pub(super) fn check(
             text(tree, it.device, TRUST_STATUS).or_else(|| text(tree, common?, TRUST_STATUS));
         let mut agents =
             descendants(tree, it.node, &["fence", "method", "device"]).filter_map(agent);
-        if value.and_then(|it| parse_bool(&it)) == Some(true)
-            && agents.any(|agent| relies_on_watchdog(&agent))
-        {
+        if !value.is_some_and(|it| parse_bool(&it) == Some(true) || it.parse() == Ok(1_u8)) {
+            continue;
+        }
+        // The attributes of the node come first, also for the agent.
+        let name = text(tree, it.device, "agent").unwrap_or_else(|| it.agent.clone());
+        let keys = [Some(it.device), common].into_iter().flatten().flat_map(|it| tree.keys(it));
+        let arguments = keys.filter(|key| key.value.as_text() != Some("")).map(|key| &*key.name);
+        if agents.any(|agent| relies_on_watchdog(&agent)) {
             let what = "trust_status is ignored, because a watchdog also fences this node, and \
                         does not reset a paused host";
             let fault = Fault::new(what).expected("no trust_status, or no watchdog");
+            reader.warning(Some(it.device), None, fault);
+        } else if let Some(why) = off::doubt(&name, off::of_agent(&name), arguments) {
+            let fault = Fault::new(format!("trust_status is ignored, because {why}"))
+                .expected("trust_status=\"0\": with release 0.4, a service could run twice");
             reader.warning(Some(it.device), None, fault);
         }
     }

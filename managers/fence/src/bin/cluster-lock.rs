@@ -2,10 +2,8 @@
 
 use std::process::ExitCode;
 
-use fence::tools::{HostPaths, lock};
-
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let arguments = std::env::args_os().skip(1).collect();
-    ExitCode::from(lock::run(arguments, &HostPaths::of_process()).await)
+    ExitCode::from(fence::internal::cluster_lock(arguments).await)
 }

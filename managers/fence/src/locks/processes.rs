@@ -82,9 +82,11 @@ impl Processes {
         found.into_iter().filter_map(Pid::from_raw).filter(|process| *process != getpid()).collect()
     }
 
-    /// Sends a signal to the processes of a request.
+    /// Sends a signal to the processes of a request. Its keeper must outlive the others, so it is
+    /// only resumed.
     pub(crate) fn signal(&self, id: &str, scope: &Scope, signal: Signal) {
         for process in self.of(id, scope) {
+            let signal = if scope.keeper == Some(process) { Signal::CONT } else { signal };
             // Fails if the process has just ended.
             let _ = kill_process(process, signal);
         }
@@ -98,7 +100,8 @@ impl Processes {
     }
 }
 
-fn has_own_proc() -> bool {
+/// Whether `/proc` is mounted, and has the numbers of this PID namespace.
+pub(crate) fn has_own_proc() -> bool {
     fs::read_link("/proc/self").is_ok_and(|own| own == Path::new(&std::process::id().to_string()))
 }
 

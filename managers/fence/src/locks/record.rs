@@ -7,8 +7,8 @@
 //! process group if it has no cgroup. The files are in the run directory, which is empty after a
 //! boot.
 //!
-//! The first line of a file is the grant as JSON. `cgroup PATH` and the number of the process group
-//! may follow.
+//! The first line of a file is the grant as JSON. `keeper PID`, `cgroup PATH` and the number of the
+//! process group may follow.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
@@ -34,6 +34,8 @@ pub(crate) struct Scope {
     pub(crate) cgroup: Option<Cgroup>,
     /// Process group. A command on a terminal has none of its own.
     pub(crate) group: Option<Pid>,
+    /// The process that adopts the orphans of the command, and ends after the last of them.
+    pub(crate) keeper: Option<Pid>,
 }
 
 /// Record of this process, and later of its command.
@@ -42,7 +44,6 @@ pub(crate) struct Record {
     file: File,
     path: PathBuf,
     pub(crate) id: String,
-    pub(crate) scope: Scope,
 }
 
 impl Record {
@@ -54,7 +55,24 @@ impl Record {
         }
         let file = File::options().create_new(true).append(true).open(&path)?;
         flock(&file, FlockOperation::NonBlockingLockExclusive)?;
-        Ok(Self { file, path, id: id.to_owned(), scope: Scope::default() })
+        Ok(Self { file, path, id: id.to_owned() })
+    }
+
+    /// Opens the record whose lock this process has inherited, and adds it as the keeper.
+    pub(crate) fn keep(path: PathBuf) -> io::Result<Self> {
+        let mut file = File::options().append(true).open(&path)?;
+        file.write_all(format!("keeper {}\n", std::process::id()).as_bytes())?;
+        let id = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        Ok(Self { file, path, id })
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The groups of the command, which its keeper may have added.
+    pub(crate) fn scope(&self) -> Scope {
+        parse_scope(&fs::read_to_string(&self.path).unwrap_or_default())
     }
 
     /// Lets the programs that this process starts inherit the lock.
@@ -72,13 +90,11 @@ impl Record {
             cgroup.remove();
             return Err(why);
         }
-        self.scope.cgroup = Some(cgroup);
         Ok(())
     }
 
     /// Adds the process group of the command.
     pub(crate) fn add_group(&mut self, group: u32) -> io::Result<()> {
-        self.scope.group = i32::try_from(group).ok().and_then(Pid::from_raw);
         writeln!(self.file, "{group}")
     }
 
@@ -134,6 +150,9 @@ fn parse_scope(text: &str) -> Scope {
     Scope {
         cgroup: text.lines().find_map(|line| Some(Cgroup(line.strip_prefix("cgroup ")?.into()))),
         group: text.lines().rev().find_map(|line| Pid::from_raw(line.parse().ok()?)),
+        keeper: text
+            .lines()
+            .find_map(|it| Pid::from_raw(it.strip_prefix("keeper ")?.parse().ok()?)),
     }
 }
 
@@ -173,7 +192,8 @@ pub(crate) fn store_number(state_dir: &Path, number: u64) -> io::Result<()> {
     let mut file = File::create(&new)?;
     writeln!(file, "{number}")?;
     file.sync_all()?;
-    fs::rename(new, path)
+    fs::rename(new, path)?;
+    File::open(state_dir)?.sync_all()
 }
 
 #[cfg(test)]

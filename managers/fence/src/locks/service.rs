@@ -277,7 +277,9 @@ impl Service {
                 domain.acting && is_stopped(&domain.domain, id, boot, settled)
             };
             let cluster = Cluster { table: &self.state.shared, names, is_stopped };
-            agent.step(now, &cluster).into_iter().for_each(|command| replica.send(command));
+            let commands = agent.step(now, &cluster);
+            let unix = u64::try_from(unix_time().as_millis()).unwrap_or_default();
+            agent.stamp(commands, unix).into_iter().for_each(|command| replica.send(command));
         }
         self.disk.store(self.state.shared.number());
         for (request, number) in agent.requests().filter(|(_, number)| *number > 0) {

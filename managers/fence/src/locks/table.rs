@@ -1,8 +1,9 @@
 //! Replicated lock table: which command holds which lock, and which ones wait.
 //!
 //! Requests are granted in the order of their arrival (FIFO). Each grant has a number that is
-//! higher than all earlier ones (fencing token). The number is at least the Unix time of the
-//! request in milliseconds, so it increases even if all stored numbers are lost.
+//! higher than all earlier ones (fencing token). The number is at least the Unix time in
+//! milliseconds of the request, and of the last report. A node reports again before it declares
+//! another one as stopped, so numbers increase even if that node has granted locks on its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,6 +24,8 @@ const MAX_BATCH_TIME: Duration = Duration::from_millis(200);
 pub struct Table {
     /// Number of the last grant, or a higher one that a node has stored.
     number: u64,
+    /// All members use rules 2: a repeated report raises the number.
+    repeats_count: bool,
     /// A member has reported the configured nodes.
     listed: bool,
     nodes: BTreeMap<u32, Node>,
@@ -97,7 +100,7 @@ pub struct Report {
     pub boot: String,
     /// Identifies the daemon. Process ids repeat after a reboot.
     pub instance: u64,
-    /// Highest number that the node has stored.
+    /// Highest number that the node has stored, or its Unix time in milliseconds.
     pub number: u64,
     /// Requests that were granted, and their numbers.
     pub held: Vec<(Request, u64)>,
@@ -105,11 +108,13 @@ pub struct Report {
 
 impl Shared for Table {
     type Command = Command;
-    const RULES: u32 = 1;
+    const RULES: u32 = 2;
     /// The locks of an absent daemon stay, and none is granted until it returns or is fenced.
     const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
 
-    fn on_rules(&mut self, _: u32) {}
+    fn on_rules(&mut self, rules: u32) {
+        self.repeats_count = rules >= 2;
+    }
 
     fn on_view(&mut self, members: impl Iterator<Item = (u32, u32)>) {
         let daemons: BTreeMap<u32, u32> = members.collect();
@@ -214,6 +219,9 @@ impl Table {
         let Report { boot, instance, number, held } = report;
         if self.has_report(from, instance) {
             // Repeated: locks may have been granted since it was sent.
+            if self.repeats_count {
+                self.number = self.number.max(number);
+            }
             return;
         }
         let node = self.nodes.entry(from).or_default();

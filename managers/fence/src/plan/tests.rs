@@ -51,3 +51,13 @@ fn a_node_may_have_no_fence_methods() {
     assert!(plan.by_id(2).is_some_and(|node| node.methods.is_empty() && node.unfence.is_empty()));
     assert!(plan.by_name("iscsi3").is_none());
 }
+
+#[test]
+fn a_ninth_device_or_method_is_not_dropped() {
+    let devices = "<device name='nps'/>".repeat(9);
+    let methods = format!("<method>{devices}</method>").repeat(9);
+    let node =
+        format!("nodeid='2'><fence>{methods}</fence><unfence>{devices}</unfence></clusternode>");
+    let node = plan(&TWO.replace("nodeid=\"2\"/>", &node)).nodes.remove(1);
+    assert_eq!([node.methods.len(), node.methods[0].devices.len(), node.unfence.len()], [9; 3]);
+}

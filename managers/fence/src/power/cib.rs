@@ -1,7 +1,9 @@
 //! Reads the fence devices of a Pacemaker cluster from its configuration (CIB).
 //!
-//! Whatever depends on rules or patterns is not evaluated, and such devices are not trusted.
+//! Only the plain forms are evaluated. A device with anything else is not trusted, and gets no
+//! request: a login with a wrong password may lock the account that Pacemaker needs for fencing.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use confdb::boolean::parse_bool;
@@ -10,6 +12,30 @@ use confdb::tree::{Handle, Tree};
 
 use crate::plan::{Device, Method, NodePlan, Plan};
 
+/// Pacemaker's own parameters, without `pcmk_`, that are evaluated or do not affect a status call.
+const KNOWN: [&str; 12] = [
+    "action_limit",
+    "delay_base",
+    "delay_max",
+    "host_argument",
+    "host_check",
+    "host_list",
+    "host_map",
+    "list_action",
+    "monitor_action",
+    "off_action",
+    "on_action",
+    "reboot_action",
+];
+
+/// The fence devices of Pacemaker.
+#[derive(Default)]
+pub(super) struct Devices {
+    pub(super) plan: Plan,
+    /// A warning for each device with `trust_status` whose arguments are unknown.
+    pub(super) skipped: BTreeSet<String>,
+}
+
 /// Why no device of the cluster can be trusted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Unusable {
@@ -17,21 +43,23 @@ pub(super) enum Unusable {
     FencingDisabled,
     Watchdog,
     LevelPatterns,
+    Templates,
 }
 
 impl fmt::Display for Unusable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Unreadable => "the configuration of Pacemaker cannot be read",
-            Self::FencingDisabled => "fencing is disabled, so nothing would correct a wrong report",
+            Self::FencingDisabled => "fencing is disabled",
             Self::Watchdog => "fencing relies on watchdogs, which do not reset a paused host",
             Self::LevelPatterns => "a fencing level selects nodes by a pattern or an attribute",
+            Self::Templates => "a fence device has a template, which may rely on a watchdog",
         })
     }
 }
 
 /// Reads the output of `cibadmin --query --scope configuration`.
-pub(super) fn read(text: &[u8]) -> Result<Plan, Unusable> {
+pub(super) fn read(text: &[u8]) -> Result<Devices, Unusable> {
     let loaded = confdb::load::xml::load("cib", text);
     let cib = Cib(&loaded.tree);
     if !loaded.well_formed || cib.all(Handle::ROOT, "configuration").is_empty() {
@@ -54,6 +82,9 @@ pub(super) fn read(text: &[u8]) -> Result<Plan, Unusable> {
     if levels.iter().any(|level| cib.value(*level, "target").is_empty()) {
         return Err(Unusable::LevelPatterns);
     }
+    if cib.all(Handle::ROOT, "template").iter().any(|it| cib.value(*it, "class") == "stonith") {
+        return Err(Unusable::Templates);
+    }
     let mut resources = cib.all(Handle::ROOT, "primitive");
     resources.retain(|it| cib.value(*it, "class") == "stonith");
     let node = |node: Handle| {
@@ -69,7 +100,9 @@ pub(super) fn read(text: &[u8]) -> Result<Plan, Unusable> {
         }
         Some(NodePlan { id, name, methods, unfence: Vec::new() })
     };
-    Ok(Plan { nodes: cib.all(Handle::ROOT, "node").into_iter().filter_map(node).collect() })
+    let nodes = cib.all(Handle::ROOT, "node").into_iter().filter_map(node).collect();
+    let skipped = resources.iter().filter_map(|it| cib.warning(*it)).collect();
+    Ok(Devices { plan: Plan { nodes }, skipped })
 }
 
 #[derive(Clone, Copy)]
@@ -122,13 +155,46 @@ impl Cib<'_> {
         }
         arguments.push(("nodename".to_owned(), node.to_owned()));
         let is_stopped = find(&meta, "target-role").eq_ignore_ascii_case("stopped");
-        let sets = self.0.children_named(resource, "instance_attributes");
-        let has_rule = sets.into_iter().any(|set| !self.all(set, "rule").is_empty());
-        if is_named && !is_stopped && !has_rule {
+        if is_named && !is_stopped && self.obstacle(resource).is_none() {
             arguments.push((TRUST_STATUS.to_owned(), find(&meta, TRUST_STATUS).to_owned()));
         }
         let (name, agent) = (self.value(resource, "id"), self.value(resource, "type"));
         Some(Device { name, agent, arguments, action: None })
+    }
+
+    /// The reason why Pacemaker may call the agent of a resource with other arguments.
+    fn obstacle(self, resource: Handle) -> Option<String> {
+        let sets = ["instance_attributes", "meta_attributes"];
+        let mut sets = sets.into_iter().flat_map(|kind| self.0.children_named(resource, kind));
+        let refers = |element: &Handle| self.0.key(*element, "id-ref").is_some();
+        let is_indirect = |set: Handle| {
+            refers(&set)
+                || self.0.children(set).iter().any(refers)
+                || !self.all(set, "rule").is_empty()
+        };
+        if sets.any(is_indirect) {
+            return Some("it has a rule or a reference".to_owned());
+        }
+        let mut names = BTreeSet::new();
+        self.attributes(resource, "instance_attributes").into_iter().find_map(|(name, value)| {
+            let why = if !names.insert(name.clone()) {
+                "has several values"
+            } else if value == "lrm://" {
+                "is stored by cibsecret"
+            } else if !is_plain(&name, &value) {
+                "is not supported with this value"
+            } else {
+                return None;
+            };
+            Some(format!("its parameter {name} {why}"))
+        })
+    }
+
+    fn warning(self, resource: Handle) -> Option<String> {
+        let meta = self.attributes(resource, "meta_attributes");
+        let is_wanted = parse_bool(find(&meta, TRUST_STATUS)) == Some(true);
+        let (name, why) = (self.value(resource, "id"), self.obstacle(resource)?);
+        is_wanted.then(|| format!("trust_status of {name} is ignored, because {why}"))
     }
 
     /// A fencing level as a method. It has no devices if one of them is unknown.
@@ -137,6 +203,16 @@ impl Cib<'_> {
         let device = |name: &str| known.iter().find(|it| it.name == name.trim()).cloned();
         let devices: Option<Vec<Device>> = names.split(',').map(device).collect();
         Method { devices: devices.unwrap_or_default(), name: names }
+    }
+}
+
+/// Whether Pacemaker treats a parameter as this module does.
+fn is_plain(name: &str, value: &str) -> bool {
+    match name.strip_prefix("pcmk_") {
+        None => !["#default", "#uname"].contains(&value),
+        Some("status_action") => value == "status",
+        Some("host_map") if value.contains('\\') => false,
+        Some(own) => KNOWN.contains(&own) || own.ends_with("_timeout") || own.ends_with("_retries"),
     }
 }
 

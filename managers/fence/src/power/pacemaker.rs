@@ -1,7 +1,7 @@
 //! `cluster fence watch`: requests the power state of silent nodes from the fence devices of
 //! Pacemaker. It never fences: Pacemaker does that when the node has left the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -10,10 +10,11 @@ use client::tasks::Daemon;
 use client::{Connection, Error, NodeState};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
-use tracing::info;
+use tracing::{info, warn};
 
-use super::cib::{self, Unusable};
-use super::{Trusted, configured, passed};
+use super::cib::{self, Devices, Unusable};
+use super::trust::Trust;
+use super::{Trusted, passed};
 use crate::plan::{NodePlan, Plan};
 use crate::shell::checks::{CHECK_INTERVAL, RECHECK_INTERVAL};
 use crate::tools::HostPaths;
@@ -58,6 +59,7 @@ async fn follow(paths: &HostPaths, trusted: &watch::Sender<Trusted>) -> Result<I
     let daemon = Daemon::open(&paths.socket, "cluster fence watch").await?;
     daemon.ask(|daemon| daemon.watch(true)).await?;
     let (mut checks, mut problem) = (BTreeMap::<u32, LastCheck>::new(), None);
+    let mut logged = BTreeSet::new();
     loop {
         let plan = read_plan().await;
         let now = plan.as_ref().err().copied();
@@ -65,7 +67,9 @@ async fn follow(paths: &HostPaths, trusted: &watch::Sender<Trusted>) -> Result<I
             info!("no power state is trusted: {why}");
         }
         problem = now;
-        let plan = plan.unwrap_or_default();
+        let Devices { plan, skipped } = plan.unwrap_or_default();
+        skipped.difference(&logged).for_each(|warning| warn!("{warning}"));
+        logged = skipped;
         let subject = |(id, incarnation)| {
             let node = plan.by_id(id).filter(|it| !it.methods.is_empty())?.clone();
             Some(Subject { node, incarnation })
@@ -84,16 +88,14 @@ async fn follow(paths: &HostPaths, trusted: &watch::Sender<Trusted>) -> Result<I
     }
 }
 
-/// The fence configuration of Pacemaker, reduced to the methods with `trust_status`.
-async fn read_plan() -> Result<Plan, Unusable> {
+/// The fence configuration of Pacemaker.
+async fn read_plan() -> Result<Devices, Unusable> {
     let arguments = ["--query", "--scope", "configuration"].map(Into::into).to_vec();
     let outcome = run(&Call { arguments, keep: KEPT_OUTPUT, ..Call::new("cibadmin") }).await;
     if !outcome.is_success() {
         return Err(Unusable::Unreadable);
     }
-    let mut plan = cib::read(outcome.stdout.text().as_bytes())?;
-    plan.nodes.iter_mut().for_each(|node| node.methods = configured(node));
-    Ok(plan)
+    cib::read(outcome.stdout.text().as_bytes())
 }
 
 /// The members whose devices this node checks, with their incarnations. As in `fenced`, that is the
@@ -108,8 +110,18 @@ fn duty(daemon: &mut Connection) -> Result<Vec<(u32, u64)>, Error> {
 
 async fn check_node(plan: &Plan, subject: Subject) -> LastCheck {
     let NodePlan { id, name, .. } = &subject.node;
-    let found = check(plan, &[*id], Some(*id)).await;
-    let (passed, trouble) = (passed(&subject.node, &found), trouble(&found));
+    let trust = Trust::ask(&subject.node).await;
+    trust.warnings(name).for_each(|warning| warn!("{warning}"));
+    if trust.methods.is_empty() {
+        return LastCheck { subject, passed: None, next: Instant::now() + CHECK_INTERVAL };
+    }
+    // Other devices get no request, because their arguments may be incomplete.
+    let mut plan = plan.clone();
+    for node in plan.nodes.iter_mut().filter(|node| node.id == *id) {
+        node.methods.clone_from(&trust.methods);
+    }
+    let found = check(&plan, &[*id], Some(*id)).await;
+    let (passed, trouble) = (passed(&subject.node, trust, &found), trouble(&found));
     if !trouble.is_empty() {
         info!("the power state of {name} is not trusted: {trouble}");
     }

@@ -1,5 +1,11 @@
-use super::{are_off, configured, passed};
-use crate::plan::{Device, NodePlan, Plan};
+use std::fs;
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+
+use super::trust::Trust;
+use super::{QUERY_INTERVAL, are_off, wait_until_off};
+use crate::plan::{Agents, Device, Method, NodePlan, Plan};
 use crate::tools::check::Checked;
 
 fn node(methods: &str) -> NodePlan {
@@ -8,9 +14,18 @@ fn node(methods: &str) -> NodePlan {
          </clusternode></clusternodes><fencedevices>\
          <fencedevice name=\"left\" agent=\"fence_apc\" trust_status=\"1\"/>\
          <fencedevice name=\"right\" agent=\"fence_apc\"/>\
+         <fencedevice name=\"host\" agent=\"fence_virsh\" trust_status=\"1\"/>\
          <fencedevice name=\"disk\" agent=\"fence_sbd\"/></fencedevices></cluster>"
     );
     Plan::read(&confdb::load::xml::load("cluster.conf", text.as_bytes()).tree).nodes.remove(0)
+}
+
+fn configured(node: &NodePlan) -> Vec<Method> {
+    Trust::of(node, &Agents::default()).methods
+}
+
+fn passed(node: &NodePlan, found: &[Checked]) -> Option<NodePlan> {
+    super::passed(node, Trust::of(node, &Agents::default()), found)
 }
 
 fn method(devices: &[&str]) -> String {
@@ -28,6 +43,15 @@ fn a_method_is_trusted_if_all_its_devices_are() {
     assert_eq!(count(&["'left' action='on'"]), 0, "it switches nothing off");
     assert_eq!(count(&["'right' trust_status='01'"]), 1, "as the validation reads it");
     assert_eq!(count(&[]), 0);
+}
+
+#[test]
+fn one_device_whose_off_is_no_proof_spoils_its_method_only() {
+    let count = |methods: String| configured(&node(&methods)).len();
+    assert_eq!(count(method(&["'host'"])), 0);
+    assert_eq!(count(method(&["'left'", "'host'"])), 0);
+    assert_eq!(count(method(&["'left' missing_as_off='0'"])), 0);
+    assert_eq!(count(method(&["'host'"]) + &method(&["'left'"])), 1);
 }
 
 #[test]
@@ -65,4 +89,42 @@ async fn a_host_is_off_only_if_every_device_says_so() {
     for (statuses, is_off) in [([2, 2], off), ([2, 0], on), ([0, 2], on), ([2, 1], None)] {
         assert_eq!(are_off(&statuses.each_ref().map(device)).await.ok(), is_off, "{statuses:?}");
     }
+}
+
+/// A device that accepts one login, and keeps it unless the agent logs out. It appends a line to
+/// the file `calls` for each answer.
+fn single_login(dir: &std::path::Path) -> [Device; 1] {
+    let name = dir.display().to_string();
+    let script =
+        format!("; cd {name}; mkdir login || exit 1; sleep 0.5; echo >>calls; rmdir login");
+    let arguments = vec![("x".to_owned(), script)];
+    [Device { name, agent: "sh".to_owned(), arguments, action: None }]
+}
+
+#[tokio::test]
+async fn a_cancelled_request_logs_out_before_the_next_one_begins() {
+    let dir = tempfile::tempdir().unwrap();
+    let devices = single_login(dir.path());
+    let logged_in = async {
+        while !dir.path().join("login").exists() && !dir.path().join("calls").exists() {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::select! {
+        _ = are_off(&devices) => {}
+        () = logged_in => {}
+    }
+    assert_eq!(are_off(&devices).await, Ok(false));
+    assert_eq!(fs::read(dir.path().join("calls")).unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn no_request_begins_shortly_before_the_token_timeout() {
+    let dir = tempfile::tempdir().unwrap();
+    let devices = single_login(dir.path());
+    let lost = Instant::now() + QUERY_INTERVAL + Duration::from_millis(400);
+    timeout(lost - Instant::now(), wait_until_off("a", &devices, lost)).await.unwrap_err();
+    // This request waits for all earlier ones.
+    assert_eq!(are_off(&devices).await, Ok(false));
+    assert_eq!(fs::read(dir.path().join("calls")).unwrap().len(), 2);
 }

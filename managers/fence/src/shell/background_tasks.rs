@@ -12,6 +12,7 @@ use super::{Fenced, call};
 use crate::domain::{Domain, FenceAttempt};
 use crate::node_agent::Input;
 use crate::plan::{Agents, Device, Plan};
+use crate::power::trust::Trust;
 use crate::tools::check::{self, Checked};
 
 /// Key under which the cluster's tools find warnings for the operator.
@@ -40,7 +41,7 @@ pub(super) enum Finished {
     /// This node may join the domain again after a crash of the cluster daemon.
     MembersReturned,
     /// Result of a check of a node's fence devices, and the configuration that it was made with.
-    Checked(u32, Plan, Vec<Checked>),
+    Checked(u32, Plan, Vec<Checked>, Trust),
     /// The node with this id was removed, because its fence devices reported it as off.
     Off(u32),
 }
@@ -65,7 +66,7 @@ impl Fenced {
             Finished::MembersReturned if self.rejoins => drop(self.join().await),
             // A tool has joined or left the domain in the meantime.
             Finished::MembersReturned => {}
-            Finished::Checked(node, plan, found) => self.checked(node, &plan, &found),
+            Finished::Checked(node, plan, found, trust) => self.checked(node, &plan, &found, trust),
             Finished::Off(node) => self.reported_off(node),
         }
     }
@@ -147,7 +148,11 @@ impl Fenced {
                     (self.settings.plan.clone(), domain.members().collect::<Vec<_>>());
                 let task = self.spawn(async move {
                     let found = check::check(&plan, &alive, Some(node)).await;
-                    Finished::Checked(node, plan, found)
+                    let trust = match plan.by_id(node) {
+                        Some(node) => Trust::ask(node).await,
+                        None => Trust::default(),
+                    };
+                    Finished::Checked(node, plan, found, trust)
                 });
                 self.checks.begin(node, task);
                 self.check_at = Duration::MAX;
@@ -155,7 +160,7 @@ impl Fenced {
         }
     }
 
-    fn checked(&mut self, node: u32, plan: &Plan, found: &[Checked]) {
+    fn checked(&mut self, node: u32, plan: &Plan, found: &[Checked], trust: Trust) {
         let Some(part) = &mut self.part else { return };
         if *plan != self.settings.plan {
             // The configuration has changed since, and another check has begun.
@@ -164,7 +169,7 @@ impl Fenced {
         let trouble = check::trouble(found);
         self.checks.end(&part.state.shared, node, &trouble, self.began.elapsed());
         part.node_agent.checked(node, trouble);
-        self.note_trust(node, found);
+        self.note_trust(node, trust, found);
         self.step(Input::Nothing);
     }
 

@@ -1,10 +1,16 @@
 //! Calls a fence agent, with a timeout derived from its metadata and attributes.
 
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use agents::{Call, Ended, Outcome, Output, is_secret, run};
+use tokio::sync::oneshot;
 
 use crate::plan::{Agents, Device};
+
+/// Time for the agent of a cancelled status request to end by itself.
+const LOGOUT_TIME: Duration = Duration::from_secs(10);
 
 /// Result of a call.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -54,6 +60,43 @@ pub async fn call(device: &Device, action: Option<&str>, agents: &Agents) -> Cal
     let program = if device.agent.is_empty() { "none" } else { &device.agent };
     let input = device.input(action).into_bytes();
     Called(run(&Call { input, limit: agents.timeout(device), ..Call::new(program) }).await)
+}
+
+/// Requests the power state. Each device gets one request of this process at a time.
+///
+/// Dropping the future does not kill the agent at once. A device may accept only one login, and
+/// keep that of a killed client for minutes, during which every fencing would fail.
+pub(crate) async fn status(device: &Device, agents: &Agents) -> Called {
+    let turn = queue(&device.name).lock_owned().await;
+    let (mut reply, result) = oneshot::channel();
+    let (device, agents) = (device.clone(), agents.clone());
+    tokio::spawn(async move {
+        let _turn = turn;
+        let abandoned = async {
+            reply.closed().await;
+            tokio::time::sleep(LOGOUT_TIME).await;
+        };
+        let called = tokio::select! {
+            called = call(&device, Some("status"), &agents) => called,
+            () = abandoned => return,
+        };
+        // The request may have been cancelled.
+        let _ = reply.send(called);
+    });
+    match result.await {
+        Ok(called) => called,
+        // The runtime is shutting down.
+        Err(_) => std::future::pending().await,
+    }
+}
+
+/// The queue of the status requests to a device.
+fn queue(device: &str) -> Arc<tokio::sync::Mutex<()>> {
+    static QUEUES: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>> =
+        Mutex::new(BTreeMap::new());
+    let mut queues = QUEUES.lock().unwrap_or_else(PoisonError::into_inner);
+    queues.retain(|_, queue| Arc::strong_count(queue) > 1);
+    Arc::clone(queues.entry(device.to_owned()).or_default())
 }
 
 #[cfg(test)]

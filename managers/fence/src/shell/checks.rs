@@ -2,8 +2,8 @@
 //! device is reported before it is needed.
 //!
 //! A node is checked after it has joined, after a configuration change, periodically, and when a
-//! check by another party had a different result. Only one device is called at a time, and never
-//! during a fencing: some devices accept a single connection, which is reserved for the fencing.
+//! check by another party had a different result. Only one device is called at a time, and no
+//! check starts during a fencing: some devices accept a single connection.
 //!
 //! Checks take seconds. If the fence methods of a node change, its old result is replaced at once.
 
@@ -87,7 +87,7 @@ impl Checks {
         nodes
     }
 
-    /// Aborts the running check, because a node must be fenced.
+    /// Aborts the running check, because a node must be fenced. Its agent may still log out.
     pub(super) fn abort_check(&mut self) {
         if let Some((_, task)) = self.busy.take() {
             task.abort();

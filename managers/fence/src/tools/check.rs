@@ -15,8 +15,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::domain::shorten;
 use crate::plan::{Agents, Device, Method, NodePlan, Plan};
+use crate::power::trust::obstacle;
 use crate::shell::agent_metadata;
-use crate::shell::call::call;
+use crate::shell::call::status;
 use crate::shell::control::{Answer, Asker, ControlRequest};
 use crate::tools::HostPaths;
 use crate::watchdog::guest;
@@ -173,7 +174,9 @@ async fn check_node(plan: &Plan, node: &NodePlan, alive: bool, agents: &Agents) 
         for (name, device) in devices(plan, node, method, agents) {
             let finding = match device {
                 Ok(device) => match judge(device, alive, agents).await {
-                    Finding::Works(text) => Finding::Works(text + trust(node, method, device)),
+                    Finding::Works(text) => {
+                        Finding::Works(text + &trust(node, method, device, agents))
+                    }
                     other @ (Finding::Unknown(_) | Finding::Fails(_)) => other,
                 },
                 Err(fault) => Finding::Fails(fault),
@@ -208,13 +211,13 @@ async fn check_node(plan: &Plan, node: &NodePlan, alive: bool, agents: &Agents) 
 }
 
 /// Whether the `trust_status` of a device has an effect, as the end of a finding.
-fn trust(node: &NodePlan, method: &Method, device: &Device) -> &'static str {
-    match device.trusts_status() {
-        false => "",
-        true if crate::power::configured(node).contains(method) => " (trust_status is active)",
-        true => {
-            " (trust_status has no effect: the method has other devices, or the node a watchdog)"
-        }
+fn trust(node: &NodePlan, method: &Method, device: &Device, agents: &Agents) -> String {
+    if !device.trusts_status() {
+        return String::new();
+    }
+    match obstacle(node, method, agents) {
+        None => " (trust_status is active)".to_owned(),
+        Some(why) => format!(" (trust_status has no effect: {why})"),
     }
 }
 
@@ -273,7 +276,7 @@ async fn judge(device: &Device, alive: bool, agents: &Agents) -> Finding {
         let agent = &device.agent;
         return Finding::Unknown(format!("cannot be checked: {agent} has no action \"status\""));
     }
-    let called = call(device, Some("status"), agents).await;
+    let called = status(device, agents).await;
     let ignored = ignored(device, agents);
     match called.0.ended {
         Ended::Exited(0) => Finding::Works(format!("on{ignored}{}", guest::note(&device.agent))),

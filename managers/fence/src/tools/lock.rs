@@ -5,8 +5,10 @@
 
 mod command;
 mod follower;
+mod keeper;
 mod list;
 mod options;
+pub(crate) mod program;
 mod signals;
 
 use std::ffi::OsString;
@@ -47,17 +49,24 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs the program and returns its exit status.
 pub async fn run(arguments: Vec<OsString>, paths: &HostPaths) -> u8 {
+    execute(arguments, paths, false).await
+}
+
+/// `has_keeper` means that this program can be started again as the keeper of the command.
+async fn execute(arguments: Vec<OsString>, paths: &HostPaths, has_keeper: bool) -> u8 {
     let result = match options::parse(arguments) {
         Ok(Call::Print(text)) => {
             print!("{text}");
             Ok(0)
         }
         Ok(Call::List { json }) => list::print(paths, json),
-        Ok(Call::Run(options)) => locked(&options, paths).await,
+        Ok(Call::Run(options)) => locked(&Options { has_keeper, ..options }, paths).await,
         Err(why) => Err((USAGE_ERROR, format!("{why}\nTry '{NAME} --help'."))),
     };
     result.unwrap_or_else(|(status, why)| {
-        eprintln!("{NAME}: {}", text::printable_lines(&why));
+        if !why.is_empty() {
+            eprintln!("{NAME}: {}", text::printable_lines(&why));
+        }
         status
     })
 }
@@ -67,7 +76,7 @@ fn report(line: impl std::fmt::Display) {
     let _ = writeln!(std::io::stderr(), "{NAME}: {}", text::printable(&line.to_string()));
 }
 
-/// Exit status and reason of a failure.
+/// Exit status and reason of a failure. An empty reason is not printed.
 type Failure = (u8, String);
 
 fn unavailable(why: impl std::fmt::Display) -> Failure {
@@ -125,12 +134,19 @@ async fn wait(
     let end = limit.map(|limit| began + limit);
     let fails = options.wait.is_some_and(|limit| limit.is_zero());
     let mut reason = "the cluster has not answered".to_owned();
-    let failure = |(status, why)| (status, format!("{}: {why}", text::printable(&options.name)));
+    let failure = |refusal| {
+        let name = text::printable(&options.name);
+        match refusal {
+            Refusal::Held(_) if options.quiet => (options.conflict, String::new()),
+            Refusal::Held(why) => (options.conflict, format!("{name}: {why}")),
+            Refusal::Blocked(why) => (options.blocked, format!("{name}: {why}")),
+        }
+    };
     loop {
         let news = tokio::select! {
             news = follower.next() => news,
             () = until(end) => {
-                return Err(failure(refusal(options, paths).unwrap_or((BLOCKED, reason))));
+                return Err(failure(refusal(options, paths).unwrap_or(Refusal::Blocked(reason))));
             }
         };
         match news {
@@ -139,7 +155,7 @@ async fn wait(
                 if fails && let Some(refusal) = refusal(options, paths) {
                     return Err(failure(refusal));
                 }
-                if why != reason && std::io::stderr().is_terminal() {
+                if why != reason && !options.quiet && std::io::stderr().is_terminal() {
                     report(format_args!("waiting: {why}"));
                 }
                 reason = why;
@@ -151,18 +167,26 @@ async fn wait(
     }
 }
 
+/// The reason why a request was not granted in time.
+enum Refusal {
+    /// Another request has the lock.
+    Held(String),
+    /// No lock can be granted.
+    Blocked(String),
+}
+
 /// Finds out why a request waits. Only another request for the same lock is a conflict: a caller
 /// concludes from that status that the command runs elsewhere. `None` if no reason is known.
-fn refusal(options: &Options, paths: &HostPaths) -> Option<Failure> {
+fn refusal(options: &Options, paths: &HostPaths) -> Option<Refusal> {
     let list = list::read(paths).ok()?;
     if let Some(obstacle) = list.obstacles.into_iter().next() {
-        return Some((BLOCKED, obstacle));
+        return Some(Refusal::Blocked(obstacle));
     }
     // A single request may be this one, which has just been granted.
     let requests: Vec<&Line> = list.locks.iter().filter(|line| line.name == options.name).collect();
     let holder =
         requests.iter().find(|line| line.number.is_some()).filter(|_| requests.len() > 1)?;
-    Some((options.conflict, format!("{} holds it: {}", holder.node, holder.command)))
+    Some(Refusal::Held(format!("{} holds it: {}", holder.node, holder.command)))
 }
 
 /// Tells the cluster that the command has ended.

@@ -5,6 +5,7 @@
 mod exclusion;
 pub(crate) mod member;
 pub(crate) mod note;
+pub(crate) mod verdict;
 
 use std::io::{self, Write};
 
@@ -14,8 +15,9 @@ use serde_json::{Value as Json, json};
 
 use self::exclusion::Exclusion;
 use self::member::Member;
+use self::verdict::Verdict;
 use super::{HostPaths, check};
-use crate::domain::Proof;
+use crate::domain::{Proof, STILL_MEMBER};
 use crate::fencing_sequence::{FencingSequence, Next};
 use crate::plan::{Agents, Device, NodePlan};
 use crate::shell::agent_metadata;
@@ -159,17 +161,20 @@ async fn execute(
         (Some(node), Task::Status) => status_of(node, &mut reporter).await?,
     };
     let calls = std::mem::take(&mut reporter.calls);
-    let still = format!("success, but {name} is still a member: the device does not control it");
-    let (text, code) = match result {
-        Outcome::Success => ("success", 0),
-        Outcome::Alive => (still.as_str(), 1),
-        Outcome::State(state) => (state, 0),
-        Outcome::Failed => ("failed", 1),
-        Outcome::Undefined => ("undefined", 2),
+    let still = format!("success, but {name} {STILL_MEMBER}");
+    let (text, verdict, code) = match result {
+        Outcome::Success => ("success", Verdict::Success, 0),
+        Outcome::Alive => (still.as_str(), Verdict::StillMember, 1),
+        Outcome::State(state) => (state, Verdict::Success, 0),
+        Outcome::Failed => ("failed", Verdict::Failed, 1),
+        Outcome::Undefined => ("undefined", Verdict::Undefined, 2),
     };
     writeln!(err, "{word} {name} {text}")?;
     if json {
-        writeln!(out, "{}", json!({ "node": name, "task": word, "result": text, "asked": calls }))?;
+        let all = json!({
+            "node": name, "task": word, "result": text, "verdict": verdict, "asked": calls,
+        });
+        writeln!(out, "{all}")?;
     }
     if let (Outcome::State(ON), Some(node)) = (result, node) {
         check::answered(&plan, node, paths);

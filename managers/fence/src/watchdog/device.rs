@@ -10,6 +10,7 @@
 
 mod holder;
 mod ioctl;
+mod ipmi;
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -21,6 +22,7 @@ use rustix::fs::{Mode, OFlags, major, minor, open};
 use rustix::io::Errno;
 
 use self::holder::Holder;
+use self::ipmi::Ipmi;
 
 /// Time for the previous user of a busy device to close it.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -37,6 +39,7 @@ pub struct Device {
     file: File,
     path: PathBuf,
     has_magic_close: bool,
+    ipmi: Option<Ipmi>,
     holder: Option<Holder>,
 }
 
@@ -65,9 +68,11 @@ impl Device {
                 Err(why) => return Err(format!("{name}: {why}")),
             }
         };
-        let has_magic_close =
-            ioctl::has_magic_close(&file).map_err(|why| format!("{name} is no watchdog: {why}"))?;
-        Ok(Self { file, path: path.to_owned(), has_magic_close, holder: None })
+        let (has_magic_close, identity) =
+            ioctl::support(&file).map_err(|why| format!("{name} is no watchdog: {why}"))?;
+        let ipmi = Ipmi::of(&identity, Path::new(ipmi::PARAMETERS));
+        let has_magic_close = has_magic_close || ipmi.is_some();
+        Ok(Self { file, path: path.to_owned(), has_magic_close, ipmi, holder: None })
     }
 
     /// Sets the timeout, and makes sure that the watchdog expires even if this process ends.
@@ -83,7 +88,11 @@ impl Device {
                  driver with nowayout=1, or use another watchdog"
             ));
         }
-        let wanted = u32::try_from(timeout.as_secs()).unwrap_or(u32::MAX);
+        let mut wanted = u32::try_from(timeout.as_secs()).unwrap_or(u32::MAX);
+        if let Some(ipmi) = &self.ipmi {
+            ipmi.check().map_err(|why| format!("{name} {why}"))?;
+            wanted = wanted.min(ipmi::MAX_TIMEOUT);
+        }
         let seconds = ioctl::set_timeout(&self.file, wanted)
             .and_then(|seconds| if seconds == 0 { Err(Errno::RANGE) } else { Ok(seconds) })
             .map_err(|why| format!("the timeout of {name} cannot be set to {wanted} s: {why}"))?;
@@ -111,6 +120,9 @@ impl Device {
     /// The watchdog is still running, usually because of `nowayout`.
     pub fn stop(&mut self) -> io::Result<()> {
         self.holder.take().into_iter().for_each(Holder::end);
+        if self.ipmi.as_ref().is_some_and(Ipmi::is_nowayout) {
+            return Err(io::Error::other("its driver has the option nowayout"));
+        }
         // A magic close does not report whether it has worked.
         match ioctl::disable(&self.file) {
             Err(Errno::BUSY) => Err(io::Error::other("its driver has the option nowayout")),
@@ -124,6 +136,9 @@ impl Device {
     /// Whether sysfs reports that the watchdog cannot be stopped.
     #[must_use]
     pub fn is_nowayout(&self) -> bool {
+        if let Some(ipmi) = &self.ipmi {
+            return ipmi.is_nowayout();
+        }
         let Ok(device) = self.file.metadata().map(|it| it.rdev()) else { return false };
         let directory = match (major(device), minor(device)) {
             LEGACY_DEVICE => "/sys/class/watchdog/watchdog0".to_owned(),

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use fence::domain::STILL_MEMBER;
 
+use super::NodeAgent;
 use crate::machine::{Command, Services};
 
 /// Timeout for fencing one node, including all of its fence methods.
@@ -32,6 +33,14 @@ pub(super) struct Fencing {
     failures: BTreeMap<u32, Failure>,
     /// Nodes that the cluster has lost. The fence domain fences them itself.
     pub(super) lost: BTreeSet<u32>,
+    /// See [`set_fenced_in_vain`].
+    in_vain: BTreeMap<u32, bool>,
+}
+
+/// Completes the next [`super::Input::Fenced`] for this node: whether the fencing failed because
+/// the devices reported success and the node is still a member.
+pub fn set_fenced_in_vain(agent: &mut NodeAgent, node: u32, in_vain: bool) {
+    agent.fencing.in_vain.insert(node, in_vain);
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -85,12 +94,12 @@ impl Fencing {
 
     /// Handles the end of `fence_node`. `failure` is the reason if it failed.
     pub(super) fn ended(&mut self, now: Duration, node: u32, failure: Option<String>) {
+        let in_vain = self.in_vain.remove(&node).unwrap_or(false);
         let Some(attempt) = self.begun.get_mut(&node) else { return };
         (attempt.until, attempt.runs, attempt.worked) =
             (now + FENCING_TIMEOUT, false, failure.is_none());
         if let Some(words) = failure {
-            let (spared, in_vain) = (attempt.spared, words.contains(STILL_MEMBER));
-            self.failures.insert(node, Failure { spared, words, in_vain });
+            self.failures.insert(node, Failure { spared: attempt.spared, words, in_vain });
         }
     }
 

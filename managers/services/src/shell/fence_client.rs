@@ -7,9 +7,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use std::{io, thread};
 
+use fence::domain::STILL_MEMBER;
+use fence::internal::Verdict;
 use fence::shell::control::{Answer, Asker, ControlRequest, View};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
+
+use crate::node_agent::fencing::set_fenced_in_vain;
+use crate::node_agent::{Input, NodeAgent};
 
 /// Interval between two requests to `fenced`, and their timeout. Together they must be shorter than
 /// the time after which a member without a manager counts as idle.
@@ -18,6 +23,16 @@ const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of replies after which `fenced` responds again. By the second one, its subscription has
 /// delivered the current view.
 const PINGS_TO_RECOVER: u32 = 2;
+
+/// Bytes that are kept of the output of `fence_node`, which contains that of all its agents.
+const MAX_OUTPUT: usize = 32 << 20;
+
+/// A failed fencing.
+pub(super) struct Failure {
+    reason: String,
+    /// The devices reported success, but do not control the node.
+    in_vain: bool,
+}
 
 /// The last view of `fenced`. It proves nothing while `fenced` hangs, because it may be outdated.
 struct Publisher {
@@ -110,26 +125,34 @@ pub(super) fn guard(run_dir: &Path, node: u32, boot: String) {
     }));
 }
 
-/// Fences a node with all of its methods. Returns the reason of a failure.
-pub(super) async fn fence(name: String) -> Option<String> {
+/// Fences a node with all of its methods.
+pub(super) async fn fence(name: String) -> Option<Failure> {
     let program = std::env::current_exe().ok().map(|own| own.with_file_name("fence_node"));
     let program = program.filter(|it| it.is_file()).unwrap_or_else(|| "fence_node".into());
-    let arguments = vec!["-v".into(), name.into()];
+    let arguments = ["-v", "--json", "--", &name].map(Into::into).to_vec();
     // `fence_node` has a timeout for each of its agents.
     let limit = fence::plan::MAX_ROUND;
-    let call = agents::Call { arguments, limit, ..agents::Call::new(program) };
-    let outcome = agents::run(&call).await;
-    (!outcome.is_success()).then(|| {
-        let text = outcome.full_output();
-        if let Some(line) = text.lines().find(|line| line.contains(fence::domain::STILL_MEMBER)) {
-            return line.to_owned();
-        }
-        let reasons: Vec<&str> = text
-            .lines()
-            .filter_map(|line| line.strip_prefix(fence::tools::node::AGENT_OUTPUT))
-            .collect();
-        if reasons.is_empty() { outcome.reason() } else { reasons.join("; ") }
-    })
+    let call = agents::Call { arguments, limit, keep: MAX_OUTPUT, ..agents::Call::new(program) };
+    let mut outcome = agents::run(&call).await;
+    if outcome.is_success() {
+        return None;
+    }
+    let json = std::mem::replace(&mut outcome.stdout, agents::Output::new(0)).text();
+    if Verdict::of_failure(&json) == Verdict::StillMember {
+        let reason = format!("fence {name} success, but {name} {STILL_MEMBER}");
+        return Some(Failure { reason, in_vain: true });
+    }
+    let text = outcome.full_output();
+    let reasons = text.lines().filter_map(|it| it.strip_prefix(fence::tools::node::AGENT_OUTPUT));
+    let reasons: Vec<&str> = reasons.collect();
+    let reason = if reasons.is_empty() { outcome.reason() } else { reasons.join("; ") };
+    Some(Failure { reason, in_vain: false })
+}
+
+/// The input for the node agent after [`fence()`].
+pub(super) fn ended(agent: &mut NodeAgent, node: u32, failure: Option<Failure>) -> Input {
+    set_fenced_in_vain(agent, node, failure.as_ref().is_some_and(|it| it.in_vain));
+    Input::Fenced { node, failure: failure.map(|it| it.reason) }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 #!/bin/sh
 # fence_lab: a minimal fence agent for the device "switch". With "fails=1" it fails, with "lies=1" it
-# reports success without switching, and "lasts=4" makes it take 4 s. With "dark=1" it reports every port
-# as off, and switches none. The lines of the file "device" in the same directory apply to every call.
+# reports success without switching, and "lasts=4" makes it take 4 s.
+# The lines of the file "device" in the same directory apply to every call.
 case "$*" in
 *metadata*)
     echo '<resource-agent name="fence_lab"><parameters/><actions>'
@@ -16,7 +16,6 @@ take() {
         port) port=$value ;;
         action) action=$value ;;
         lies) exit 0 ;;
-        dark) exit 2 ;;
         lasts) lasts=$value ;;
         fails) echo "the device is broken" >&2; exit 1 ;;
         esac

@@ -112,3 +112,16 @@ fn findings_name_the_node() {
     let nodes: Vec<&str> = found.iter().flat_map(|it| &it.nodes).map(String::as_str).collect();
     assert_eq!(nodes, ["here", "b"], "{found:?}");
 }
+
+#[test]
+fn every_command_refuses_a_ninth_fence_device_unless_it_was_there_before() {
+    let method = format!("<method name='m'>{}</method>", "<device name='old'/>".repeat(9));
+    let text = TEXT.replace("\"2\"/>", &format!("\"2\"><fence>{method}</fence></clusternode>"));
+    let is_refused =
+        |editor: &Editor| super::super::finding::any_problem(&findings(editor, "here", |_| false));
+    let mut editor = Editor::new(7, text.as_bytes()).expect("valid XML");
+    editor.set("cluster.clusternodes.clusternode[1]", "votes", "1").expect("valid");
+    assert!(!is_refused(&editor));
+    editor.original = TEXT.as_bytes().into();
+    assert!(is_refused(&editor));
+}

@@ -56,9 +56,12 @@ impl Service {
         let (client, closed) = (states.clone(), self.closed.0.clone());
         self.clients.insert(id.clone(), Client { states, is_queued: false });
         tokio::spawn(async move {
-            client.closed().await;
-            // Fails only if the service has ended.
-            let _ = closed.send(id);
+            tokio::select! {
+                () = client.closed() => drop(closed.send(id)),
+                // The service has ended, and may start again in this process. The connection stays
+                // open as long as `client` exists, so `cluster-lock` would never connect again.
+                () = closed.closed() => {}
+            }
         });
         Answer::Follow(follower)
     }

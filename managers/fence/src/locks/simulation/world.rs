@@ -274,6 +274,7 @@ impl World {
             self.views += 1;
             let newest = daemons.iter().max_by_key(|(id, it)| (it.state, u32::MAX - *id));
             let mut table = newest.expect("not empty").1.table.clone();
+            table.on_rules(Table::RULES);
             table.on_view(members.iter().copied());
             for (_, daemon) in daemons {
                 (daemon.table, daemon.state) = (table.clone(), self.views);
@@ -319,7 +320,8 @@ impl World {
             proofs.get(&(id, boot.to_owned())).is_some_and(|needs_time| settled || !needs_time)
         };
         let cluster = Cluster { table: &daemon.table, names: &self.names, is_stopped };
-        for command in daemon.agent.step(now, &cluster) {
+        let commands = daemon.agent.step(now, &cluster);
+        for command in daemon.agent.stamp(commands, if self.no_clock { 0 } else { self.now }) {
             // Some messages are lost.
             if self.random.u32(0..10) > 0 {
                 self.messages.push((at, view, id, command));

@@ -92,3 +92,14 @@ fn numbers_follow_the_clock() {
     table.on_command(1, Command::Request(later));
     assert_eq!([number(&table, 1, "x"), lock(&mut table, 1, "y", true)], [5000, 5001]);
 }
+
+#[test]
+fn a_repeated_report_raises_the_number_only_if_all_replicas_do_that() {
+    for (rules, expected) in [(1, 1), (2, 9001)] {
+        let mut table = table(1);
+        table.on_rules(rules);
+        let again = Report { instance: 1, number: 9000, ..Report::default() };
+        table.on_command(1, Command::Report(again));
+        assert_eq!(lock(&mut table, 1, "x", false), expected);
+    }
+}

@@ -1,5 +1,6 @@
 use super::{Unusable, read};
-use crate::power::configured;
+use crate::plan::Agents;
+use crate::power::trust::Trust;
 
 fn pairs(kind: &str, words: &str) -> String {
     let pairs = words.split('|').filter_map(|it| it.split_once('='));
@@ -20,7 +21,9 @@ fn trusted(properties: &str, resources: &str, levels: &str) -> Result<Vec<String
          <fencing-topology>{levels}</fencing-topology></configuration>",
         pairs("cluster_property_set", properties)
     );
-    let methods = read(text.as_bytes())?.nodes.iter().flat_map(configured).collect::<Vec<_>>();
+    let nodes = read(text.as_bytes())?.plan.nodes;
+    let methods = nodes.iter().flat_map(|node| Trust::of(node, &Agents::default()).methods);
+    let methods = methods.collect::<Vec<_>>();
     let devices = methods.iter().flat_map(|method| &method.devices);
     Ok(devices.map(|device| device.input(None).replace('\n', " ")).collect())
 }
@@ -62,7 +65,7 @@ fn a_level_needs_all_its_devices() {
 }
 
 #[test]
-fn nothing_is_trusted_where_a_wrong_report_could_stay_uncorrected() {
+fn nothing_is_trusted_without_fencing_or_with_watchdogs() {
     let x = device("x", "pcmk_host_list=a", TRUST);
     assert_eq!(trusted("stonith-enabled=false", &x, ""), Err(Unusable::FencingDisabled));
     assert_eq!(trusted("fencing-watchdog-timeout=-1", &x, ""), Err(Unusable::Watchdog));
@@ -71,5 +74,34 @@ fn nothing_is_trusted_where_a_wrong_report_could_stay_uncorrected() {
     assert_eq!(trusted("", &(device("sbd", "", "") + &x), ""), Ok(Vec::new()));
     let pattern = "<fencing-level target-pattern='.*' devices='x'/>";
     assert_eq!(trusted("", &x, pattern), Err(Unusable::LevelPatterns));
+    let template = x + "<template id='t' class='stonith' type='fence_sbd'/>";
+    assert_eq!(trusted("", &template, ""), Err(Unusable::Templates));
     assert_eq!(read(b"").err(), Some(Unusable::Unreadable));
+}
+
+#[test]
+fn a_hypervisor_or_a_reservation_is_not_trusted() {
+    for agent in ["virsh", "vmware_rest", "scsi"] {
+        assert_eq!(trusted("", &device(agent, "pcmk_host_list=a", TRUST), ""), Ok(Vec::new()));
+    }
+}
+
+#[test]
+fn a_device_with_unknown_arguments_is_skipped_with_a_warning() {
+    let with = |own: &str| device("x", &format!("pcmk_host_list=a|{own}"), TRUST);
+    for (resource, why) in [
+        (with("password=lrm://"), "its parameter password is stored by cibsecret"),
+        (with("pcmk_status_action=monitor"), "pcmk_status_action is not supported"),
+        (with("pcmk_future=1"), "pcmk_future is not supported"),
+        (with("port=#uname"), "port is not supported"),
+        (with("ip=1|ip=2"), "ip has several values"),
+        (with("").replacen("<nvpair", "<nvpair id-ref='shared'/><nvpair", 1), "a reference"),
+    ] {
+        assert_eq!(trusted("", &resource, ""), Ok(Vec::new()), "{why}");
+        let text = format!("<configuration>{resource}</configuration>");
+        let skipped = Vec::from_iter(read(text.as_bytes()).expect("it is valid").skipped);
+        assert!(matches!(&skipped[..], [one] if one.contains(why)), "{skipped:?}");
+    }
+    let usual = with("pcmk_status_action=status|pcmk_reboot_timeout=90");
+    assert_eq!(trusted("", &usual, "").map(|it| it.len()), Ok(1));
 }

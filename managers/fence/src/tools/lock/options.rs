@@ -19,7 +19,10 @@ Options:
   -n, --nonblock     Fail if the lock is not free; --nowait and --nb are the same
   -w, --wait <secs>  Wait at most this long for the lock; --timeout is the same
   -E, --conflict-exit-code <number>
-                     Exit status if another request has the lock (default 1)
+                     Exit status if -n or -w does not get the lock, instead of 1 and 75
+  --blocked-exit-code <number>
+                     Exit status instead of 75, regardless of -E
+  -q, --quiet        Print nothing if another request has the lock
   -c, --command <command line>
                      Run the command line with $SHELL
   -l, --list         List holders and waiting requests of all nodes
@@ -62,13 +65,19 @@ pub(super) struct Options {
     pub(super) wait: Option<Duration>,
     /// Exit status if another request has the lock.
     pub(super) conflict: u8,
+    /// Exit status if no lock can be granted.
+    pub(super) blocked: u8,
+    pub(super) quiet: bool,
+    /// Start the command through a keeper. No option sets this.
+    pub(super) has_keeper: bool,
     pub(super) command: Vec<OsString>,
 }
 
 pub(super) fn parse(arguments: Vec<OsString>) -> Result<Call, lexopt::Error> {
     let mut parser = lexopt::Parser::from_args(arguments);
     let (mut name, mut lists, mut json) = (None, false, false);
-    let (mut shared, mut wait, mut conflict) = (false, None, 1);
+    let (mut shared, mut wait, mut quiet) = (false, None, false);
+    let (mut conflict, mut blocked) = (None, None);
     let mut command = Vec::new();
     while let Some(argument) = parser.next()? {
         match argument {
@@ -79,7 +88,9 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<Call, lexopt::Error> {
                 let seconds: f64 = parser.value()?.parse()?;
                 wait = Some(Duration::try_from_secs_f64(seconds).map_err(|why| why.to_string())?);
             }
-            Short('E') | Long("conflict-exit-code") => conflict = parser.value()?.parse()?,
+            Short('E') | Long("conflict-exit-code") => conflict = Some(parser.value()?.parse()?),
+            Long("blocked-exit-code") => blocked = Some(parser.value()?.parse()?),
+            Short('q') | Long("quiet") => quiet = true,
             Short('c') | Long("command") if command.is_empty() => {
                 let shell = std::env::var_os("SHELL").filter(|shell| !shell.is_empty());
                 command =
@@ -106,7 +117,18 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<Call, lexopt::Error> {
     if command.is_empty() {
         return Err("the command is missing".into());
     }
-    Ok(Call::Run(Options { name, shared, wait, conflict, command }))
+    let (conflict, blocked) =
+        (conflict.unwrap_or(1), blocked.or(conflict).unwrap_or(super::BLOCKED));
+    Ok(Call::Run(Options {
+        name,
+        shared,
+        wait,
+        conflict,
+        blocked,
+        quiet,
+        has_keeper: false,
+        command,
+    }))
 }
 
 #[cfg(test)]
@@ -126,6 +148,9 @@ mod tests {
             shared: true,
             wait: Some(Duration::from_millis(1500)),
             conflict: 7,
+            blocked: 7,
+            quiet: false,
+            has_keeper: false,
             command: ["rsync", "-n", "--", "-w"].map(Into::into).to_vec(),
         };
         for line in [

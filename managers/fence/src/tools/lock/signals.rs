@@ -7,20 +7,29 @@ use std::task::Poll;
 use rustix::process::Signal;
 use tokio::signal::unix::{self, SignalKind};
 
-/// Handlers of the signals that end a command.
+/// Whether this process ignores a signal.
+pub(super) fn is_ignored(signal: Signal) -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let ignored = ignored.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());
+    ignored.unwrap_or(0) >> (signal.as_raw() - 1) & 1 == 1
+}
+
+/// Handlers of the signals that are passed on.
 pub(super) struct Signals(Vec<(Signal, unix::Signal)>);
 
 impl Signals {
     /// Installs the handlers. A signal that the caller ignores, as `nohup` does, stays ignored here
     /// and in the command.
     pub(super) fn new() -> std::io::Result<Self> {
-        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-        let ignored = ignored.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());
-        let is_handled = |signal: &Signal| ignored.unwrap_or(0) >> (signal.as_raw() - 1) & 1 == 0;
-        let all = [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM];
+        let all =
+            [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM, Signal::USR1, Signal::USR2];
         let handler = |it: Signal| Ok((it, unix::signal(SignalKind::from_raw(it.as_raw()))?));
-        all.into_iter().filter(is_handled).map(handler).collect::<Result<_, _>>().map(Self)
+        all.into_iter()
+            .filter(|it| !is_ignored(*it))
+            .map(handler)
+            .collect::<Result<_, _>>()
+            .map(Self)
     }
 
     pub(super) async fn next(&mut self) -> Signal {

@@ -27,11 +27,16 @@ pub(super) struct Member {
 
 /// Upper bound for the failure detection of the cluster.
 pub(crate) fn detection_time(daemon: &mut Connection) -> Duration {
-    let token = match daemon.map_get(Map::Keys, "totem.token") {
+    token_timeout(daemon) + MEMBERSHIP_CHANGE_TIME
+}
+
+/// The token timeout in effect. With a `corosync.conf`, it may be longer than `totem.token`.
+pub(crate) fn token_timeout(daemon: &mut Connection) -> Duration {
+    let token = daemon.map_get(Map::Keys, "runtime.config.totem.token");
+    match token.or_else(|_| daemon.map_get(Map::Keys, "totem.token")) {
         Ok(Value::U32(millis)) => Duration::from_millis(millis.into()),
         Ok(_) | Err(_) => DEFAULT_TOKEN_TIMEOUT,
-    };
-    token + MEMBERSHIP_CHANGE_TIME
+    }
 }
 
 impl Member {

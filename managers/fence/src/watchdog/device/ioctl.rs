@@ -23,12 +23,14 @@ const MAGIC_CLOSE: u32 = 0x100;
 /// `WDIOS_DISABLECARD`.
 const DISABLE_CARD: u32 = 1;
 
-/// Whether the watchdog keeps running if it is closed without the letter `V`.
-pub(super) fn has_magic_close(device: &File) -> Result<bool> {
+/// Whether the watchdog keeps running if it is closed without the letter `V`, and the name of its
+/// driver.
+pub(super) fn support(device: &File) -> Result<(bool, Vec<u8>)> {
     let mut info = Info::default();
     // SAFETY: the kernel writes one `watchdog_info`, which has the size and alignment of `Info`.
     unsafe { ioctl(device, Updater::<GET_SUPPORT, Info>::new(&mut info)) }?;
-    Ok(info[0] & MAGIC_CLOSE != 0)
+    let identity = info[2..].iter().flat_map(|word| word.to_ne_bytes());
+    Ok((info[0] & MAGIC_CLOSE != 0, identity.take_while(|byte| *byte != 0).collect()))
 }
 
 /// Sets the timeout and restarts it. Returns the seconds that the driver has chosen.

@@ -100,3 +100,15 @@ fn all_nodes_pause_after_each_has_failed_to_fence() {
     }
     assert_eq!(attempts, [(2, 0), (3, 0), (2, 10), (3, 10)]);
 }
+
+#[test]
+fn the_words_of_an_agent_do_not_decide_whether_a_device_is_blamed() {
+    for (words, in_vain) in [(fence::domain::STILL_MEMBER, false), ("other words", true)] {
+        let mut cluster = Cluster::new(2);
+        assert!(cluster.step(2, Input::Nothing));
+        let agent = cluster.agents.get_mut(&2).expect("it is there");
+        super::set_fenced_in_vain(agent, 1, in_vain);
+        agent.fencing.ended(cluster.now, 1, Some(words.to_owned()));
+        assert_eq!(agent.fencing.failures[&1].in_vain, in_vain, "{words}");
+    }
+}

@@ -56,7 +56,7 @@ impl Host {
 }
 
 /// Command lines in which `LOCK` stands for either program and its lock.
-const LINES: [&str; 8] = [
+const LINES: [&str; 10] = [
     "LOCK -c 'echo $((1 + 2)); exit 7'",
     "LOCK sh -c 'kill -TERM $$'",
     "LOCK sh -c 'echo $#' sh $(seq 30000)",
@@ -65,17 +65,30 @@ const LINES: [&str; 8] = [
     "trap '' HUP; LOCK sh -c 'kill -HUP $PPID $$; echo as under nohup'",
     "LOCK -c \"$(echo LOCK | sed 's/ / -n -E 9 /') true\"",
     "LOCK -c \"$(echo LOCK | sed 's/ / -w 2 /') true\"",
+    // Ctrl-C ends the loop of a shell.
+    "setsid -w env --default-signal bash -c \
+     'for n in 1 2; do echo $n; LOCK sh -c \"kill -INT -$$; kill -INT \\$\\$\"; done' | cat",
+    // A daemon that closes the output does not keep the caller waiting.
+    "LOCK sh -c 'echo started; sleep 100 >/dev/null 2>&1 9>&- &' 9>&1 | cat",
 ];
 
 #[test]
 fn commands_behave_as_under_flock() {
     let Some(host) = Host::new() else { return };
-    // A job that runs nowhere must not look like one that runs elsewhere.
-    for options in ["-n", "-w 0.5"] {
-        let blocked = host.run(&format!("cluster-lock {options} -E 0 job true"));
-        assert_eq!(blocked.code, Some(75), "{blocked:?}");
+    // A job that runs nowhere must not look like one that runs elsewhere, unless `-E` says so.
+    for (options, code) in [
+        ("-n", 75),
+        ("-w 0.5", 75),
+        ("-nq -E 9", 9),
+        ("-w 0.5 -E 0", 0),
+        ("-n -E 0 --blocked-exit-code 75", 75),
+    ] {
+        let blocked = host.run(&format!("cluster-lock {options} job true"));
+        assert!(blocked.code == Some(code) && !blocked.stderr.is_empty(), "{options}: {blocked:?}");
     }
     host.confirm();
+    let quiet = host.run("cluster-lock job cluster-lock --nowait --quiet job true");
+    assert_eq!((quiet.code, quiet.stderr.as_str()), (Some(1), ""));
     for line in LINES {
         let [theirs, ours] = ["flock file", "cluster-lock job"].map(|lock| {
             let Ran { code, stdout, .. } = host.run(&line.replace("LOCK", lock));
@@ -108,7 +121,7 @@ const MOVE: &str = "own=$(findmnt -fnt cgroup2 -o TARGET)$(sed -n 's/^0:://p' /p
                     echo $$ >\"${own%/cluster-lock-*}/cgroup.procs\" && exec \"$@\"";
 
 /// Commands whose job leaves the process group, or outlives or disables its `cluster-lock`.
-const ESCAPES: [&str; 8] = [
+const ESCAPES: [&str; 11] = [
     "su nobody -s /bin/sh -c 'sh job'",
     "sh -c 'timeout 100 sh job; true'",
     "setsid -f bash close sh job",
@@ -117,18 +130,33 @@ const ESCAPES: [&str; 8] = [
     "sh -c 'trap \"\" TERM; setsid sh job'",
     "sh -c 'kill -STOP $PPID; setsid sh job'",
     "sh -c 'kill -KILL $PPID; sh move setsid sh job; true'",
+    "sh -c '. ./front; kill -STOP $front; setsid sh job'",
+    "sh -c '. ./front; kill -KILL $front; sh move setsid -f bash close sh job'",
+    "sh late",
 ];
+
+/// Sets `front` to the process id of the `cluster-lock` that the caller has started.
+const FRONT: &str = "front=$(cat front-$CLUSTER_LOCK)";
+
+/// Starts a job outside of the cgroup after `cluster-lock` has returned.
+const LATE: &str = ". ./front; (while kill -0 $front 2>/dev/null; do sleep 0.05; done\n\
+                    sh move setsid -f bash close sh job) &";
 
 #[test]
 fn all_processes_of_a_command_keep_its_lock_and_end_with_it() {
     let Some(host) = Host::new() else { return };
     host.confirm();
     fs::set_permissions(host.lab.scratch(), Permissions::from_mode(0o755)).expect("it is ours");
-    for (name, text) in [("job", JOB), ("close", CLOSE), ("move", MOVE)] {
+    for (name, text) in
+        [("job", JOB), ("close", CLOSE), ("move", MOVE), ("front", FRONT), ("late", LATE)]
+    {
         fs::write(host.lab.scratch().join(name), text).expect("the directory is ours");
     }
     for (number, command) in ESCAPES.iter().enumerate() {
-        let start = format!("setsid -f cluster-lock l{number} -- {command} >pid{number}");
+        // The shell collects the exit status, so that no zombie is left.
+        let lock =
+            format!("sh -c 'echo $$ >front-l{number}; exec \"$@\"' sh cluster-lock l{number}");
+        let start = format!("setsid -f sh -c '\"$@\"; true' sh {lock} -- {command} >pid{number}");
         host.run_ok(&format!("{start}; until test -s pid{number}; do sleep 0.05; done"));
     }
     for (number, command) in ESCAPES.iter().enumerate() {
@@ -143,4 +171,45 @@ fn all_processes_of_a_command_keep_its_lock_and_end_with_it() {
     }
     let left: Vec<&str> = cgroups.lines().filter(|it| fs::exists(it).unwrap_or(true)).collect();
     assert_eq!((cgroups.lines().count(), left), (ESCAPES.len(), Vec::new()));
+}
+
+#[test]
+fn a_user_signal_reaches_the_command() {
+    let Some(host) = Host::new() else { return };
+    host.confirm();
+    let job = "trap 'exit 7' USR1; touch ready; while sleep 0.05; do :; done";
+    let send = "until test -e ready; do sleep 0.05; done; kill -USR1 $!; wait $!";
+    let ran = host.run(&format!("{{ cluster-lock job -c \"{job}\" >/dev/null 2>&1 & {send}; }}"));
+    assert_eq!(ran.code, Some(7), "{ran:?}");
+}
+
+#[test]
+fn the_number_is_not_older_than_the_proof_that_allowed_the_grant() {
+    let Some(host) = Host::new() else { return };
+    host.run_ok("setsid -f cluster-lock job -c 'echo $CLUSTER_LOCK_NUMBER' >number 2>&1");
+    host.run_ok("until cluster-lock --list | grep -q '^job'; do sleep 0.05; done");
+    // The absent node may grant locks until it is stopped.
+    let now: u64 = host.run_ok("date +%s%3N").trim().parse().expect("a number");
+    host.confirm();
+    let number = host.run_ok("until test -s number; do sleep 0.05; done; cat number");
+    assert!(number.trim().parse::<u64>().expect("a number") >= now, "{number} {now}");
+}
+
+#[test]
+fn holders_and_waiting_requests_survive_a_crash_of_the_cluster_daemon() {
+    let Some(mut host) = Host::new() else { return };
+    host.confirm();
+    let holder = "touch held; until test -e end; do sleep 0.05; done; echo holder";
+    host.run_ok(&format!("setsid -f cluster-lock job -c '{holder}' >>out 2>&1"));
+    host.run_ok("until test -e held; do sleep 0.05; done");
+    host.run_ok("setsid -f cluster-lock job echo waiter >>out 2>&1");
+    let are_listed = "until test $(cluster-lock --list | grep -c ^job) = 2; do sleep 0.05; done";
+    host.run_ok(are_listed);
+    host.lab.kill(0);
+    host.lab.start(0, &[]);
+    host.run_ok("fence_tool join -t 30 -w 30");
+    host.run_ok(are_listed);
+    host.confirm();
+    let out = host.run_ok("touch end; until grep -q waiter out; do sleep 0.05; done; cat out");
+    assert_eq!(out, "holder\nwaiter\n");
 }

@@ -1,0 +1,6 @@
+//! Items for the other crates of this project, and for its programs. They may change in every
+//! release.
+
+pub use crate::power::trust::Trust;
+pub use crate::tools::lock::program::cluster_lock;
+pub use crate::tools::node::verdict::Verdict;

@@ -1,0 +1,66 @@
+//! The driver `ipmi_watchdog`, which does not use the watchdog core of Linux.
+//!
+//! It has a magic close, but does not declare it. Its only device is `/dev/watchdog`, and its
+//! settings are parameters of the module. Its ioctl stops the timer even with `nowayout`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// Directory with the parameters of the module.
+pub(super) const PARAMETERS: &str = "/sys/module/ipmi_watchdog/parameters";
+
+/// Maximum timeout in seconds. The BMC gets 16 bits of tenths, and the driver does not check that.
+pub(super) const MAX_TIMEOUT: u32 = 6553;
+
+/// The directory with the parameters of the driver.
+#[derive(Debug)]
+pub(super) struct Ipmi(PathBuf);
+
+impl Ipmi {
+    /// `None` if `identity` is the name of another driver.
+    pub(super) fn of(identity: &[u8], parameters: &Path) -> Option<Self> {
+        (identity == b"IPMI").then(|| Self(parameters.to_owned()))
+    }
+
+    pub(super) fn is_nowayout(&self) -> bool {
+        ["Y", "1"].contains(&self.parameter("nowayout").as_str())
+    }
+
+    /// Fails unless the BMC stops the host at the timeout.
+    pub(super) fn check(&self) -> Result<(), String> {
+        let action = self.parameter("action");
+        if ["reset", "power_cycle", "power_off"].contains(&action.as_str()) {
+            return Ok(());
+        }
+        Err(format!(
+            "would not reset this host, because the action of ipmi_watchdog is \"{action}\"; load \
+             the driver with action=reset"
+        ))
+    }
+
+    fn parameter(&self, name: &str) -> String {
+        fs::read_to_string(self.0.join(name)).unwrap_or_default().trim().to_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Ipmi, fs};
+
+    #[test]
+    fn the_driver_is_accepted_only_if_it_stops_the_host() {
+        let dir = tempfile::tempdir().unwrap();
+        assert!(Ipmi::of(b"iTCO_wdt", dir.path()).is_none());
+        let ipmi = Ipmi::of(b"IPMI", dir.path()).unwrap();
+        assert!(ipmi.check().is_err(), "the action is unknown");
+        for (action, nowayout, expected) in [
+            ("reset", "N", (true, false)),
+            ("power_cycle", "Y", (true, true)),
+            ("none", "N", (false, false)),
+        ] {
+            fs::write(dir.path().join("action"), format!("{action}\n")).unwrap();
+            fs::write(dir.path().join("nowayout"), format!("{nowayout}\n")).unwrap();
+            assert_eq!((ipmi.check().is_ok(), ipmi.is_nowayout()), expected, "{action}");
+        }
+    }
+}
