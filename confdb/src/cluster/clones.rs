@@ -78,10 +78,15 @@ mod tests {
 
     #[test]
     fn a_promotable_clone_needs_an_agent_that_works_without_pacemaker() {
-        let clone = |inner| format!("<rm><clone name=\"c\" promotable=\"1\">{inner}</clone></rm>");
+        let clone =
+            |inner: &str| format!("<rm><clone name=\"c\" promotable=\"1\">{inner}</clone></rm>");
         assert_warned(&clone("<systemd unit=\"x\"/>"), "cluster.rm.clone: a promotable clone has");
         let pgsql = clone("<ocf type=\"heartbeat:pgsql\"/>");
         assert_warned(&pgsql, "cluster.rm.clone.ocf: heartbeat:pgsql finds its primary through");
+        for agent in ["ocf:heartbeat:pgsqlms", "suse:SAPHana", "ovn:ovndb-servers"] {
+            let section = clone(&format!("<ocf type=\"{agent}\"/>"));
+            assert_warned(&section, &format!("cluster.rm.clone.ocf: {agent} finds its primary"));
+        }
     }
 
     #[test]

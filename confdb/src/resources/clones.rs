@@ -11,7 +11,9 @@ const SINGLE_NODE_AGENTS: [&str; 5] = ["IPaddr", "IPaddr2", "IPv6addr", "LVM", "
 
 /// Promotable agents that find their primary through Pacemaker: in its node attributes, or in its
 /// notifications.
-const PACEMAKER_AGENTS: [&str; 12] = [
+const PACEMAKER_AGENTS: [&str; 19] = [
+    "SAPHana",
+    "SAPHanaController",
     "SAPInstance",
     "conntrackd",
     "db2",
@@ -20,10 +22,15 @@ const PACEMAKER_AGENTS: [&str; 12] = [
     "mariadb",
     "mpathpersist",
     "mysql",
+    "ovn:ovndb-servers",
     "pgsql",
+    "pgsqlms",
+    "rabbitmq:rabbitmq-server-ha",
     "rabbitmq-server-ha",
     "redis",
     "sg_persist",
+    "suse:SAPHana",
+    "suse:SAPHanaController",
 ];
 
 /// The name of an agent without the default prefixes: `ocf:heartbeat:Dummy` becomes `Dummy`.

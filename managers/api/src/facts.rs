@@ -197,6 +197,7 @@ impl Assessment {
             problems.extend(unknowns(sources, &picture.status.me, &missing));
             problems.extend(sources.services.ok().and_then(|view| locks(view, picture)));
             problems.extend(sources.services.into_iter().flat_map(unresponsive));
+            problems.extend(sources.services.into_iter().flat_map(vetoes));
             problems.extend_from_slice(sources.files);
             problems.sort_by_key(|problem| (problem.severity, problem.kind));
         }
@@ -286,6 +287,15 @@ fn unresponsive(view: &ServiceView) -> impl Iterator<Item = Problem> {
         let what = format!("the state of the services on {name} is unknown");
         let [why, remedy] = ["rgmanager does not answer there", FIND_CAUSE].map(str::to_owned);
         problem(Kind::ProgramMissing, vec![name], [what, why, remedy])
+    })
+}
+
+/// Instances of promotable clones that could not take over.
+fn vetoes(view: &ServiceView) -> impl Iterator<Item = Problem> {
+    services::internal::vetoed_instances(&view.services).into_iter().map(|(name, reason)| {
+        let what = format!("{name} runs, but must not be promoted");
+        let texts = [what, format!("its agent reports: {reason}"), String::new()];
+        problem(Kind::Waiting, vec![name.clone()], texts)
     })
 }
 

@@ -78,6 +78,9 @@ const EVENT_BATCH: usize = 1024;
 /// A member that delays a view is logged after this time.
 const LOG_DELAY: Duration = Duration::from_secs(3);
 
+/// All managers with this version of their rules, or a later one, send heartbeats.
+const MAX_HEARTBEAT_RULES: u32 = 3;
+
 /// The [`Shared::FLUSH_TIMEOUT`] of our managers.
 pub const HANG_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -373,7 +376,8 @@ impl<S: Shared> ReplicaThread<S> {
                 self.log_left_out();
                 self.rules = common_rules(view.members.iter().map(|it| it.pid));
                 let members = view.members.iter().map(|it| (it.node, it.pid));
-                let sends = |it: &Member| S::HAS_HEARTBEAT && common_rules([it.pid]) >= S::RULES;
+                let first = S::RULES.min(MAX_HEARTBEAT_RULES);
+                let sends = |it: &Member| S::HAS_HEARTBEAT && common_rules([it.pid]) >= first;
                 self.heartbeats.on_view(&view.members, sends);
                 self.replica.machine.0.on_rules(self.rules);
                 self.replica.machine.0.on_view(members);

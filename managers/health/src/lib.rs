@@ -18,6 +18,8 @@
 
 pub mod access;
 pub mod fencing;
+#[doc(hidden)]
+pub mod internal;
 pub mod modes;
 pub mod nodes;
 pub mod programs;

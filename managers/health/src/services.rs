@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::fencing::MADE_SURE;
+use crate::internal::ACCEPT_LOSS;
 use crate::{FencedNode, Found, Kind, Remedy, Severity, Times};
 
 /// Reason why a node cannot start a service while its manager probes the node.
@@ -199,13 +200,12 @@ pub(crate) fn problem(
 ) -> Option<(Kind, Found)> {
     let kind = service.kind()?;
     let Service { state, owner, unanswered, next, .. } = service;
-    let (waits, condition) = match service.waits_for.strip_suffix(MADE_SURE) {
-        Some(waits) => (waits.trim_end_matches("; "), MADE_SURE.to_owned()),
-        None => (service.waits_for.as_str(), String::new()),
-    };
+    let split = |end| Some((service.waits_for.strip_suffix(end)?.trim_end_matches("; "), end));
+    let found = [MADE_SURE, ACCEPT_LOSS].into_iter().find_map(split);
+    let (waits, condition) = found.unwrap_or((&service.waits_for, ""));
     let reason = service.reason.strip_prefix(NOT_RUNNING).unwrap_or(&service.reason);
     let mut why = reason.replace('\n', "; ");
-    let mut remedy = command(&condition, next);
+    let mut remedy = command(condition, next);
     let is_awaited = |node: &&FencedNode| {
         let confirm = Remedy::Confirm(node.name.clone());
         *next == confirm.to_string() || *next == confirm.for_cman()

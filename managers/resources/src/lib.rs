@@ -20,6 +20,8 @@
 
 pub mod backend;
 pub mod delta;
+#[doc(hidden)]
+pub mod internal;
 pub mod order;
 pub mod plan;
 pub mod rg_test;

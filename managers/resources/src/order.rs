@@ -1,14 +1,15 @@
 //! Order of the steps that start, stop or restart a service.
 //!
 //! A resource starts after its parent and stops before it. If a resource fails to stop, its parents
-//! keep running, because it may still use them.
+//! keep running, because it may still use them. Only the addresses of a primary stop after its
+//! demotion: the secondaries need them to receive its last writes.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use common::planted;
 
 use crate::backend::ResourceBackend;
-use crate::plan::{FailureScope, Resource};
+use crate::plan::{FailureScope, Resource, Role};
 
 /// Resources of a service in start order. Each one is identified by its position.
 #[derive(Debug)]
@@ -92,6 +93,9 @@ impl<'s> Layout<'s> {
     pub fn stops(&self, which: &BTreeSet<usize>) -> Vec<usize> {
         let mut order = Vec::new();
         self.stop(0, which, &mut order);
+        if order.iter().any(|place| self.resource(*place).role == Role::Primary) {
+            order.sort_by_key(|place| self.resource(*place).is_address());
+        }
         order
     }
 

@@ -17,6 +17,7 @@ mod reload;
 mod repair;
 mod scope;
 mod script;
+pub(crate) mod shared;
 mod started;
 mod stop;
 mod trigger;
@@ -30,9 +31,10 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 pub use self::host::Host;
-use self::job::{Answer, Job, JobAction};
+use self::job::{Answer, JobAction};
 pub use self::outcome::{Applied, Checked, Failure, Found, Outcome};
 pub use self::preview::Preview;
+use self::shared::Shared;
 use self::started::StartedResources;
 use self::stop::{MAX_TRIES, RETRY_DELAY, STILL_RUNNING};
 use crate::backend::ResourceBackend;
@@ -50,6 +52,7 @@ pub struct Runner {
     log: Log,
     began: Instant,
     memory: Mutex<Memory>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 /// State of the services on this node.
@@ -71,7 +74,13 @@ impl Runner {
     #[must_use]
     pub fn new(host: Host, log: Log) -> Self {
         let memory = Memory { ran: StartedResources::load(&host.started()), ..Memory::default() };
-        Self { host, log, began: Instant::now(), memory: Mutex::new(memory) }
+        Self {
+            host,
+            log,
+            began: Instant::now(),
+            memory: Mutex::new(memory),
+            shared: Arc::default(),
+        }
     }
 
     /// Kills agents that survived a crash of an earlier runner. This must be the first call: a
@@ -242,7 +251,7 @@ impl Runner {
         for place in &delta.reconfigure {
             let resource = after.resource(*place);
             if resource.actions.iter().any(|action| action.name == "reconfig") {
-                Job::new(resource, JobAction::Other("reconfig"), &self.host, &self.log).run().await;
+                self.job(resource, JobAction::Other("reconfig")).run().await;
             }
         }
         Applied { outcome, delta }
@@ -315,7 +324,7 @@ impl Runner {
         let mut jobs = JoinSet::new();
         for (place, depth, interval) in which {
             let does = JobAction::Status { depth, interval };
-            let job = Job::new(layout.resource(place), does, &self.host, &self.log);
+            let job = self.job(layout.resource(place), does);
             jobs.spawn(async move { (place, job.run().await) });
         }
         let mut answers = jobs.join_all().await;

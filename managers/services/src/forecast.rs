@@ -182,6 +182,7 @@ pub fn is_probing(services: &Services, node: &str) -> bool {
 /// Lets all jobs succeed, except the `hanging` probes.
 fn complete_jobs(services: &mut Services, hanging: &BTreeSet<(u32, String)>) {
     for _ in 0..=MAX_ROUNDS * services.services().len() {
+        services.assume_reports();
         let mut due = jobs(services);
         due.retain(|(node, name, job, _)| {
             *job != Job::Look || !hanging.contains(&(*node, name.clone()))

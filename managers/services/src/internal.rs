@@ -1,3 +1,40 @@
-//! Items for the other crates of this project. They may change in every release.
+//! Items for the other crates of this project. They may change in any release.
 
+pub use crate::machine::promotion::{CONSENT, Message};
+use crate::machine::{Phase, Services};
 pub use crate::node_agent::fencing::set_fenced_in_vain;
+pub use crate::node_agent::promotion::{Promotions, Records};
+use crate::promotion::{Obstacle, Presence};
+pub use crate::shell::replicated::Replicated;
+
+/// Whether a service is the primary of a promotable clone.
+#[must_use]
+pub fn is_primary(services: &Services, name: &str) -> bool {
+    services.is_primary(name)
+}
+
+/// Whether the manager of a node is a member that accepts a consent.
+#[must_use]
+pub fn accepts_consent(services: &Services, node: u32) -> bool {
+    services.presence(node) == Presence::Present
+}
+
+/// Whether the managers are about to report evidence on which a primary waits.
+#[must_use]
+pub fn awaits_evidence(services: &Services) -> bool {
+    services.awaits_evidence()
+}
+
+/// The running instances whose agents forbid a promotion, with the reasons.
+#[must_use]
+pub fn vetoed_instances(services: &Services) -> Vec<(&String, String)> {
+    let vetoed = |name: &str, node: u32| {
+        let (instance, it) = services.instance_for(name, node)?;
+        let Obstacle::Veto(reason) = services.promotion_obstacle(name, node)? else { return None };
+        (it.phase == Phase::Started).then_some((instance, reason))
+    };
+    let of_clone = |(_, name): (_, &String)| {
+        services.present().filter_map(|node| vetoed(name, node)).collect::<Vec<_>>()
+    };
+    services.primaries().flat_map(of_clone).collect()
+}

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | [`policy`] | cluster policy from the configuration, equal on all nodes |
 //! | [`clones`] | clones: one instance on each node, and the primary of a promotable clone |
+//! | `promotion` | which instance may be promoted: no standby with old data |
 //! | [`colocation`] | colocation: services that share a node, and services that never do |
 //! | [`placement`] | placement: where a service may run, and why not elsewhere |
 //! | [`machine`] | replicated state machine: state and owner of each service |
@@ -26,6 +27,7 @@ pub mod machine;
 pub mod node_agent;
 pub mod placement;
 pub mod policy;
+mod promotion;
 pub mod proof;
 mod renamed;
 pub mod shell;

@@ -14,6 +14,7 @@ mod explain;
 mod forbidden;
 mod index;
 mod modes;
+pub(crate) mod promotion;
 mod record;
 mod requests;
 mod tasks;
@@ -28,6 +29,7 @@ use serde::{Deserialize, Serialize};
 use self::index::LazyIndex;
 use self::worklist::Worklist;
 use crate::policy::{ClusterPolicy, Recovery};
+use crate::promotion::Evidence;
 
 pub use self::command::{
     CheckReport, Code, Command, Done, Operation, Outcome, Reply, Request, Ticket,
@@ -72,6 +74,9 @@ pub struct Services {
     /// Reason for the next start of each service whose present reason will be false by then.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     start_reasons: BTreeMap<String, String>,
+    /// Which instances may be promoted, by the name of the primary.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    evidence: BTreeMap<String, Evidence>,
     /// See [`Services::unresponsive`]. Always empty in the replicas themselves.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) unresponsive: Vec<u32>,
@@ -91,10 +96,13 @@ const RULES_2: u32 = 2;
 
 /// Since this version of the rules, the start of an outage is recorded, and a service does not
 /// start with the reason of its last stop if that is false by then.
-const RULES_3: u32 = 3;
+pub(crate) const RULES_3: u32 = 3;
+
+/// Since this version of the rules, a primary is placed only where it may be promoted.
+const RULES_4: u32 = 4;
 
 /// Newest version of the rules that this release supports.
-pub(crate) const RULES: u32 = RULES_3;
+pub(crate) const RULES: u32 = RULES_4;
 
 impl Services {
     /// Policy from the active configuration.
@@ -149,6 +157,9 @@ impl Services {
     /// Sets the version of the rules that all managers support.
     pub fn on_rules(&mut self, rules: u32) {
         let before = std::mem::replace(&mut self.rules, rules);
+        if rules.min(before) < RULES_4 {
+            self.evidence.clear();
+        }
         if rules < RULES_3 {
             self.outages.clear();
             self.start_reasons.clear();
@@ -183,6 +194,8 @@ impl Services {
                 node.off = Some("it left in order".to_owned());
             }
         }
+        let present = self.present.clone();
+        self.expire_evidence(|id| before.get(&id) == present.get(&id));
         if !before.keys().eq(self.present.keys()) {
             for service in self.services.values_mut().filter(|it| !it.frozen) {
                 service.tried.clear();
@@ -267,6 +280,9 @@ impl Services {
     }
 
     fn arrive(&mut self, from: u32, boot: String, arrival: u64, first: bool) {
+        for evidence in self.evidence.values_mut() {
+            evidence.reports.remove(&from);
+        }
         let node = self.nodes.entry(from).or_default();
         let another = node.boot != boot;
         // After a reboot, no earlier service is still running, whatever caused the reboot.
@@ -468,6 +484,11 @@ impl Services {
         if service.why != why {
             self.start_reasons.remove(name);
             why.clone_into(&mut service.why);
+        }
+        if let Some(evidence) = self.evidence.get_mut(name)
+            && matches!(phase, Phase::Started | Phase::Stopping)
+        {
+            (evidence.consent, evidence.is_new) = (None, false);
         }
         if phase == Phase::Started || matches!(service.goal, Goal::Off | Goal::Rest) {
             self.outages.remove(name);

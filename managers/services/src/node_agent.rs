@@ -10,6 +10,7 @@
 
 pub(crate) mod fencing;
 mod notes;
+pub(crate) mod promotion;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,6 +21,7 @@ use common::planted;
 pub use common::replica::Standing;
 
 use self::fencing::Fencing;
+use self::promotion::Promotions;
 use crate::machine::{
     CheckReport, Command, Done, Job, LocalState, Outcome, Phase, Request, Service, Services, Task,
 };
@@ -114,6 +116,8 @@ pub struct NodeAgent {
     /// Services whose last health check had no result, with the reasons.
     unanswered: BTreeMap<String, CheckReport>,
     outbox: Outbox<Command>,
+    /// `None` in a manager that keeps no records, as in release 0.4.
+    promotions: Option<Promotions>,
 }
 
 /// Job of a service.
@@ -150,6 +154,7 @@ impl NodeAgent {
             redefined: BTreeMap::new(),
             unanswered: BTreeMap::new(),
             outbox: Outbox::default(),
+            promotions: None,
         }
     }
 
@@ -225,6 +230,7 @@ impl NodeAgent {
         let mut actions = Vec::new();
         self.now = now;
         self.receive(now, input);
+        self.promotions.iter_mut().for_each(|it| it.wake(now));
         match standing {
             Standing::Acting => {}
             Standing::Outside if !self.lost => return actions,
@@ -244,10 +250,13 @@ impl NodeAgent {
         }
         self.outbox.on_view(services.present());
         if self.has_joined(services) {
+            self.promotions.iter_mut().for_each(|it| it.observe(services));
             self.attend(services, &mut actions);
             self.clear(now, services, &mut actions);
             let nodes = self.fencing.next(now, self.me, services);
             actions.extend(nodes.into_iter().map(Action::Fence));
+        } else {
+            self.promotions.iter_mut().for_each(Promotions::forget);
         }
         self.send_commands(time, services, &mut actions);
         actions
@@ -275,6 +284,7 @@ impl NodeAgent {
             .deadlines()
             .chain(self.fencing.deadlines())
             .chain(resting)
+            .chain(self.promotions.iter().flat_map(Promotions::deadlines))
             .chain(self.stop_at);
         all.filter(|at| *at > self.now).min()
     }
@@ -385,6 +395,15 @@ impl NodeAgent {
                 continue;
             }
             if task.job == Job::Start {
+                let permit = |it: &mut Promotions| it.permit(services, service, task.generation);
+                let Some(permit) = self.promotions.as_mut().map_or(Some(Ok(())), permit) else {
+                    continue;
+                };
+                if let Err(why) = permit {
+                    let outcome = Some(Outcome::NotStarted(why));
+                    self.jobs.insert(service.to_owned(), Work { task, outcome });
+                    continue;
+                }
                 self.local.insert(service.to_owned());
                 self.redefined.remove(service);
             }

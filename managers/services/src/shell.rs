@@ -12,6 +12,8 @@ pub(crate) mod journal;
 mod old_configurations;
 mod outage;
 mod promotable;
+mod records;
+pub(crate) mod replicated;
 mod requests;
 mod serve;
 mod settings;
@@ -22,11 +24,12 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use client::tasks::Daemon;
 use client::{Change, Error};
 use common::now::Now;
-use common::replica::{HANG_TIMEOUT, Shared};
+use common::replica::Shared;
 use common::runtime::{Event, Sources, boot_id};
 use common::service_marker;
 use fence::tools::HostPaths;
 use resources::Runner;
+use resources::internal::Vetoes;
 use resources::runner::Host;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -34,11 +37,14 @@ use tokio::task::JoinSet;
 use self::control::{Answer, ControlRequest, View};
 use self::jobs::{Jobs, News};
 use self::journal::Journal;
+use self::replicated::Replicated;
 use self::requests::Requests;
 pub use self::serve::{ClusterDown, serve};
 pub use self::settings::cluster_policy;
 use self::settings::{Settings, Text};
-use crate::machine::{Code, Command, Operation, Request, Services, Ticket};
+use crate::machine::promotion::Message;
+use crate::machine::{Code, Operation, Request, Ticket};
+use crate::node_agent::promotion::Records;
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};
 use crate::proof::{lost, proofs, unguarded};
 
@@ -54,13 +60,6 @@ const DOMAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Interval for repeated requests that the fence domain guards a node.
 const GUARD_AGAIN: Duration = Duration::from_secs(2);
-
-/// A step of the main loop reads all services. Results of jobs are collected for this time per
-/// service, so that their cost does not grow with the number of services.
-const BATCH_TIME: Duration = Duration::from_micros(200);
-
-/// Maximum time for which results of jobs are collected.
-const MAX_BATCH_TIME: Duration = Duration::from_millis(250);
 
 /// State of a running `rgmanager`.
 pub struct Manager {
@@ -84,6 +83,9 @@ pub struct Manager {
     version: u64,
     jobs: Jobs,
     chores: JoinSet<Chore>,
+    /// Whether a chore is writing the records of the primaries.
+    is_storing: bool,
+    vetoes: watch::Receiver<Vetoes>,
     fences: watch::Receiver<fence::shell::control::View>,
     /// Latest proofs of the fence domain.
     proofs: Vec<Proof>,
@@ -107,37 +109,8 @@ pub struct Manager {
 }
 
 /// Replica of the state that all service managers share.
-type Replica = common::replica::ReplicaHandle<Services>;
-type State = common::replica::State<Services>;
-
-impl Shared for Services {
-    type Command = Command;
-    const RULES: u32 = crate::machine::RULES;
-    /// The services of an absent manager start elsewhere only with a proof of the fence domain.
-    const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
-    const HAS_HEARTBEAT: bool = true;
-
-    fn show_unresponsive(&mut self, nodes: Vec<u32>) {
-        self.unresponsive = nodes;
-    }
-
-    fn on_rules(&mut self, rules: u32) {
-        Self::on_rules(self, rules);
-    }
-
-    fn on_view(&mut self, members: impl Iterator<Item = (u32, u32)>) {
-        Self::on_view(self, members);
-    }
-
-    fn on_command(&mut self, from: u32, command: Command) {
-        Self::on_command(self, from, command);
-    }
-
-    fn snapshot_interval(&self) -> Duration {
-        let count = u32::try_from(self.services().len()).unwrap_or(u32::MAX);
-        BATCH_TIME.saturating_mul(count).min(MAX_BATCH_TIME)
-    }
-}
+type Replica = common::replica::ReplicaHandle<Replicated>;
+type State = common::replica::State<Replicated>;
 
 /// Requests by signal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -165,13 +138,15 @@ enum Chore {
     Fenced(u32, Option<fence_client::Failure>),
     /// Whether the cluster daemon has restarted in time after a crash.
     Returned(bool),
+    Stored(std::io::Result<Records>),
 }
 
 /// Events of `rgmanager` itself.
 enum Own {
     Job(News),
     Chore(Chore),
-    Fences,
+    /// The fence domain or a veto of an agent has changed.
+    Changed,
 }
 
 impl Manager {
@@ -187,12 +162,7 @@ impl Manager {
         let journal = Journal::open(&settings::log_file(&running.text, &paths));
         journal.log(&format!("rgmanager {} started", env!("CARGO_PKG_VERSION")));
         let settings = Settings::read(text(&daemon).await?).await;
-        let runner_log = journal.clone();
-        let host = Host { work: paths.run_dir.join("agents"), ..Host::default() };
-        let runner = Runner::new(host, std::sync::Arc::new(move |line| runner_log.log(line)));
-        // Leftover agents of an earlier manager must not finish after this manager has probed the
-        // services.
-        runner.end_leftovers().await;
+        let runner = runner(&paths, journal.clone()).await;
         let boot = boot_id()?;
         let first = service_marker::begin(&paths.run_dir, &boot)?;
         // Announce this before any service can start: if both daemons are killed at once, the fence
@@ -203,8 +173,7 @@ impl Manager {
             // Without the state of the domain, this node would seem to be outside of it.
             let _ = tokio::time::timeout(DOMAIN_TIMEOUT, fences.changed()).await;
         }
-        let arrival = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-        let arrival = u64::try_from(arrival).unwrap_or_default();
+        let arrival = unix_millis();
         let mut jobs = Jobs::new(runner, journal.clone());
         if !first {
             for text in old_configurations::load(&paths.run_dir) {
@@ -215,6 +184,8 @@ impl Manager {
             replica: Replica::join(&paths.socket, GROUP, "rgmanager")?,
             fences,
             node_agent: NodeAgent::new(status.me.id, boot, arrival, first),
+            is_storing: false,
+            vetoes: jobs.shared().vetoes(),
             jobs,
             daemon,
             paths,
@@ -241,6 +212,7 @@ impl Manager {
             stepped: Instant::now(),
             step_at: None,
         };
+        manager.load_records();
         manager.configured(settings);
         Ok(manager)
     }
@@ -268,7 +240,7 @@ impl Manager {
                     return End::DaemonRestarted;
                 }
                 Event::Own(Own::Chore(chore)) => self.on_chore(chore),
-                Event::Own(Own::Fences) => self.defer(Input::Nothing),
+                Event::Own(Own::Changed) => self.defer(Input::Nothing),
                 Event::Timeout => {}
                 Event::Request(request) => self.handle(request),
                 Event::Signal(Signal::HandOver) => {
@@ -326,13 +298,14 @@ impl Manager {
         deadline: Instant,
         requests: &mut mpsc::Receiver<control::PendingRequest>,
         signals: &mut mpsc::Receiver<Signal>,
-    ) -> Event<Services, ControlRequest, Signal, Own> {
+    ) -> Event<Replicated, ControlRequest, Signal, Own> {
         let own = async {
             tokio::select! {
                 biased;
                 news = self.jobs.next() => Own::Job(news),
                 Some(Ok(chore)) = self.chores.join_next() => Own::Chore(chore),
-                Ok(()) = self.fences.changed() => Own::Fences,
+                Ok(()) = self.fences.changed() => Own::Changed,
+                Ok(()) = self.vetoes.changed() => Own::Changed,
             }
         };
         let (replica, daemon) =
@@ -359,6 +332,7 @@ impl Manager {
                 self.step(input);
             }
             Chore::Returned(_) => self.give_up_waiting(),
+            Chore::Stored(result) => self.on_stored(result),
         }
     }
 
@@ -456,9 +430,12 @@ impl Manager {
         (self.stepped, self.step_at) = (Instant::now(), None);
         let now = Now::since(self.began);
         let (services, standing) = (std::sync::Arc::clone(&self.state.shared), self.standing());
-        for action in self.node_agent.step(now, &services, standing, input) {
+        self.prepare_promotions();
+        let actions = self.node_agent.step(now, &services, standing, input);
+        self.flush_promotions();
+        for action in actions {
             match action {
-                Action::Send(command) => self.replica.send(command),
+                Action::Send(command) => self.replica.send(Message::Command(command)),
                 Action::Run { service, job } => {
                     let ran = services.services().get(&service).is_some_and(|it| it.ran);
                     self.jobs.run(&service, job, ran);
@@ -548,7 +525,7 @@ impl Manager {
         let fences = self.fences.borrow();
         let nodes = fences.domain.nodes().iter();
         let members = nodes.filter(|(_, node)| node.member).map(|(id, _)| *id).collect();
-        View { me: self.me, members, acting, services: (*self.state.shared).clone() }
+        View { me: self.me, members, acting, services: (**self.state.shared).clone() }
     }
 
     fn handle(&mut self, request: control::PendingRequest) {
@@ -583,6 +560,20 @@ impl Manager {
         let limit = |name: &str, phase| self.jobs.limit(name, phase);
         self.requests.answer(&self.state.shared, now, lost, limit);
     }
+}
+
+async fn runner(paths: &HostPaths, journal: Journal) -> Runner {
+    let host = Host { work: paths.run_dir.join("agents"), ..Host::default() };
+    let runner = Runner::new(host, std::sync::Arc::new(move |line| journal.log(line)));
+    // Leftover agents of an earlier manager must not finish after this manager has probed the
+    // services.
+    runner.end_leftovers().await;
+    runner
+}
+
+fn unix_millis() -> u64 {
+    let millis = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+    u64::try_from(millis).unwrap_or_default()
 }
 
 /// Reads the active configuration of the cluster.

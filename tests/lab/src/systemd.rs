@@ -63,6 +63,8 @@ pub struct Image {
     /// Whether the managers and the Debian packages of `docs/first-cluster.md` are installed, and
     /// the hosts may change their addresses.
     pub tutorial: bool,
+    /// Whether PostgreSQL and its agent for Pacemaker are installed in addition to these.
+    pub postgresql: bool,
     /// Whether each host has a file system of its own, which can be frozen.
     pub disks: bool,
     /// Path below `/`, content and permissions of each file.

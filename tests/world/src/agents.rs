@@ -46,7 +46,7 @@ impl World {
             );
             // An operator can request the repair of a running service on any host.
             let repairs = job == Job::Start && self.hosts[&id].running.contains_key(service);
-            if !repairs {
+            if !repairs && self.database.is_none() {
                 self.judge(id, service, job);
             }
         }
@@ -55,6 +55,9 @@ impl World {
         }
         let is = self.hosts[&id].running.get(service).copied();
         let (takes, result) = match job {
+            _ if !self.judge_promotion(id, service, job) => {
+                (10, Some((None, Outcome::NotStarted(words()))))
+            }
             Job::Look => self.look_for(is),
             Job::Start => self.start_service(id, service),
             Job::Stop => self.stop_service(service, is),

@@ -254,7 +254,7 @@ impl World {
         }
     }
 
-    fn shut_down(&mut self, id: u32) {
+    pub(crate) fn shut_down(&mut self, id: u32) {
         let host = self.hosts.get_mut(&id).expect("it exists");
         if !host.runs(self.now) {
             return;

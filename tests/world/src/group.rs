@@ -26,6 +26,9 @@ const NEW_FIELDS: [&str; 12] = [
     "clones",
 ];
 
+/// Fields that managers of release 0.4 drop as well.
+const FIELDS_AFTER_0_4: [&str; 1] = ["evidence"];
+
 /// Identifies the last view that used a state. The default value means "no state".
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 struct Age {
@@ -91,8 +94,12 @@ where
     S::Command: Clone + Debug,
 {
     pub(crate) fn join(&mut self, host: u32, old: bool) {
+        self.join_with(host, if old { 0 } else { S::RULES });
+    }
+
+    pub(crate) fn join_with(&mut self, host: u32, rules: u32) {
         self.pids += 1;
-        let pid = announce(self.pids, if old { 0 } else { S::RULES });
+        let pid = announce(self.pids, rules);
         let (copy, view, in_transit) = (Rc::default(), BTreeMap::new(), Vec::new());
         let standing = Standing::Outside;
         let manager = Manager {
@@ -245,13 +252,12 @@ where
         state.on_rules(rules);
         state.on_view(view());
         let state = Rc::new(state);
-        let old = |pid: u32| common_rules([pid]) == 0;
-        let mixed = members.values().any(|pid| old(*pid));
-        // A sender with the old rules lacks the new fields.
-        let given = if old(self.managers[&source].pid) {
-            without_new_fields(&*state)
-        } else {
-            (*state).clone()
+        let mixed = rules < S::RULES;
+        // A sender with older rules lacks the new fields.
+        let given = match common_rules([self.managers[&source].pid]) {
+            0 => without(&*state, &[&NEW_FIELDS[..], &FIELDS_AFTER_0_4].concat()),
+            rules if rules < S::RULES => without(&*state, &FIELDS_AFTER_0_4),
+            _ => (*state).clone(),
         };
         for id in members.keys().filter(|id| **id != source) {
             let manager = self.managers.get_mut(id).expect("it is a member");
@@ -331,19 +337,19 @@ where
     }
 }
 
-/// Returns a state as a manager with the old rules sends it: without the new fields.
-fn without_new_fields<S: Shared>(state: &S) -> S {
-    fn strip(value: &mut Value) {
+/// Returns a state as a manager with older rules sends it: without these fields.
+fn without<S: Shared>(state: &S, unknown: &[&str]) -> S {
+    fn strip(value: &mut Value, unknown: &[&str]) {
         match value {
             Value::Object(fields) => {
-                fields.retain(|name, _| !NEW_FIELDS.contains(&name.as_str()));
-                fields.values_mut().for_each(strip);
+                fields.retain(|name, _| !unknown.contains(&name.as_str()));
+                fields.values_mut().for_each(|it| strip(it, unknown));
             }
-            Value::Array(values) => values.iter_mut().for_each(strip),
+            Value::Array(values) => values.iter_mut().for_each(|it| strip(it, unknown)),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
         }
     }
     let mut value = serde_json::to_value(state).expect("a state is always JSON");
-    strip(&mut value);
+    strip(&mut value, unknown);
     serde_json::from_value(value).expect("each field has a default")
 }

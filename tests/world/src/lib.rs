@@ -14,6 +14,8 @@
 //! with the rules of release 0.2.0-edec647: all copies stay alike. In some worlds, watchdogs are
 //! the only fence devices, and often fire late. In two of eleven worlds, services run together or
 //! apart. In some, the fence devices have `trust_status`, and answer late or lie (`power.rs`).
+//! Worlds of their own have a promotable clone, and hosts that return with old data
+//! (`databases.rs`).
 //!
 //! `SEEDS=0..20000 cargo test -p world worlds` simulates more clusters, and
 //! `SEEDS=7` a single one.
@@ -22,6 +24,8 @@
 mod agents;
 #[cfg(test)]
 mod configurations;
+#[cfg(test)]
+mod databases;
 #[cfg(test)]
 mod devices;
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Runs `rgmanager` on each simulated host, with the fencing proofs that it gets from `fenced`.
 
-use common::replica::Standing;
+use common::replica::{Shared, Standing};
+use services::internal::{Message, Promotions};
 use services::machine::{LocalState, Operation, Phase, Request, Services, Ticket};
 use services::node_agent::{Action, Input, NodeAgent};
 use services::proof::{lost, proofs, unguarded};
@@ -22,13 +23,21 @@ impl World {
         let (now, old) = (self.now, self.hosts[&id].old);
         let host = self.hosts.get_mut(&id).expect("it exists");
         let first = !std::mem::replace(&mut host.marked, true);
-        let node_agent = NodeAgent::new(id, host.boot.to_string(), now + 1, first);
+        let mut node_agent = NodeAgent::new(id, host.boot.to_string(), now + 1, first);
+        let is_0_4 = self.database.as_ref().is_some_and(|it| it.release_0_4.contains(&id));
+        if let Some(database) = self.database.as_ref().filter(|_| !is_0_4) {
+            Promotions::attach(&mut node_agent, database.records(id));
+        }
         (host.manager.node_agent, host.manager.leaving, host.lost) =
             (Some(node_agent), false, None);
         if let Some(fenced) = &mut host.fenced.node_agent {
             fenced.set_weight(1);
         }
-        self.services.join(id, old);
+        if is_0_4 {
+            self.services.join_with(id, <Services as Shared>::RULES);
+        } else {
+            self.services.join(id, old);
+        }
         self.log(format_args!("the manager of host {id} starts"));
         self.configure(id);
     }
@@ -46,7 +55,7 @@ impl World {
     /// Returns the services as this host sees them, if it is quorate.
     pub(crate) fn known(&self, id: u32) -> Option<&Services> {
         let manager = self.services.managers.get(&id)?;
-        (manager.standing == Standing::Acting).then_some(&*manager.copy)
+        (manager.standing == Standing::Acting).then_some(&**manager.copy)
     }
 
     pub(crate) fn step_manager(&mut self, id: u32, input: Input) {
@@ -55,6 +64,7 @@ impl World {
             return;
         }
         let standing = self.standing(id);
+        self.report_veto(id);
         let host = self.hosts.get_mut(&id).expect("it exists");
         if let Some(missed) = &mut host.stalled {
             missed.extend(Some(input).filter(|it| !matches!(it, Input::Nothing)));
@@ -68,14 +78,16 @@ impl World {
             host.stopped.clear();
         }
         let copy = &self.services.managers[&id].copy;
-        for action in node_agent.step(time, copy, standing, input) {
+        let actions = node_agent.step(time, copy, standing, input);
+        self.flush_promotions(id);
+        for action in actions {
             match action {
                 Action::Send(command) => {
                     if !matches!(command, services::machine::Command::Configure(..)) {
                         self.log(format_args!("manager {id} says {command:?}"));
                     }
                     let at = now + self.rng.u64(1..200);
-                    self.services.send(id, at, command);
+                    self.services.send(id, at, Message::Command(command));
                 }
                 Action::Run { service, job } => self.run(id, &service, job),
                 Action::Abort(service) => {

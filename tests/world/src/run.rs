@@ -9,6 +9,7 @@ use std::thread;
 
 use common::planted::plant;
 
+use crate::databases::FIRST_SEED;
 use crate::watchdogs;
 use crate::world::World;
 
@@ -58,7 +59,16 @@ fn failures(seeds: Range<u64>) -> BTreeMap<u64, String> {
 
 #[test]
 fn simulated_worlds_violate_no_property() {
-    let failed = failures(kit::seeds(0..150));
+    expect_none(&failures(kit::seeds(0..150)));
+}
+
+#[test]
+fn no_instance_with_old_data_is_promoted() {
+    let seeds = kit::seeds(0..16);
+    expect_none(&failures(FIRST_SEED + seeds.start..FIRST_SEED + seeds.end));
+}
+
+fn expect_none(failed: &BTreeMap<u64, String>) {
     if let Some(first) = failed.keys().next() {
         let list = failed.iter().map(|(seed, why)| format!("seed {seed}: {why}\n"));
         panic!("{}\nseed {first}: {}", list.collect::<String>(), explain(*first));
@@ -126,6 +136,21 @@ const BUGS: [(&str, u64); 51] = [
     ("WorkForEver", 10),
 ];
 
+/// The same for the promotion of clones, with the seeds after [`FIRST_SEED`].
+const PROMOTION_BUGS: [(&str, u64); 11] = [
+    ("AbsentIsOlder", 0),
+    ("AnyRecordCounts", 0),
+    ("BlankIsOlder", 0),
+    ("LastForEver", 0),
+    ("ObservationsOutlast", 0),
+    ("OldPrimaryUnrecorded", 0),
+    ("PermitUnchecked", 0),
+    ("PromotedBeforeStored", 0),
+    ("RestartStaysCurrent", 0),
+    ("TickIgnored", 0),
+    ("VetoIgnored", 0),
+];
+
 /// Number of simulations for each bug.
 const SIMULATIONS: u64 = 1000;
 
@@ -134,8 +159,11 @@ fn every_planted_bug_is_found() {
     let found = |(bug, first): (&'static str, u64)| {
         plant(Some(bug));
         // Few worlds have watchdogs.
-        let is_similar = |seed: &u64| !watchdogs::are_used(first) || watchdogs::are_used(*seed);
-        let others = (0..).filter(is_similar).zip(0..SIMULATIONS).map(|(seed, _)| seed);
+        let is_similar = |seed: &u64| {
+            first >= FIRST_SEED || !watchdogs::are_used(first) || watchdogs::are_used(*seed)
+        };
+        let from = if first >= FIRST_SEED { FIRST_SEED } else { 0 };
+        let others = (from..).filter(is_similar).zip(0..SIMULATIONS).map(|(seed, _)| seed);
         let found = std::iter::once(first).chain(others).find(|seed| fails(*seed));
         plant(None);
         // A simulation that also fails without the bug proves nothing.
@@ -144,7 +172,8 @@ fn every_planted_bug_is_found() {
     // `PLANTED=OffOfAnyBoot` plants a single one.
     let only = std::env::var("PLANTED").ok();
     let wanted = |(bug, _): &(&str, u64)| only.as_deref().is_none_or(|only| only == *bug);
-    let bugs = Mutex::new(BUGS.into_iter().filter(wanted));
+    let promotion_bugs = PROMOTION_BUGS.map(|(bug, seed)| (bug, FIRST_SEED + seed));
+    let bugs = Mutex::new(BUGS.into_iter().chain(promotion_bugs).filter(wanted));
     let take = || bugs.lock().expect("nobody panics with it").next();
     let work = || {
         let mut missed = Vec::new();

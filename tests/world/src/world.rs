@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use common::now::Now;
 use fence::domain::Domain;
-use services::machine::Services;
+use services::internal::Replicated;
 use services::policy::ClusterPolicy;
 
 use crate::configurations;
+use crate::databases::{self, Database};
 use crate::devices::Call;
 use crate::faults::Theme;
 use crate::group::Group;
@@ -46,7 +47,7 @@ pub(crate) struct World {
     pub(crate) rings: [Ring; 2],
     pub(crate) generation: u64,
     pub(crate) fences: Group<Domain>,
-    pub(crate) services: Group<Services>,
+    pub(crate) services: Group<Replicated>,
     pub(crate) calls: Vec<Call>,
     /// Times of the latest attempts of resource managers to fence each host.
     pub(crate) attempts: BTreeMap<u32, Vec<u64>>,
@@ -85,6 +86,7 @@ pub(crate) struct World {
     pub(crate) crashes: bool,
     /// Configurations let services run together or apart.
     pub(crate) colocated: bool,
+    pub(crate) database: Option<Database>,
     log: Option<RefCell<Vec<String>>>,
 }
 
@@ -149,6 +151,7 @@ impl World {
             power: PowerStates::new(seed),
             crashes: seed % 48 == 23,
             colocated,
+            database: None,
             log: logs.then(RefCell::default),
         }
     }
@@ -156,6 +159,9 @@ impl World {
     /// Runs the simulation for a seed. With `logs`, a failure report contains all events.
     pub(crate) fn play(seed: u64, logs: bool) {
         let mut world = Self::new(seed, logs);
+        if seed >= databases::FIRST_SEED {
+            return world.play_database(seed);
+        }
         world.log(format_args!("{:?}, dead: {:?}, {:?}", world.theme, world.dead, world.policies));
         let quiet = world.theme == Theme::Quiet;
         let mut next = world.rng.u64(0..30_000);
@@ -202,7 +208,7 @@ impl World {
     }
 
     /// Processes all events that are due.
-    fn process_events(&mut self) {
+    pub(crate) fn process_events(&mut self) {
         self.form();
         self.report_off();
         self.end_outages();
@@ -277,7 +283,7 @@ impl World {
     }
 
     /// Returns the time of the next event.
-    fn next_moment(&self, fault: u64) -> u64 {
+    pub(crate) fn next_moment(&self, fault: u64) -> u64 {
         let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         let hosts = self.hosts.values().flat_map(|host| {
             let own = [

@@ -186,6 +186,7 @@ fn is_busy(facts: &Facts, view: &ServiceView) -> bool {
     !view.acting && facts.picture.status.quorum.quorate
         || is_being_fenced
         || services.present().any(is_arriving)
+        || view.acting && api::internal::awaits_evidence(services)
         || view.acting && !api::forecast::jobs(services).is_empty()
 }
 

@@ -134,6 +134,7 @@ fn refusal(facts: &Facts, view: &ServiceView, service: &str, code: Code) -> Find
     }
     let remedy = view.services.remedy(service, &view.members);
     let leader = view.services.policies().services.get(service).and_then(|it| it.with.as_ref());
+    let leader = leader.filter(|it| !it.starts_with("clone:"));
     let follows =
         leader.filter(|_| code == Code::Depend).map(|it| format!("move {it}, which it follows"));
     let remedy =

@@ -6,6 +6,7 @@
 pub(super) mod hosts;
 pub(super) mod options;
 pub(super) mod plan;
+pub(super) mod promote;
 pub(super) mod resource;
 pub(super) mod verbs;
 
@@ -52,6 +53,11 @@ impl Session<'_, '_, '_> {
             }
             ServiceCommand::List => return self.list_services(),
             ServiceCommand::Show { name } => return self.show_services(name.as_deref()),
+            ServiceCommand::Promote { target, node } => {
+                return self.command(target.options.steps, |cluster, facts| {
+                    promote::plan(cluster, facts, target, node)
+                });
+            }
             ServiceCommand::Move { target, node } => (target, Verb::Move(node.as_deref())),
             ServiceCommand::Enable(target) => (target, Verb::Enable),
             ServiceCommand::Disable(target) => (target, Verb::Disable),

@@ -14,6 +14,24 @@ use crate::backend::ResourceBackend;
 const PROMOTABLE: [(&str, &str); 3] =
     [("CRM_meta_promotable", "true"), ("CRM_meta_promoted_max", "1"), ("CRM_meta_master_max", "1")];
 
+/// Attribute of the promoted resource with the name of its clone.
+const CLONE: &str = "__clone";
+
+impl Resource {
+    /// The promotable clone whose agent this is, such as `clone:db`.
+    pub(crate) fn clone_name(&self) -> Option<&str> {
+        self.attributes.get(CLONE).filter(|_| self.role != Role::Plain)
+    }
+
+    /// Whether this is an IP address.
+    pub(crate) fn is_address(&self) -> bool {
+        let agents = ["heartbeat:IPaddr", "heartbeat:IPaddr2", "heartbeat:IPv6addr"];
+        let is_its = |agent: &String| agents.contains(&agent.as_str());
+        self.kind == "ip"
+            || matches!(&self.means, ResourceBackend::Ocf { agent, .. } if is_its(agent))
+    }
+}
+
 /// The instances of a clone, followed by its primary if it has one.
 pub(super) fn services(mut root: Resource) -> Vec<Service> {
     let first_agent = root.children.iter().position(|it| it.kind == "ocf");
@@ -27,6 +45,7 @@ pub(super) fn services(mut root: Resource) -> Vec<Service> {
     };
     let mut promoted = root.children.remove(index);
     prepare(&mut promoted);
+    promoted.attributes.0.insert(0, (CLONE.to_owned(), root.id()));
     let instance = Resource { role: Role::Instance, children: Vec::new(), ..promoted.clone() };
     promoted.role = Role::Primary;
     promoted.children.append(&mut root.children);

@@ -7,12 +7,14 @@ mod claim;
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use agents::{Call, Children, Ended, Outcome, run};
 
 use super::host::{Host, is_installed};
-use super::{Log, link, scope, script, unit};
+use super::shared::Shared;
+use super::{Log, Runner, link, scope, script, unit};
 use crate::backend::local::HostDefaults;
 use crate::backend::{Attributes, ResourceBackend, ocf};
 use crate::plan::{Resource, Role};
@@ -67,6 +69,10 @@ pub(super) struct Job {
     name: String,
     means: ResourceBackend,
     role: Role,
+    /// The clone of a resource that can be promoted.
+    clone: Option<String>,
+    /// Name of the lock, if several services use the resource. One service runs one job at a time.
+    lock: Option<String>,
     attributes: Attributes,
     does: JobAction,
     limit: Duration,
@@ -74,6 +80,7 @@ pub(super) struct Job {
     strict: bool,
     host: Host,
     log: Log,
+    shared: Arc<Shared>,
 }
 
 impl JobAction {
@@ -90,19 +97,23 @@ impl JobAction {
 }
 
 impl Job {
-    pub(super) fn new(resource: &Resource, does: JobAction, host: &Host, log: &Log) -> Self {
+    pub(super) fn new(resource: &Resource, does: JobAction, runner: &Runner) -> Self {
+        let clone = resource.clone_name().map(str::to_owned);
         Self {
             id: resource.id(),
             kind: resource.kind.clone(),
             name: resource.name.clone(),
             means: resource.means.clone(),
             role: resource.role,
+            lock: clone.clone().or_else(|| resource.is_shared().then(|| resource.id())),
+            clone,
             attributes: resource.attributes.clone(),
             does,
             limit: resource.limit(does.word()),
             strict: resource.strict,
-            host: host.clone(),
-            log: log.clone(),
+            host: runner.host.clone(),
+            log: Arc::clone(&runner.log),
+            shared: Arc::clone(&runner.shared),
         }
     }
 
@@ -113,6 +124,10 @@ impl Job {
     }
 
     async fn act(self) -> Answer {
+        let _alone = match &self.lock {
+            Some(name) => Some(self.shared.lock(name).await),
+            None => None,
+        };
         let answer = match &self.means {
             ResourceBackend::Nothing => Answer::Done,
             ResourceBackend::Missing(why) => Answer::Absent(why.clone()),
@@ -201,6 +216,9 @@ impl Job {
         set("OCF_RESOURCE_TYPE", kind.to_owned());
         set("OCF_RESOURCE_PROVIDER", provider.to_owned());
         set("OCF_RESKEY_CRM_meta_timeout", self.limit.as_millis().to_string());
+        if let Some(clone) = &self.clone {
+            set("CLUSTER_PRIMARY", self.shared.primary(clone).node);
+        }
         if let JobAction::Status { depth, interval } = self.does {
             set("OCF_CHECK_LEVEL", depth.to_string());
             set("OCF_RESKEY_CRM_meta_interval", interval.as_millis().to_string());
@@ -222,7 +240,17 @@ impl Job {
         // Packages create the directory at boot, which does not happen in a container.
         let _ = std::fs::create_dir_all(RUNTIME_DIR);
         let outcome = self.execute(call).await;
+        self.note_veto(&outcome);
         self.answer_of_agent(&outcome)
+    }
+
+    /// Records whether the instance of a promotable clone may be promoted. `OCF_DEGRADED` forbids
+    /// that, until the monitor reports a healthy or a stopped instance.
+    fn note_veto(&self, outcome: &Outcome) {
+        let (Some(clone), JobAction::Status { .. }) = (&self.clone, self.does) else { return };
+        if let Ended::Exited(status @ (0 | 7 | 8 | 190 | 191)) = outcome.ended {
+            self.shared.set_veto(clone, (status == 190).then(|| outcome.reason()));
+        }
     }
 
     /// Interprets the exit status of an OCF agent.

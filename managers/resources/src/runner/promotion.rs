@@ -1,7 +1,8 @@
 //! Promotes and demotes the instance of a promotable clone (OCF actions `promote` and `demote`).
 //!
 //! Only the action `monitor` proves the role: exit status 8 is promoted, 0 is not promoted, and 7
-//! is stopped. An instance that cannot be demoted is stopped, because another node waits for it.
+//! is stopped. 190 is an instance that runs, and must not be promoted. An instance that cannot be
+//! demoted is stopped, because another node waits for it.
 
 use super::Runner;
 use super::job::{Answer, JobAction};
@@ -32,6 +33,9 @@ impl Runner {
     pub(super) async fn promote(&self, primary: &Resource) -> Answer {
         if self.observe(primary).await == Answer::Done {
             return Answer::Done;
+        }
+        if let Some(reason) = primary.clone_name().and_then(|clone| self.shared.veto(clone)) {
+            return Answer::Failed(format!("its agent forbids a promotion: {reason}"));
         }
         let answer = match self.job(primary, JobAction::Other("promote")).run().await {
             Answer::Done if self.observe(primary).await == Answer::Done => return Answer::Done,

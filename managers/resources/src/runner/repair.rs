@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::job::{Answer, Job, JobAction};
+use super::job::{Answer, JobAction};
 use super::{Checked, Failure, Outcome, Runner};
 use crate::order::{Layout, Sequence};
 use crate::plan::{FailureScope, Service};
@@ -128,7 +128,7 @@ impl Runner {
         if !resource.actions.iter().any(|action| action.name == "recover") {
             return false;
         }
-        let job = Job::new(resource, JobAction::Other("recover"), &self.host, &self.log);
+        let job = self.job(resource, JobAction::Other("recover"));
         let recovered = job.run().await == Answer::Done;
         if recovered {
             (self.log)(&format!("{id} failed and has recovered: {reason}"));

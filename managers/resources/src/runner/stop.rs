@@ -73,7 +73,7 @@ impl Runner {
     }
 
     pub(super) fn job(&self, resource: &Resource, does: JobAction) -> Job {
-        Job::new(resource, does, &self.host, &self.log)
+        Job::new(resource, does, self)
     }
 
     /// Current status of a resource.

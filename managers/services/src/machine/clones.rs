@@ -32,7 +32,7 @@ impl Services {
     }
 
     /// The instance that a service needs on this node.
-    pub(super) fn instance_for(&self, name: &str, node: u32) -> Option<(&String, &Service)> {
+    pub(crate) fn instance_for(&self, name: &str, node: u32) -> Option<(&String, &Service)> {
         let clone = self.clone_with(name)?;
         self.services.get_key_value(&instance_name(clone, &self.policies.name(node)))
     }
@@ -47,7 +47,7 @@ impl Services {
     pub(super) fn instance_refusal(&self, name: &str, node: u32) -> Option<Refusal> {
         let clone = self.clone_with(name)?;
         match self.instance_for(name, node).map(|(_, it)| it) {
-            Some(it) if it.phase == Phase::Started => None,
+            Some(it) if it.phase == Phase::Started => self.promotion_refusal(name, node),
             Some(it) if is_coming(it, node) => Some(Refusal::Looking),
             Some(_) | None => Some(Refusal::NoInstance(clone.to_owned())),
         }
@@ -67,7 +67,8 @@ impl Services {
         let awaited = |(id, verdict): &(u32, Result<Rank, Refusal>)| {
             let (instance, it) = self.instance_for(name, *id)?;
             let is_better = *verdict == Err(Refusal::Looking) && priority(id) < best;
-            (is_better && is_coming(it, *id)).then_some(instance.as_str())
+            let is_unreported = self.promotion_refusal(name, *id) == Some(Refusal::Looking);
+            (is_better && (is_coming(it, *id) || is_unreported)).then_some(instance.as_str())
         };
         judged.iter().find_map(awaited)
     }

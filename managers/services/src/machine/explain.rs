@@ -99,19 +99,24 @@ impl Services {
             // Other refusals prevent a start, and do not concern a service that is already there.
             let is_owner = service.owner == Some(*id);
             let why = if is_owner { self.forbidden(name) } else { verdict.clone().err() };
-            (self.policies.name(*id), why.map(|why| why.text()).unwrap_or_default())
+            let text = |why| self.held_back(name, *id, &why).unwrap_or_else(|| why.text());
+            (self.policies.name(*id), why.map(text).unwrap_or_default())
         });
         let nodes = nodes.collect();
+        if let Some((waits, next)) = self.waits_for_consent(name) {
+            return Explanation { waits, nodes, next };
+        }
         let free = judged.iter().find(|it| it.1.is_ok()).map(|it| it.0);
         let (waits, next) = self.waits(name, free, members);
         Explanation { waits, nodes, next: next.map(|it| it.for_cman()).unwrap_or_default() }
     }
 
-    /// The command that an operator should run next for a service, if one is needed.
+    /// The command that an operator should run next for a service, if one is needed. Only
+    /// [`Services::explain`] has the command that consents to a promotion.
     #[must_use]
     pub fn remedy(&self, name: &str, members: &[u32]) -> Option<Remedy> {
         let free = self.judge(name).into_iter().find(|it| it.1.is_ok()).map(|it| it.0);
-        self.waits(name, free, members).1
+        self.waits(name, free, members).1.filter(|_| self.waits_for_consent(name).is_none())
     }
 
     /// The services as [`health`] judges them.
@@ -161,7 +166,8 @@ impl Services {
         if !waits.is_empty() {
             text.push_str(&format!("; waits for {waits}"));
         }
-        if !next.is_empty() && self.services.get(name).is_some_and(|it| self.is_urgent(it)) {
+        let is_urgent = self.services.get(name).is_some_and(|it| self.is_urgent(it));
+        if !next.is_empty() && (is_urgent || self.waits_for_consent(name).is_some()) {
             text.push_str(&format!(": {next}"));
         }
         text

@@ -16,6 +16,7 @@ impl Services {
         let name = &request.service;
         let owner = self.services.get(name).and_then(|service| service.owner);
         let waits = |runs, leaves| Waiter { ticket: request.ticket, runs, leaves };
+        self.consent(request);
         let decided = match request.wish {
             Operation::Lock | Operation::Unlock => {
                 let node = self.nodes.entry(from).or_default();

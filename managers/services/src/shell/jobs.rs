@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use resources::delta::Delta;
+use resources::internal::Shared;
 use resources::order::Layout;
 use resources::{Checked, Failure, Outcome as Came, Runner, Service};
 use tokio::sync::{Mutex, mpsc};
@@ -92,6 +93,10 @@ impl Jobs {
     /// Definitions from the current configuration.
     pub(super) const fn definitions(&self) -> &BTreeMap<String, Arc<Service>> {
         &self.services
+    }
+
+    pub(super) fn shared(&self) -> &Shared {
+        resources::internal::shared(&self.runner)
     }
 
     /// Starts or ends the maintenance mode.

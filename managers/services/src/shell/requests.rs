@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 use super::control::Answer;
+use crate::machine::promotion::CONSENT;
 use crate::machine::{Code, Phase, Services, Ticket};
 
 /// Time for everything that is no agent's work: messages, checks, and proofs that a node has
@@ -64,7 +65,8 @@ impl Requests {
                 continue;
             }
             let without = if lost { Code::Quorum } else { Code::Again };
-            let code = reply.map_or(without, |reply| reply.code);
+            let is_consent = waiting.service.starts_with(CONSENT);
+            let code = reply.map_or(without, |it| if is_consent { Code::Success } else { it.code });
             let node = reply.and_then(|reply| reply.node);
             let node = node.map_or_else(String::new, |node| services.policies().name(node));
             // The tool may have closed the connection.

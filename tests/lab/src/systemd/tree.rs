@@ -29,6 +29,9 @@ const RPM: &str = "rpm dnf secilc";
 /// Packages that the tutorial installs, and a web client.
 const TUTORIAL: &str = "corosync-qnetd fence-agents ipmitool iputils-arping nginx curl";
 
+/// Packages of the section about PostgreSQL in `docs/pacemaker.md`.
+const POSTGRESQL: &str = "crmsh postgresql resource-agents-paf";
+
 /// Script that builds a tree, or an additional layer on top of one.
 const MAKE: &str = include_str!("make.sh");
 
@@ -82,6 +85,7 @@ impl Trees {
             (sbd, "sbd", "sbd"),
             (rpm, "rpm", RPM),
             (tutorial, "tutorial", TUTORIAL),
+            (tutorial && image.postgresql, "postgresql", POSTGRESQL),
         ];
         for (_, name, packages) in more.into_iter().filter(|(is_wanted, ..)| *is_wanted) {
             let layer = dir.join(format!("{release}-{name}"));

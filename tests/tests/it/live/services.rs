@@ -18,6 +18,7 @@ mod names;
 mod no_fencing;
 mod outage;
 mod programs;
+mod promotion;
 mod removed;
 mod restarts;
 pub(super) mod units;

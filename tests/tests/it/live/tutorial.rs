@@ -3,6 +3,8 @@
 //!
 //! The real `fence_ipmilan` calls a script in place of `ipmitool`, which resets the hosts.
 
+mod long;
+
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -132,9 +134,9 @@ fn play(hosts: &mut Machines, page: &str) {
 }
 
 /// The hosts as the section "Before" describes them.
-fn prepared(page: &str, scratch: &Path) -> Option<Machines> {
+fn prepared(image: Image, page: &str, scratch: &Path) -> Option<Machines> {
     let tests = Path::new(SOURCE).join("tests/tests/it/live");
-    let mut image = with_all_packages(Image::default(), scratch)?
+    let mut image = with_all_packages(image, scratch)?
         .copy(&tests.join("remedies/bin"), "/usr/bin")
         .with("/usr/bin/ipmitool", include_str!("tutorial/ipmitool.sh"), 0o755)
         .with(
@@ -170,7 +172,7 @@ fn the_tutorial_and_a_week_of_operation_work_as_written() {
     let page = fs::read_to_string(Path::new(SOURCE).join("docs/first-cluster.md"));
     let page = page.expect("it is checked in");
     let scratch = Scratch::new("cluster-tutorial").expect("the temporary directory is writable");
-    let Some(mut hosts) = prepared(&page, scratch.path()) else { return };
+    let Some(mut hosts) = prepared(Image::default(), &page, scratch.path()) else { return };
     for Command { line, .. } in commands(&page) {
         let programs = ["cluster ", "apt install ", "curl "];
         assert!(programs.iter().any(|it| line.starts_with(it)), "another program: {line}");

@@ -25,6 +25,7 @@ use crate::cluster::flags::EditOptions;
 use crate::cluster::question::Question;
 use crate::cluster::report::secrets::HIDDEN;
 use crate::cluster::service::hosts::{self, Definition, definitions};
+use crate::cluster::service::promote::announce_new_clones;
 use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, live};
 
 impl Session<'_, '_, '_> {
@@ -81,6 +82,7 @@ pub(in crate::cluster) fn check(
     if any_problem(&plan.findings) {
         return Err(plan.findings);
     }
+    plan.steps.splice(0..0, announce_new_clones(facts, &old, &new));
     plan.steps.extend(await_services(draft, &plan, &proposal.before, &proposal.after));
     Ok(plan)
 }

@@ -61,6 +61,15 @@ pub(in crate::cluster) enum ServiceCommand {
         /// Name of the node. Default: the best other one.
         node: Option<String>,
     },
+    /// Promote an instance of a promotable clone although its data may be old.
+    ///
+    /// Writes that it has missed are lost. cluster status names this command when it is needed.
+    Promote {
+        #[command(flatten)]
+        target: Target,
+        /// Name of the node of the instance.
+        node: String,
+    },
     /// Start a service, now and after a restart of all nodes.
     Enable(Target),
     /// Stop a service until it is enabled, also after a restart of all nodes.

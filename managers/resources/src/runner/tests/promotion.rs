@@ -1,6 +1,8 @@
 //! Promotion and demotion, with a fake agent that stores its role in a file.
 
 use super::{Lab, failed};
+use crate::internal::Primary;
+use crate::order::Layout;
 use crate::plan::{Plan, Service};
 use crate::runner::Outcome;
 use crate::types::Types;
@@ -11,8 +13,11 @@ d=$OCF_RESKEY_dir
 case $1 in
 meta-data) exec echo '<resource-agent name="roles"><parameters><parameter name="dir"/></parameters>
 <actions><action name="promote"/><action name="demote"/></actions></resource-agent>' ;;
-monitor) exit $(cat $d/role || echo 7) ;;
 esac
+mkdir $d/busy || echo "$1 overlaps" >>$d/log
+trap 'rmdir $d/busy' EXIT
+echo "$CLUSTER_PRIMARY" >$d/primary
+test $1 = monitor && exit $(cat $d/role || echo 7)
 echo "$1" >>$d/log
 test "$OCF_RESKEY_CRM_meta_promotable" = true -a ! -e $d/fail.$1 || exit 1
 test -e $d/skip.$1 && exit 0
@@ -106,4 +111,55 @@ async fn invalid_clones_do_not_start() {
         assert!(failed(&outcome).1.contains(why), "{outcome:?}");
     }
     assert_eq!(lab.log(), [""; 0]);
+}
+
+#[tokio::test]
+async fn a_primary_is_demoted_after_its_other_resources_and_before_its_addresses() {
+    let lab = Lab::new("address-last");
+    let clone = "<clone name=\"db\" promotable=\"1\"><ocf type=\"test:roles\" dir=\"DIR\"/><ip \
+                 address=\"10.0.0.1\"><script name=\"s\" file=\"/bin/true\"/></ip></clone>";
+    let all = services(&lab, clone).await;
+    let layout = Layout::new(&all[1].root);
+    let stops = layout.stops(&layout.subtree(1));
+    let stops: Vec<String> = stops.into_iter().map(|it| layout.resource(it).id()).collect();
+    assert_eq!(stops, ["script:s", "ocf:roles", "ip:10.0.0.1"]);
+}
+
+#[tokio::test]
+async fn checks_of_the_instance_never_overlap_with_a_change_of_its_role() {
+    let lab = Lab::new("one-action");
+    let [instance, primary] = running(&lab).await;
+    let changes = async {
+        for _ in 0..3 {
+            assert_eq!(lab.runner.start(&primary).await, Outcome::Done);
+            assert_eq!(lab.runner.stop(&primary).await, Outcome::Done);
+        }
+    };
+    let checks = async { while lab.runner.probe(&instance).await.is_up {} };
+    tokio::select! {
+        () = changes => {}
+        () = checks => panic!("a check saw a change of the role"),
+    }
+    assert!(!lab.log().iter().any(|line| line.ends_with("overlaps")), "{:?}", lab.log());
+}
+
+#[tokio::test]
+async fn an_agent_learns_the_primary_and_can_forbid_its_promotion() {
+    let lab = Lab::new("veto");
+    let [instance, primary] = running(&lab).await;
+    let shared = &lab.runner.shared;
+    let set = |is_forced| {
+        let primary = Primary { node: "node2".to_owned(), is_forced };
+        shared.set_primaries([("clone:db".to_owned(), primary)].into());
+    };
+    set(false);
+    std::fs::write(lab.dir.join("role"), "190").unwrap();
+    assert!(lab.runner.probe(&instance).await.is_up);
+    assert_eq!(std::fs::read_to_string(lab.dir.join("primary")).unwrap(), "node2\n");
+    assert!(shared.vetoes().borrow().contains_key("clone:db"));
+    assert!(failed(&lab.runner.start(&primary).await).1.starts_with("its agent forbids"));
+    assert_eq!(lab.log(), ["start"]);
+    set(true);
+    assert_eq!(lab.runner.start(&primary).await, Outcome::Done);
+    assert!(shared.vetoes().borrow().is_empty());
 }

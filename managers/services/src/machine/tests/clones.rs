@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::clones::ClonePolicy;
+use crate::machine::promotion::{CONSENT, Message};
 use crate::machine::{
-    Command, Done, Job, Operation, Outcome, Phase, RULES, Request, Services, Task, Ticket,
+    Command, Done, Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Task, Ticket,
 };
 use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
+use crate::promotion::Report;
 
 const CLONE: &str = "clone:db";
 const PRIMARY: &str = "service:db";
@@ -96,6 +98,7 @@ impl Cluster {
         let generation = self.services.services()[service].generation;
         let done = Done { service: service.to_owned(), generation, result, at: 1 };
         self.services.on_command(node, Command::Done(done));
+        self.services.assume_reports();
     }
 
     /// The jobs that end by themselves.
@@ -226,7 +229,8 @@ fn all_replicas_drop_clones_while_an_older_manager_is_a_member() {
         value
     };
     let mut cluster = Cluster::started();
-    let state = without_clones(serde_json::to_value(&cluster.services).unwrap(), "/book");
+    let mut state = without_clones(serde_json::to_value(&cluster.services).unwrap(), "/book");
+    state.as_object_mut().unwrap().remove("evidence").expect("it has the field");
     let mut old: Services = serde_json::from_value(state).unwrap();
     let command = Command::Configure(Box::new(cluster.policies.clone()), 1);
     let decoded = without_clones(serde_json::to_value(&command).unwrap(), "/configure/0");
@@ -242,6 +246,37 @@ fn all_replicas_drop_clones_while_an_older_manager_is_a_member() {
     cluster.configure(|_| {});
     cluster.work();
     assert_eq!(cluster.placed(), (vec![1, 2, 3], vec![3]));
+}
+
+/// A manager of release 0.4 cannot decode a report, and has no field for it.
+#[test]
+fn evidence_changes_nothing_else_while_a_manager_of_release_0_4_is_a_member() {
+    let mut cluster = Cluster::started();
+    cluster.services.on_rules(RULES_3);
+    let report = Report { veto: Some("late".to_owned()), ..Report::default() };
+    let message = Message::Report(PRIMARY.to_owned(), report);
+    assert!(serde_json::from_value::<Command>(serde_json::to_value(&message).unwrap()).is_err());
+    let mut old = cluster.services.clone();
+    cluster.services.on_message(2, message);
+    let request = |service: String, target, number| {
+        let wish = Operation::Enable { target, only: true };
+        Command::Ask(Request { ticket: Ticket { node: 1, number }, service, wish, at: 1 })
+    };
+    let (boot, how) = (old.nodes()[&3].boot.clone(), "fenced".to_owned());
+    for services in [&mut old, &mut cluster.services] {
+        services.on_view([(1, 1), (2, 1)]);
+    }
+    let consent = request(format!("{CONSENT}{PRIMARY}"), Some(1), 100);
+    let unknown = request("service:unknown".to_owned(), Some(1), 100);
+    let off = Command::Off { node: 3, boot, how, at: 1 };
+    for (for_old, for_new) in [(unknown, consent), (off.clone(), off)] {
+        old.on_command(1, for_old);
+        let encoded = serde_json::to_value(for_new).unwrap();
+        cluster.services.on_message(1, serde_json::from_value(encoded).unwrap());
+    }
+    assert_eq!(old.services()[PRIMARY].owner, Some(2));
+    cluster.services.evidence.clear();
+    assert_eq!(old, cluster.services);
 }
 
 #[test]

@@ -156,6 +156,7 @@ fn promotable_clone(site: &Site) {
     let add = "cluster service add db --promotable --resource ocf:type=heartbeat:";
     site.refused(&format!("{add}Dummy"), "lacks the actions promote and demote");
     site.refused(&format!("{add}pgsql"), "finds its primary through Pacemaker");
+    site.refused(&format!("{add}pgsqlms"), "finds its primary through Pacemaker");
     let options = "state=/run/role --systemd writer --prefer iscsi3,iscsi2";
     let runs = "clone:db runs on iscsi1, iscsi2 and iscsi3; its primary service:db runs on iscsi3";
     site.prints(&format!("{add}Stateful,{options}"), runs);
@@ -212,6 +213,11 @@ fn whole_cluster(site: &Site) {
     site.until_started("service:db", 1);
     assert_eq!(site.roles(3), "sP-");
     site.no_alarm();
+    // A new clone does not wait for the absent node.
+    let add = "cluster service add new --promotable --resource ocf:type=heartbeat:Stateful";
+    let added = site.ok(&format!("{add},state=/run/new"));
+    assert!(added.contains("its primary service:new runs on"), "{added}");
+    site.ok("cluster service remove new");
     site.ok("cluster start iscsi3");
     site.until_started("", 8);
 }

@@ -1,0 +1,197 @@
+//! Applies the rule of [`crate::promotion`] to the placement of primaries, and explains it.
+//!
+//! While an older manager is a member, the evidence is still exchanged, but changes nothing else in
+//! the replicated state. The node agents then refuse the promotions that the rule forbids.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use common::replica::common_rules;
+use health::internal::ACCEPT_LOSS;
+use serde::{Deserialize, Serialize};
+use text::quote;
+
+use super::{Command, Goal, LocalState, Operation, Phase, RULES_4, Request, Service, Services};
+use crate::placement::Refusal;
+use crate::promotion::{Evidence, Obstacle, Presence, Report};
+
+/// Prefix of the name in a request that consents to a promotion, before the name of the primary.
+/// Its operation is [`Operation::Enable`]. Without a target, the request announces a new clone.
+pub const CONSENT: &str = "promotion of ";
+
+/// A message among the managers. Older releases ignore all that are no [`Command`].
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Message {
+    /// The evidence of the sender about the clone of this primary.
+    Report(String, Report),
+    #[serde(untagged)]
+    Command(Command),
+}
+
+impl Services {
+    /// Applies a message from the manager of node `from`.
+    pub(crate) fn on_message(&mut self, from: u32, message: Message) {
+        match message {
+            Message::Command(command) => self.on_command(from, command),
+            Message::Report(name, report) => {
+                self.evidence.entry(name.clone()).or_default().reports.insert(from, report);
+                self.reconsider(&name);
+            }
+        }
+    }
+
+    fn reconsider(&mut self, name: &str) {
+        if self.rules >= RULES_4 {
+            self.touch(name);
+            self.settle();
+        }
+    }
+
+    /// Records the consent in a request, if it is one. As in older managers, the reply says that
+    /// there is no such service.
+    pub(super) fn consent(&mut self, request: &Request) {
+        let Some(name) = request.service.strip_prefix(CONSENT) else { return };
+        let Operation::Enable { target, .. } = request.wish else { return };
+        let evidence = self.evidence.entry(name.to_owned()).or_default();
+        (evidence.consent, evidence.is_new) = (target, target.is_none());
+        if self.rules >= RULES_4
+            && let Some(service) = self.services.get_mut(name).filter(|it| it.owner.is_none())
+        {
+            service.target = target;
+            self.touch(name);
+        }
+    }
+
+    /// Drops the reports of managers that have left. A consent applies only to the members for
+    /// which it was given.
+    pub(super) fn expire_evidence(&mut self, stays: impl Fn(u32) -> bool) {
+        for evidence in self.evidence.values_mut() {
+            evidence.reports.retain(|id, _| stays(*id));
+            (evidence.consent, evidence.is_new) = (None, false);
+        }
+        self.evidence.retain(|_, evidence| !evidence.reports.is_empty());
+    }
+
+    pub(crate) fn evidence(&self, primary: &str) -> Option<&Evidence> {
+        self.evidence.get(primary)
+    }
+
+    /// The names of the promotable clones, each with that of its primary.
+    pub(crate) fn primaries(&self) -> impl Iterator<Item = (&String, &String)> {
+        let clones = self.policies.clones.iter();
+        clones.filter_map(|(clone, policy)| Some((clone, &policy.primary.as_ref()?.0)))
+    }
+
+    pub(crate) fn is_primary(&self, name: &str) -> bool {
+        let primary = |clone| self.policies.clones.get(clone)?.primary.as_ref();
+        self.clone_with(name).and_then(primary).is_some_and(|(it, _)| it == name)
+    }
+
+    /// The nodes that have an instance of the clone of this primary.
+    pub(crate) fn instance_nodes(&self, primary: &str) -> BTreeSet<u32> {
+        let has_one = |id: &u32| self.instance_for(primary, *id).is_some();
+        self.policies.nodes.keys().copied().filter(has_one).collect()
+    }
+
+    pub(crate) fn presence(&self, node: u32) -> Presence {
+        match self.present.get(&node) {
+            None => Presence::Absent,
+            Some(pid) if self.rules < RULES_4 && common_rules([*pid]) < RULES_4 => Presence::Old,
+            Some(_) => Presence::Present,
+        }
+    }
+
+    /// Whether the manager of a node is a member, and has found the service running there.
+    pub(crate) fn is_seen_on(&self, service: &Service, node: u32) -> bool {
+        let is_here = self.nodes.get(&node).is_some_and(|it| it.here);
+        let runs = service.local_states.get(&node) == Some(&LocalState::Runs) && !service.stopped;
+        is_here && runs && service.phase == Phase::Started && service.looked.contains(&node)
+    }
+
+    /// Whether the primary runs, and so does the instance on this node.
+    pub(crate) fn follows(&self, name: &str, node: u32) -> bool {
+        let runs = |it: &Service| it.owner.is_some_and(|owner| self.is_seen_on(it, owner));
+        self.services.get(name).is_some_and(runs)
+            && self.instance_for(name, node).is_some_and(|(_, it)| self.is_seen_on(it, node))
+    }
+
+    /// Why the instance on this node may not be promoted. `None` for other services.
+    pub(crate) fn promotion_obstacle(&self, name: &str, node: u32) -> Option<Obstacle> {
+        let service = self.services.get(name).filter(|_| self.is_primary(name))?;
+        let is_promoted = service.local_states.get(&node) == Some(&LocalState::Runs);
+        if is_promoted || self.presence(node) != Presence::Present {
+            return None;
+        }
+        let Some(evidence) = self.evidence.get(name) else { return Some(Obstacle::Pending) };
+        let obstacle =
+            evidence.obstacle(node, &self.instance_nodes(name), |id| self.presence(id))?;
+        let is_about_to_report = self.follows(name, node) && !matches!(obstacle, Obstacle::Veto(_));
+        Some(if is_about_to_report { Obstacle::Pending } else { obstacle })
+    }
+
+    pub(super) fn promotion_refusal(&self, name: &str, node: u32) -> Option<Refusal> {
+        match self.promotion_obstacle(name, node).filter(|_| self.rules >= RULES_4)? {
+            Obstacle::Pending => Some(Refusal::Looking),
+            Obstacle::Veto(_)
+            | Obstacle::NotLast(_)
+            | Obstacle::Absent(_)
+            | Obstacle::Blank(_)
+            | Obstacle::Outdated(_) => Some(Refusal::NoInstance(self.clone_with(name)?.to_owned())),
+        }
+    }
+
+    /// The text of the obstacle, if that is the only reason for a refusal.
+    pub(super) fn held_back(&self, name: &str, node: u32, refusal: &Refusal) -> Option<String> {
+        let runs = self.instance_for(name, node)?.1.phase == Phase::Started;
+        let is_cause = runs && matches!(refusal, Refusal::NoInstance(_) | Refusal::Tried(_));
+        let obstacle = self.promotion_obstacle(name, node).filter(|_| is_cause)?;
+        Some(obstacle.text(|id| self.policies.name(id)))
+    }
+
+    /// The wait of a primary that only an operator's consent can start now, and the command for it.
+    pub(super) fn waits_for_consent(&self, name: &str) -> Option<(String, String)> {
+        let evidence = self.evidence.get(name).filter(|_| !self.is_held(name))?;
+        let is_due = |it: &&Service| matches!(it.goal, Goal::Run | Goal::Pause);
+        self.services.get(name).filter(is_due).filter(|it| it.phase == Phase::Idle)?;
+        let mut held = BTreeMap::new();
+        for (id, verdict) in self.judge(name) {
+            let refusal = verdict.err()?;
+            match self.held_back(name, id, &refusal) {
+                Some(text) => drop(held.insert(id, text)),
+                None if matches!(refusal, Refusal::Looking | Refusal::Tried(_)) => return None,
+                None => {}
+            }
+        }
+        let best = evidence.best(held.keys().copied())?;
+        let node = self.policies.name(best);
+        let event = "an instance that is known to have the newest data";
+        let waits = format!("{event} ({node}: {}); {ACCEPT_LOSS}", held[&best]);
+        Some((waits, format!("cluster service promote {} {}", quote(name), quote(&node))))
+    }
+
+    /// Whether the managers are about to report evidence on which a primary waits.
+    pub(crate) fn awaits_evidence(&self) -> bool {
+        let is_pending =
+            |name: &str, id| self.promotion_obstacle(name, id) == Some(Obstacle::Pending);
+        self.primaries().any(|(_, name)| self.present().any(|id| is_pending(name, id)))
+    }
+
+    /// Adds the reports that the managers would send in this state, for a forecast. The absent
+    /// nodes are assumed never to have run a clone about which no report has arrived.
+    pub(crate) fn assume_reports(&mut self) {
+        let names: Vec<String> = self.primaries().map(|(_, name)| name.clone()).collect();
+        for name in names {
+            let mut evidence = self.evidence.remove(&name).unwrap_or_default();
+            evidence.is_new |= evidence.reports.is_empty();
+            let last = self.services.get(&name).and_then(|it| it.owner.or(it.last_owner));
+            for id in self.present() {
+                let report = evidence.reports.entry(id).or_default();
+                let runs = self.instance_for(&name, id).is_some_and(|it| it.1.owner.is_some());
+                report.is_current &= runs || last == Some(id);
+                report.is_current |= self.follows(&name, id);
+            }
+            self.evidence.insert(name.clone(), evidence);
+            self.reconsider(&name);
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! The part of a node in [`crate::promotion`]: observes the primaries, keeps their records, and
+//! permits or refuses each promotion on this node.
+//!
+//! The observations follow from the phases and generations of services alone. So they also work
+//! with older managers, and although the node agent does not see every intermediate state.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use common::outbox::Outbox;
+use common::planted;
+use resources::internal::Vetoes;
+
+use super::NodeAgent;
+use crate::machine::promotion::Message;
+use crate::machine::{Phase, Service, Services, shorten};
+use crate::promotion::{Obstacle, Presence, Record, Report};
+
+/// Interval at which the node of a primary advances its record.
+const TICK: Duration = Duration::from_secs(5);
+
+/// After a longer time without a step, the node may have been dropped from the cluster unnoticed.
+const MAX_PAUSE: Duration = Duration::from_secs(15);
+
+/// Time for which a promotion waits for reports and for the disk.
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The records of a node, by the names of the primaries.
+pub type Records = BTreeMap<String, Record>;
+
+/// The state of one node.
+#[derive(Debug)]
+pub struct Promotions {
+    me: u32,
+    records: Records,
+    /// The records on disk. Only these are reported.
+    stored: Records,
+    vetoes: Vetoes,
+    observed: BTreeMap<String, Observed>,
+    /// Time of the last observation.
+    now: Duration,
+    outbox: Outbox<Message>,
+    messages: Vec<Message>,
+}
+
+/// Observations about one clone since this node last joined the managers.
+#[derive(Debug, Default)]
+struct Observed {
+    /// Whether the state contains a report of this node from that time. An earlier state may be
+    /// out of date.
+    is_fresh: bool,
+    /// Generation of the local instance when it ran beside the primary, if it still runs.
+    followed: Option<u64>,
+    /// Whether the local instance is or was the last primary.
+    is_last: bool,
+    /// Generation of the primary and time when this node last advanced the record.
+    ticked: (u64, Duration),
+    /// The promotion that waits: its generation, the start of the wait, and whether it is recorded.
+    attempt: Option<(u64, Duration, bool)>,
+}
+
+impl Promotions {
+    /// Guards the promotions of a node agent, beginning with the records from its disk.
+    pub fn attach(agent: &mut NodeAgent, records: Records) {
+        let (vetoes, observed, now, outbox, messages) = Default::default();
+        let (me, stored) = (agent.me, records.clone());
+        agent.promotions =
+            Some(Self { me, records, stored, vetoes, observed, now, outbox, messages });
+    }
+
+    /// The state that was attached to a node agent.
+    pub const fn of(agent: &mut NodeAgent) -> Option<&mut Self> {
+        agent.promotions.as_mut()
+    }
+
+    /// The records, if the disk lacks some of them.
+    #[must_use]
+    pub fn unstored(&self) -> Option<&Records> {
+        (self.records != self.stored).then_some(&self.records)
+    }
+
+    /// Reports that these records are on the disk.
+    pub fn set_stored(&mut self, records: Records) {
+        self.stored = records;
+    }
+
+    /// Sets the latest answers of the local agents.
+    pub fn set_vetoes(&mut self, vetoes: Vetoes) {
+        self.vetoes = vetoes;
+    }
+
+    /// The messages of the last step, to be sent before its commands.
+    pub fn take_messages(&mut self) -> Vec<Message> {
+        std::mem::take(&mut self.messages)
+    }
+
+    /// Discards the observations, because others may have acted without this node.
+    pub(super) fn forget(&mut self) {
+        if !planted!(ObservationsOutlast) {
+            self.observed.clear();
+        }
+        self.outbox.clear();
+    }
+
+    pub(super) fn deadlines(&self) -> impl Iterator<Item = Duration> {
+        let ticks = self.observed.values().map(|it| it.ticked.1 + TICK);
+        let idle = self.observed.values().take(1).map(|_| self.now + TICK);
+        self.outbox.deadlines().chain(ticks).chain(idle)
+    }
+
+    /// Notes that the node agent runs at this time.
+    pub(super) fn wake(&mut self, now: Duration) {
+        if now > std::mem::replace(&mut self.now, now) + MAX_PAUSE {
+            self.forget();
+        }
+    }
+
+    /// Updates the observations and the records, and reports them.
+    pub(super) fn observe(&mut self, services: &Services) {
+        self.observed.retain(|name, _| services.is_primary(name));
+        let mut needed = Vec::new();
+        for (clone, name) in services.primaries() {
+            let Some(primary) = services.services().get(name) else { continue };
+            let veto = self.vetoes.get(clone).cloned().map(shorten);
+            let is_current = self.observe_clone(services, name, primary, veto.is_some());
+            self.update_record(services, name, primary);
+            let record = self.stored.get(name).cloned().unwrap_or_default();
+            let report = Report { record, is_current, veto };
+            if services.evidence(name).and_then(|it| it.reports.get(&self.me)) != Some(&report) {
+                needed.push(Message::Report(name.clone(), report));
+            }
+        }
+        self.outbox.on_view(services.present());
+        self.messages.extend(self.outbox.due(self.now, needed, Message::eq));
+    }
+
+    /// Returns whether the local instance has missed no primary.
+    fn observe_clone(&mut self, all: &Services, name: &str, primary: &Service, veto: bool) -> bool {
+        let observed = self.observed.entry(name.to_owned()).or_default();
+        let instance = all.instance_for(name, self.me).map(|(_, it)| it);
+        let instance = instance.filter(|it| it.phase == Phase::Started && !it.stopped && !veto);
+        let generation = instance.map(|it| it.generation);
+        let report = all.evidence(name).and_then(|it| it.reports.get(&self.me));
+        observed.is_fresh |= report.is_some_and(|it| !it.is_current);
+        if observed.is_fresh && all.follows(name, self.me) {
+            observed.followed = generation;
+        } else if observed.followed != generation && !planted!(RestartStaysCurrent) {
+            observed.followed = None;
+        }
+        let is_last = primary.owner.or(primary.last_owner) == Some(self.me);
+        observed.is_last &= is_last || planted!(LastForEver);
+        observed.is_last || observed.followed.is_some()
+    }
+
+    fn update_record(&mut self, services: &Services, name: &str, primary: &Service) {
+        let (me, now) = (self.me, self.now);
+        let Observed { is_fresh, is_last, .. } = self.observed[name];
+        if is_fresh && !is_last && services.is_seen_on(primary, me) {
+            // The primary was found running.
+            self.begin_term(services, name, me);
+        }
+        let old_owner = primary.owner.filter(|id| services.presence(*id) == Presence::Old);
+        if let Some(owner) = old_owner
+            && self.records.get(name).is_none_or(|it| it.primary != owner)
+            && !planted!(OldPrimaryUnrecorded)
+        {
+            self.begin_term(services, name, owner);
+        }
+        let Some(observed) = self.observed.get_mut(name) else { return };
+        let reports = || services.evidence(name).into_iter().flat_map(|it| &it.reports);
+        let record = self.records.entry(name.to_owned()).or_default();
+        if !observed.is_last {
+            // Only a node that is known to be current passes its record on.
+            let is_source = |(id, it): &(&u32, &Report)| it.is_current && it.record.primary == **id;
+            for (_, report) in reports().filter(is_source).filter(|(id, _)| **id != me) {
+                if report.record.covers(record) {
+                    record.clone_from(&report.record);
+                }
+            }
+            return;
+        }
+        let nodes = services.instance_nodes(name);
+        let mut secondaries = record.secondaries.clone();
+        let runs = services.is_seen_on(primary, me);
+        if runs {
+            let follows = |id: &u32| *id != me && services.follows(name, *id);
+            secondaries = nodes.iter().copied().filter(follows).collect();
+        }
+        let is_due = runs && now >= observed.ticked.1 + TICK
+            || observed.ticked.0 != primary.generation
+            || (&nodes, &secondaries) != (&record.nodes, &record.secondaries)
+            || runs && reports().any(|(_, it)| !record.covers(&it.record));
+        if is_due {
+            record.advance(reports().filter(|_| runs).map(|(_, it)| &it.record));
+            (record.nodes, record.secondaries) = (nodes, secondaries);
+            observed.ticked = (primary.generation, now);
+        }
+    }
+
+    /// Records the promotion of the instance on a node. It supersedes all known records.
+    fn begin_term(&mut self, services: &Services, name: &str, node: u32) {
+        let reports = services.evidence(name).into_iter().flat_map(|it| it.reports.values());
+        let record = self.records.entry(name.to_owned()).or_default();
+        record.advance(reports.map(|it| &it.record));
+        record.promote(node);
+        record.nodes = services.instance_nodes(name);
+        let observed = self.observed.entry(name.to_owned()).or_default();
+        observed.is_last = node == self.me;
+        observed.ticked = (services.services()[name].generation, self.now);
+    }
+
+    /// Whether a service may start here, or why not. `None` until that is decided, and until the
+    /// other members have received the stored record of a promotion.
+    pub(super) fn permit(
+        &mut self,
+        services: &Services,
+        name: &str,
+        generation: u64,
+    ) -> Option<Result<(), String>> {
+        let Some(observed) = self.observed.get_mut(name) else { return Some(Ok(())) };
+        let attempt = observed.attempt.take().filter(|it| it.0 == generation);
+        let (_, since, is_recorded) =
+            observed.attempt.insert(attempt.unwrap_or((generation, self.now, false)));
+        let is_late = self.now >= *since + PERMIT_TIMEOUT;
+        let mut evidence = services.evidence(name).cloned().unwrap_or_default();
+        let reported = evidence.reports.get_mut(&self.me);
+        if *is_recorded {
+            let is_known = reported.is_some_and(|it| it.record.covers(&self.records[name]));
+            let failure = || Err("the record of the promotion could not be stored".to_owned());
+            return (is_known || planted!(PromotedBeforeStored))
+                .then_some(Ok(()))
+                .or(is_late.then(failure));
+        }
+        if let Some(reported) = reported {
+            // The last report may be out of date.
+            reported.is_current = observed.is_last || observed.followed.is_some();
+        }
+        let nodes = services.instance_nodes(name);
+        match evidence.obstacle(self.me, &nodes, |id| services.presence(id)) {
+            Some(Obstacle::Pending) if !is_late => None,
+            Some(obstacle) if !planted!(PermitUnchecked) => {
+                Some(Err(obstacle.text(|id| services.policies().name(id))))
+            }
+            Some(_) | None => {
+                *is_recorded = true;
+                self.begin_term(services, name, self.me);
+                None
+            }
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! Decides which instance of a promotable clone may become the primary, so that a standby with old
+//! data is not promoted. The module does no I/O.
+//!
+//! A node cannot tell from its own disk that it has missed a primary. An instance therefore needs
+//! one of these proofs, or else the consent of an operator:
+//!
+//! - **Its node has watched.** The manager has been a quorate member since the instance was the
+//!   primary, and no other one was promoted. Or the instance ran beside the primary, and has not
+//!   stopped since. This is [`Report::is_current`], and allows a failover.
+//! - **All nodes agree.** Its node was the last primary according to its own [`Record`], and every
+//!   other node is there and has no later one. This allows a restart of all nodes.
+//!
+//! A node stores a new record before it promotes its instance, and the others copy it. The record
+//! also advances while the primary runs, so that a disk restored from a backup has an older one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use common::planted;
+use serde::{Deserialize, Serialize};
+
+/// The last primary of a clone, as a node has it on disk.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Record {
+    pub(crate) primary: u32,
+    /// Version vector: the number of promotions on each node. Empty if there never was one.
+    promotions: BTreeMap<u32, u64>,
+    /// Orders the records with the same promotions.
+    tick: u64,
+    /// Nodes that had an instance.
+    pub(crate) nodes: BTreeSet<u32>,
+    /// Nodes whose instances ran beside the primary.
+    pub(crate) secondaries: BTreeSet<u32>,
+}
+
+impl Record {
+    pub(crate) fn is_blank(&self) -> bool {
+        self.promotions.is_empty()
+    }
+
+    /// Whether this record equals the other one, or is a successor of it.
+    pub(crate) fn covers(&self, other: &Self) -> bool {
+        if self.promotions == other.promotions {
+            let is_older = self.tick < other.tick && !planted!(TickIgnored);
+            return self.primary == other.primary && !is_older;
+        }
+        other.promotions.iter().all(|(node, count)| self.promotions.get(node) >= Some(count))
+    }
+
+    /// Becomes a successor of itself and of the other records.
+    pub(crate) fn advance<'r>(&mut self, others: impl Iterator<Item = &'r Self>) {
+        for other in others {
+            for (node, count) in &other.promotions {
+                let own = self.promotions.entry(*node).or_default();
+                *own = (*own).max(*count);
+            }
+            self.tick = self.tick.max(other.tick);
+        }
+        self.tick = self.tick.saturating_add(1);
+    }
+
+    pub(crate) fn promote(&mut self, node: u32) {
+        let count = self.promotions.entry(node).or_default();
+        (*count, self.primary) = (count.saturating_add(1), node);
+    }
+}
+
+/// The evidence of one node.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    pub(crate) record: Record,
+    /// Whether the node has observed that its instance has missed no primary.
+    pub(crate) is_current: bool,
+    /// Why the agent forbids a promotion.
+    pub(crate) veto: Option<String>,
+}
+
+/// The evidence of all nodes about one clone, and the decisions of operators.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Evidence {
+    pub(crate) reports: BTreeMap<u32, Report>,
+    /// The node that an operator allows to be promoted once.
+    pub(crate) consent: Option<u32>,
+    /// Whether an operator has just added the clone, so that absent nodes never ran it.
+    pub(crate) is_new: bool,
+}
+
+/// The state of the manager of a node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Presence {
+    Absent,
+    /// A member of release 0.4 or earlier, which keeps no record.
+    Old,
+    Present,
+}
+
+/// Why an instance may not be promoted.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Obstacle {
+    /// The report of a member is on its way.
+    Pending,
+    Veto(String),
+    /// This other node was the last primary.
+    NotLast(u32),
+    /// This node is absent, and may have been the primary since.
+    Absent(u32),
+    /// This node has no record, and may have been the primary since.
+    Blank(u32),
+    /// This node has a later record.
+    Outdated(u32),
+}
+
+impl Evidence {
+    /// Why the instance on `node` may not be promoted. `nodes` are those that have an instance.
+    pub(crate) fn obstacle(
+        &self,
+        node: u32,
+        nodes: &BTreeSet<u32>,
+        presence: impl Fn(u32) -> Presence,
+    ) -> Option<Obstacle> {
+        let Some(Report { record, is_current, veto }) = self.reports.get(&node) else {
+            return Some(Obstacle::Pending);
+        };
+        if self.consent == Some(node) {
+            return None;
+        }
+        if let Some(reason) = veto.as_ref().filter(|_| !planted!(VetoIgnored)) {
+            return Some(Obstacle::Veto(reason.clone()));
+        }
+        if *is_current {
+            return None;
+        }
+        if !record.is_blank() && record.primary != node && !planted!(AnyRecordCounts) {
+            return Some(Obstacle::NotLast(record.primary));
+        }
+        if let Some((id, _)) = self.reports.iter().find(|(_, it)| !record.covers(&it.record)) {
+            return Some(Obstacle::Outdated(*id));
+        }
+        let doubt = |&id: &u32| match (self.reports.get(&id), presence(id)) {
+            (Some(other), _) => {
+                let is_lost = other.record.is_blank() && record.nodes.contains(&id);
+                (is_lost && !planted!(BlankIsOlder)).then_some(Obstacle::Blank(id))
+            }
+            (None, Presence::Present) => Some(Obstacle::Pending),
+            _ if self.is_new && record.is_blank() || planted!(AbsentIsOlder) => None,
+            (None, Presence::Absent) => Some(Obstacle::Absent(id)),
+            // If this node refuses, the old manager promotes its own instance without any proof.
+            // That is the better choice only if that instance has followed this primary.
+            (None, Presence::Old) => {
+                let has_followed = record.is_blank() || record.secondaries.contains(&id);
+                has_followed.then_some(Obstacle::Blank(id))
+            }
+        };
+        nodes.union(&record.nodes).find_map(doubt)
+    }
+
+    /// The node among these that most probably has the newest data.
+    pub(crate) fn best(&self, nodes: impl Iterator<Item = u32>) -> Option<u32> {
+        let rank = |node: u32| {
+            let Report { record, veto, .. } = self.reports.get(&node)?;
+            let covered = self.reports.values().filter(|it| record.covers(&it.record)).count();
+            let has_followed = record.secondaries.contains(&node);
+            Some((record.primary == node || has_followed, covered, !has_followed, veto.is_none()))
+        };
+        nodes.min_by_key(|node| std::cmp::Reverse(rank(*node)))
+    }
+}
+
+impl Obstacle {
+    /// Text for operators, to be printed after the name of the node.
+    pub(crate) fn text(&self, name: impl Fn(u32) -> String) -> String {
+        match self {
+            Self::Pending => health::services::STILL_CHECKING.to_owned(),
+            Self::Veto(reason) => format!("its agent forbids a promotion: {reason}"),
+            Self::NotLast(id) => format!("it may have missed writes of {}", name(*id)),
+            Self::Absent(id) => format!("{} is absent, and may have newer data", name(*id)),
+            Self::Blank(id) => format!("{} has no record, and may have been primary", name(*id)),
+            Self::Outdated(id) => format!("{} has a later record of the primary", name(*id)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,84 @@
+use std::collections::BTreeSet;
+
+use super::{Evidence, Obstacle, Presence, Record, Report};
+
+/// The record after promotions on these nodes of a cluster of two.
+fn after(primaries: &[u32]) -> Record {
+    let mut record = Record::default();
+    for node in primaries {
+        record.advance([].into_iter());
+        record.promote(*node);
+        record.nodes = BTreeSet::from([1, 2]);
+    }
+    record
+}
+
+/// The evidence of the first nodes after their restart.
+fn restarted(records: &[Record]) -> Evidence {
+    let report = |record: &Record| Report { record: record.clone(), ..Report::default() };
+    Evidence { reports: (1..).zip(records.iter().map(report)).collect(), ..Evidence::default() }
+}
+
+fn obstacles(evidence: &Evidence, others: Presence) -> Vec<Option<Obstacle>> {
+    let nodes = BTreeSet::from([1, 2]);
+    evidence.reports.keys().map(|id| evidence.obstacle(*id, &nodes, |_| others)).collect()
+}
+
+#[track_caller]
+fn assert_restart(records: &[Record], expected: &[Option<Obstacle>], best: u32) {
+    let evidence = restarted(records);
+    assert_eq!(obstacles(&evidence, Presence::Absent), expected);
+    assert_eq!(evidence.best(evidence.reports.keys().copied()), Some(best));
+}
+
+#[test]
+fn after_a_restart_only_the_last_primary_is_promoted() {
+    use Obstacle::{NotLast, Outdated};
+    assert_restart(&[after(&[]), after(&[])], &[None, None], 1);
+    assert_restart(&[after(&[2]), after(&[2])], &[Some(NotLast(2)), None], 2);
+    assert_restart(&[after(&[1]), after(&[1, 2])], &[Some(Outdated(2)), None], 2);
+}
+
+#[test]
+fn an_absent_or_wiped_node_may_have_been_the_primary() {
+    use Obstacle::{Absent, Blank, Outdated};
+    assert_restart(&[after(&[])], &[Some(Absent(2))], 1);
+    assert_restart(&[after(&[1])], &[Some(Absent(2))], 1);
+    assert_restart(&[after(&[1]), after(&[])], &[Some(Blank(2)), Some(Outdated(1))], 1);
+    let removed = restarted(&[after(&[1])]).obstacle(1, &BTreeSet::from([1]), |_| Presence::Absent);
+    assert_eq!(removed, Some(Absent(2)));
+}
+
+#[test]
+fn a_restored_primary_and_diverged_histories_need_consent() {
+    use Obstacle::{NotLast, Outdated};
+    let mut later = Record { secondaries: BTreeSet::from([2]), ..after(&[1]) };
+    later.advance([].into_iter());
+    assert_restart(&[after(&[1]), later], &[Some(Outdated(2)), Some(NotLast(1))], 2);
+    assert_restart(&[after(&[1, 1]), after(&[1, 2])], &[Some(Outdated(2)), Some(Outdated(1))], 1);
+}
+
+#[test]
+fn only_a_consent_overrules_a_veto() {
+    let mut evidence = restarted(&[after(&[2])]);
+    let report = evidence.reports.get_mut(&1).unwrap();
+    (report.is_current, report.veto) = (true, Some("late".to_owned()));
+    assert_eq!(obstacles(&evidence, Presence::Absent), [Some(Obstacle::Veto("late".to_owned()))]);
+    evidence.consent = Some(1);
+    assert_eq!(obstacles(&evidence, Presence::Absent), [None]);
+}
+
+#[test]
+fn a_new_clone_does_not_wait_for_absent_nodes_unless_it_has_run_before() {
+    for (record, expected) in [(after(&[]), None), (after(&[1]), Some(Obstacle::Absent(2)))] {
+        let evidence = Evidence { is_new: true, ..restarted(&[record]) };
+        assert_eq!(obstacles(&evidence, Presence::Absent), [expected]);
+    }
+}
+
+#[test]
+fn the_last_primary_yields_to_an_old_manager_only_if_that_has_followed_it() {
+    assert_eq!(obstacles(&restarted(&[after(&[1])]), Presence::Old), [None]);
+    let followed = Record { secondaries: BTreeSet::from([2]), ..after(&[1]) };
+    assert_eq!(obstacles(&restarted(&[followed]), Presence::Old), [Some(Obstacle::Blank(2))]);
+}

@@ -1,0 +1,99 @@
+//! Stores the records of [`crate::promotion`] in the directory that survives a reboot, and connects
+//! them and the agents of promotable clones to the node agent.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::path::Path;
+use std::time::Duration;
+
+use resources::internal::Primary;
+
+use super::journal::Journal;
+use super::{Chore, Manager};
+use crate::node_agent::Input;
+use crate::node_agent::promotion::{Promotions, Records};
+
+const FILE: &str = "promotions.json";
+
+/// Delay after a failed write.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// Reads the records of node `me`. A damaged file and the file of another node count as none.
+fn load(lib_dir: &Path, me: u32, journal: &Journal) -> Records {
+    let path = lib_dir.join(FILE);
+    let parse = |bytes: Vec<u8>| Ok(serde_json::from_slice::<(u32, Records)>(&bytes)?);
+    let why = match fs::read(&path).and_then(parse) {
+        Ok((node, records)) if me == node => return records,
+        Ok((node, _)) => format!("it belongs to node {node}"),
+        Err(why) if why.kind() == ErrorKind::NotFound => return Records::new(),
+        Err(why) => why.to_string(),
+    };
+    journal.log(&format!("ignoring {}: {why}", path.display()));
+    Records::new()
+}
+
+fn store(lib_dir: &Path, me: u32, records: &Records) -> io::Result<()> {
+    let new = lib_dir.join(FILE).with_extension("new");
+    fs::create_dir_all(lib_dir)?;
+    let mut file = File::create(&new)?;
+    file.write_all(&serde_json::to_vec(&(me, records))?)?;
+    file.sync_all()?;
+    fs::rename(new, lib_dir.join(FILE))?;
+    File::open(lib_dir)?.sync_all()
+}
+
+impl Manager {
+    pub(super) fn load_records(&mut self) {
+        Promotions::attach(&mut self.node_agent, load(&self.paths.lib_dir, self.me, &self.journal));
+    }
+
+    /// Passes the primaries to the agents, and their vetoes to the node agent.
+    pub(super) fn prepare_promotions(&mut self) {
+        let services = &self.state.shared;
+        let primary = |(clone, name): (&String, &String)| {
+            let owner = services.services().get(name)?.owner?;
+            let is_forced = services.evidence(name).is_some_and(|it| it.consent == Some(self.me));
+            Some((clone.clone(), Primary { node: services.policies().name(owner), is_forced }))
+        };
+        self.jobs.shared().set_primaries(services.primaries().filter_map(primary).collect());
+        if let Some(promotions) = Promotions::of(&mut self.node_agent) {
+            promotions.set_vetoes(self.vetoes.borrow().clone());
+        }
+    }
+
+    /// Sends the reports of the last step, and stores its records in the background.
+    pub(super) fn flush_promotions(&mut self) {
+        let Some(promotions) = Promotions::of(&mut self.node_agent) else { return };
+        promotions.take_messages().into_iter().for_each(|message| self.replica.send(message));
+        let Some(records) = promotions.unstored().filter(|_| !self.is_storing).cloned() else {
+            return;
+        };
+        self.is_storing = true;
+        let (lib_dir, me) = (self.paths.lib_dir.clone(), self.me);
+        let (done, result) = tokio::sync::oneshot::channel();
+        // The runtime would wait for a task of its own at the exit, also if the disk hangs.
+        let write = move || done.send(store(&lib_dir, me, &records).map(|()| records));
+        let thread = std::thread::Builder::new().name("records".to_owned()).spawn(write);
+        self.chores.spawn(async move {
+            let result = result.await.map_err(|why| thread.err().unwrap_or(io::Error::other(why)));
+            let result = result.and_then(|stored| stored);
+            if result.is_err() {
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+            Chore::Stored(result)
+        });
+    }
+
+    pub(super) fn on_stored(&mut self, result: io::Result<Records>) {
+        self.is_storing = false;
+        match (result, Promotions::of(&mut self.node_agent)) {
+            (Ok(records), Some(promotions)) => promotions.set_stored(records),
+            (Ok(_), None) => {}
+            (Err(why), _) => {
+                let path = self.paths.lib_dir.join(FILE);
+                self.journal.log(&format!("cannot write {}: {why}", path.display()));
+            }
+        }
+        self.step(Input::Nothing);
+    }
+}

@@ -1,0 +1,128 @@
+//! Hosts return with old data: after they were off, wiped, or restored from a copy.
+
+use lab::old_release::built;
+
+use super::{Site, with_site};
+
+impl Site<'_> {
+    fn all_off(&self) {
+        // The vote goes first, so that the last node has no quorum for a failover.
+        [2, 1, 0].into_iter().for_each(|host| drop(self.rack.off(host)));
+        self.actions();
+    }
+
+    /// Requires that no instance is promoted, and that the status gives this reason. Returns the
+    /// command that it recommends.
+    #[track_caller]
+    fn until_held_back(&self, host: usize, reason: &str) -> String {
+        let status = format!("cluster status | tr -s ' \\n' ' ' | grep -F '{reason}'");
+        self.until(host, &format!("grep promote {}/log || {status}", self.dir));
+        let actions = self.actions();
+        assert!(!actions.iter().any(|it| it.starts_with("promote")), "{actions:?}");
+        let status = self.ok(host, "! cluster status");
+        let (_, command) = status.split_once("newer writes are lost: ").expect(&status);
+        command.lines().next().unwrap_or_default().to_owned()
+    }
+
+    /// The directory with the persistent state of a host.
+    fn disk(&self, host: usize) -> String {
+        self.lab.home(host).dir().join("lib").display().to_string()
+    }
+
+    /// Switches the secondary off, and later the primary. The secondary returns without it.
+    fn boot_old_standby(&self) {
+        self.rack.on(&[0, 1, 2]);
+        self.until_healthy(0);
+        let _ = self.rack.off(1);
+        self.until(0, "clustat | grep -E 'clone:db@iscsi2 .* stopped'");
+        // The standby cannot fence the primary back to life.
+        self.ok(0, &format!("mv {0}/../also {0}/../later", self.disk(0)));
+        self.all_off();
+        self.rack.on(&[1, 2]);
+    }
+
+    /// Boots the first host with its manager, whether it is off or was reset by a fencing.
+    fn boot_first(&self) {
+        self.ok(0, &format!("mv {0}/../later {0}/../also", self.disk(0)));
+        let _ = self.rack.off(0);
+        self.rack.on(&[0]);
+    }
+}
+
+#[test]
+fn a_standby_that_was_off_is_promoted_only_by_an_operator() {
+    with_site(false, |site| {
+        site.boot_old_standby();
+        let command = site.until_held_back(1, "iscsi2: it may have missed writes of iscsi1");
+        assert_eq!(command, "cluster service promote service:db iscsi2");
+        site.ok(1, &format!("{command} --dry-run && ! cluster service enable db"));
+        site.until(1, "cluster service show db | grep 'to do *cluster service promote'");
+        assert_eq!(site.ok(1, &command).lines().last(), Some("service:db runs on iscsi2"));
+        site.ok(1, &command);
+        assert_eq!(site.actions(), ["promote iscsi2"]);
+
+        // The former primary has the old data now, although the clone prefers it.
+        site.all_off();
+        site.boot_first();
+        site.rack.on(&[1, 2]);
+        site.until_healthy(1);
+        assert!(!site.actions().contains(&"promote iscsi1".to_owned()));
+    });
+}
+
+#[test]
+fn a_failover_and_the_return_of_the_last_primary_need_no_operator() {
+    with_site(false, |site| {
+        site.boot_old_standby();
+        site.until_held_back(1, "it may have missed writes of iscsi1");
+        site.boot_first();
+        site.until_healthy(0);
+        let _ = site.rack.crash(0);
+        site.until_primary(1);
+    });
+}
+
+#[test]
+fn a_restored_or_wiped_host_is_no_proof() {
+    with_site(false, |site| {
+        let (first, second) = (site.disk(0), site.disk(1));
+        site.rack.on(&[0, 1, 2]);
+        site.until_healthy(0);
+        site.ok(0, &format!("mkdir {0}/copy; cp {first}/promotions.json {0}/copy; true", site.dir));
+        // The secondary has a later record when it has stored two more.
+        for _ in 0..2 {
+            site.ok(0, &format!("touch {}/now", site.dir));
+            let is_old = format!("test {second}/promotions.json -nt {}/now", site.dir);
+            site.until(0, &is_old);
+        }
+        site.all_off();
+        site.ok(0, &format!("cp {}/copy/promotions.json {first}", site.dir));
+        site.rack.on(&[0, 1, 2]);
+        site.until(1, "cluster service show db | grep 'iscsi1: iscsi2 has a later record'");
+        site.ok(1, &site.until_held_back(1, "promote service:db iscsi2"));
+        site.until_healthy(1);
+
+        site.all_off();
+        site.ok(0, &format!("rm {first}/promotions.json"));
+        site.rack.on(&[0, 1, 2]);
+        site.ok(0, &site.until_held_back(0, "iscsi1 has no record"));
+        site.until_healthy(1);
+    });
+}
+
+#[test]
+fn the_rule_holds_beside_a_manager_of_release_0_4() {
+    let Some(former) = lab::programs().and_then(|_| built("0.4.0")) else { return };
+    with_site(false, |site| {
+        let old = former.programs.join("rgmanager").display().to_string();
+        site.ok(0, &format!("sed -i 's|^rgmanager|{old}|' {}/../also", site.disk(0)));
+        site.boot_old_standby();
+        site.until_held_back(1, "it may have missed writes of iscsi1");
+        site.boot_first();
+        site.until_healthy(0);
+        assert!(!site.actions().contains(&"promote iscsi2".to_owned()));
+        site.ok(1, "cluster service move db iscsi2 && cluster service move db iscsi1");
+        let _ = site.rack.crash(0);
+        site.until_primary(1);
+    });
+}

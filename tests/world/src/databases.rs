@@ -1,0 +1,364 @@
+//! Worlds with a promotable clone, whose instances copy the writes of the primary while they run.
+//! Hosts lose their power one by one or all at once, and return in any order, some with an empty
+//! disk or an older copy of it. In every fourth world, managers of release 0.4 are upgraded.
+//!
+//! Properties: an instance that has missed writes is promoted only after an operator's consent; a
+//! failover, a first start and a restart of all hosts need none; and the recommended command works.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use services::clones::ClonePolicy;
+use services::internal::{CONSENT, Promotions, Records};
+use services::machine::{Job, Operation};
+use services::node_agent::Input;
+use services::policy::{ClusterPolicy, Domain, Policy};
+
+use crate::agents::Running;
+use crate::world::World;
+
+/// The worlds of this file have the seeds from here on.
+pub(crate) const FIRST_SEED: u64 = 1_000_000_000;
+
+const CLONE: &str = "clone:db";
+const PRIMARY: &str = "service:db";
+
+/// Time in which the managers recover from a fault, in milliseconds.
+const RECOVERY: u64 = 70_000;
+
+/// The manual's limits, in milliseconds: the pause of a host that may go unnoticed, and the age of
+/// a copy of a disk that may, with the time for its record to reach another disk.
+const MAX_PAUSE: u64 = 15_000;
+const MAX_COPY_AGE: u64 = 5000 + 3000;
+
+/// The disk of a host.
+#[derive(Clone, Default)]
+struct Disk {
+    /// Time of the last write that the instance has.
+    data: u64,
+    /// Time when the manager last saw the primary and its manager.
+    witnessed: u64,
+    /// The disk is an older copy, and has received no write since.
+    is_restored: bool,
+    records: Records,
+}
+
+#[derive(Default)]
+pub(crate) struct Database {
+    disks: BTreeMap<u32, Disk>,
+    backups: BTreeMap<u32, Disk>,
+    /// Records on their way to the disk: the boot of the manager, and the end of the write.
+    writes: BTreeMap<u32, (u64, u64, Records)>,
+    /// Hosts whose instance accepts writes.
+    promoted: BTreeSet<u32>,
+    /// Hosts whose instance runs without replication, which its agent reports.
+    vetoed: BTreeSet<u32>,
+    /// Hosts whose last pause was longer than [`MAX_PAUSE`].
+    frozen: BTreeSet<u32>,
+    /// Hosts with a manager of release 0.4.
+    pub(crate) release_0_4: BTreeSet<u32>,
+    /// Such a manager has promoted old data.
+    is_spoiled: bool,
+    /// Evidence was destroyed or overruled, so that the end may need an operator.
+    may_need_consent: bool,
+}
+
+impl Database {
+    fn newest(&self) -> u64 {
+        self.disks.values().map(|disk| disk.data).max().unwrap_or_default()
+    }
+
+    pub(crate) fn records(&self, id: u32) -> Records {
+        self.disks[&id].records.clone()
+    }
+}
+
+fn instance(id: u32) -> String {
+    format!("{CLONE}@node{id}")
+}
+
+impl World {
+    fn database(&mut self) -> &mut Database {
+        self.database.as_mut().expect("this world has one")
+    }
+
+    pub(crate) fn play_database(mut self, seed: u64) {
+        self.add_database(seed);
+        let ids: Vec<u32> = self.hosts.keys().copied().collect();
+        self.expect_primary("after the first start");
+        self.pass(10_000);
+        self.fail_over();
+        for _ in 0..25 {
+            let id = *self.rng.choice(&ids).expect("there are some");
+            self.harm_database(id, seed.is_multiple_of(2));
+            let pause = if self.rng.u32(0..3) == 0 { 500 } else { 30_000 };
+            let pause = self.rng.u64(1..pause);
+            self.pass(pause);
+        }
+        self.database().vetoed.clear();
+        ids.iter().for_each(|id| self.upgrade_manager(*id));
+        self.make_peace();
+        for _ in 0..3 {
+            self.pass(RECOVERY / 2);
+            if self.database().may_need_consent {
+                self.consent(ids[0]);
+            }
+            self.repair();
+        }
+        self.expect_primary("in the end");
+    }
+
+    /// Replaces the services by a promotable clone, and turns the faults of other worlds off.
+    fn add_database(&mut self, seed: u64) {
+        let members = self.hosts.keys().map(|id| (*id, self.rng.u32(1..4))).collect();
+        let domain =
+            Domain { ordered: true, nofailback: self.rng.bool(), members, restricted: false };
+        let instance = Policy { domain: Some("d".to_owned()), fences: false, ..Policy::default() };
+        let primary = Policy { with: Some(CLONE.to_owned()), fences: true, ..instance.clone() };
+        let clone = ClonePolicy { instance, primary: Some((PRIMARY.to_owned(), primary)) };
+        self.policies = ClusterPolicy {
+            services: BTreeMap::new(),
+            domains: BTreeMap::from([("d".to_owned(), domain)]),
+            clones: BTreeMap::from([(CLONE.to_owned(), clone)]),
+            ..self.policies.clone()
+        };
+        (self.calm, self.hangs, self.crashes) = (true, false, false);
+        (self.sloppy, self.lame, self.dead) = (None, None, None);
+        (self.watchdogs, self.reports) = (None, None);
+        self.hosts.values_mut().for_each(|host| host.old = false);
+        let ids = self.hosts.keys().copied();
+        let release_0_4: BTreeSet<u32> =
+            ids.clone().filter(|_| seed % 4 == 3 && self.rng.bool()).collect();
+        let disks = ids.map(|id| (id, Disk::default())).collect();
+        let may_need_consent = !release_0_4.is_empty();
+        self.database =
+            Some(Database { disks, release_0_4, may_need_consent, ..Database::default() });
+    }
+
+    fn pass(&mut self, millis: u64) {
+        let end = self.now + millis;
+        while self.now < end {
+            let writes = self.database().writes.values().map(|(_, at, _)| *at);
+            let next = writes.fold(end, u64::min);
+            self.now = self.next_moment(next);
+            self.replicate();
+            self.store_records();
+            self.process_events();
+            self.replicate();
+        }
+    }
+
+    fn has_primary_soon(&mut self) -> bool {
+        (0..RECOVERY / 1000).any(|_| {
+            self.pass(1000);
+            !self.database().promoted.is_empty()
+        })
+    }
+
+    fn expect_primary(&mut self, when: &str) {
+        let runs = self.has_primary_soon();
+        self.require(runs, format_args!("no primary runs {when}"));
+    }
+
+    /// The host of the primary is lost in a healthy cluster, and returns later.
+    fn fail_over(&mut self) {
+        let primary = *self.database().promoted.first().expect("it runs");
+        self.power_off(primary);
+        let other = self.hosts.keys().copied().find(|id| *id != primary).expect("there are two");
+        if !self.has_primary_soon() {
+            // One host has no fence method.
+            self.confirm_off(other);
+        }
+        self.expect_primary("after a failover");
+        self.power_on(primary);
+    }
+
+    /// Injects one fault. Only with `loses_disks` it destroys or overrules evidence.
+    fn harm_database(&mut self, id: u32, loses_disks: bool) {
+        let all: Vec<u32> = self.hosts.keys().copied().collect();
+        let back = self.now + self.rng.u64(200..20_000);
+        let host = &self.hosts[&id];
+        let (is_up, has_manager) = (host.runs(self.now), host.manager.node_agent.is_some());
+        match self.rng.u32(0..28) {
+            0..=2 => self.power_off(id),
+            3..=4 => all.into_iter().for_each(|id| self.power_off(id)),
+            5..=7 => self.power_on(id),
+            8..=11 => all.into_iter().for_each(|id| self.power_on(id)),
+            12 => self.shut_down(id),
+            13 if has_manager => self.end_manager(id, back),
+            14 if is_up => {
+                let is_long = self.rng.bool();
+                self.hang(id, if is_long { MAX_PAUSE + 1..30_000 } else { 500..9000 });
+                set(&mut self.database().frozen, id, is_long);
+            }
+            15 => self.split(),
+            16..=17 => self.heal(),
+            18 => self.break_instance(id),
+            19 => self.request(id, PRIMARY, Operation::Relocate { target: None }),
+            20 => self.confirm_off(id),
+            21 => {
+                let is_vetoed = self.database().vetoed.contains(&id);
+                set(&mut self.database().vetoed, id, !is_vetoed);
+                self.step_manager(id, Input::Nothing);
+            }
+            22 => self.upgrade_manager(id),
+            23 => {
+                let database = self.database();
+                database.backups.clone_from(&database.disks);
+            }
+            24..=26 if loses_disks => self.replace_disk(id),
+            27 if loses_disks => self.consent(id),
+            _ => {}
+        }
+    }
+
+    fn break_instance(&mut self, id: u32) {
+        let (name, noticed) = (instance(id), self.now + self.notices(None));
+        self.log(format_args!("{name} breaks"));
+        let host = self.hosts.get_mut(&id).expect("it exists");
+        if host.running.contains_key(&name) {
+            host.breaks(&name, Some(Running::Partly), noticed);
+        }
+    }
+
+    fn upgrade_manager(&mut self, id: u32) {
+        if self.database().release_0_4.remove(&id) && self.hosts[&id].manager.node_agent.is_some() {
+            self.end_manager(id, self.now + 500);
+        }
+    }
+
+    /// Gives a host without power an empty disk, or the last copy of its own.
+    fn replace_disk(&mut self, id: u32) {
+        let (is_off, is_wiped) = (!self.hosts[&id].powered, self.rng.u32(0..3) == 0);
+        let database = self.database();
+        let copy = database.backups.get(&id).filter(|_| !is_wiped).cloned();
+        if is_off {
+            let is_restored = copy.is_some();
+            database.disks.insert(id, Disk { is_restored, ..copy.unwrap_or_default() });
+            database.may_need_consent = true;
+            self.log(format_args!("the disk of host {id} is replaced, by a copy: {is_restored}"));
+        }
+    }
+
+    /// Runs `cluster service promote`, if the manager of this host recommends it.
+    fn consent(&mut self, id: u32) {
+        let members: Vec<u32> = self.ring_of(id).members.iter().copied().collect();
+        let next = self.known(id).map(|copy| copy.explain(PRIMARY, &members).next);
+        let command = format!("cluster service promote {PRIMARY} node");
+        let Some(node) = next.and_then(|it| it.strip_prefix(&command)?.parse().ok()) else {
+            return;
+        };
+        let database = self.database();
+        let newest = database.newest();
+        database
+            .disks
+            .entry(node)
+            .and_modify(|disk| (disk.data, disk.is_restored) = (newest, false));
+        database.may_need_consent = true;
+        let start = Operation::Enable { target: Some(node), only: true };
+        self.request(id, &format!("{CONSENT}{PRIMARY}"), start);
+        self.request(id, PRIMARY, start);
+    }
+
+    /// The primaries write, and the running instances receive that.
+    fn replicate(&mut self) {
+        let Some(mut database) = self.database.take() else { return };
+        for (id, host) in &self.hosts {
+            match host.running.get(PRIMARY) {
+                Some(Running::Fully) => drop(database.promoted.insert(*id)),
+                Some(Running::Partly) => {}
+                None => drop(database.promoted.remove(id)),
+            }
+        }
+        let is_awake =
+            |id: &u32| !database.frozen.contains(id) || self.hosts[id].paused <= self.now;
+        for primary in database.promoted.iter().filter(|id| is_awake(id)) {
+            for (id, disk) in &mut database.disks {
+                let runs = self.hosts[id].running.get(&instance(*id)) == Some(&Running::Fully);
+                if id == primary || runs && is_awake(id) && !database.vetoed.contains(id) {
+                    (disk.data, disk.is_restored) = (self.now, false);
+                }
+                let acts = |id: &u32| {
+                    let is_new = !database.release_0_4.contains(id);
+                    is_new && self.known(*id).is_some() && self.is_steady(*id)
+                };
+                if acts(id) && acts(primary) {
+                    disk.witnessed = self.now;
+                }
+            }
+        }
+        self.database = Some(database);
+    }
+
+    /// Passes the veto of its agent to the manager of a host.
+    pub(crate) fn report_veto(&mut self, id: u32) {
+        let is_vetoed = self.database.as_ref().is_some_and(|it| it.vetoed.contains(&id));
+        let agent = self.hosts.get_mut(&id).and_then(|it| it.manager.node_agent.as_mut());
+        if let Some(promotions) = agent.and_then(Promotions::of) {
+            let veto = is_vetoed.then(|| (CLONE.to_owned(), "it does not replicate".to_owned()));
+            promotions.set_vetoes(veto.into_iter().collect());
+        }
+    }
+
+    /// Sends the reports of a manager, and begins to write its records.
+    pub(crate) fn flush_promotions(&mut self, id: u32) {
+        let manager = &mut self.hosts.get_mut(&id).expect("it exists").manager;
+        let Some(promotions) = manager.node_agent.as_mut().and_then(Promotions::of) else {
+            return;
+        };
+        if let Some((database, records)) = self.database.as_mut().zip(promotions.unstored()) {
+            let write = (manager.starts, self.now + self.rng.u64(1..1500), records.clone());
+            database.writes.entry(id).or_insert(write);
+        }
+        for message in promotions.take_messages() {
+            self.log(format_args!("manager {id} says {message:?}"));
+            let at = self.now + self.rng.u64(1..200);
+            self.services.send(id, at, message);
+        }
+    }
+
+    fn store_records(&mut self) {
+        let now = self.now;
+        let done = self.database().writes.extract_if(.., |_, (_, at, _)| *at <= now);
+        for (id, (starts, _, records)) in done.collect::<Vec<_>>() {
+            let manager = &mut self.hosts.get_mut(&id).expect("it exists").manager;
+            let agent = manager.node_agent.as_mut().filter(|_| manager.starts == starts);
+            if let Some(promotions) = agent.and_then(Promotions::of) {
+                promotions.set_stored(records.clone());
+                self.database().disks.entry(id).or_default().records = records;
+            }
+            self.step_manager(id, Input::Nothing);
+        }
+    }
+
+    /// Checks a job that begins now. Returns `false` if it is a promotion that fails.
+    pub(crate) fn judge_promotion(&mut self, id: u32, service: &str, job: Job) -> bool {
+        let Some(database) = self.database.as_mut() else { return true };
+        if (service, job) != (PRIMARY, Job::Start) {
+            return true;
+        }
+        if self.hosts[&id].running.get(&instance(id)) != Some(&Running::Fully) {
+            return false;
+        }
+        let (disk, newest) = (&database.disks[&id], database.newest());
+        // Nobody can notice the loss of writes of which no disk has a record.
+        let is_known = |other: &Disk| other.witnessed > disk.data + MAX_COPY_AGE;
+        let is_noticeable = !disk.is_restored || database.disks.values().any(is_known);
+        let (data, is_old) = (disk.data, disk.data < newest && is_noticeable);
+        if database.release_0_4.contains(&id) {
+            database.is_spoiled |= is_old;
+        }
+        let holds = !is_old || database.is_spoiled;
+        // The loss is accepted from here on.
+        database.disks.entry(id).and_modify(|disk| disk.data = newest);
+        self.require(holds, format_args!("{id} is promoted with the data of {data}, not {newest}"));
+        true
+    }
+}
+
+fn set(hosts: &mut BTreeSet<u32>, id: u32, is_member: bool) {
+    if is_member {
+        hosts.insert(id);
+    } else {
+        hosts.remove(&id);
+    }
+}
