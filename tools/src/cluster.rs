@@ -17,6 +17,7 @@
 //! | 2 | usage error |
 //! | 3 | refused: nothing was changed |
 
+pub(crate) mod access;
 mod adopt;
 mod alert;
 mod apply;
@@ -58,7 +59,6 @@ mod replace;
 mod report;
 mod service;
 mod source;
-mod ssh_keys;
 mod status;
 mod steps;
 mod stop;

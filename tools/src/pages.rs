@@ -5,6 +5,7 @@
 //! test reaches a daemon or changes this host.
 
 mod resources;
+mod secrets;
 
 use std::fmt::Write as _;
 use std::fs;

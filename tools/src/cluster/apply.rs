@@ -1,9 +1,9 @@
 //! `cluster apply FILE`: creates the cluster of this host, or changes it to match a description.
 //!
 //! The description is a `cluster.conf`. Its version is ignored. The state that operators set with
-//! other commands is taken from the running cluster: standby, maintenance, the key files, and
-//! disabled services without an `autostart` in the description. `password_file` stands for a
-//! `password` that is read from that file.
+//! other commands is taken from the running cluster: standby, maintenance, the key files, the
+//! access list, and disabled services without an `autostart` in the description. `password_file`
+//! stands for a `password` that is read from that file.
 
 use std::path::{Path, PathBuf};
 
@@ -15,6 +15,7 @@ use confdb::load::{Configuration, configuration};
 use confdb::{Handle, Problem};
 use text::quote;
 
+use super::access::AccessList;
 use super::backend::RealCluster;
 use super::command::{Checked, Detail, Plan, Status, Step};
 use super::condition::Condition;
@@ -30,7 +31,7 @@ use super::plan::config::NewCluster;
 use super::plan::join::key_and_witness;
 use super::remote::hostname;
 use super::service::hosts::{self, definitions};
-use super::{AGAIN, CONF, KEY, Session, collect, node_names, plan, stop};
+use super::{AGAIN, CONF, KEY, Session, access, collect, node_names, plan, stop};
 use crate::loader::{Environment, read_file};
 
 const PASSWORD_FILE: &str = "password_file";
@@ -103,6 +104,8 @@ impl Session<'_, '_, '_> {
     fn plan_update(&self, draft: &mut Draft, description: Document) -> Checked<Plan> {
         let old = configuration(CONF, draft.editor.original()).map_err(refusals)?;
         let text = with_state(description, &old).map_err(|why| invalid(&why))?;
+        let text = access::with_list_of(draft.editor.original(), text.as_bytes());
+        let text = String::from_utf8_lossy(&text);
         let new = parse(&text)?;
         if key_and_witness(&new).1 != key_and_witness(&old).1 {
             let what = "the description has another witness than the cluster";
@@ -233,6 +236,7 @@ fn put(
 }
 
 fn first_version(mut description: Document) -> Result<String, EditError> {
+    AccessList::default().write(&mut description)?;
     put(&mut description, "cluster", "", "config_version", "1")?;
     put(&mut description, "cluster.cman", "", "keyfile", KEY)?;
     Ok(description.text())

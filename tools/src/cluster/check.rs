@@ -23,7 +23,7 @@ use super::finding::{Finding, News, list};
 use super::host_report::{Host, ReportRequest};
 use super::question::Question;
 use super::remote::{Remote, in_parallel};
-use super::{gate, live, node_names, question, service};
+use super::{access, gate, live, node_names, question, service};
 
 /// Time for services that are starting or moving, before they count as a problem.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
@@ -74,6 +74,7 @@ pub(super) fn all(
     let (mut hosts, unreached) = reports(remote, nodes, conf);
     apply_corosync_conf(&mut hosts, conf);
     let here = hosts.iter().find(|host| Some(&host.name) == remote.own());
+    let silent: Vec<String> = unreached.iter().flat_map(|it| it.finding.nodes.clone()).collect();
     report.add(unreachable_findings(here, unreached));
     report.add_causes(&hosts, &configured);
     report.add(diagnosis::engines::engines(&hosts));
@@ -83,6 +84,8 @@ pub(super) fn all(
     report.add(collect::network_findings(remote, &comparable, &conf.cluster));
     report.add(diagnosis::members::members(&hosts, &configured, &report.findings));
     report.add(diagnosis::clocks(&hosts));
+    let is_complete = nodes.len() == configured.len();
+    report.add(access::check::findings(remote, &hosts, &silent, conf, is_complete));
     report.finish(remote, &mut hosts, conf)
 }
 
@@ -115,6 +118,7 @@ pub(super) fn here(
     report.add(diagnosis::engines::broken_links(own));
     report.add(diagnosis::members::others(own, &configured));
     report.add(diagnosis::members::releases(own));
+    report.add(access::check::findings(remote, &hosts, &[], conf, false));
     report.finish(remote, &mut hosts, conf)
 }
 

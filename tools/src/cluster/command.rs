@@ -69,6 +69,9 @@ pub(super) enum Step {
     /// Prints a warning, unless the plan has the same one.
     Warn(Finding),
     Later(Planner),
+    /// Makes the change with this description, whose parts depend on each other's output. It
+    /// returns further steps. A dry run only prints the description.
+    Call(String, Box<dyn FnOnce() -> Checked<Vec<Step>>>),
 }
 
 impl Step {
@@ -84,6 +87,10 @@ impl Step {
 
     pub(super) fn stages(stages: Stages) -> impl Iterator<Item = Self> {
         stages.into_iter().map(Self::Tasks)
+    }
+
+    pub(super) fn call(what: String, work: impl FnOnce() -> Checked<Vec<Self>> + 'static) -> Self {
+        Self::Call(what, Box::new(work))
     }
 
     pub(super) fn later(plan: impl FnOnce(&dyn Inspect) -> Checked<Vec<Self>> + 'static) -> Self {

@@ -26,7 +26,7 @@ use super::flags::EditOptions;
 use super::gate;
 use super::outcome::Outcome;
 use super::source::{running, uses_directory};
-use super::{CONF, Session};
+use super::{CONF, Session, access};
 use crate::ccs::store::Store;
 use crate::loader::{Environment, read_complete, read_file};
 
@@ -152,6 +152,7 @@ impl Session<'_, '_, '_> {
         };
         self.edit(options, |draft| {
             let text = read_copy(&path, &draft.here.name)?;
+            let text = access::with_list_of(draft.editor.original(), &text);
             draft.editor.replace(&path.display().to_string(), &text, LIST)?;
             // A typo in a version that was in use has done no harm.
             let plan = gate::config::check(draft, |it| it.misspelled && !is_version)?;

@@ -22,7 +22,7 @@ const WRITE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The file of this node. If it is older than the version in use, another node may just have
 /// changed that, and the daemon is about to write the file.
-fn written_file(file: &Path, version: u64) -> Vec<u8> {
+pub(super) fn written_file(file: &Path, version: u64) -> Vec<u8> {
     let is_old = |text: &[u8]| {
         let read = configuration(CONF, text);
         read.is_ok_and(|read| u64::from(read.cluster.config_version) < version)

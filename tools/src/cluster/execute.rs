@@ -73,7 +73,7 @@ fn run_task(remote: &Remote, task: &HostTask, seconds: u32) -> Result<(), Failed
         remote.run(host, &write_command(path, mode, content.len()), content, seconds).map(drop)
     };
     let done = match action {
-        Action::Run(line) | Action::Ensure(line) => {
+        Action::Run(line) | Action::Ensure(line) | Action::Script { line, .. } => {
             remote.run_idempotent(host, line, seconds).map(drop)
         }
         Action::Write { path, mode, text } => write(path, *mode, text.as_bytes()),

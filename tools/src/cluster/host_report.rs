@@ -240,6 +240,10 @@ impl Host {
         confdb::load::configuration("", self.report.conf.as_ref()?.as_bytes()).ok()
     }
 
+    pub(super) fn has_certificate(&self) -> bool {
+        self.report.device == QdeviceState::Certified
+    }
+
     pub(super) fn is_quorate(&self) -> bool {
         self.report.daemon.as_ref().is_some_and(|daemon| daemon.quorate)
     }

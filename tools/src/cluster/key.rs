@@ -1,35 +1,40 @@
-//! `cluster key rotate`: changes or creates the key of a running cluster. Also erases the secrets
-//! on a removed host, or locks it out.
+//! `cluster key rotate`: changes or creates the key of a running cluster.
 //!
 //! A daemon changes its key in two versions of the configuration, and only together with the name
 //! of the file. So the cluster first changes to a key in a temporary file, and then to another one
 //! in the usual file. No step writes a file that the configuration in use names, so every node can
 //! restart at any time. After an interruption, the command starts again from any of these states.
+//!
+//! A rotation that another one has overtaken must not replace the key in use. So each key is copied
+//! under a name of its own, and renamed only on a host that still has the expected version. Before
+//! that, the copies of other rotations are removed: one that has passed its check finds no file.
 
 use std::path::Path;
 
 use clap::Subcommand;
+use confdb::Cluster;
 use confdb::cluster::ring::Key;
-use confdb::diff::is_secret;
-
-use confdb::{Cluster, Configuration, Handle};
 use text::quote;
 
+use super::access::watch;
 use super::command::{Plan, Status, Step};
 use super::diagnosis::names_of;
 use super::draft::Draft;
-use super::edit::{CMAN, Editor, descendants, value};
+use super::edit::{CMAN, Editor};
 use super::finding::{Finding, list};
 use super::flags::StepOptions;
 use super::host_report::{Host, ReportRequest};
-use super::plan::{Action, CONF_MODE, HostTask, KEY_MODE, STEP_TIMEOUT, Stages, shell_quote};
+use super::inspect::daemon::now;
+use super::plan::{HostTask, KEY_MODE, STEP_TIMEOUT, shell_quote};
 use super::remote::{Remote, in_parallel};
-use super::report::secrets::without_secrets;
-use super::{DEFAULT_SSH, KEY, Session, collect, node_names, source};
+use super::{KEY, Session, collect, node_names, source};
 use crate::loader::{Environment, kept_versions, read_file};
 
 /// Follows the name of the usual key file in the name of a temporary one.
 const TEMPORARY: &str = ".next-";
+
+/// The same for a key that is not in its place yet.
+const STAGED: &str = ".staged-";
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(super) enum KeyCommand {
@@ -43,6 +48,20 @@ pub(super) enum KeyCommand {
     },
     /// Let all nodes log in to each other as root: exchange their public ssh keys.
     Ssh(StepOptions),
+    /// Lock out all former hosts: change the key and the certificate for the witness, and remove
+    /// their ssh keys.
+    Revoke {
+        /// Continue without the nodes that are down. They cannot join until they get the key.
+        #[arg(short, long)]
+        force: bool,
+        #[command(flatten)]
+        options: StepOptions,
+    },
+    /// Keep the ssh keys of the other nodes up to date here. cluster-access.service runs this.
+    Watch,
+    /// Print the source addresses of connections to these hosts. Other hosts run this over ssh.
+    #[command(hide = true)]
+    Addresses { peers: Vec<String> },
 }
 
 impl Session<'_, '_, '_> {
@@ -50,6 +69,15 @@ impl Session<'_, '_, '_> {
         match command {
             KeyCommand::Rotate { force, options } => self.rotate(*force, *options),
             KeyCommand::Ssh(options) => self.exchange_all_keys(*options),
+            KeyCommand::Revoke { force, options } => self.revoke(*force, *options),
+            KeyCommand::Watch => Ok(watch::run(&self.remote([]), self.streams.err)?),
+            KeyCommand::Addresses { peers } => {
+                let found = watch::source_addresses(peers);
+                self.show(
+                    &serde_json::json!(found),
+                    found.iter().map(ToString::to_string).collect(),
+                )
+            }
         }
     }
 
@@ -81,23 +109,6 @@ impl Session<'_, '_, '_> {
         };
         self.carry_out(&draft.cluster, options, plan)
     }
-
-    /// The steps that lock out the old host of a node, whose key could not be erased, and the
-    /// warnings about their consequences.
-    pub(super) fn lock_out(&self, here: &Host, conf: &Configuration, node: &str) -> Vec<Step> {
-        let mut steps = Vec::new();
-        if !matches!(conf.cluster.ring.key, Key::Name(_)) {
-            let (ssh, sudo) = (&self.options.ssh, if self.options.sudo { " --sudo" } else { "" });
-            let ssh = (ssh != DEFAULT_SSH).then(|| format!(" --ssh {}", shell_quote(ssh)));
-            let line = format!("cluster key rotate --force{}{sudo}", ssh.unwrap_or_default());
-            steps.push(Step::run(std::slice::from_ref(&here.name), &line));
-            let is_missing = |it: &String| it != node && !here.members().contains(it);
-            let missing = node_names(conf).into_iter().filter(is_missing);
-            steps.extend(missing.map(|it| Step::Warn(locked_out(&it, true))));
-        }
-        steps.extend(known_passwords(node, conf).map(Step::Warn));
-        steps
-    }
 }
 
 /// The steps that give the `members` a new key in the file `usual`. The draft has no edits yet.
@@ -108,11 +119,14 @@ fn steps(
     mut obsolete: Vec<String>,
 ) -> Result<Vec<Step>, Finding> {
     let (current, here, remote) = (&draft.editor, &draft.here.name, &draft.cluster.remote);
-    let temporary = format!("{usual}{TEMPORARY}{}-{}", current.next_version(), std::process::id());
+    // Two nodes may start at the same version with the same process id.
+    let id = format!("{}-{}-{}", current.next_version(), std::process::id(), now());
+    let [temporary, staged] = [TEMPORARY, STAGED].map(|infix| format!("{usual}{infix}{id}"));
     let (mut version, mut text) = (current.next_version() - 1, current.original().to_vec());
     let mut steps = Vec::new();
     for file in [&temporary, usual] {
-        steps.extend(distribute(here, members, file));
+        steps.extend(distribute(here, members, &staged));
+        steps.push(Step::run(members, &install(usual, &staged, file, version)));
         for edit in [announce, activate] {
             let mut editor = Editor::new(version, &text)?;
             edit(&mut editor, file)?;
@@ -128,7 +142,7 @@ fn steps(
 }
 
 /// The key file of a cluster, apart from a rotation.
-fn usual_file(cluster: &Cluster, conf: &Path) -> String {
+pub(super) fn usual_file(cluster: &Cluster, conf: &Path) -> String {
     match &cluster.ring.key {
         Key::File(path) => path.rsplit_once(TEMPORARY).map_or(&**path, |(usual, _)| usual).into(),
         Key::Name(_) | Key::Configured(_) => {
@@ -159,12 +173,23 @@ fn leftovers(remote: &Remote, members: &[String], usual: &str) -> (Vec<String>, 
     (files, problems)
 }
 
-/// Generates a key on this host, and copies it to the other members.
-fn distribute(here: &str, members: &[String], file: &str) -> [Step; 2] {
+/// Generates a key on this host under the name `staged`, and copies it to the other members.
+fn distribute(here: &str, members: &[String], staged: &str) -> [Step; 2] {
     let others = members.iter().filter(|member| *member != here);
-    let copies = others.map(|member| HostTask::copy(member, here, file, file, KEY_MODE));
-    let generate = HostTask::run(here, format!("cman_keygen -f {}", shell_quote(file)));
+    let copies = others.map(|member| HostTask::copy(member, here, staged, staged, KEY_MODE));
+    let generate = HostTask::run(here, format!("cman_keygen -f {}", shell_quote(staged)));
     [Step::Tasks(vec![generate]), Step::Tasks(copies.collect())]
+}
+
+/// A shell command that renames a staged key to `file`, if the host uses this `version`.
+fn install(usual: &str, staged: &str, file: &str, version: u64) -> String {
+    let [usual, staged, file] = [usual, staged, file].map(shell_quote);
+    format!(
+        "test \"$(cman_tool version | sed 's/.* //')\" = {version} || \
+         {{ rm -f {staged}; echo another command has changed the configuration; exit 1; }}; \
+         for f in {usual}{STAGED}*; do test \"$f\" = {staged} || rm -f \"$f\"; done; \
+         mv -f {staged} {file}"
+    )
 }
 
 /// The first version: all nodes accept the key.
@@ -195,7 +220,7 @@ fn await_use(remote: Remote, members: Vec<String>, file: String) -> Step {
     Step::Until(what, Box::new(missing))
 }
 
-fn locked_out(node: &str, force: bool) -> Finding {
+pub(super) fn locked_out(node: &str, force: bool) -> Finding {
     let what = "it is not a member, and cannot join after a change of the key";
     if force {
         Finding::warning([node], what, format!("when it is back: cluster replace {}", quote(node)))
@@ -210,45 +235,4 @@ pub(super) fn was_node(name: &str) -> bool {
         let read = confdb::load::configuration("", &read_file(path).unwrap_or_default());
         read.is_ok_and(|read| read.cluster.node(name).is_some())
     })
-}
-
-/// The steps that erase all keys and passwords on a removed host. Its last configuration is kept
-/// without them. The file in use is removed last, so an interrupted command finds the host again.
-pub(super) fn erase(host: &Host, cluster: &Cluster) -> Stages {
-    let (path, text) = (host.conf_path(), host.report.conf.as_deref().unwrap_or_default());
-    let beside = |name: &str| Path::new(path).with_file_name(name).display().to_string();
-    let mut files = vec![usual_file(cluster, Path::new(path)), beside("key")];
-    files.extend(cluster.ring.next_key.clone());
-    files.extend(confdb::edit::own_file::separate(text.as_bytes()).map(|it| beside(&it.name)));
-    files.dedup();
-    // Earlier versions and backups have a suffix.
-    let with_suffixes = |file: &String| format!("{0} {0}.* {0}[0-9] ", shell_quote(file));
-    let (files, conf): (String, _) = (files.iter().map(with_suffixes).collect(), shell_quote(path));
-    // cluster-files keeps the secret files of the other hosts there.
-    let copies = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/files/hosts";
-    let (path, text) = (format!("{path}.removed"), without_secrets(text));
-    let keep = Action::Write { path, mode: CONF_MODE, text };
-    vec![
-        vec![HostTask::run(&host.name, format!("rm -f {files}{conf}.* && rm -rf {copies}"))],
-        vec![HostTask { host: host.name.clone(), action: keep }],
-        vec![HostTask::run(&host.name, format!("rm -f {conf}"))],
-    ]
-}
-
-/// Names the fence devices whose passwords stay on a host that could not be erased.
-fn known_passwords(node: &str, conf: &Configuration) -> Option<Finding> {
-    let tree = &conf.tree;
-    let mut passwords: Vec<String> = descendants(tree, Handle::ROOT)
-        .into_iter()
-        .filter(|object| ["fencedevice", "device"].contains(&tree.name(*object)))
-        .flat_map(|device| {
-            let keys = tree.keys(device).iter().filter(|key| is_secret(&key.name));
-            keys.map(move |key| format!("{} of {}", key.name, value(tree, device, "name")))
-        })
-        .collect();
-    passwords.sort();
-    passwords.dedup();
-    let what = format!("its old host still knows these fence passwords: {}", passwords.join(", "));
-    let remedy = "erase its disk, or change them in the devices and in cluster.conf";
-    (!passwords.is_empty()).then(|| Finding::warning([node], what, remedy))
 }

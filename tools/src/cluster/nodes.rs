@@ -7,6 +7,8 @@ use api::forecast::Change;
 use confdb::load::Configuration;
 use text::quote;
 
+use super::access::ssh::Survey;
+use super::access::{AccessList, inventory, lock_out};
 use super::backend::RealCluster;
 use super::command::{Checked, Plan, Status, Step};
 use super::finding::{Finding, any_problem, list};
@@ -62,7 +64,7 @@ impl Session<'_, '_, '_> {
         findings.extend(check::ready(&remote, &hosts, nodes, &conf));
         let result = format!("cluster {name} runs on {}", list(nodes));
         let mut plan = plan_of(plan::setup::setup(new_cluster, &hosts), findings, result);
-        plan.steps.push(self.exchange_keys(&remote, nodes, nodes).into());
+        plan.steps.push(self.exchange_keys(&remote, nodes, &conf).into());
         Ok(NodeChange { plan, remote, conf, hosts })
     }
 
@@ -71,11 +73,20 @@ impl Session<'_, '_, '_> {
         &self,
         new: &[String],
         stages: impl Fn(&Host, &[Host]) -> Checked<Vec<Step>>,
-    ) -> Result<NodeChange, Finding> {
+    ) -> Checked<NodeChange> {
         let (mut change, here) = self.plan_join(new, stages)?;
-        let [nodes, members] =
-            [node_names(&change.conf), here.members()].map(|it| [&it, new].concat());
-        change.plan.steps.push(self.exchange_keys(&change.remote, &nodes, &members).into());
+        let NodeChange { plan, remote, conf, hosts } = &mut change;
+        let blank = hosts.iter().filter(|it| it.report.conf.is_none()).map(|it| it.name.clone());
+        let is_replaced =
+            |node: &String| lock_out::has_predecessor(conf, node, self.guest.is_none());
+        let replaced: Vec<String> = blank.filter(is_replaced).collect();
+        for node in &replaced {
+            lock_out::record(&mut plan.steps, &here, node, BTreeSet::new())?;
+            plan.steps.insert(0, lock_out::evict(remote, &here, node));
+        }
+        let nodes = [&node_names(conf), new].concat();
+        plan.steps.push(self.exchange_keys(remote, &nodes, conf).into());
+        plan.steps.push(self.lock_out(remote, &here, conf, replaced));
         Ok(change)
     }
 
@@ -112,7 +123,8 @@ impl Session<'_, '_, '_> {
         let are = if new.len() == 1 { "is a member" } else { "are members" };
         let result = format!("{} {are} of cluster {}", list(new), conf.cluster.name);
         let mut plan = plan_of(stages(&here, &hosts), findings, result);
-        plan.steps.splice(0..0, early.into_iter().map(Step::Warn));
+        let first = early.into_iter().map(Step::Warn);
+        plan.steps.splice(0..0, first.chain([lock_out::catch_up(&remote, &here, &hosts)]));
         Ok((NodeChange { plan, remote, conf, hosts }, here))
     }
 
@@ -141,16 +153,10 @@ impl Session<'_, '_, '_> {
         let findings = unreached.into_iter().map(|it| Finding::warning(it.nodes, it.what, remedy));
         let result = format!("{node} is not in cluster {}", conf.cluster.name);
         let mut plan = plan_of(stages, findings.collect(), result);
+        let dropped = drop_host(&mut plan.steps, &remote, &here, node, hosts.first())?;
         nodes.retain(|it| it != node);
-        let reached = here.members().into_iter().chain(hosts.iter().map(|it| it.name.clone()));
-        let exchange = self.exchange_keys(&remote, &nodes, &reached.collect::<Vec<_>>());
-        plan.steps.push(exchange.only_if_used().into());
-        // After an interruption, the node is not configured any more and may still have the key.
-        if hosts.iter().all(|host| host.report.conf.is_none())
-            && (conf.cluster.node(node).is_some() || (hosts.is_empty() && key::was_node(node)))
-        {
-            plan.steps.extend(self.lock_out(&here, &conf, node));
-        }
+        plan.steps.push(self.exchange_keys(&remote, &nodes, &conf).only_if_used().into());
+        plan.steps.push(self.lock_out(&remote, &here, &conf, dropped));
         Ok(NodeChange { plan, remote, conf, hosts })
     }
 
@@ -185,6 +191,40 @@ impl Session<'_, '_, '_> {
         self.show(&serde_json::json!(outcome), vec![outcome.result])?;
         Ok(outcome.status)
     }
+}
+
+/// Adds the steps that record the removal of a node, and erase its `host` if that has replied.
+/// Returns the node if the host must be locked out instead.
+fn drop_host(
+    steps: &mut Vec<Step>,
+    remote: &Remote,
+    here: &Host,
+    node: &String,
+    host: Option<&Host>,
+) -> Checked<Vec<String>> {
+    let Some(conf) = here.conf() else { return Ok(Vec::new()) };
+    let is_ours = |host: &&Host| host.conf().is_none_or(|it| it.cluster.name == conf.cluster.name);
+    let erasable = host.filter(|it| it.report.conf.is_some()).filter(is_ours);
+    // Another tool or an older release may have removed the node without a record.
+    let is_unrecorded = || !AccessList::of(&conf).has_dropped(node) && key::was_node(node);
+    let is_dropped = conf.cluster.node(node).is_some() || host.is_none() && is_unrecorded();
+    if is_dropped {
+        let survey = host.and_then(|_| Survey::of(remote, node, &[]).ok());
+        lock_out::record(steps, here, node, survey.map(|it| it.marks()).unwrap_or_default())?;
+        let members: Vec<String> = here.members().into_iter().filter(|it| it != node).collect();
+        let reached = Vec::from_iter(Survey::all(remote, &members, &[]).into_keys());
+        steps.extend(inventory::erase_copies(node).map(|line| Step::run(&reached, &line)));
+    }
+    let Some(host) = erasable else {
+        steps.insert(0, lock_out::evict(remote, here, node));
+        return Ok(Vec::from_iter(is_dropped.then(|| node.clone())));
+    };
+    steps.extend(Step::stages(inventory::erase(host, &conf.cluster, true)));
+    // A record that is pending already may be that of an earlier host.
+    if is_dropped && !AccessList::of(&conf).pending().contains(node) {
+        steps.push(lock_out::complete(&here.name, vec![node.clone()]));
+    }
+    Ok(Vec::new())
 }
 
 /// Checks that `corosync-qnetd` runs on the witness and `corosync-qdevice` is installed on the

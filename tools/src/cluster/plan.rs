@@ -43,6 +43,12 @@ pub(super) enum Action {
     /// Run a shell command that waits, or that is not expected to change anything.
     #[serde(rename = "run")]
     Ensure(String),
+    /// Run a shell command that is too long to print.
+    Script {
+        purpose: String,
+        #[serde(skip)]
+        line: String,
+    },
     /// Write a file. An existing one gets the suffix `.old`.
     Write { path: String, mode: u32, text: String },
     /// Write a file with the content of a file on another host.
@@ -74,6 +80,7 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Run(line) | Self::Ensure(line) => f.write_str(line),
+            Self::Script { purpose, .. } => f.write_str(purpose),
             Self::Write { path, mode, text } => {
                 write!(f, "write {path}, mode {mode:o}:")?;
                 text.lines().try_for_each(|line| write!(f, "\n    {line}"))

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::NAME;
+use super::access::{AccessList, State};
 use super::host_report::FenceCheck;
 use super::inspect::is_installed;
 use super::plan::shell_quote;
@@ -28,9 +29,18 @@ type Obstacles = Vec<(String, Vec<String>)>;
 #[serde(rename_all = "snake_case")]
 pub(super) enum Question {
     FenceDevices,
-    StartObstacles { conf: String, services: Vec<String> },
-    IsUp { conf: String, service: String },
+    StartObstacles {
+        conf: String,
+        services: Vec<String>,
+    },
+    IsUp {
+        conf: String,
+        service: String,
+    },
     HangingManagers,
+    Access,
+    /// The only question that changes something.
+    SetAccess(AccessList),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -45,6 +55,10 @@ impl Question {
             Self::FenceDevices => json!(Devices { devices: questions::fence_devices(NAME)? }),
             Self::IsUp { conf, service } => {
                 json!(questions::is_up(conf.as_bytes(), service, tempfile::tempdir()?.path())?)
+            }
+            Self::Access => json!(State::local()),
+            Self::SetAccess(list) => {
+                json!(list.activate().map(|()| true).map_err(io::Error::other)?)
             }
             Self::HangingManagers => {
                 let managers = Managers::beside(&Environment::from_env().socket);

@@ -10,8 +10,11 @@ pub(super) mod guest;
 pub(super) mod link;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::fs::File;
 use std::io::Write;
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
 use client::names::addresses;
@@ -19,6 +22,7 @@ use confdb::cluster::nodes::ClusterNode;
 
 pub(super) use self::conversation::Conversation;
 use self::guest::Guest;
+use super::access::ssh::IDENTITY;
 use super::finding::Finding;
 use crate::loader::interfaces;
 
@@ -37,6 +41,9 @@ const SSH_OPTIONS: [&str; 10] = [
     "ServerAliveCountMax=3",
     "--",
 ];
+
+const DEFAULT_KEYS: [&str; 5] =
+    ["id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk"];
 
 /// Parts of the messages of `ssh`, which has one exit status for all its errors.
 const HOST_KEY_CHANGED: &str = "IDENTIFICATION HAS CHANGED";
@@ -128,6 +135,11 @@ impl Remote {
         let own = hosts.into_iter().filter(is_own).cloned().collect();
         let ssh = ssh.split_whitespace().map(str::to_owned).collect();
         Self { ssh, sudo, own, addresses: BTreeMap::new(), guest: None }
+    }
+
+    /// Reaches only this host, under the name `here`.
+    pub(super) fn local(here: &str) -> Self {
+        Self::new("false", false, []).with_own(here)
     }
 
     /// Sets a name of this host, which need not resolve.
@@ -261,7 +273,8 @@ impl Remote {
         let mut ssh = self.ssh.iter();
         let mut command = Command::new(ssh.next().map_or("ssh", String::as_str));
         let host = self.destination(host);
-        command.args(ssh).args(SSH_OPTIONS).arg(host).arg(words.collect::<Vec<_>>().join(" "));
+        command.args(ssh).args(identities()).args(SSH_OPTIONS).arg(host);
+        command.arg(words.collect::<Vec<_>>().join(" "));
         command
     }
 
@@ -289,6 +302,18 @@ impl Remote {
             }
         }
     }
+}
+
+/// The options that make `ssh` try the key of this node first. They turn off its default keys, so
+/// these follow.
+fn identities() -> Vec<OsString> {
+    if File::open(IDENTITY).is_err() {
+        return Vec::new();
+    }
+    let user = nix::unistd::User::from_uid(nix::unistd::getuid()).ok().flatten();
+    let personal = user.iter().flat_map(|it| DEFAULT_KEYS.map(|key| it.dir.join(".ssh").join(key)));
+    let files = [PathBuf::from(IDENTITY)].into_iter().chain(personal.filter(|it| it.exists()));
+    files.flat_map(|file| ["-i".into(), file.into()]).collect()
 }
 
 /// Whether one of the addresses belongs to this host.

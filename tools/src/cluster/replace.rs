@@ -6,14 +6,17 @@ mod host_keys;
 mod machine;
 mod packages;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use confdb::Configuration;
 
+use super::access::lock_out;
 use super::command::{Checked, Status, Step};
 use super::flags::ChangeOptions;
 use super::host_report::Host;
+use super::nodes::NodeChange;
 use super::plan;
 use super::remote::Remote;
 use super::{Session, node_names};
@@ -47,11 +50,13 @@ pub(super) struct ReplaceOptions {
 impl ReplaceOptions {
     /// Plans how the machine joins. `hosts` has its report, if it has replied.
     fn plan(&self, here: &Host, hosts: &[Host]) -> Checked<Vec<Step>> {
-        let overwrite = self.change_options.overwrite;
-        match hosts {
-            [new, ..] => plan::change::replace(here, &self.node, new, overwrite),
-            [] => Ok(Vec::new()),
+        let Some(new) = hosts.first() else { return Ok(Vec::new()) };
+        let mut steps =
+            plan::change::replace(here, &self.node, new, self.change_options.overwrite)?;
+        if new.report.conf.is_none() || new.name != self.node {
+            lock_out::record(&mut steps, here, &self.node, BTreeSet::new())?;
         }
+        Ok(steps)
     }
 }
 
@@ -64,11 +69,12 @@ impl Session<'_, '_, '_> {
         let new = by.as_ref().unwrap_or(node);
         let (mut change, here) =
             self.plan_join(std::slice::from_ref(new), |here, hosts| options.plan(here, hosts))?;
-        change.plan.steps.push(self.replace_keys(&change.remote, &here, &change.conf, [node, new]));
         let is_blank = change.hosts.iter().all(|host| host.report.conf.is_none());
-        if is_blank || new != node {
-            change.plan.steps.extend(self.lock_out(&here, &change.conf, node));
-        }
+        let dropped = Vec::from_iter((is_blank || new != node).then(|| node.clone()));
+        let NodeChange { plan, remote, conf, .. } = &mut change;
+        plan.steps.splice(0..0, dropped.iter().map(|it| lock_out::evict(remote, &here, it)));
+        plan.steps.push(self.replace_keys(remote, conf, [node, new]));
+        plan.steps.push(self.lock_out(remote, &here, conf, dropped));
         if is_blank && new == node && copies(node).is_dir() {
             let command = format!("cluster replace {} --adopt", text::quote(node));
             self.note(format_args!(
@@ -84,17 +90,10 @@ impl Session<'_, '_, '_> {
     }
 
     /// The step after which the nodes accept the ssh keys of the new machine, and not the old ones.
-    fn replace_keys(
-        &self,
-        remote: &Remote,
-        here: &Host,
-        conf: &Configuration,
-        [old, new]: [&String; 2],
-    ) -> Step {
-        let [nodes, members] = [node_names(conf), here.members()].map(|names| {
-            names.into_iter().filter(|it| it != old).chain([new.clone()]).collect::<Vec<_>>()
-        });
-        self.exchange_keys(remote, &nodes, &members).into()
+    fn replace_keys(&self, remote: &Remote, conf: &Configuration, names: [&String; 2]) -> Step {
+        let [old, new] = names;
+        let nodes = node_names(conf).into_iter().filter(|it| it != old).chain([new.clone()]);
+        self.exchange_keys(remote, &Vec::from_iter(nodes), conf).into()
     }
 }
 

@@ -14,7 +14,7 @@ use serde_json::json;
 use text::printable_lines;
 
 use super::backend::{Backend, Source};
-use super::command::{Detail, Plan, Step};
+use super::command::{Checked, Detail, Plan, Step};
 use super::condition::{Condition, Unmet};
 use super::edit::Editor;
 use super::execute::{FailedStep, write_command};
@@ -193,7 +193,18 @@ impl<'a> Steps<'a> {
                 })?;
                 self.all(steps)
             }
+            Step::Call(what, work) => self.call(&what, work),
         }
+    }
+
+    fn call(&mut self, what: &str, work: impl FnOnce() -> Checked<Vec<Step>>) -> StepResult {
+        self.announce(what, json!({ "call": what }));
+        self.note_reply(false);
+        let steps = if self.dry_run { Ok(Vec::new()) } else { work() };
+        self.all(steps.map_err(|problems| {
+            let host = problems.first().and_then(|it| it.nodes.first());
+            FailedStep::refused(host.map_or("", String::as_str), what, &problems)
+        })?)
     }
 
     /// Prints a line of progress.

@@ -12,6 +12,8 @@ use client::NodeState;
 use health::services::split_instance;
 use text::quote;
 
+use super::access::witness::Witness;
+use super::access::{AccessList, inventory};
 use super::backend::{Inspect, RealCluster};
 use super::command::{Checked, Detail, Plan, Status, Step};
 use super::condition::Condition;
@@ -267,13 +269,14 @@ impl Session<'_, '_, '_> {
         if conf.cluster.voting.device_votes.is_some() {
             plan.steps.push(Step::Tasks(witness::stop(&hosts)));
         }
+        plan.steps
+            .extend(Witness::of(&cluster.remote, &AccessList::of(&conf)).map(Witness::forget));
         // This host is the last one, so that the command can be run again after an interruption.
-        let names = hosts.iter().map(|host| host.name.clone());
-        let (own, others): (Vec<String>, Vec<String>) = names.partition(|it| *it == here.name);
-        let delete = plan::change::delete_files(&conf);
-        plan.steps.extend([Step::run(&others, &delete), Step::run(&own, &delete)]);
-        let names = [own, others].concat();
-        plan.steps.push(self.exchange_keys(&cluster.remote, &[], &names).into());
+        hosts.sort_by_key(|host| host.name == here.name);
+        let erase = |host| inventory::erase(host, &conf.cluster, false);
+        plan.steps.extend(hosts.iter().flat_map(erase).map(Step::Tasks));
+        hosts.sort_by_key(|host| host.name != here.name);
+        let names: Vec<&String> = hosts.iter().map(|host| &host.name).collect();
         let result = format!("cluster {name} is destroyed on {}", list(&names));
         let recovery = "to complete it, run the command again".to_owned();
         self.carry_out(&cluster, options.steps, Plan { result, recovery, ..plan })

@@ -3,7 +3,10 @@
 
 use clap::Subcommand;
 
-use super::command::Status;
+use super::access::AccessList;
+use super::access::inventory::erase_certificate;
+use super::access::witness::Witness;
+use super::command::{Status, Step};
 use super::flags::ChangeOptions;
 use super::host_report::ReportRequest;
 use super::nodes::{NodeChange, check_witness, plan_of};
@@ -51,7 +54,14 @@ impl Session<'_, '_, '_> {
                 (change::remove_witness(&here, &hosts), result, change_options)
             }
         };
-        let plan = plan_of(stages, findings, result);
+        let mut plan = plan_of(stages, findings, result);
+        if let WitnessCommand::Remove { .. } = command {
+            plan.steps.extend(Witness::of(&remote, &AccessList::of(&conf)).map(Witness::forget));
+            plan.steps.push(Step::run(&nodes, &erase_certificate(name)));
+        }
+        let new_witness = &names[nodes.len()..];
+        let exchange = self.exchange_keys(&remote, &nodes, &conf).with_peers(new_witness);
+        plan.steps.push(exchange.only_if_used().into());
         self.change_nodes(NodeChange { plan, remote, conf, hosts }, options.dry_run)
     }
 }

@@ -6,6 +6,7 @@
 mod by_command;
 mod description;
 mod invitations;
+mod long;
 mod remedies;
 mod witness;
 
@@ -58,6 +59,13 @@ struct Hosts {
 impl Hosts {
     /// Returns `None`, and prints a line on the terminal, if a required program is missing.
     fn new() -> Option<Self> {
+        let mut hosts = Self::blank(3)?;
+        hosts.serve();
+        Some(hosts)
+    }
+
+    /// This number of nodes and the witness, on which nothing runs.
+    fn blank(nodes: usize) -> Option<Self> {
         let programs = lab::programs()?;
         let needed = ["/usr/sbin/sshd", "/usr/bin/corosync-qnetd", "/usr/sbin/corosync-qdevice"];
         let remedy = "apt install openssh-server corosync-qnetd corosync-qdevice";
@@ -76,12 +84,10 @@ impl Hosts {
             keep: false,
             token: None,
         };
-        let shape = ClusterShape { nodes: 3, witness: true };
+        let shape = ClusterShape { nodes, witness: true };
         let place = place::Hosts::new(&setup, &shape).expect("live tests need root");
         let programs = programs.display().to_string();
-        let mut hosts = Self { place, programs, _libraries: libraries };
-        hosts.serve();
-        Some(hosts)
+        Some(Self { place, programs, _libraries: libraries })
     }
 
     /// Removes the default cluster files from the hosts, and starts `sshd` and the witness.

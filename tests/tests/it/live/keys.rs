@@ -9,10 +9,13 @@ use lab::{Lab, Ran, Setup};
 
 use super::admission::conf;
 
-/// Runs a command with the files of its host at `$SHARED`, where all hosts expect theirs.
+/// Runs a command with the files of its host at `$SHARED`, where all hosts expect theirs. The
+/// secrets of this machine are hidden, because the commands would erase them.
 const ENTER: &str = r#"#!/bin/sh
 export CLUSTER_CONF="$SHARED/cluster.conf"
-exec unshare -m sh -c 'mount --bind "$CLUSTER_RUN_DIR/etc" "$SHARED" && exec "$@"' sh "$@"
+exec unshare -m sh -c 'for real in /etc/cluster /etc/corosync ~root/.ssh; do
+    test ! -d $real || mount -t tmpfs none $real || exit
+done; mount --bind "$CLUSTER_RUN_DIR/etc" "$SHARED" && exec "$@"' sh "$@"
 "#;
 
 /// Runs a command on a host that is not `down`. Kills its caller at the call number `$INTERRUPT`.
@@ -143,6 +146,31 @@ fn the_key_is_created_and_changed_whatever_step_is_interrupted() {
     assert_ne!(common_key(&lab, &[0, 1]), first);
     restart(&mut lab, 0);
     lab.agree(&[0, 1]);
+}
+
+/// Stands for `cman_keygen`. Its second call runs a whole rotation on the other host first.
+const OVERTAKEN: &str = r#"#!/bin/sh
+echo >>SCRATCH/keygens
+test "$(wc -l <SCRATCH/keygens)" != 2 ||
+    SCRATCH/ssh -- iscsi2 cluster key rotate --ssh SCRATCH/ssh >SCRATCH/other 2>&1
+exec PROGRAMS/cman_keygen "$@"
+"#;
+
+#[test]
+fn a_rotation_that_is_overtaken_leaves_the_key_in_use() {
+    let Some(mut lab) = start(2) else { return };
+    succeed(&lab, "key rotate");
+    let (keygen, programs) = (lab.home(0).dir().join("bin/cman_keygen"), lab::programs().unwrap());
+    let text = OVERTAKEN.replace("SCRATCH", &lab.scratch().display().to_string());
+    fs::remove_file(&keygen).unwrap();
+    script(&keygen, &text.replace("PROGRAMS", &programs.display().to_string()));
+    let first = cluster(&lab, "key rotate", u32::MAX);
+    let other = fs::read_to_string(lab.scratch().join("other")).unwrap();
+    assert!(other.contains("the new key of") && first.code == Some(1), "{other}{first:?}");
+    restart(&mut lab, 1);
+    lab.agree(&[0, 1]);
+    succeed(&lab, "key rotate");
+    common_key(&lab, &[0, 1]);
 }
 
 #[test]

@@ -158,7 +158,7 @@ fn prepared(image: Image, page: &str, scratch: &Path) -> Option<Machines> {
         hosts.boot(host, &[]);
         let _ = hosts.run_ok(host, START_SSH);
     }
-    let keygen = "ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519";
+    let keygen = "ssh-keygen -q -t ed25519 -N '' -C setup -f /root/.ssh/id_ed25519";
     let _ = hosts.run_ok(0, &format!("{keygen} && cp /root/.ssh/id_ed25519.pub /shared/key"));
     for host in [1, 2] {
         let _ = hosts.run_ok(host, "install -D -m 600 /shared/key /root/.ssh/authorized_keys");
@@ -174,7 +174,7 @@ fn the_tutorial_and_a_week_of_operation_work_as_written() {
     let scratch = Scratch::new("cluster-tutorial").expect("the temporary directory is writable");
     let Some(mut hosts) = prepared(Image::default(), &page, scratch.path()) else { return };
     for Command { line, .. } in commands(&page) {
-        let programs = ["cluster ", "apt install ", "curl "];
+        let programs = ["cluster ", "apt install ", "curl ", "echo ", "systemctl ", "sed "];
         assert!(programs.iter().any(|it| line.starts_with(it)), "another program: {line}");
     }
     play(&mut hosts, &page);

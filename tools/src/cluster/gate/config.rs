@@ -13,6 +13,7 @@ use confdb::diff::restart_needed;
 use confdb::load::normalize::normalize;
 use confdb::load::{Configuration, configuration};
 use confdb::{Handle, Problem, Tree};
+use text::quote;
 
 use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
@@ -26,7 +27,7 @@ use crate::cluster::question::Question;
 use crate::cluster::report::secrets::HIDDEN;
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::service::promote::announce_new_clones;
-use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, live};
+use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, live, node_names};
 
 impl Session<'_, '_, '_> {
     /// Runs a command that edits a draft.
@@ -92,7 +93,7 @@ pub(in crate::cluster) fn check(
 pub(crate) fn objections(socket: &Path, daemon: &mut Connection, text: &[u8]) -> Vec<String> {
     let old = daemon.running().ok().and_then(|it| configuration(CONF, &it.text).ok());
     let Some((old, new)) = old.zip(configuration(CONF, text).ok()) else { return Vec::new() };
-    let mut findings = Vec::new();
+    let mut findings = dropped_nodes(&old, &new);
     lost_fencing(&old.tree, &new.tree, &mut findings);
     let proposal = Proposal::new(&old, &new, String::from_utf8_lossy(&normalize(text)).into());
     let mut cluster = RealCluster::at(socket);
@@ -210,12 +211,23 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
     let problems = restart_needed(old, new, members.filter_map(|node| NonZeroU32::new(node.id)));
     let mut found: Vec<Finding> =
         problems.into_iter().map(|it| finding_of(it, here, true)).collect();
+    found.extend(dropped_nodes(old, new));
     let mut objects = descendants(tree, Handle::ROOT).into_iter();
     if objects.any(|it| tree.keys(it).iter().any(|key| value(tree, it, &key.name) == HIDDEN)) {
         let what = "the file is a copy without its passwords";
         found.push(Finding::problem([here], what, "insert them, or use another copy"));
     }
     found
+}
+
+/// Nodes that the new text lacks. Their hosts would keep all credentials.
+fn dropped_nodes(old: &Configuration, new: &Configuration) -> Vec<Finding> {
+    let finding = |node: &String| {
+        let what = "it is not in the new configuration, and only cluster remove locks its host out";
+        Finding::problem([node], what, format!("remove it first: cluster remove {}", quote(node)))
+    };
+    let kept = node_names(new);
+    node_names(old).iter().filter(|it| !kept.contains(it)).map(finding).collect()
 }
 
 /// Replaces the warnings about nodes that lose their last fence device by one that explains it.

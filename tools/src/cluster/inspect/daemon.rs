@@ -22,7 +22,7 @@ pub(in crate::cluster) fn now() -> i64 {
 }
 
 /// State of the daemon, and the configuration that it uses. Only root may read that.
-pub(super) fn clusterd(socket: &Path) -> Option<(Daemon, Option<Vec<u8>>)> {
+pub(in crate::cluster) fn clusterd(socket: &Path) -> Option<(Daemon, Option<Vec<u8>>)> {
     let mut daemon = Connection::open_within(socket, NAME, Some(REPLY_TIMEOUT)).ok()?;
     let picture = Picture::take(&mut daemon).ok()?;
     let running = daemon.running().ok().map(|running| running.text.to_vec());

@@ -14,7 +14,7 @@ use crate::cluster::command::{Checked, Step};
 use crate::cluster::edit::{CMAN, Editor, NODES, find, find_named, value};
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::host_report::Host;
-use crate::cluster::{CONF, KEY, key, node_names};
+use crate::cluster::node_names;
 
 /// Entries of nodes in failover domains.
 const DOMAIN_NODES: &str = "cluster.rm.failoverdomains.failoverdomain.failoverdomainnode";
@@ -99,9 +99,6 @@ pub(in crate::cluster) fn remove(
         set_votes(&mut editor, &running.conf, running.is_two_node(nodes.len() - 1), votes)?;
         steps.push(Step::Activate(Box::new(editor)));
     }
-    if let Some(host) = host.filter(|host| host.report.conf.is_some()) {
-        steps.extend(Step::stages(key::erase(host, &running.conf.cluster)));
-    }
     Ok(steps)
 }
 
@@ -129,18 +126,6 @@ fn set_votes(
         }
         (_, _) => Ok(()),
     }
-}
-
-/// A shell command that deletes the keys and all versions of the configuration, which contain the
-/// passwords of the fence devices.
-pub(in crate::cluster) fn delete_files(conf: &Configuration) -> String {
-    let key = key_and_witness(conf).0.unwrap_or(KEY);
-    let mut keys = vec![key];
-    keys.extend(conf.cluster.ring.next_key.as_deref());
-    // The first key of the cluster remains after a change to another file.
-    keys.extend((key != KEY).then_some(KEY));
-    let keys: String = keys.into_iter().map(|key| format!(" {}", shell_quote(key))).collect();
-    format!("rm -f{keys} {CONF}.[0-9]* {CONF}.old {CONF}")
 }
 
 /// Replaces a failed node by another machine.
@@ -234,7 +219,10 @@ pub(in crate::cluster) fn remove_witness(here: &Host, hosts: &[Host]) -> Checked
         return Err(vec![Finding::problem([&here.name], what, "nothing to do")]);
     }
     let mut editor = running.editor()?;
-    while let Some(&element) = find(editor.tree(), QUORUM).first() {
+    // The access list is in the same element.
+    let has_list = !find(editor.tree(), &format!("{QUORUM}.access")).is_empty();
+    let path = if has_list { format!("{QUORUM}.device") } else { QUORUM.to_owned() };
+    while let Some(&element) = find(editor.tree(), &path).first() {
         editor.delete(element)?;
     }
     set_votes(

@@ -9,14 +9,16 @@ use crate::cluster::host_report::{Host, QdeviceState};
 /// Certificate database of the witness.
 const QNETD: &str = "/etc/corosync/qnetd/nssdb";
 /// Certificate directory of the nodes.
-const QDEVICE: &str = "/etc/corosync/qdevice/net";
+pub(in crate::cluster) const QDEVICE: &str = "/etc/corosync/qdevice/net";
+/// Certificate and private key of the cluster, on each node.
+pub(in crate::cluster) const PAIR: &str = "/etc/corosync/qdevice/net/nssdb/qdevice-net-node.p12";
 /// Name of the CA certificate in the database of a node.
 const CA_NAME: &str = "QNet CA";
 const NODE_CERTUTIL: &str = "corosync-qdevice-net-certutil";
 const QNETD_CERTUTIL: &str = "corosync-qnetd-certutil";
 
 /// File modes of private keys and of certificates.
-const SECRET: u32 = 0o600;
+pub(in crate::cluster) const SECRET: u32 = 0o600;
 const PUBLIC: u32 = 0o644;
 
 /// Succeeds on a host that can be the witness.
@@ -56,9 +58,8 @@ pub(in crate::cluster) fn stages(
         }
         (None, None) => return Stages::new(),
     };
-    let pair = format!("{QDEVICE}/nssdb/qdevice-net-node.p12");
-    stages.push(rest.iter().map(|it| HostTask::copy(it, first, &pair, &pair, SECRET)).collect());
-    let import = format!("{NODE_CERTUTIL} -m -c {pair}");
+    stages.push(rest.iter().map(|it| HostTask::copy(it, first, PAIR, PAIR, SECRET)).collect());
+    let import = format!("{NODE_CERTUTIL} -m -c {PAIR}");
     stages.push(rest.iter().map(|it| HostTask::run(it, import.clone())).collect());
     stages
 }

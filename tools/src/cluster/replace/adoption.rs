@@ -15,6 +15,7 @@ use text::quote;
 use super::machine::{self, Machine, Phase};
 use super::packages::Packages;
 use super::{ReplaceOptions, copies, host_keys};
+use crate::cluster::access::lock_out;
 use crate::cluster::backend::RealCluster;
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
@@ -128,9 +129,12 @@ impl<'a> Adoption<'a> {
     /// The steps of `cluster replace`, or the problems that prevent them.
     fn plan_join(&self) -> Checked<Vec<Step>> {
         let new = std::slice::from_ref(&self.options.node);
-        let (change, _) =
+        let (change, here) =
             self.planner.plan_join(new, |here, hosts| self.options.plan(here, hosts))?;
         let Plan { mut steps, mut findings, .. } = change.plan;
+        if !self.is_member {
+            steps.insert(0, lock_out::evict(&self.remote, &here, &self.options.node));
+        }
         // The adoption is about to install what the warnings are about.
         steps.retain(|step| !matches!(step, Step::Warn(_)));
         findings.retain(|finding| finding.level == Level::Problem);
@@ -159,8 +163,8 @@ impl<'a> Adoption<'a> {
         steps.all(await_return(&self.facts, node, manages))?;
         // Only now the machine has its final host keys.
         if let Ok((here, conf)) = self.planner.local_host(&[]) {
-            steps.step(self.planner.replace_keys(&self.remote, &here, &conf, [node, node]))?;
-            steps.all(self.planner.lock_out(&here, &conf, node))?;
+            steps.step(self.planner.replace_keys(&self.remote, &conf, [node, node]))?;
+            steps.step(self.planner.lock_out(&self.remote, &here, &conf, vec![node.clone()]))?;
         }
         if !self.was_standby {
             steps.step(Step::Set(standby(node, false)))?;

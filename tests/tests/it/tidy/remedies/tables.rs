@@ -16,6 +16,15 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     ("a_removed_node_is_erased_or_locked_out", &[("cluster/key.rs", "cluster replace {}")]),
     (
+        "an_incomplete_lock_out_is_reported_and_completed",
+        &[("access/check.rs", "cluster key revoke"), ("access/witness.rs", "cluster key revoke")],
+    ),
+    ("lines_of_release_0_4_are_revoked_and_replaced", &[("access/check.rs", "cluster key ssh")]),
+    (
+        "only_remove_drops_a_node_and_no_version_brings_its_keys_back",
+        &[("gate/config.rs", "cluster remove")],
+    ),
+    (
         "every_recommended_command_resolves_its_problem",
         &[
             ("diagnosis/files.rs", "chmod 400 {}"),
@@ -217,6 +226,7 @@ pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
         "live tests run these commands in other states",
         &[
             ("health/src/remedy.rs", "cluster fence node"),
+            ("access/check.rs", "cluster replace {}"),
             ("cluster/apply.rs", "cluster witness add"),
             ("cluster/apply.rs", "cluster remove {}"),
         ],
@@ -226,12 +236,15 @@ pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
 pub(super) const NO_REMEDIES: &[Row] = &[
     // The salt of a fingerprint, and an option that is passed on.
     ("cluster/host_report.rs", "cluster key"),
-    ("cluster/key.rs", " --ssh {}"),
+    ("access/lock_out.rs", " --ssh {}"),
     // Sentences that only name a program.
     ("shell/report.rs", "cman_tool or"),
     ("invite/join.rs", "copy the address as cluster invite has"),
     ("invite/join.rs", "another release of cluster invite"),
     // Steps that the program runs itself.
+    ("access/exchange.rs", "ssh {options}"),
+    ("access/lock_out.rs", "cluster key rotate --force"),
+    ("cluster/key.rs", "$(cman_tool version"),
     ("adopt/step.rs", "cluster engine {}"),
     ("adopt/step.rs", "systemctl "),
     ("alert.rs", "[ ! -d /run/systemd/system ]"),

@@ -1,0 +1,143 @@
+//! The inventory of the secrets on a node. `cluster remove` and `cluster destroy` erase them by
+//! this table, and `docs/security.md` shows it.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use confdb::Cluster;
+use confdb::edit::own_file;
+
+use super::ssh;
+use crate::cluster::host_report::Host;
+use crate::cluster::key::usual_file;
+use crate::cluster::plan::witness::QDEVICE;
+use crate::cluster::plan::{Action, CONF_MODE, HostTask, Stages, shell_quote};
+use crate::cluster::report::secrets::without_secrets;
+
+/// Where a secret is stored.
+#[derive(Clone, Copy)]
+enum Location {
+    /// The key files that the configuration names, with their temporary files and backups.
+    RingKeys,
+    /// The configuration file, with its versions and backups.
+    Configuration,
+    /// The file with the element `files`, with its versions and backups.
+    FilesElement,
+    /// The database of `corosync-qdevice`, if its certificate is that of this cluster.
+    Certificate,
+    /// A pattern of the shell.
+    Pattern(&'static str),
+}
+
+/// Each secret: its location, its usual path, what it is, and what becomes of it on a host that
+/// cannot be erased.
+const SECRETS: [(Location, [&str; 3]); 8] = [
+    (Location::RingKeys, ["/etc/cluster/key*", "the key of the ring", "changed"]),
+    (
+        Location::Pattern("/etc/cluster/ssh_key* /etc/cluster/ssh_list*"),
+        ["/etc/cluster/ssh_key", "the `ssh` key of this node", "revoked"],
+    ),
+    (
+        Location::Certificate,
+        ["/etc/corosync/qdevice/net/nssdb", "the certificate for the witness", "revoked"],
+    ),
+    (
+        Location::Configuration,
+        [
+            "/etc/cluster/cluster.conf*",
+            "passwords of fence devices, resources and alerts, in all stored versions",
+            "change them yourself",
+        ],
+    ),
+    (
+        Location::FilesElement,
+        ["/etc/cluster/files.conf*", "passwords in commands of `<files>`", "change them yourself"],
+    ),
+    (
+        Location::Pattern("/etc/cluster/description"),
+        ["/etc/cluster/description", "passwords of the Ansible role", "change them yourself"],
+    ),
+    (
+        Location::Pattern("/etc/cluster/monitor-password*"),
+        ["/etc/cluster/monitor-password", "the password of the web page", "change it yourself"],
+    ),
+    (
+        Location::Pattern(COPIES),
+        [
+            "/var/lib/cluster/files/hosts",
+            "with `<host/>`: files of the other hosts, such as their private host keys",
+            "create new host keys",
+        ],
+    ),
+];
+
+/// The files that `cluster-files` keeps of each host.
+const COPIES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/files/hosts";
+
+impl Location {
+    /// A shell command that erases the secret, except for the configuration in use.
+    fn erase(self, host: &Host, cluster: &Cluster) -> String {
+        let conf = Path::new(host.conf_path());
+        let beside = |name: &str| conf.with_file_name(name).display().to_string();
+        let with_suffixes = |file: &String| format!(" {0} {0}.* {0}[0-9]", shell_quote(file));
+        let files: BTreeSet<String> = match self {
+            Self::Pattern(pattern) => return format!("rm -rf {pattern}"),
+            Self::Certificate => return erase_certificate(&cluster.name),
+            Self::Configuration => return format!("rm -f {}.*", shell_quote(host.conf_path())),
+            Self::RingKeys => {
+                // A host that has missed a version names other files.
+                let clusters =
+                    host.conf().map(|it| it.cluster).into_iter().chain([cluster.clone()]);
+                let keys = clusters.flat_map(|it| [Some(usual_file(&it, conf)), it.ring.next_key]);
+                keys.flatten().chain([beside("key")]).collect()
+            }
+            Self::FilesElement => {
+                let text = host.report.conf.as_deref().unwrap_or_default();
+                let own = own_file::separate(text.as_bytes()).map(|it| beside(&it.name));
+                own.into_iter().chain([beside("files.conf")]).collect()
+            }
+        };
+        format!("rm -f{}", String::from_iter(files.iter().map(with_suffixes)))
+    }
+}
+
+/// A shell command that erases the certificate of this cluster for its witness.
+pub(in crate::cluster) fn erase_certificate(cluster: &str) -> String {
+    let subject = shell_quote(&format!("Subject: \"CN={cluster}\""));
+    format!(
+        "if certutil -L -d {QDEVICE}/nssdb -n 'Cluster Cert' 2>/dev/null | grep -qF {subject}; \
+         then rm -rf {QDEVICE}/nssdb {QDEVICE}/qnetd-cacert.crt; fi"
+    )
+}
+
+/// The steps that erase all secrets on a host, and the lines that let the nodes log in to it. With
+/// `keeps_copy`, its last configuration is kept without passwords. The file in use is removed last,
+/// so an interrupted command finds the host again.
+pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool) -> Stages {
+    let task = |action| vec![HostTask { host: host.name.clone(), action }];
+    let commands = SECRETS.map(|(location, _)| location.erase(host, cluster));
+    let path = host.conf_path();
+    let text = without_secrets(host.report.conf.as_deref().unwrap_or_default());
+    let copy = Action::Write { path: format!("{path}.removed"), mode: CONF_MODE, text };
+    // `cluster-access.service` may have written its list again.
+    let lines = ssh::script("write", &[""; 3]);
+    let line = format!("rm -f {} {} && {lines}", shell_quote(path), ssh::APPLIED);
+    let purpose = format!("remove {path}, and the lines of the cluster in /root/.ssh");
+    let mut stages = vec![task(Action::Run(commands.join(" && ")))];
+    stages.extend(keeps_copy.then(|| task(copy)));
+    stages.push(task(Action::Script { purpose, line }));
+    stages
+}
+
+/// A shell command that erases the secrets of a removed node on a host that stays.
+pub(in crate::cluster) fn erase_copies(node: &str) -> Option<String> {
+    let is_file_name = !node.contains('/') && !node.trim_matches('.').is_empty();
+    is_file_name.then(|| format!("rm -rf {COPIES}/{}", shell_quote(node)))
+}
+
+/// The table of the manual.
+#[cfg(test)]
+pub(crate) fn table() -> String {
+    let rows = SECRETS.map(|(_, [path, what, fate])| format!("| `{path}` | {what} | {fate} |\n"));
+    format!("| file | secret | if the host cannot be erased |\n|---|---|---|\n{}", rows.concat())
+}

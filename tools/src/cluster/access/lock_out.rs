@@ -1,0 +1,238 @@
+//! Locks out the hosts that the access list names as dropped: first `ssh`, then the key of the
+//! ring, then the certificate for the witness. The entry stays pending until all three are done, so
+//! any later lock-out completes an interrupted one.
+
+use std::collections::BTreeSet;
+
+use confdb::cluster::ring::Key;
+use confdb::diff::is_secret;
+use confdb::{Configuration, Handle};
+
+use super::ssh::{self, Survey};
+use super::witness::{self, Witness};
+use super::{AccessList, State};
+use crate::cluster::backend::RealCluster;
+use crate::cluster::command::{Checked, Plan, Status, Step};
+use crate::cluster::edit::{descendants, value};
+use crate::cluster::finding::{Finding, list};
+use crate::cluster::flags::StepOptions;
+use crate::cluster::host_report::Host;
+use crate::cluster::key::locked_out;
+use crate::cluster::plan::shell_quote;
+use crate::cluster::remote::Remote;
+use crate::cluster::{AGAIN, DEFAULT_SSH, Session, node_names};
+
+/// Adds the record that the present host of `node` is dropped to the `steps` of a change. The
+/// record is part of their new version, or else precedes them. `marks` are keys of the host.
+pub(in crate::cluster) fn record(
+    steps: &mut Vec<Step>,
+    here: &Host,
+    node: &str,
+    mut marks: BTreeSet<String>,
+) -> Checked<()> {
+    let (remote, own) = (Remote::local(&here.name), here.name.clone());
+    // A line of release 0.4 has the personal key of the host.
+    let line = Survey::of(&remote, &own, &[]).ok().and_then(|mut it| it.authorized.remove(node));
+    let entry = here.conf().and_then(|conf| AccessList::of(&conf).nodes.remove(node));
+    let is_personal = entry.is_none_or(|it| it.identity.is_empty());
+    marks.extend(line.filter(|_| is_personal).map(|it| ssh::mark(&it.key)));
+    for step in &mut *steps {
+        if let Step::Activate(editor) = step {
+            return Ok(AccessList::drop_in(editor, node, marks)?);
+        }
+    }
+    let (purpose, node) =
+        (format!("record that the old host of {node} is dropped"), node.to_owned());
+    let step = Step::call(purpose, move || change(&remote, &own, |it| it.drop_host(&node, marks)));
+    // Without quorum, the new host has to join first.
+    steps.insert(if here.is_quorate() { 0 } else { steps.len() }, step);
+    Ok(())
+}
+
+/// The step that disconnects the old host of `node` from the witness, before the nodes change. The
+/// witness stops voting while its clients disagree about the nodes.
+pub(in crate::cluster) fn evict(remote: &Remote, here: &Host, node: &str) -> Step {
+    let id = here.conf().and_then(|conf| Some(conf.cluster.node(node)?.id.get()));
+    let (remote, here) = (remote.clone(), here.name.clone());
+    Step::later(move |_| {
+        let state = State::of(&remote, &here)?;
+        // The lock-out reports a witness that does not reply.
+        let is_connected = |witness: &Witness| {
+            witness
+                .status()
+                .is_ok_and(|it| witness::clients(&it).iter().any(|it| Some(it.id) == id))
+        };
+        let witness = Witness::of(&remote, &state.list).filter(is_connected);
+        Ok(Vec::from_iter(witness.and_then(|it| renewal(it, &remote, &here, state))))
+    })
+}
+
+/// The step that replaces the certificate for the witness, unless the cluster uses none.
+fn renewal(witness: Witness, remote: &Remote, here: &str, state: State) -> Option<Step> {
+    let has_tls = Survey::of(remote, here, &[]).map_or(true, |it| it.certificate().is_some());
+    let purpose = format!("{}: replace the certificate of the cluster", witness.host);
+    let renew = move || {
+        witness.renew(&Vec::from_iter(state.members), &state.ids)?;
+        Ok(Vec::new())
+    };
+    has_tls.then(|| Step::call(purpose, renew))
+}
+
+/// The step that records that the hosts of these nodes have no valid credentials any more.
+pub(in crate::cluster) fn complete(here: &str, nodes: Vec<String>) -> Step {
+    let (remote, here) = (Remote::local(here), here.to_owned());
+    Step::call(format!("record that {} cannot get in any more", list(&nodes)), move || {
+        change(&remote, &here, |list| {
+            let done = list.dropped.iter_mut().filter(|(name, _)| nodes.contains(name));
+            done.for_each(|(_, it)| it.is_pending = false);
+        })
+    })
+}
+
+fn change(remote: &Remote, here: &str, edit: impl FnOnce(&mut AccessList)) -> Checked<Vec<Step>> {
+    let state = State::of(remote, here)?;
+    let mut list = state.list.clone();
+    edit(&mut list);
+    state.replace(remote, here, list)?;
+    Ok(Vec::new())
+}
+
+/// Whether a blank host that joins as a configured node takes the place of another host. Otherwise
+/// an earlier attempt to add it was interrupted. `is_likely` decides if the list cannot.
+pub(in crate::cluster) fn has_predecessor(
+    conf: &Configuration,
+    node: &str,
+    is_likely: bool,
+) -> bool {
+    let list = AccessList::of(conf);
+    list.nodes
+        .get(node)
+        .is_some_and(|it| *it != Default::default() || is_likely && !list.has_keys())
+}
+
+/// The step for hosts that were nodes before, and may have missed a lock-out. They get the present
+/// lines before they get the key of the ring, and the present certificate.
+pub(in crate::cluster) fn catch_up(remote: &Remote, here: &Host, hosts: &[Host]) -> Step {
+    let former = hosts.iter().filter(|it| it.report.conf.is_some() || it.has_certificate());
+    let names: Vec<String> = former.map(|it| it.name.clone()).collect();
+    let (remote, own) = (remote.clone(), here.name.clone());
+    let list = here.conf().map(|conf| AccessList::of(&conf)).unwrap_or_default();
+    Step::later(move |_| {
+        let found = Survey::all(&remote, &names, &[]);
+        let here = (!found.is_empty()).then(|| Survey::of(&remote, &own, &[]).ok()).flatten();
+        let mut tasks = Vec::new();
+        for (name, host) in &found {
+            tasks.extend(host.correction(name, &list).filter(|_| host.is_used()));
+            let here = here.iter().filter(|_| list.witness.is_some());
+            tasks.extend(here.flat_map(|here| witness::catch_up((name, host), (&own, here))));
+        }
+        Ok(vec![Step::Tasks(tasks)])
+    })
+}
+
+/// A lock-out by this host, which is a member.
+struct LockOut {
+    remote: Remote,
+    here: String,
+    /// The command that changes the key of the ring, if the cluster has one.
+    rotation: Option<String>,
+    passwords: Vec<String>,
+}
+
+impl LockOut {
+    /// The steps for the former hosts of `nodes`.
+    fn steps(self, state: State, nodes: Vec<String>) -> Vec<Step> {
+        let Self { remote, here, rotation, passwords } = self;
+        let mut steps = Vec::new();
+        if let Some(line) = rotation {
+            steps.push(Step::run(std::slice::from_ref(&here), &line));
+            let is_away = |it: &&String| !state.members.contains(*it) && !nodes.contains(it);
+            let away = state.list.nodes.keys().filter(is_away);
+            steps.extend(away.map(|it| Step::Warn(locked_out(it, true))));
+        }
+        if !passwords.is_empty() && !nodes.is_empty() {
+            let what =
+                format!("its old host still knows these fence passwords: {}", passwords.join(", "));
+            let remedy = "erase its disk, or change them in the devices and in cluster.conf";
+            steps.push(Step::Warn(Finding::warning(&nodes, what, remedy)));
+        }
+        let witness = Witness::of(&remote, &state.list);
+        steps.extend(witness.and_then(|it| renewal(it, &remote, &here, state)));
+        steps.extend((!nodes.is_empty()).then(|| complete(&here, nodes)));
+        steps
+    }
+}
+
+impl Session<'_, '_, '_> {
+    fn plan_lock_out(&self, remote: &Remote, here: &Host, conf: &Configuration) -> LockOut {
+        let (ssh, sudo) = (&self.options.ssh, if self.options.sudo { " --sudo" } else { "" });
+        let ssh = (ssh != DEFAULT_SSH).then(|| format!(" --ssh {}", shell_quote(ssh)));
+        let rotation = format!("cluster key rotate --force{}{sudo}", ssh.unwrap_or_default());
+        LockOut {
+            remote: remote.clone(),
+            here: here.name.clone(),
+            rotation: (!matches!(conf.cluster.ring.key, Key::Name(_))).then_some(rotation),
+            passwords: fence_passwords(conf),
+        }
+    }
+
+    /// The step that ends every change of the nodes, after the exchange of the `ssh` keys: it locks
+    /// out all pending hosts. `dropped` are those of this change, which a dry run has not recorded.
+    pub(in crate::cluster) fn lock_out(
+        &self,
+        remote: &Remote,
+        here: &Host,
+        conf: &Configuration,
+        mut dropped: Vec<String>,
+    ) -> Step {
+        let lock_out = self.plan_lock_out(remote, here, conf);
+        Step::later(move |_| {
+            let state = State::of(&lock_out.remote, &lock_out.here)?;
+            dropped.extend(state.list.pending());
+            dropped.sort();
+            dropped.dedup();
+            Ok(if dropped.is_empty() { Vec::new() } else { lock_out.steps(state, dropped) })
+        })
+    }
+
+    /// `cluster key revoke`.
+    pub(in crate::cluster) fn revoke(&mut self, force: bool, options: StepOptions) -> Status {
+        let (here, (_, conf)) = (self.draft(force)?.here, self.local_host(&[])?);
+        let nodes = node_names(&conf);
+        let cluster = RealCluster::new(self.remote(&nodes));
+        let away = nodes.iter().filter(|it| !force && !here.members().contains(it));
+        let lock_out = self.plan_lock_out(&cluster.remote, &here, &conf);
+        let steps = vec![
+            self.exchange_keys(&cluster.remote, &nodes, &conf).only_if_used().into(),
+            Step::later(move |_| {
+                let state = State::of(&lock_out.remote, &lock_out.here)?;
+                let pending = state.list.pending();
+                Ok(lock_out.steps(state, pending))
+            }),
+        ];
+        let plan = Plan {
+            steps,
+            findings: away.map(|it| locked_out(it, false)).collect(),
+            result: format!("only {} have the credentials of the cluster", list(&here.members())),
+            recovery: AGAIN.to_owned(),
+            ..Plan::default()
+        };
+        self.carry_out(&cluster, options, plan)
+    }
+}
+
+/// Names the passwords of the fence devices.
+fn fence_passwords(conf: &Configuration) -> Vec<String> {
+    let tree = &conf.tree;
+    let mut passwords: Vec<String> = descendants(tree, Handle::ROOT)
+        .into_iter()
+        .filter(|object| ["fencedevice", "device"].contains(&tree.name(*object)))
+        .flat_map(|device| {
+            let keys = tree.keys(device).iter().filter(|key| is_secret(&key.name));
+            keys.map(move |key| format!("{} of {}", key.name, value(tree, device, "name")))
+        })
+        .collect();
+    passwords.sort();
+    passwords.dedup();
+    passwords
+}

@@ -1,0 +1,120 @@
+use std::fs;
+use std::process::Command;
+
+use super::ssh::{Survey, mark, script};
+use super::*;
+use crate::cluster::plan::Action;
+
+const CONF_TEXT: &str = r#"<cluster name="c" config_version="3">
+  <clusternodes>
+    <clusternode name="a" nodeid="1"/>
+    <clusternode name="b" nodeid="2"/>
+  </clusternodes>
+</cluster>
+"#;
+
+fn parse(text: &str) -> AccessList {
+    AccessList::of(&configuration(CONF, text.as_bytes()).unwrap())
+}
+
+fn entry(key: &str, from: &str) -> Entry {
+    let (identity, server) = (format!("t AAAA{key}"), format!("t AAAAhost{key}"));
+    let marks = [mark(&server)].into();
+    Entry { identity, from: vec![from.parse().unwrap()], server, marks, is_suspended: false }
+}
+
+fn list() -> AccessList {
+    let nodes = [("a".into(), entry("a", "192.0.2.1")), ("b".into(), entry("b", "2001:db8::2"))];
+    AccessList { nodes: nodes.into(), ..parse(CONF_TEXT) }
+}
+
+#[test]
+fn the_list_is_valid_in_a_configuration_and_a_deleted_node_counts_as_dropped() {
+    let mut document = Document::parse(CONF, CONF_TEXT.as_bytes()).unwrap();
+    list().write(&mut document).unwrap();
+    let text = document.text();
+    assert_eq!(parse(&text), list());
+    let warnings = |text: &str| configuration(CONF, text.as_bytes()).unwrap().warnings.len();
+    assert_eq!(warnings(&text), warnings(CONF_TEXT));
+
+    let without = parse(&text.replace(r#"<clusternode name="b" nodeid="2"/>"#, ""));
+    assert_eq!((without.pending(), without.nodes.len()), (vec!["b".to_owned()], 1));
+    assert_eq!(without.dropped["b"].marks, list().nodes["b"].marks);
+
+    let restored = with_list_of(CONF_TEXT.as_bytes(), text.as_bytes());
+    assert!(!parse(&String::from_utf8(restored).unwrap()).has_keys());
+}
+
+/// A directory in place of the files of a host.
+struct Host(tempfile::TempDir);
+
+impl Host {
+    fn new(authorized: &str) -> Self {
+        let host = Self(tempfile::tempdir().unwrap());
+        // The file of the administrator is a link.
+        host.run("mkdir .ssh && ln -s ../shared .ssh/authorized_keys");
+        fs::write(host.0.path().join("shared"), authorized).unwrap();
+        host
+    }
+
+    fn run(&self, line: &str) -> String {
+        let line = line.replace("~root", ".").replace("list=/etc/cluster/", "list=./");
+        let line = line.replace("/etc/ssh/", "./").replace("sshd -T", "false");
+        let ran = Command::new("sh").args(["-c", &line]).current_dir(&self.0).output().unwrap();
+        assert!(ran.status.success(), "{ran:?}");
+        String::from_utf8_lossy(&ran.stdout).into_owned()
+    }
+
+    fn survey(&self) -> Survey {
+        Survey::parse(self.run(&script("read", &[""; 0])))
+    }
+
+    /// Returns `authorized_keys` afterwards.
+    fn apply(&self, list: &AccessList) -> String {
+        if let Some(Action::Script { line, .. }) =
+            self.survey().correction("a", list).map(|it| it.action)
+        {
+            self.run(&line);
+        }
+        assert_eq!(self.survey().correction("a", list), None, "a second run changes nothing");
+        self.run("cat shared")
+    }
+}
+
+#[test]
+fn only_marked_lines_change_and_keep_the_options_of_the_administrator() {
+    let own = "command=\"logger clusterd: x\" t AAAAown\n# t AAAAold clusterd:b\n";
+    let host = Host::new(&format!("{own}t AAAAgone clusterd:c\r\nno-pty t AAAAroot clusterd:b"));
+    let mut list = list();
+    let a = "from=\"192.0.2.1\",restrict t AAAAa clusterd:a\n";
+    assert_eq!(host.apply(&list), format!("{own}{a}no-pty t AAAAb clusterd:b\n"));
+
+    list.nodes.values_mut().for_each(|it| it.is_suspended = true);
+    assert_eq!(host.apply(&list).matches("command=\"cat /etc/cluster/ssh_list\",").count(), 2);
+    list.nodes =
+        [("a".into(), entry("a", "192.0.2.9")), ("b".into(), entry("c", "192.0.2.2"))].into();
+    let moved = a.replace(".1", ".9");
+    assert_eq!(host.apply(&list), format!("{own}{moved}no-pty t AAAAc clusterd:b\n"));
+
+    let found = host.survey();
+    let lines = found.output.lines_with(&[mark("t AAAAown"), mark("t AAAAold")].into());
+    assert!(matches!(lines[..], [line] if line.ends_with("/shared:1")), "{lines:?}");
+}
+
+#[test]
+fn a_line_of_release_0_4_stays_until_its_host_is_dropped() {
+    let old = "t AAAAroot clusterd:b\n";
+    let (host, mut list) = (Host::new(old), parse(CONF_TEXT));
+    assert_eq!(host.apply(&list), old);
+    list.drop_host("b", [mark("t AAAAroot")].into());
+    assert_eq!(host.apply(&list), "");
+}
+
+#[test]
+fn values_of_the_configuration_cannot_add_lines_or_options() {
+    let mut list = list();
+    list.nodes.insert("x\nt AAAAevil".into(), entry("x", "192.0.2.3"));
+    list.nodes.insert("b".into(), entry("b\nt AAAAevil", "192.0.2.2"));
+    let lines = Host::new("").apply(&list);
+    assert!(lines.lines().count() == 2 && !lines.contains("evil"), "{lines}");
+}

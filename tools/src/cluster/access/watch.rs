@@ -1,0 +1,87 @@
+//! `cluster key watch`, the program of `cluster-access.service`: keeps the `ssh` lines of this node
+//! as the access list requires.
+//!
+//! A member of the quorate cluster has the list in its configuration. A node that has missed a
+//! change of the key cannot join, so a node without quorum reads the lists of the others over
+//! `ssh`, and uses the newest one.
+
+use std::fs;
+use std::io::{self, Write};
+use std::net::{IpAddr, UdpSocket};
+use std::time::{Duration, Instant};
+
+use super::ssh::{APPLIED, Survey, TIMEOUT};
+use super::{AccessList, State};
+use crate::cluster::execute::run_tasks;
+use crate::cluster::remote::{Remote, hostname, in_parallel};
+use crate::loader::Environment;
+
+/// Interval at which the time of the configuration file is compared.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Longest time between two rounds while that file stays the same. The backoff starts at
+/// [`POLL_INTERVAL`].
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
+
+/// Runs until the host has no `cluster.conf`. `remote` connects to the other nodes.
+pub(in crate::cluster) fn run(remote: &Remote, log: &mut dyn Write) -> io::Result<u8> {
+    let environment = Environment::from_env();
+    let changed = || fs::metadata(environment.file()).and_then(|it| it.modified()).ok();
+    let (mut seen, mut due, mut backoff) = (None, Instant::now(), POLL_INTERVAL);
+    while let Some(time) = changed() {
+        if seen.replace(time) != Some(time) {
+            (due, backoff) = (Instant::now(), POLL_INTERVAL);
+        }
+        if due <= Instant::now() {
+            backoff = match round(remote, log)? {
+                true => MAX_BACKOFF,
+                false => MAX_BACKOFF.min(backoff * 2),
+            };
+            due = Instant::now() + backoff;
+        }
+        std::thread::park_timeout(POLL_INTERVAL);
+    }
+    Ok(0)
+}
+
+/// Corrects the lines. Returns whether they are certain to be right.
+fn round(remote: &Remote, log: &mut dyn Write) -> io::Result<bool> {
+    let (here, remote) = (hostname(), remote.clone().with_own(&hostname()));
+    let Ok(survey) = Survey::of(&remote, &here, &[]) else { return Ok(false) };
+    let state = State::local().filter(|it| !it.is_local);
+    let Some(State { mut list, is_quorate, .. }) = state else { return Ok(false) };
+    if !is_quorate && survey.is_used() {
+        let nodes = Vec::from_iter(list.nodes.keys().cloned());
+        let read = |node: &String| remote.run(node, &format!("cat {APPLIED}"), &[], TIMEOUT).ok();
+        let others = in_parallel(&nodes, read).into_iter().flatten();
+        let others = others.filter_map(|json| serde_json::from_slice::<AccessList>(&json).ok());
+        for other in others.chain([survey.applied.clone()]) {
+            if other.cluster == list.cluster && other.version > list.version {
+                list = other;
+            }
+        }
+    }
+    // `known_hosts` alone is no reason: the administrator may be removing a changed host key.
+    let Some(task) = survey.correction(&here, &list).filter(|_| !survey.has_applied(&list)) else {
+        return Ok(is_quorate);
+    };
+    match run_tasks(&remote, &[task], TIMEOUT).first() {
+        None => writeln!(log, "applied the access list of version {}", list.version)?,
+        Some(failed) => writeln!(log, "<4>{failed}")?,
+    }
+    // The next round finds out whether the list has changed in the meantime.
+    Ok(false)
+}
+
+/// The source addresses of connections from this host to `peers`. Nothing is sent.
+pub(in crate::cluster) fn source_addresses(peers: &[String]) -> Vec<IpAddr> {
+    let source = |peer: IpAddr| {
+        let socket = UdpSocket::bind(if peer.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).ok()?;
+        socket.connect((peer, 22)).and_then(|()| socket.local_addr()).ok().map(|it| it.ip())
+    };
+    let peers = peers.iter().flat_map(|peer| client::names::addresses(peer));
+    let mut found: Vec<IpAddr> = peers.filter_map(source).filter(|it| !it.is_loopback()).collect();
+    found.sort();
+    found.dedup();
+    found
+}
