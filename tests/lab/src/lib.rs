@@ -22,6 +22,8 @@
 pub mod differential;
 mod file_watch;
 pub mod groups;
+#[doc(hidden)]
+pub mod internal;
 pub mod kills;
 pub mod machines;
 pub mod managers;

@@ -5,6 +5,7 @@
 //! test prints the reason and is skipped.
 
 mod disk;
+pub(crate) mod power;
 mod tree;
 
 use std::ffi::OsString;

@@ -33,6 +33,7 @@ mod input;
 mod invalid_clients;
 mod keys;
 mod large;
+mod life;
 mod links;
 mod load;
 mod locks;

@@ -166,7 +166,7 @@ fn mirror(release: &str) -> Option<String> {
     lines.lines().find_map(|line| line.strip_prefix(release)?.strip_prefix(' ').map(str::to_owned))
 }
 
-fn run(command: &mut Command) -> Result<(), String> {
+pub(super) fn run(command: &mut Command) -> Result<(), String> {
     let program = command.get_program().to_owned();
     let ran = command.stdin(Stdio::null()).output();
     let name = program.display();

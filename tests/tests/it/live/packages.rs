@@ -53,7 +53,7 @@ const METRICS: &str = "bash -c \"exec 3<>/dev/tcp/127.0.0.1/9664; \
                        grep '^ha_cluster_corosync_quorate 1' <&3\"";
 
 /// Builds packages with this version from a source tree and compiled programs.
-fn packages(source: &Path, programs: &Path, version: &str, out: &Path) {
+pub(super) fn packages(source: &Path, programs: &Path, version: &str, out: &Path) {
     // Every build uses the same directories below `debian`, also in other processes of the tests.
     let lock = File::create(Path::new(SOURCE).join("target/packages.lock"));
     let lock = lock.expect("the directory is writable");

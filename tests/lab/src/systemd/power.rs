@@ -1,0 +1,135 @@
+//! What happens to a host from outside: power cuts, and copies of its disk.
+
+use std::fs;
+use std::os::fd::OwnedFd;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+use testbed::lan;
+
+use super::tree::{run, script};
+use super::{Host, Machines, identify};
+use crate::TIMEOUT;
+
+/// Script that copies the disk of a host, which is frozen during the copy.
+const SNAPSHOT: &str = include_str!("snapshot.sh");
+
+/// The power plug of a host, for one boot. Another thread can pull it, as a fence device does.
+#[derive(Debug)]
+pub struct Plug {
+    host: usize,
+    /// A pidfd of the first process.
+    first: OwnedFd,
+    /// The network namespaces of the host and of the bridge.
+    networks: [PathBuf; 2],
+}
+
+impl Plug {
+    /// Cuts the power, and returns when no process of the host is left. The host stays
+    /// disconnected until [`Machines::heal`], because its network namespace would still reply.
+    ///
+    /// # Panics
+    /// If the host does not end.
+    pub fn pull(self) {
+        let ip = |network: &PathBuf, line: String| {
+            let mut command = Command::new("nsenter");
+            command.arg(format!("--net={}", network.display())).arg("ip").args(line.split(' '));
+            run(&mut command).expect("the test owns the network");
+        };
+        let [own, bridge] = &self.networks;
+        ip(bridge, format!("link set port{} nomaster", self.host));
+        // Fails if the host has shut down.
+        let _ = pidfd_send_signal(&self.first, Signal::KILL);
+        let timeout = Timespec::try_from(TIMEOUT).expect("a minute fits");
+        let ended = poll(&mut [PollFd::new(&self.first, PollFlags::IN)], Some(&timeout));
+        assert_eq!(ended, Ok(1), "the host at {} does not end", lan::address(self.host));
+        // The addresses of services would survive the boot.
+        ip(own, "-4 address flush dev eth0 secondary".to_owned());
+    }
+}
+
+/// Power and disks of [`Machines`].
+pub trait Hardware {
+    /// The plug of a running host.
+    ///
+    /// # Panics
+    /// If the host is off.
+    #[must_use]
+    fn plug(&self, host: usize) -> Plug;
+
+    /// Waits until a host has shut down or lost its power. Returns `false` if it still runs.
+    ///
+    /// # Panics
+    /// If the kernel refuses.
+    #[must_use]
+    fn ends_within(&mut self, host: usize, limit: Duration) -> bool;
+
+    /// Directory with the files that a host has written. Only for reading.
+    #[must_use]
+    fn disk(&self, host: usize) -> PathBuf;
+
+    /// Copies the disk of a running host at one instant, as a hypervisor does.
+    ///
+    /// # Panics
+    /// If the copy fails.
+    fn snapshot(&self, host: usize);
+
+    /// Replaces the disk of a host that is off by its last snapshot.
+    ///
+    /// # Panics
+    /// If there is no snapshot.
+    fn restore(&mut self, host: usize);
+
+    /// Adds all that a host has written to the image of all hosts, so that packages are installed
+    /// only once. All hosts must be off. This one is blank afterwards.
+    ///
+    /// # Panics
+    /// If it is called twice.
+    fn add_to_image(&mut self, host: usize);
+}
+
+impl Hardware for Machines {
+    fn plug(&self, host: usize) -> Plug {
+        let (_, first) = self.hosts[host].life.as_ref().expect("the host is on");
+        let first = i32::try_from(*first).ok().and_then(Pid::from_raw).expect("it is an id");
+        let first = pidfd_open(first, PidfdFlags::empty()).expect("the host is on");
+        let [own, _, bridge] = self.lan.entries(host).expect("the host exists");
+        Plug { host, first, networks: [own, bridge] }
+    }
+
+    fn ends_within(&mut self, host: usize, limit: Duration) -> bool {
+        let life = &mut self.hosts[host].life;
+        life.take_if(|(process, _)| {
+            process.wait(Some(Instant::now() + limit)).expect("the test owns it").is_some()
+        });
+        life.is_none()
+    }
+
+    fn disk(&self, host: usize) -> PathBuf {
+        self.hosts[host].dir.join("own")
+    }
+
+    fn snapshot(&self, host: usize) {
+        let Host { name, dir, .. } = &self.hosts[host];
+        let group = format!("{name}-{}", std::process::id());
+        run(script(SNAPSHOT).arg(group).arg(dir)).expect("the test owns the host");
+    }
+
+    fn restore(&mut self, host: usize) {
+        let dir = &self.hosts[host].dir;
+        fs::remove_dir_all(dir.join("own")).expect("the test owns it");
+        let mut copy = Command::new("cp");
+        run(copy.arg("-a").args([dir.join("snapshot"), dir.join("own")])).expect("it has a copy");
+    }
+
+    fn add_to_image(&mut self, host: usize) {
+        let (Host { name, dir, .. }, layer) = (&self.hosts[host], self.scratch().join("added"));
+        fs::rename(dir.join("own"), &layer).expect("the layer is new");
+        fs::remove_dir_all(layer.join("var/log/journal")).expect("the host has run");
+        identify(dir, name, host + 1).expect("the test owns it");
+        self.layers = format!("{}:{}", layer.display(), self.layers);
+    }
+}
