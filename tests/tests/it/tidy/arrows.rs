@@ -91,7 +91,8 @@ pub(super) fn crates() -> &'static [Crate] {
 }
 
 fn cargo(words: &[&str]) -> String {
-    let ran = Command::new(env!("CARGO")).args(words).current_dir(root()).output().unwrap();
+    let ran =
+        Command::new(env!("CARGO")).args(words).current_dir(root()).output().expect("cargo runs");
     assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
     String::from_utf8(ran.stdout).expect("cargo prints text")
 }

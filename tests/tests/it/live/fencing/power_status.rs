@@ -125,7 +125,7 @@ fn a_guest_that_migrates_is_not_taken_for_fenced() {
     let wait = format!("until grep -qE '{line}' {}; do sleep 0.1; done", file.display());
     assert_eq!(lab.run(0, &wait).code, Some(0), "{}", log(&lab, 0));
 
-    lab.run(0, &format!("echo $(($(date +%s) + 5)) >{}/migrates", dir.display()));
+    let _ = lab.run(0, &format!("echo $(($(date +%s) + 5)) >{}/migrates", dir.display()));
     lab.cut(2);
     let _ = until(&lab, 0, "iscsi3 is proven to have stopped", is_safe(2));
     assert_eq!(rack.stopped_by(2), ["switch"], "it still runs: {}", log(&lab, 0));

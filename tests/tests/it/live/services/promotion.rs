@@ -40,17 +40,17 @@ struct Site<'l> {
 /// Runs a test on three hosts that are off. The third one gets a manager only with `is_managed`:
 /// without one, it remembers as little as a witness.
 fn with_site(is_managed: bool, test: impl FnOnce(&Site<'_>)) {
-    let scratch = tempfile::tempdir().unwrap();
+    let scratch = tempfile::tempdir().expect("a directory");
     let dir = scratch.path().display().to_string();
     let Some(lab) = Lab::new(&Setup::new(&conf(&dir), 4)) else { return };
     let site = Site { lab: &lab, rack: Rack::new(&lab), dir: dir.clone() };
     site.ok(0, &format!("cp -a {AGENTS} {dir}/agents && mkdir {dir}/agents/test && : >{dir}/log"));
     let agent = scratch.path().join("agents/test/db");
-    fs::write(&agent, include_str!("promotion/agent.sh")).unwrap();
-    fs::set_permissions(agent, fs::Permissions::from_mode(0o755)).unwrap();
+    fs::write(&agent, include_str!("promotion/agent.sh")).expect("writable");
+    fs::set_permissions(agent, fs::Permissions::from_mode(0o755)).expect("writable");
     for host in 0..2 + usize::from(is_managed) {
         let also = format!("mount --bind {dir}/agents {AGENTS}\nrgmanager &\n");
-        fs::write(lab.home(host).dir().join("also"), also).unwrap();
+        fs::write(lab.home(host).dir().join("also"), also).expect("writable");
     }
     test(&site);
 }

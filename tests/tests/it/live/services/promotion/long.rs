@@ -7,7 +7,9 @@ use super::{Site, with_site};
 impl Site<'_> {
     fn all_off(&self) {
         // The vote goes first, so that the last node has no quorum for a failover.
-        [2, 1, 0].into_iter().for_each(|host| drop(self.rack.off(host)));
+        for host in [2, 1, 0] {
+            self.rack.off(host);
+        }
         self.actions();
     }
 
