@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use common::replica::common_rules;
 use health::internal::ACCEPT_LOSS;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use text::quote;
 
 use super::{Command, Goal, LocalState, Operation, Phase, RULES_4, Request, Service, Services};
@@ -19,13 +19,28 @@ use crate::promotion::{Evidence, Obstacle, Presence, Report};
 pub const CONSENT: &str = "promotion of ";
 
 /// A message among the managers. Older releases ignore all that are no [`Command`].
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Message {
     /// The evidence of the sender about the clone of this primary.
     Report(String, Report),
     #[serde(untagged)]
     Command(Command),
+}
+
+/// The derived code buffers an enum with an untagged variant, and then cannot parse numeric keys
+/// such as node ids. A JSON value can.
+impl<'de> Deserialize<'de> for Message {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let value = serde_json::Value::deserialize(from)?;
+        let message = match value.get("report") {
+            Some(fields) => {
+                Deserialize::deserialize(fields).map(|(name, it)| Self::Report(name, it))
+            }
+            None => Command::deserialize(&value).map(Self::Command),
+        };
+        message.map_err(serde::de::Error::custom)
+    }
 }
 
 impl Services {
@@ -193,5 +208,20 @@ impl Services {
             self.evidence.insert(name.clone(), evidence);
             self.reconsider(&name);
         }
+    }
+}
+
+#[test]
+fn messages_with_node_ids_as_keys_are_decoded() {
+    let node = crate::policy::NodePolicy { name: "node1".to_owned(), fenced: true, standby: false };
+    let policy = crate::policy::ClusterPolicy { nodes: [(1, node)].into(), ..Default::default() };
+    let mut record = crate::promotion::Record::default();
+    record.promote(1);
+    for message in [
+        Message::Command(Command::Configure(Box::new(policy), 7)),
+        Message::Report("service:db".to_owned(), Report { record, is_current: true, veto: None }),
+    ] {
+        let json = serde_json::to_vec(&message).expect("it can be serialised");
+        assert_eq!(serde_json::from_slice::<Message>(&json).ok(), Some(message));
     }
 }
