@@ -151,12 +151,12 @@ impl Machines {
         let alone = super::alone();
         let trees = Trees::find(image).and_then(|trees| trees.proven(boots));
         let trees = kit::need_ok(trees.map_err(|why| format!("no hosts with systemd: {why}")))?;
-        let mut machines = Self::of(&trees, image, hosts).expect("hosts are supported");
+        let mut machines = Self::of(&trees.layers(), image, hosts).expect("hosts are supported");
         machines._alone = Some(alone);
         Some(machines)
     }
 
-    fn of(trees: &Trees, image: &Image, hosts: usize) -> io::Result<Self> {
+    fn of(layers: &str, image: &Image, hosts: usize) -> io::Result<Self> {
         let scratch = Scratch::new("cluster-machines")?;
         let remover = Remover::new(scratch.path()).map_err(io::Error::other)?;
         let names: Vec<String> = (1..=hosts).map(|n| format!("iscsi{n}")).collect();
@@ -180,7 +180,7 @@ impl Machines {
             mkfifoat(rustix::fs::CWD, dir.join("up"), Mode::RUSR | Mode::WUSR)?;
             made.push(Host { name, dir, life: None });
         }
-        let layers = format!("{}:{}", installed.display(), trees.layers());
+        let layers = format!("{}:{layers}", installed.display());
         Ok(Self {
             hosts: made,
             lan,
@@ -191,6 +191,12 @@ impl Machines {
             addresses: image.tutorial,
             _alone: None,
         })
+    }
+
+    /// The name of a host's control group, which is unique on this machine.
+    fn control_group(&self, host: usize) -> String {
+        let unique = self.scratch().file_name().unwrap_or_default();
+        format!("{}-{}", self.hosts[host].name, unique.display())
     }
 
     /// Directory for temporary files.
@@ -229,13 +235,13 @@ impl Machines {
     }
 
     fn try_boot(&mut self, host: usize, words: &[&str]) -> io::Result<()> {
-        let Host { name, dir, .. } = &self.hosts[host];
+        let dir = &self.hosts[host].dir;
         let flags = OFlags::RDWR | OFlags::NONBLOCK | OFlags::CLOEXEC;
         let up = rustix::fs::open(dir.join("up"), flags, Mode::empty())?;
         let console = File::options().create(true).append(true).open(dir.join("console"))?;
         let mut command = script(BOOT);
         command
-            .arg(format!("{name}-{}", std::process::id()))
+            .arg(self.control_group(host))
             .args([dir.as_os_str(), self.layers.as_ref()])
             .args(self.addresses.then_some("--capability=CAP_NET_ADMIN"))
             .args(words)
@@ -411,8 +417,7 @@ impl Machines {
 
 impl Drop for Machines {
     fn drop(&mut self) {
-        let names: Vec<String> =
-            self.hosts.iter().map(|host| format!("{}-{}", host.name, std::process::id())).collect();
+        let names: Vec<String> = (0..self.hosts.len()).map(|it| self.control_group(it)).collect();
         self.hosts.clear();
         tree::forget(&names);
     }
@@ -420,7 +425,8 @@ impl Drop for Machines {
 
 /// Tests whether a host without additional files boots.
 fn boots(trees: &Trees) -> Result<(), String> {
-    let mut machines = Machines::of(trees, &Image::default(), 1).map_err(|why| why.to_string())?;
+    let mut machines =
+        Machines::of(&trees.layers(), &Image::default(), 1).map_err(|why| why.to_string())?;
     let booted = machines.try_boot(0, &[]);
     booted.map_err(|why| format!("boot fails: {why}: {}", machines.console(0).trim()))
 }

@@ -11,7 +11,7 @@ use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use testbed::lan;
 
 use super::tree::{run, script};
-use super::{Host, Machines, identify};
+use super::{Image, Machines};
 use crate::TIMEOUT;
 
 /// Script that copies the disk of a host, which is frozen during the copy.
@@ -51,6 +51,26 @@ impl Plug {
     }
 }
 
+/// A disk from which any thread can create hosts, so that packages are installed only once.
+#[derive(Debug)]
+pub struct Template {
+    layers: String,
+    /// See [`Image::tutorial`].
+    tutorial: bool,
+}
+
+impl Template {
+    /// Creates hosts on a network of their own, switched off.
+    ///
+    /// # Panics
+    /// If they cannot be created.
+    #[must_use]
+    pub fn machines(&self, hosts: usize) -> Machines {
+        let image = Image { tutorial: self.tutorial, ..Image::default() };
+        Machines::of(&self.layers, &image, hosts).expect("hosts are supported")
+    }
+}
+
 /// Power and disks of [`Machines`].
 pub trait Hardware {
     /// The plug of a running host.
@@ -83,12 +103,13 @@ pub trait Hardware {
     /// If there is no snapshot.
     fn restore(&mut self, host: usize);
 
-    /// Adds all that a host has written to the image of all hosts, so that packages are installed
-    /// only once. All hosts must be off. This one is blank afterwards.
+    /// Makes the disk of a host a template. The host must stay off, and these machines must exist
+    /// for as long as the template is in use.
     ///
     /// # Panics
     /// If it is called twice.
-    fn add_to_image(&mut self, host: usize);
+    #[must_use]
+    fn template(&self, host: usize) -> Template;
 }
 
 impl Hardware for Machines {
@@ -113,8 +134,7 @@ impl Hardware for Machines {
     }
 
     fn snapshot(&self, host: usize) {
-        let Host { name, dir, .. } = &self.hosts[host];
-        let group = format!("{name}-{}", std::process::id());
+        let (group, dir) = (self.control_group(host), &self.hosts[host].dir);
         run(script(SNAPSHOT).arg(group).arg(dir)).expect("the test owns the host");
     }
 
@@ -125,11 +145,12 @@ impl Hardware for Machines {
         run(copy.arg("-a").args([dir.join("snapshot"), dir.join("own")])).expect("it has a copy");
     }
 
-    fn add_to_image(&mut self, host: usize) {
-        let (Host { name, dir, .. }, layer) = (&self.hosts[host], self.scratch().join("added"));
-        fs::rename(dir.join("own"), &layer).expect("the layer is new");
+    fn template(&self, host: usize) -> Template {
+        let layer = self.disk(host);
         fs::remove_dir_all(layer.join("var/log/journal")).expect("the host has run");
-        identify(dir, name, host + 1).expect("the test owns it");
-        self.layers = format!("{}:{}", layer.display(), self.layers);
+        Template {
+            layers: format!("{}:{}", layer.display(), self.layers),
+            tutorial: self.addresses,
+        }
     }
 }

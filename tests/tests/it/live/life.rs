@@ -7,20 +7,28 @@
 //!
 //! `SEEDS=A..B` selects the lives. `CLUSTER_FORMER` names an earlier release to test instead.
 
+mod log;
 mod operator;
 mod oracle;
 mod plan;
 mod site;
 mod switch;
 
-use std::fmt::Write as _;
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::time::Instant;
+use std::sync::Mutex;
+use std::thread;
 
+use lab::internal::Template;
+
+use self::log::Log;
 use self::operator::Operator;
 use self::plan::Step::{Cut, Edit, Migrate, Move, Remove, Replace, Shutdown, Start, StopAll};
 use self::plan::{LONG_TOKEN, Life, Removal, Stop};
-use self::site::{Packages, Site};
+use self::site::Site;
+
+/// Lives that run at the same time. They mostly wait for timeouts.
+const AT_ONCE: usize = 5;
 
 /// A node that was away must not roll the others back to its old files.
 fn old_files() -> Life {
@@ -47,110 +55,82 @@ fn old_standby() -> Life {
     Life::of(2, [Shutdown(2), Cut(1), Start(vec![2]), Start(vec![1])])
 }
 
+fn named_lives() -> [(&'static str, Life); 5] {
+    [
+        ("old-files", old_files()),
+        ("replaced-host", replaced_host()),
+        ("dropped-host", dropped_host()),
+        ("migrated-guest", migrated_guest()),
+        ("old-standby", old_standby()),
+    ]
+}
+
 #[test]
 fn the_generator_can_produce_the_named_lives() {
-    for life in [old_files(), replaced_host(), dropped_host(), migrated_guest(), old_standby()] {
+    for (_, life) in named_lives() {
         assert!(life.can_be_drawn(), "{life:?}");
     }
     assert!(!Life::of(2, [plan::Step::Wipe(1)]).can_be_drawn(), "a running host is not wiped");
 }
 
-/// Plays a life. Returns the report if it fails. `variables` select it together with the test.
-fn play(life: &Life, packages: &Packages, variables: &str) -> Option<String> {
-    let test = std::thread::current().name().unwrap_or("live::life").to_owned();
-    let mut operator = Operator::new(Site::new(packages)?, life);
-    let (start, mut done) = (Instant::now(), 0);
-    println!("{variables}{life:?}");
+/// Plays a life. Returns the violated properties, and the reason if it has ended early.
+fn play(name: &str, life: &Life, template: &Template) -> Vec<String> {
+    let log = Log::new(name);
+    log.write(&format!("{life:?}"));
+    let mut operator = Operator::new(Site::new(template, log.clone()), life);
     let ended = catch_unwind(AssertUnwindSafe(|| {
         operator.set_up()?;
-        for step in &life.steps {
-            done += 1;
-            println!("{:4} s  step {done}: {step:?}", start.elapsed().as_secs());
-            operator.take(step)?;
+        for (number, step) in (1..).zip(&life.steps) {
+            log.write(&format!("step {number}: {step:?}"));
+            operator.take(step).map_err(|why| format!("step {number}: {why}"))?;
         }
         operator.finish()
     }));
     let ended = ended.unwrap_or_else(|_| Err("the test has panicked".to_owned()));
     let faults: Vec<String> = operator.violations().chain(ended.err()).collect();
-    println!("{:4} s  {} faults", start.elapsed().as_secs(), faults.len());
     if faults.is_empty() {
-        return None;
+        println!("{name} has passed with {} nodes in {} s", life.nodes, log.seconds());
+    } else {
+        operator.site.save_journals();
+        let place = log.directory.display();
+        println!("{name} FAILED: {life:?}\n{}\nlog and journals: {place}", faults.join("\n"));
     }
-    let mut report = format!("{} nodes, token timeout {:?}\n", life.nodes, life.token);
-    for (number, step) in (1..=done).zip(&life.steps) {
-        let _ = writeln!(report, "{number:2}. {step:?}");
-    }
-    let name = format!("{variables}{test}").replace(|it: char| !it.is_alphanumeric(), "-");
-    let former = std::env::var("CLUSTER_FORMER").map(|it| format!("CLUSTER_FORMER={it} "));
-    Some(format!(
-        "{report}{}\njournals: {}\nrepeat: {}{variables}CLUSTER_LIVE=1 cargo test -p tests \
-         --test it {test} -- --nocapture\n",
-        faults.join("\n"),
-        operator.site.save_journals(&name).display(),
-        former.unwrap_or_default(),
-    ))
+    faults
+}
+
+/// Plays several lives at once. Returns the faults of those that fail, by name.
+fn play_all(lives: Vec<(String, Life)>) -> BTreeMap<String, Vec<String>> {
+    let Some((_original, template)) = site::installation() else { return BTreeMap::new() };
+    let (waiting, failed) = (Mutex::new(lives.into_iter()), Mutex::new(BTreeMap::new()));
+    let next = || waiting.lock().expect("an iterator does not panic").next();
+    thread::scope(|scope| {
+        for _ in 0..AT_ONCE {
+            scope.spawn(|| {
+                while let Some((name, life)) = next() {
+                    let faults = play(&name, &life, &template);
+                    if !faults.is_empty() {
+                        failed.lock().expect("a map does not panic").insert(name, faults);
+                    }
+                }
+            });
+        }
+    });
+    failed.into_inner().expect("a map does not panic")
 }
 
 mod long {
-    use super::{Life, Packages, play};
+    use super::{Life, named_lives, play_all};
 
-    fn named(life: &Life) {
-        let Some(packages) = Packages::build() else { return };
-        if let Some(report) = play(life, &packages, "") {
-            panic!("{report}");
-        }
-    }
-
-    /// Plays those of the seeds that begin with this number of nodes.
-    fn drawn(nodes: usize) {
-        let lives = kit::seeds(0..3).map(|seed| (seed, Life::draw(seed)));
-        let lives: Vec<_> = lives.filter(|(_, life)| life.nodes == nodes).collect();
-        let Some(packages) = lives.first().and_then(|_| Packages::build()) else { return };
-        let failed = lives.iter().filter_map(|(seed, life)| {
-            let report = play(life, &packages, &format!("SEEDS={seed}..{} ", seed + 1));
-            report.inspect(|report| println!("{report}"))
-        });
-        let reports: Vec<String> = failed.collect();
-        assert!(reports.is_empty(), "{}", reports.join("\n"));
+    #[test]
+    fn no_host_from_the_past_wins_in_the_named_lives() {
+        let failed = play_all(named_lives().map(|(name, life)| (name.to_owned(), life)).into());
+        assert!(failed.is_empty(), "{failed:#?}");
     }
 
     #[test]
-    fn a_node_that_was_away_does_not_bring_back_its_old_files() {
-        named(&super::old_files());
-    }
-
-    #[test]
-    fn a_replaced_host_gets_no_vote_of_the_witness() {
-        named(&super::replaced_host());
-    }
-
-    #[test]
-    fn a_dropped_host_does_not_log_in() {
-        named(&super::dropped_host());
-    }
-
-    #[test]
-    fn a_migrated_guest_does_not_count_as_fenced() {
-        named(&super::migrated_guest());
-    }
-
-    #[test]
-    fn a_standby_that_was_off_is_not_promoted() {
-        named(&super::old_standby());
-    }
-
-    #[test]
-    fn drawn_lives_of_two_nodes() {
-        drawn(2);
-    }
-
-    #[test]
-    fn drawn_lives_of_three_nodes() {
-        drawn(3);
-    }
-
-    #[test]
-    fn drawn_lives_of_four_nodes() {
-        drawn(4);
+    fn drawn_lives_violate_no_property() {
+        let lives = kit::seeds(0..3).map(|seed| (format!("seed-{seed}"), Life::draw(seed)));
+        let failed = play_all(lives.collect());
+        assert!(failed.is_empty(), "SEEDS=N repeats a life: {failed:#?}");
     }
 }

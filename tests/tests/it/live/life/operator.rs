@@ -32,7 +32,7 @@ pub(super) struct Operator {
 
 impl Operator {
     pub(super) fn new(site: Site, life: &Life) -> Self {
-        let (model, oracle) = (Model::new(life.nodes), Oracle::new());
+        let (model, oracle) = (Model::new(life.nodes), Oracle::new(site.log.clone()));
         Self { site, model, oracle, token: life.token, ports: Vec::new() }
     }
 
@@ -42,9 +42,9 @@ impl Operator {
 
     /// Runs a command, and logs it with its output.
     fn attempt(&self, host: Host, line: &str) -> Ran {
-        println!("        [{}]# {line}", name(host));
+        self.site.log.write(&format!("[{}]# {line}", name(host)));
         let ran = self.site.run(host, &format!("({line}) 2>&1"));
-        ran.stdout.lines().for_each(|line| println!("          {line}"));
+        self.site.log.write(&ran.stdout);
         ran
     }
 

@@ -6,6 +6,7 @@ use std::fs::File;
 
 use rustix::fs::{FlockOperation, flock};
 
+use super::log::Log;
 use super::plan::{Host, MACHINES, Model};
 use super::site::{Site, WITNESS, name, names};
 
@@ -61,6 +62,7 @@ pub(super) struct Oracle {
     violations: BTreeMap<Property, (usize, String)>,
     /// Number of the current step.
     pub(super) step: usize,
+    log: Log,
 }
 
 fn numbers(text: &str) -> impl Iterator<Item = u64> {
@@ -99,15 +101,15 @@ pub(super) fn sees(site: &Site, host: Host, other: Host) -> bool {
 }
 
 impl Oracle {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(log: Log) -> Self {
         let files = Files::from([("0".to_owned(), "0".to_owned())]);
-        Self { files, written_off: BTreeSet::new(), violations: BTreeMap::new(), step: 0 }
+        Self { files, written_off: BTreeSet::new(), violations: BTreeMap::new(), step: 0, log }
     }
 
     /// Records a violation. The life continues, because its consequences are of interest.
     pub(super) fn violated(&mut self, property: Property, how: String) {
         if !self.is_violated(property) {
-            println!("        VIOLATED {property:?}: {how}");
+            self.log.write(&format!("VIOLATED {property:?}: {how}"));
             self.violations.insert(property, (self.step, how));
         }
     }

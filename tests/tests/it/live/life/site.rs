@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use lab::internal::Hardware;
+use lab::internal::{Hardware, Template};
 use lab::systemd::{Image, Machines};
 use lab::{Ran, TIMEOUT, old_release};
 use testbed::lan;
 use testbed::scratch::Scratch;
 
+use super::log::Log;
 use super::plan::{Host, MACHINES};
 use super::switch::Switch;
 use crate::live::packages::{SOURCE, packages};
@@ -38,60 +39,57 @@ pub(super) fn names(hosts: &[Host]) -> String {
     hosts.iter().copied().map(name).collect::<Vec<_>>().join(" ")
 }
 
-/// The Debian packages of the release under test.
-pub(super) struct Packages(Scratch);
-
-impl Packages {
-    /// Returns `None` if the test is skipped.
-    pub(super) fn build() -> Option<Self> {
-        let (mut source, mut programs) = (PathBuf::from(SOURCE), lab::programs()?);
-        if let Ok(release) = std::env::var("CLUSTER_FORMER") {
-            let former = old_release::built(&release)?;
-            (source, programs) = (former.source, former.programs);
-        }
-        let out = Scratch::new("cluster-life").expect("the temporary directory is writable");
-        packages(&source, &programs, "1", out.path());
-        Some(Self(out))
+/// Installs the packages of the release under test on one machine, whose disk becomes the template
+/// of all others. Returns `None` if the test is skipped.
+pub(super) fn installation() -> Option<(Machines, Template)> {
+    let (mut source, mut programs) = (PathBuf::from(SOURCE), lab::programs()?);
+    if let Ok(release) = std::env::var("CLUSTER_FORMER") {
+        let former = old_release::built(&release)?;
+        (source, programs) = (former.source, former.programs);
     }
+    let out = Scratch::new("cluster-life").expect("the temporary directory is writable");
+    packages(&source, &programs, "1", out.path());
+    let mut image = Image::default()
+        .copy(&Path::new(SOURCE).join("tests/tests/it/live/life/root"), "/")
+        .copy(out.path(), "/root/packages");
+    for unit in UNUSED {
+        // An empty file masks a unit.
+        image = image.with(&format!("/etc/systemd/system/{unit}"), "", 0o644);
+    }
+    image.tutorial = true;
+    let mut machines = Machines::new(&image, 1)?;
+    machines.boot(0, &[]);
+    let installed = machines.run_within(0, "/usr/local/bin/install-host", COMMAND_TIMEOUT);
+    assert_eq!(installed.code, Some(0), "{installed:?}");
+    machines.power_off(0);
+    let template = machines.template(0);
+    Some((machines, template))
 }
 
 pub(super) struct Site {
     /// Must precede the machines, whose directory has its pipe.
     switch: Switch,
     pub(super) machines: Machines,
+    pub(super) log: Log,
 }
 
 impl Site {
     /// Creates blank machines with the packages. Only the witness is on.
-    pub(super) fn new(packages: &Packages) -> Option<Self> {
-        let mut image = Image::default()
-            .copy(&Path::new(SOURCE).join("tests/tests/it/live/life/root"), "/")
-            .copy(packages.0.path(), "/root/packages");
-        for unit in UNUSED {
-            // An empty file masks a unit.
-            image = image.with(&format!("/etc/systemd/system/{unit}"), "", 0o644);
-        }
-        image.tutorial = true;
-        let mut machines = Machines::new(&image, MACHINES + 1)?;
-        machines.boot(WITNESS, &[]);
-        let installed =
-            machines.run_within(WITNESS, "/usr/local/bin/install-host", COMMAND_TIMEOUT);
-        assert_eq!(installed.code, Some(0), "{installed:?}");
-        machines.power_off(WITNESS);
-        machines.add_to_image(WITNESS);
+    pub(super) fn new(template: &Template, log: Log) -> Self {
+        let machines = template.machines(MACHINES + 1);
         let shared = machines.scratch().join("shared");
         for directory in ["owners", "ports", "powered"] {
-            fs::create_dir(shared.join(directory)).expect("the test owns it");
+            fs::create_dir_all(shared.join(directory)).expect("the test owns it");
         }
         (1..=MACHINES).for_each(|host| machines.cut(host));
-        let mut site = Self { switch: Switch::new(&shared), machines };
+        let mut site = Self { switch: Switch::new(&shared, log.clone()), machines, log };
         site.install(WITNESS);
-        let start = "mv /shared/nssdb /etc/corosync/qnetd && \
+        let start = "cp -a /root/packages/nssdb /etc/corosync/qnetd && \
                      echo 'COROSYNC_QNETD_OPTIONS=\"-s req\"' >>/etc/default/corosync-qnetd && \
                      systemctl start corosync-qnetd && \
                      systemd-run /usr/local/bin/ledger client";
         let _ = site.machines.run_ok(WITNESS, start);
-        Some(site)
+        site
     }
 
     /// Gives a host that is off a blank disk, and boots it.
@@ -108,7 +106,7 @@ impl Site {
     }
 
     pub(super) fn boot(&mut self, host: Host) {
-        let Self { switch, machines } = self;
+        let Self { switch, machines, .. } = self;
         assert!(machines.ends_within(host, TIMEOUT), "{} is off", name(host));
         switch.switch_on(&name(host), || {
             machines.heal(host);
@@ -168,10 +166,9 @@ impl Site {
         fs::read(self.machines.disk(host).join(file.trim_start_matches('/'))).unwrap_or_default()
     }
 
-    /// Writes the journal of each host to a directory below `target`, and returns that.
-    pub(super) fn save_journals(&self, directory: &str) -> PathBuf {
-        let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(directory);
-        fs::create_dir_all(&directory).expect("cargo provides the directory");
+    /// Writes the journal of each host beside the log.
+    pub(super) fn save_journals(&self) {
+        let directory = &self.log.directory;
         for host in 0..=MACHINES {
             let journal = self.machines.disk(host).join("var/log/journal");
             let mut command = Command::new("journalctl");
@@ -179,6 +176,5 @@ impl Site {
             let text = command.output().map(|it| it.stdout).unwrap_or_default();
             fs::write(directory.join(name(host)), text).expect("the directory is writable");
         }
-        directory
     }
 }

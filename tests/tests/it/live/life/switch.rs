@@ -11,6 +11,8 @@ use std::thread::{self, JoinHandle};
 use lab::internal::Plug;
 use rustix::fs::{CWD, Mode, mkfifoat};
 
+use super::log::Log;
+
 /// The plugs of the hosts that have power, by name.
 struct Outlets {
     shared: PathBuf,
@@ -32,11 +34,11 @@ impl Outlets {
     }
 
     /// Carries out requests until an empty line arrives.
-    fn serve(&self, pipe: File) {
+    fn serve(&self, pipe: File, log: &Log) {
         for line in BufReader::new(pipe).lines().map_while(Result::ok) {
             let Some((name, by)) = line.split_once(' ') else { return };
             if self.switch_off(name) {
-                println!("        {by} has switched {name} off");
+                log.write(&format!("{by} has switched {name} off"));
             }
         }
     }
@@ -48,14 +50,14 @@ pub(super) struct Switch {
 }
 
 impl Switch {
-    pub(super) fn new(shared: &Path) -> Self {
+    pub(super) fn new(shared: &Path, log: Log) -> Self {
         let pipe = shared.join("switch");
         mkfifoat(CWD, &pipe, Mode::RUSR | Mode::WUSR).expect("the test owns the directory");
         // As a writer, it gets no end of file between two agents.
         let pipe = File::options().read(true).write(true).open(pipe).expect("it was just made");
         let outlets = Arc::new(Outlets { shared: shared.to_owned(), plugs: Mutex::default() });
         let served = Arc::clone(&outlets);
-        Self { outlets, server: Some(thread::spawn(move || served.serve(pipe))) }
+        Self { outlets, server: Some(thread::spawn(move || served.serve(pipe, &log))) }
     }
 
     /// Gives a host power. Requests wait until `boot` has returned its plug.

@@ -38,7 +38,7 @@ impl Operator {
             let Some(pending) = self.pending(last_write) else { return Ok(()) };
             if advised.elapsed() > ADVICE_INTERVAL && self.model.is_quorate() {
                 self.oracle.check_votes(&self.site, &self.model);
-                println!("        waiting: {pending:?}");
+                self.site.log.write(&format!("waiting: {pending:?}"));
                 self.repair(outdated)?;
                 if pending == Pending::NoPrimary && (is_restart || !outdated.is_empty()) {
                     self.consent_to_promotion()?;
@@ -104,7 +104,7 @@ impl Operator {
     fn switch_fenced_hosts_on(&mut self) {
         for host in self.model.running() {
             if !self.site.is_on(host) {
-                println!("        the operator switches {} on again", name(host));
+                self.site.log.write(&format!("the operator switches {} on again", name(host)));
                 self.site.boot(host);
             }
         }
