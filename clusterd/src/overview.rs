@@ -36,6 +36,13 @@ impl Overview {
         self.may_found.load(Ordering::Relaxed).then_some(self.listens_until)
     }
 
+    /// A node with damaged files may have had a state, so it founds no cluster. It takes part in the
+    /// first start of a further replica after one of the others has been ready.
+    pub(crate) fn on_damage(&self) {
+        let has_cluster = self.replicas.borrow().values().any(|replica| replica.is_ready);
+        self.may_found.store(has_cluster, Ordering::Relaxed);
+    }
+
     pub(crate) fn publish(&self, group: &str, summary: Summary) {
         self.may_found.fetch_or(summary.is_ready, Ordering::Relaxed);
         if self.replicas.borrow().get(group) != Some(&summary) {

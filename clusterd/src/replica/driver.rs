@@ -77,7 +77,11 @@ impl<M: Machine> Driver<M> {
         }
         let storage = host.storage(&place.group);
         if let Some(storage) = &storage {
-            core.load(storage.load().await?)?;
+            let stored = storage.load().await?;
+            if stored.is_damaged {
+                place.overview.on_damage();
+            }
+            core.load(stored)?;
         }
         place.overview.publish(&place.group, Summary { is_ready: false, seating: core.seating() });
         Ok(Self {

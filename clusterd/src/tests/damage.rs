@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-use super::{open_all, restart, value};
+use super::{open, open_all, restart, value};
 use crate::replica::hash;
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Machine, Map, Replica, Wait};
@@ -33,6 +33,27 @@ fn a_damaged_replica_has_no_vote_until_it_is_rebuilt() {
             assert_eq!(value(&b, 1).await, Some(11));
         });
     }
+}
+
+#[test]
+fn a_damaged_node_founds_nothing_and_does_not_block_a_new_map() {
+    for seed in 0..4 {
+        Simulation::new(1).seed(seed).durable().run(async |cluster| {
+            open(cluster, 1).await.put(1, 10).await.unwrap();
+            cluster.damage_disk(1);
+            let map = restart(cluster, 1).await;
+            let refused = map.put(1, 11).await;
+            assert!(matches!(refused, Err(Error::Unavailable(Wait::NoCluster | Wait::StateLost))));
+            map.accept_loss().await;
+            map.put(1, 12).await.unwrap();
+        });
+    }
+    Simulation::new(3).durable().run(async |cluster| {
+        cluster.node(1).ready().await.unwrap();
+        cluster.damage_disk(1);
+        cluster.start(1).await;
+        open_all(cluster).await[0].put(1, 10).await.unwrap();
+    });
 }
 
 #[test]

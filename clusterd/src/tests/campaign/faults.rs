@@ -1,0 +1,289 @@
+//! The random faults of one history, and the repair after which the cluster must work again.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use fastrand::Rng;
+use tokio::time::{sleep, timeout};
+
+use super::{KEYS, Shared, candidate, client, impatient, pause, watcher};
+use crate::testing::Cluster;
+use crate::tests::history::Operation;
+use crate::tests::{Numbers, open};
+use crate::{Error, Node, Safety, lock};
+
+const FAULTS: usize = 16;
+
+/// Time in which a repaired cluster must work again.
+const RECOVERY: Duration = Duration::from_secs(30);
+
+/// A change of the voters that has begun, and may have taken effect.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Change {
+    Add(u32),
+    Remove(u32),
+}
+
+impl Change {
+    async fn request(self, node: Node) -> Result<(), Error> {
+        match self {
+            Self::Add(id) => node.add_voter(id, &format!("node{id}")).await,
+            Self::Remove(id) => node.remove_voter(id).await,
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Disk {
+    Intact,
+    Wiped,
+    Damaged,
+}
+
+pub(super) struct Run<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) random: Rng,
+    pub(super) seen: Shared,
+    /// The running nodes.
+    pub(super) maps: BTreeMap<u32, Numbers>,
+    /// Node 1 is never removed, so that all old settings lead to the cluster.
+    pub(super) voters: Vec<u32>,
+    pub(super) removed: Vec<u32>,
+    pub(super) change: Option<Change>,
+    pub(super) lease: Safety,
+    pub(super) is_durable: bool,
+    /// A majority may lose its state. The map then waits for a consent that never comes.
+    pub(super) is_reckless: bool,
+}
+
+impl Run<'_> {
+    async fn launch(&mut self, id: u32) {
+        let (cluster, seen, node) = (self.cluster, &self.seen, self.cluster.node(id));
+        let map = open(cluster, id).await;
+        cluster.spawn(id, watcher(node.clone(), map.clone(), seen.clone()));
+        cluster.spawn(id, client(map.clone(), seen.clone(), self.random.fork()));
+        cluster.spawn(id, client(map.clone(), seen.clone(), self.random.fork()));
+        cluster.spawn(id, candidate(node, self.lease, seen.clone(), self.random.fork()));
+        self.maps.insert(id, map);
+    }
+
+    fn crash(&mut self, id: u32, disk: Disk) {
+        if disk != Disk::Intact || !self.is_durable {
+            let mut seen = lock(&self.seen);
+            let is_alone = seen.empty.is_empty() && self.change.is_none();
+            // A cluster in which all nodes are empty starts again by itself.
+            if !(if self.is_reckless { id != 1 } else { is_alone }) {
+                return;
+            }
+            seen.empty.insert(id);
+        }
+        match disk {
+            Disk::Intact => self.cluster.crash(id),
+            Disk::Wiped => self.cluster.wipe(id),
+            Disk::Damaged => self.cluster.damage_disk(id),
+        }
+        self.maps.remove(&id);
+    }
+
+    async fn repair(&mut self, id: u32) {
+        self.cluster.set_disk_full(id, false);
+        if self.maps.contains_key(&id) {
+            return self.cluster.resume(id);
+        }
+        // The list of a program with a disk stays as it was, so it must not found a cluster.
+        if self.removed.contains(&id) || (self.is_durable && self.random.bool()) {
+            self.cluster.join(id).await;
+        } else {
+            self.cluster.set_voters(id, &self.voters);
+            self.cluster.start(id).await;
+        }
+        self.launch(id).await;
+    }
+
+    fn any_voter(&mut self) -> u32 {
+        *self.random.choice(&self.voters).unwrap()
+    }
+
+    async fn fault(&mut self) -> Result<(), String> {
+        let (cluster, id, other) = (self.cluster, self.any_voter(), self.any_voter());
+        let is_running = self.maps.contains_key(&id);
+        match self.random.u8(..29) {
+            0 | 1 => cluster.partition(&[id]),
+            2 => cluster.partition(&[id, other]),
+            3 if is_running => cluster.pause(id),
+            4 | 5 if is_running => cluster.hang(id),
+            6 => self.crash(id, Disk::Intact),
+            7..=9 => {
+                let disk =
+                    *self.random.choice(&[Disk::Intact, Disk::Wiped, Disk::Damaged]).unwrap();
+                for id in [id, other] {
+                    self.crash(id, disk);
+                    self.repair(id).await;
+                }
+            }
+            10 | 11 => {
+                self.voters.clone().into_iter().for_each(|id| self.crash(id, Disk::Intact));
+                for id in self.voters.clone().into_iter().filter(|it| *it != id) {
+                    self.repair(id).await;
+                }
+            }
+            12 => cluster.set_packet_loss(self.random.f64() * 0.1),
+            13 => cluster.set_clock_rate(id, 0.96 + self.random.f64() * 0.08),
+            14 | 15 => {
+                cluster.heal();
+                cluster.partition(&[&[id], &self.removed[..]].concat());
+            }
+            16 | 17 => self.diverge(id).await,
+            18 => cluster.set_reply_loss(id, self.random.f64() * 0.3),
+            // After a loss, the tokens depend on the wall clocks.
+            19 if self.is_durable && !self.is_reckless => {
+                let (now, step) = (cluster.wall_clock(id), Duration::from_secs(3600));
+                cluster
+                    .set_wall_clock(id, if self.random.bool() { now + step } else { now - step });
+            }
+            20 if self.is_durable => {
+                cluster.set_disk_full(id, true);
+                pause(&mut self.random, 400).await;
+                self.crash(id, Disk::Intact);
+            }
+            21..=23 if !self.is_reckless && self.change.is_none() => self.begin_change(id).await,
+            24 if !self.removed.is_empty() => {
+                let id = *self.random.choice(&self.removed).unwrap();
+                self.repair(id).await;
+            }
+            _ => self.repair_all().await?,
+        }
+        Ok(())
+    }
+
+    /// One node appends entries that the others never see. Then the others continue without it.
+    async fn diverge(&mut self, id: u32) {
+        let is_other = |other: &u32| *other != id && self.maps.contains_key(other);
+        let others: Vec<u32> = self.voters.iter().copied().filter(is_other).collect();
+        others.iter().for_each(|other| self.cluster.hang(*other));
+        pause(&mut self.random, 400).await;
+        self.cluster.partition(&[id]);
+        for other in others {
+            self.crash(other, Disk::Intact);
+            self.repair(other).await;
+        }
+    }
+
+    /// Tries once to add a voter or to remove `id`, whatever faults there are.
+    async fn begin_change(&mut self, id: u32) {
+        if !lock(&self.seen).empty.is_empty() {
+            return;
+        }
+        let change = if self.voters.len() == 3 || id == 1 {
+            Change::Add(self.voters.iter().chain(&self.removed).max().unwrap() + 1)
+        } else {
+            self.cluster.crash(id);
+            self.maps.remove(&id);
+            self.voters.retain(|it| *it != id);
+            Change::Remove(id)
+        };
+        self.change = Some(change);
+        let caller = self.any_voter();
+        if self.maps.contains_key(&caller) {
+            let (node, mut random) = (self.cluster.node(caller), self.random.fork());
+            let request = async move { drop(impatient(&mut random, change.request(node)).await) };
+            let (sender, ended) = tokio::sync::oneshot::channel();
+            self.cluster.spawn(caller, async move { drop(sender.send(request.await)) });
+            // A request that is still waiting could undo a later change.
+            if timeout(Duration::from_secs(1), ended).await.is_err() && self.is_durable {
+                self.crash(caller, Disk::Intact);
+            }
+        }
+    }
+
+    /// Repeats the change until it has taken effect.
+    async fn complete_change(&mut self) -> Result<(), String> {
+        let Some(change) = self.change.take() else { return Ok(()) };
+        let mut last = Ok(());
+        let repeat = async {
+            loop {
+                // A node that has just restarted may not have the current list yet.
+                self.cluster.node(1).leader("lock").await.ok();
+                last = change.request(self.cluster.node(1)).await;
+                if last.is_ok() {
+                    break;
+                }
+                sleep(Duration::from_millis(200)).await;
+            }
+        };
+        let result = timeout(RECOVERY, repeat).await;
+        result.map_err(|_| format!("stalled: {change:?} ends with {last:?}"))?;
+        match change {
+            Change::Add(id) => {
+                self.voters.push(id);
+                lock(&self.seen).empty.insert(id);
+                self.cluster.set_voters(id, &self.voters);
+                self.repair(id).await;
+            }
+            Change::Remove(id) => {
+                self.removed.push(id);
+                // Until its seat is gone, a loss elsewhere could leave no majority.
+                sleep(Duration::from_secs(1)).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn repair_all(&mut self) -> Result<(), String> {
+        self.cluster.heal();
+        self.cluster.set_packet_loss(0.0);
+        for id in self.voters.clone() {
+            self.cluster.set_reply_loss(id, 0.0);
+            self.repair(id).await;
+        }
+        self.complete_change().await
+    }
+
+    pub(super) async fn run(&mut self) -> Result<(), String> {
+        self.cluster.set_firewall(self.random.u8(..8) == 0);
+        for id in self.voters.clone() {
+            self.launch(id).await;
+        }
+        self.settle().await?;
+        for _ in 0..FAULTS {
+            let max_millis = *self.random.choice(&[20, 400, 1500, 1500]).unwrap();
+            pause(&mut self.random, max_millis).await;
+            self.fault().await?;
+        }
+        if self.random.u8(..4) == 0 {
+            // Requests time out.
+            sleep(Duration::from_secs(5)).await;
+        }
+        self.repair_all().await?;
+        let node = self.cluster.node(1);
+        if self.is_reckless && self.is_durable {
+            sleep(Duration::from_secs(2)).await;
+            node.accept_loss().await;
+        }
+        let leader = timeout(RECOVERY, node.lead("last", self.lease)).await;
+        drop(leader.map_err(|_| format!("stalled: no leader with {:?}", node.status()))?);
+        if self.is_reckless {
+            return Ok(());
+        }
+        self.settle().await?;
+        for (key, id) in (0..KEYS).zip(self.voters.iter().cycle()) {
+            let call = lock(&self.seen).tick();
+            let entry = self.maps[id].get(&key).await.map_err(|why| format!("stalled: {why}"))?;
+            lock(&self.seen).completed(key, call, Operation::Get(entry.map_or(0, |it| it.value)));
+        }
+        Ok(())
+    }
+
+    async fn settle(&self) -> Result<(), String> {
+        for id in &self.voters {
+            let (node, map) = (self.cluster.node(*id), &self.maps[id]);
+            let ready = timeout(RECOVERY, node.ready()).await;
+            let status = [node.status(), map.status()];
+            ready.map_err(|_| format!("stalled: node {id} has {status:?}"))?.unwrap();
+            if status.iter().any(|status| !status.differing.is_empty()) {
+                return Err(format!("the states differ: node {id} has {status:?}"));
+            }
+        }
+        Ok(())
+    }
+}
