@@ -72,9 +72,9 @@ impl Builder {
     /// [`Wait::NoCluster`](crate::Wait::NoCluster) until it reaches voters that have one. After
     /// that, it takes part in the first start of new maps and machines.
     ///
-    /// Set this for every start except the first one of the cluster. Otherwise, nodes that have lost
-    /// their state and cannot reach the others found a second cluster, if their list of voters has
-    /// only themselves.
+    /// Set this for every start except the first one of the cluster. Otherwise, nodes that have
+    /// lost their state and cannot reach the others found a second cluster, if their list of voters
+    /// has only themselves.
     pub const fn join_only(mut self) -> Self {
         self.options.is_join_only = true;
         self

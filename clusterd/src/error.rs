@@ -59,7 +59,8 @@ pub enum Wait {
     )]
     FirstStart,
     /// No reachable replica has a state, and this node must not found a cluster
-    /// ([`Builder::join_only`](crate::Builder::join_only)), or has found damaged files.
+    /// ([`Builder::join_only`](crate::Builder::join_only)), has found damaged files, or has a
+    /// record of an earlier state under this name.
     #[error(
         "no voter with a state responds, and this node must not found a cluster: start the \
          others. If all state is gone for good, call accept_loss"

@@ -176,8 +176,8 @@ impl Leader {
     }
 
     /// Runs `work` while the leadership lasts. The clock is read before each poll, so `work` never
-    /// resumes from an `await` after the end. Tasks that it has spawned are not stopped. Cancel safe
-    /// if `work` is.
+    /// resumes from an `await` after the end. Tasks that it has spawned are not stopped. Cancel
+    /// safe if `work` is.
     ///
     /// # Errors
     /// [`Error::Lost`] if the leadership has ended first. `work` has been dropped then.

@@ -22,6 +22,7 @@ mod builder;
 mod checksum;
 mod configuration;
 mod error;
+mod founding;
 mod host;
 mod leader;
 mod map;

@@ -10,7 +10,8 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tracing::warn;
 
-use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
+use crate::configuration::{Configuration, DEFAULT_FAILURE_TIMEOUT};
+use crate::founding::{self, Founding};
 use crate::host::Host;
 use crate::leader::Leases;
 use crate::leader::table::Table;
@@ -120,11 +121,13 @@ impl Node {
         let application = application.to_owned();
         let failure_timeout = options.failure_timeout.unwrap_or(DEFAULT_FAILURE_TIMEOUT);
         let listens_until = host.now() + 2 * failure_timeout + DISCOVERY_MARGIN;
-        let overview = Arc::new(Overview::new(listens_until, !options.is_join_only));
+        let overview = Arc::new(Overview::new(Founding::new(listens_until, options.is_join_only)));
         let registry = Registry { host, id, application, overview, groups: Mutex::default() };
         let place = registry.reserve("leases", "all").await?;
         let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
+        let (group, overview) = (place.group.clone(), Arc::clone(&place.overview));
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
+        leases.spawn(founding::record(leases.table().clone(), group, overview));
         let (checked_lease, changing) = (Mutex::new(Duration::MAX), Arc::default());
         if options.run_dir.is_none() {
             let group = format!("clusterd/1/{}/voters", registry.application);
@@ -164,9 +167,11 @@ impl Node {
         self.0.leases.table().status()
     }
 
-    /// Like [`Replica::accept_loss`], for the lease table. Maps and machines need their own consent.
-    /// The absent voters must be gone for good: otherwise there can be two leaders.
+    /// Like [`Replica::accept_loss`], for the lease table. The absent voters must be gone for good:
+    /// otherwise there can be two leaders. Maps and machines need their own consent. But the table
+    /// records which of them exist, so one that no voter has may later start empty.
     pub async fn accept_loss(&self) {
+        self.0.registry.overview.founding.on_consent();
         self.0.leases.table().accept_loss().await;
     }
 
@@ -179,7 +184,8 @@ impl Node {
     ///
     /// # Errors
     /// [`Error::Invalid`] for an argument, also for a lease within [`Builder::failure_timeout`].
-    /// [`Error::Io`] if `fenced` is needed and does not run, or the error that has stopped the node.
+    /// [`Error::Io`] if `fenced` is needed and does not run, or the error that has stopped the
+    /// node.
     pub async fn lead(&self, name: &str, safety: Safety) -> Result<Leader, Error> {
         if let Safety::Lease(duration) = safety {
             self.check_lease(duration)?;
@@ -249,8 +255,9 @@ impl Node {
     }
 
     /// Adds a voter to the running cluster. Start the new node afterwards. The next change waits
-    /// for up to 5 seconds until that node has a vote in all replicas that are open here. Nodes with
-    /// a state directory store the new list. Add the voter to the settings for later starts, too.
+    /// for up to 5 seconds until that node has a vote in all replicas that are open here. Nodes
+    /// with a state directory store the new list. Add the voter to the settings for later starts,
+    /// too. A map or machine that is closed does not move to the new voter.
     ///
     /// Cancel safe: the change takes effect completely or not at all, and can be repeated.
     ///
@@ -275,7 +282,11 @@ impl Node {
     async fn set_voter(&self, id: u32, name: Option<&str>) -> Result<(), Error> {
         let host = Arc::clone(&self.0.registry.host);
         let changing = Arc::clone(&self.0.changing).lock_owned().await;
-        let text = host.configuration().await?;
+        let mut text = host.configuration().await?;
+        if configuration::with_voter(&text, id, name)?.is_none() && self.may_be_outdated(&text) {
+            self.0.leases.table().read(|_| ()).await?;
+            text = host.configuration().await?;
+        }
         let Some(proposal) = configuration::with_voter(&text, id, name)? else { return Ok(()) };
         if name.is_some() {
             // Otherwise the first start could follow the change, and would wait for the new node.
@@ -299,12 +310,19 @@ impl Node {
         }
     }
 
+    /// Whether the voters may have changed without this node. With two, there is no such quorum.
+    fn may_be_outdated(&self, text: &[u8]) -> bool {
+        Configuration::parse(text).is_none_or(|it| it.voters.len() > 2)
+            || !self.0.leases.table().read_local(Table::has_started)
+    }
+
     async fn is_quorate(&self) -> bool {
         self.views().next().await.is_some_and(|view| view.quorate)
     }
 
-    /// Waits until the previous change is complete in all replicas, unless that of node `id` undoes it.
-    /// So the seats and the configuration differ by one node at most, and their majorities overlap.
+    /// Waits until the previous change is complete in all replicas, unless that of node `id` undoes
+    /// it. So the seats and the configuration differ by one node at most, and their majorities
+    /// overlap.
     async fn wait_for_seats(&self, voters: &[u32], id: u32) -> Result<(), Error> {
         let overview = &self.0.registry.overview;
         let is_settled = |replica: &Summary| match &replica.seating {

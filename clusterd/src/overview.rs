@@ -2,52 +2,44 @@
 //! readiness and seats.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use tokio::sync::watch;
 
+use crate::founding::Founding;
 use crate::replication::Seating;
 
 /// The condition of one replica.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Summary {
     pub(crate) is_ready: bool,
+    pub(crate) has_had_loss: bool,
     pub(crate) seating: Seating,
 }
 
 #[derive(Debug)]
 pub(crate) struct Overview {
-    /// Until this time, a running cluster may still find this node.
-    listens_until: Duration,
-    may_found: AtomicBool,
+    pub(crate) founding: Founding,
     /// The running replicas, by group.
     replicas: watch::Sender<BTreeMap<String, Summary>>,
 }
 
 impl Overview {
-    pub(crate) fn new(listens_until: Duration, may_found: bool) -> Self {
-        Self { listens_until, may_found: may_found.into(), replicas: watch::Sender::default() }
+    pub(crate) fn new(founding: Founding) -> Self {
+        Self { founding, replicas: watch::Sender::default() }
     }
 
-    /// The earliest time for a first start. `None` while a node that must not found a cluster has
-    /// not found its own.
-    pub(crate) fn first_start(&self) -> Option<Duration> {
-        self.may_found.load(Ordering::Relaxed).then_some(self.listens_until)
-    }
-
-    /// A node with damaged files may have had a state, so it founds no cluster. It takes part in the
-    /// first start of a further replica after one of the others has been ready.
-    pub(crate) fn on_damage(&self) {
-        let has_cluster = self.replicas.borrow().values().any(|replica| replica.is_ready);
-        self.may_found.store(has_cluster, Ordering::Relaxed);
+    pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {
+        self.replicas.subscribe()
     }
 
     pub(crate) fn publish(&self, group: &str, summary: Summary) {
-        self.may_found.fetch_or(summary.is_ready, Ordering::Relaxed);
-        if self.replicas.borrow().get(group) != Some(&summary) {
-            self.replicas.send_modify(|all| drop(all.insert(group.to_owned(), summary)));
+        if self.replicas.borrow().get(group) == Some(&summary) {
+            return;
         }
+        if summary.is_ready {
+            self.founding.on_ready(group);
+        }
+        self.replicas.send_modify(|all| drop(all.insert(group.to_owned(), summary)));
     }
 
     pub(crate) fn remove(&self, group: &str) {

@@ -182,8 +182,9 @@ impl<M: Machine> Replica<M> {
     /// Consents to continue with the most recent state among a majority of the voters, even if it
     /// is empty or lacks acknowledged commands. It then replaces the state of all other replicas.
     /// This ends [`Wait::FirstStart`], [`Wait::NoCluster`] and [`Wait::StateLost`]. With
-    /// [`Wait::OtherHistory`], it gives up the state of this replica. The consent expires as soon as
-    /// this replica is ready. Cancel safe.
+    /// [`Wait::OtherHistory`], it gives up the state of this replica. The consent lasts until this
+    /// replica is ready or closed, so during [`Wait::Majority`] it covers a loss that happens
+    /// later. Call it only when the status names a loss. Cancel safe.
     pub async fn accept_loss(&self) {
         // Fails if the replica has stopped, which the next call reports.
         let _ = self.requests.send(Request::AcceptLoss).await;

@@ -5,8 +5,8 @@
 //! The ring orders the commands, and majorities make them durable. Time is divided into epochs:
 //!
 //! 1. After each change of the group or the ring, a replica sends `Prepare` with a new ballot.
-//!    Each replica sends a `Report` and stores the ballot. Unless the [`reports`] forbid it, it then
-//!    sends a `Promise` with the end of its log.
+//!    Each replica sends a `Report` and stores the ballot. Unless the [`reports`] forbid it, it
+//!    then sends a `Promise` with the end of its log.
 //! 2. The epoch starts when a majority has promised. It continues the most recent of their logs.
 //!    Replicas that lack a part of that log fetch it ([`catch_up`]).
 //! 3. Each replica appends the requests in the order of their delivery, stores them, and sends an
@@ -47,7 +47,7 @@
 //! may be missing. So does the first entry of an epoch that joins replicas from different forced
 //! epochs. A command from before such an entry has an unknown outcome, because it was computed
 //! from an incomplete state. A replica with a state never follows a history that began empty,
-//! unless an application has consented.
+//! unless an application has consented after the history of that replica began.
 
 mod catch_up;
 mod comparison;
@@ -399,7 +399,13 @@ impl<S: State> Core<S> {
         }
     }
 
-    fn is_empty(&self) -> bool {
+    /// Whether the history has continued after a loss at some time.
+    pub(crate) fn has_had_loss(&self) -> bool {
+        let voters = self.epoch.as_ref().map(|epoch| &epoch.voters);
+        voters.is_some_and(|voters| voters.origin == 0)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
         self.log.last().index == 0
     }
 

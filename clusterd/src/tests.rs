@@ -4,6 +4,7 @@ mod campaign;
 mod cancellation;
 mod consent;
 mod damage;
+mod founding;
 mod history;
 mod kit;
 mod leaders;

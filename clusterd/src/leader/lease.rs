@@ -57,6 +57,18 @@ impl Leases {
         &self.shared.table
     }
 
+    /// Runs a task until the node leaves or is dropped.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let mut is_leaving = self.is_leaving.subscribe();
+        self.table().host.spawn(Box::pin(async move {
+            tokio::select! {
+                biased;
+                () = async { drop(is_leaving.wait_for(|it| *it).await) } => {}
+                () = task => {}
+            }
+        }));
+    }
+
     pub(super) async fn acquire(&self, name: &str, duration: Duration) -> Result<Leader, Error> {
         let Shared { table, attempt_ended, .. } = &*self.shared;
         let host = &table.host;

@@ -31,6 +31,10 @@ use crate::planted::{Bug, planted};
 use crate::replication::wire::Ballot;
 use crate::{Holder, Machine};
 
+/// The record of a group is a lease under its name, padded beyond the limit for applications. So
+/// release 0.4 applies and stores it, too.
+const RECORD_WIDTH: usize = super::MAX_NAME + 1;
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Table {
     leases: BTreeMap<String, Lease>,
@@ -123,7 +127,7 @@ impl Table {
     /// Returns the version of a name, and the time from which a candidate may replace it. Returns
     /// `None` before the table has started, and until the next [`Table::stamp`].
     pub(crate) fn observe(&self, name: &str, duration: Duration) -> Option<(Version, Duration)> {
-        let is_known = self.loss != 0 && !self.local.changed.contains(name);
+        let is_known = self.has_started() && !self.local.changed.contains(name);
         let (since, version) = (self.local.since.filter(|_| is_known)?, self.version(name));
         let expiry = |since: Duration, duration: Duration| since + duration + duration / 10;
         let is_settled = self.waited >= duration || planted(Bug::NoWaitAfterLoss);
@@ -131,6 +135,23 @@ impl Table {
         let seen = self.local.versions.get(name).map_or(since, |seen| since.max(*seen));
         let known = version.lease.map_or(Duration::ZERO, |lease| expiry(seen, lease.duration));
         Some((version, known.max(unknown)))
+    }
+
+    pub(crate) const fn has_started(&self) -> bool {
+        self.loss != 0
+    }
+
+    /// The groups of the maps and machines that have had their first start.
+    pub(crate) fn recorded_groups(&self) -> BTreeSet<String> {
+        let names = self.leases.range("/".to_owned().."0".to_owned()).map(|(name, _)| name);
+        let records = names.filter(|name| name.len() == RECORD_WIDTH);
+        records.map(|name| name.trim_start_matches('/').to_owned()).collect()
+    }
+
+    pub(crate) fn record_group(&self, group: &str, node: u32) -> Command {
+        let name = "/".repeat(RECORD_WIDTH - group.len()) + group;
+        let seen = Version { loss: self.loss, lease: None };
+        Command::Acquire { name, node, duration: Duration::ZERO, seen, claim: 0 }
     }
 
     fn version(&self, name: &str) -> Version {

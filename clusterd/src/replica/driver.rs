@@ -14,6 +14,7 @@ use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 
 use super::{Machine, Place, Shared, Status};
+use crate::founding::Founder;
 use crate::host::{Event, Link, Storage, Task};
 use crate::overview::Summary;
 use crate::replication::wire::Position;
@@ -54,6 +55,7 @@ pub(super) struct Driver<M: Machine> {
     /// Why this replica is not in its group, and the details for the log.
     outside: Option<(Wait, String)>,
     storage: Option<Arc<dyn Storage>>,
+    is_damaged: bool,
     write: Option<Task<'static, Result<(), Error>>>,
     /// The part of a state transfer that is on its way, and its donor.
     collection: Option<Task<'static, (u32, io::Result<Bytes>)>>,
@@ -75,15 +77,14 @@ impl<M: Machine> Driver<M> {
         if shared.hooks.is_some() {
             core.tolerate_loss();
         }
-        let storage = host.storage(&place.group);
+        let (storage, mut is_damaged) = (host.storage(&place.group), false);
         if let Some(storage) = &storage {
             let stored = storage.load().await?;
-            if stored.is_damaged {
-                place.overview.on_damage();
-            }
+            is_damaged = stored.is_damaged;
             core.load(stored)?;
         }
-        place.overview.publish(&place.group, Summary { is_ready: false, seating: core.seating() });
+        let summary = Summary { is_ready: false, has_had_loss: false, seating: core.seating() };
+        place.overview.publish(&place.group, summary);
         Ok(Self {
             shared,
             core,
@@ -95,6 +96,7 @@ impl<M: Machine> Driver<M> {
             link: Some(host.join(&place.group)),
             outside: None,
             storage,
+            is_damaged,
             write: None,
             collection: None,
             cannot_deposit: false,
@@ -144,7 +146,9 @@ impl<M: Machine> Driver<M> {
                 }
             }
             self.core.set_time(host.now(), host.wall());
-            self.core.set_first_start(self.place.overview.first_start());
+            if self.core.is_empty() {
+                self.core.set_first_start(self.first_start());
+            }
             if let Some((donor, part)) = part {
                 self.on_collected(donor, part)?;
             }
@@ -160,6 +164,15 @@ impl<M: Machine> Driver<M> {
             }
             self.flush()?;
         }
+    }
+
+    fn first_start(&self) -> Option<Duration> {
+        self.place.overview.founding.first_start(&Founder {
+            group: &self.place.group,
+            is_lease_table: self.shared.hooks.is_some(),
+            is_durable: self.storage.is_some(),
+            is_damaged: self.is_damaged,
+        })
     }
 
     fn on_event(&mut self, event: Event) -> Result<(), Error> {
@@ -189,7 +202,16 @@ impl<M: Machine> Driver<M> {
             Request::Submit(command, caller) => {
                 self.callers.insert(self.core.submit(command), caller);
             }
-            Request::AcceptLoss => self.core.accept_loss(true),
+            Request::AcceptLoss => {
+                if self.core.wait() == Some(Wait::Majority) {
+                    let group = &self.place.group;
+                    warn!(
+                        group,
+                        "accept_loss without a majority: it stays valid until one is back"
+                    );
+                }
+                self.core.accept_loss(true);
+            }
         }
     }
 
@@ -263,7 +285,8 @@ impl<M: Machine> Driver<M> {
         if let Some(hooks) = &self.shared.hooks {
             (hooks.on_applied)(&mut lock(&self.shared.machine), self.place.host.now());
         }
-        let summary = Summary { is_ready: waiting.is_none(), seating: self.core.seating() };
+        let (has_had_loss, seating) = (self.core.has_had_loss(), self.core.seating());
+        let summary = Summary { is_ready: waiting.is_none(), has_had_loss, seating };
         self.place.overview.publish(&self.place.group, summary);
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());

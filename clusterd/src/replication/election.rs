@@ -220,7 +220,8 @@ impl<S: State> Core<S> {
         let (is_allowed, consented) = if obstacle == Wait::FirstStart {
             let is_complete = nodes.iter().chain(&self.listed_members()).all(has_promised);
             let has_listened = self.first_start.is_none_or(|at| at <= self.now);
-            ((is_complete || consents || is_volatile) && has_listened, consents)
+            let is_consented = consents || self.any_report(|report| report.accepts_loss);
+            ((is_complete || consents || is_volatile) && has_listened, is_consented)
         } else {
             // The absent nodes with a seat must be too few to continue by themselves.
             let is_alone =
@@ -250,16 +251,24 @@ impl<S: State> Core<S> {
         }
     }
 
+    /// Whether the epoch would replace a state that no consent has given up. After a restart, the
+    /// first commands may be committed and not yet applied.
+    fn is_foreign(&self, epoch: &Epoch) -> bool {
+        let has_state =
+            self.applied.index > 0 || self.log.entries_after(0).any(|it| it.request.is_some());
+        let own = self.log.voters_at(self.applied.index.max(1));
+        has_state && !epoch.voters.has_same_history(own) && !epoch.voters.replaces(own)
+    }
+
     fn enter(&mut self, epoch: Epoch, first: Entry) {
-        let (base, origin, is_listed) =
-            (epoch.base, epoch.voters.origin, self.is_listed_in(&epoch));
+        let (base, is_listed) = (epoch.base, self.is_listed_in(&epoch));
+        let is_foreign = self.is_foreign(&epoch);
         self.watchdog.restart(self.now, epoch.head);
         (self.epoch, self.acknowledged, self.requested_seat) = (Some(epoch), 0, false);
-        let own = self.log.voters_at(self.applied.index).origin;
         let consents = self.accepts_loss || self.is_volatile();
         if !is_listed {
             self.role = Role::Unlisted;
-        } else if self.applied.index > 0 && ![0, own].contains(&origin) && !consents {
+        } else if is_foreign && !consents {
             self.role = Role::Excluded;
         } else if base.index >= self.applied.index && self.log.contains(base) {
             self.log.truncate(base.index);

@@ -30,6 +30,25 @@ fn majority_index(seats: &Seats, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
 }
 
 impl Voters {
+    /// The first epoch. Release 0.4 has not stored its number, and after a loss not its nonce.
+    fn first_epoch(&self) -> Ballot {
+        if self.founded.nonce == 0 {
+            Ballot { number: 0, nonce: self.origin }
+        } else {
+            self.founded
+        }
+    }
+
+    pub(super) fn has_same_history(&self, other: &Self) -> bool {
+        let (own, others) = (self.first_epoch().nonce, other.first_epoch().nonce);
+        self.origin == other.origin && (own == others || own == 0 || others == 0)
+    }
+
+    /// Whether a consent in this history has given up the other one.
+    pub(super) fn replaces(&self, other: &Self) -> bool {
+        self.origin == 0 && other.first_epoch().number <= self.consented_at
+    }
+
     /// Whether the nodes with a seat have a majority without those that are `is_present`.
     pub(super) fn has_majority_without(&self, is_present: impl Fn(&u32) -> bool) -> bool {
         let has_majority = |seats: &Seats| {
@@ -106,6 +125,8 @@ impl Epoch {
             next: Seats::new(),
             lineage: ballot.nonce,
             origin: if force.consented { 0 } else { ballot.nonce },
+            founded: if best.last.index == 0 { ballot } else { best.voters.first_epoch() },
+            consented_at: if force.consented { ballot.number } else { 0 },
         };
         let (epoch, entry) = Self::begin(ballot, donor, best.last, voters);
         Some((epoch, Entry { after_loss: true, ..entry }))

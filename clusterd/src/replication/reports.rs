@@ -24,8 +24,11 @@ impl Report {
         self.voters.contains(&node) || self.observers.contains(&node)
     }
 
-    const fn origin(&self) -> u64 {
-        self.log.voters.origin
+    /// Volatile replicas consent to everything, so their consents do not tell them apart.
+    fn has_same_history(&self, other: &Self) -> bool {
+        let (own, others) = (&self.log.voters, &other.log.voters);
+        own.has_same_history(others)
+            || (own.origin == others.origin && (self.is_volatile || other.is_volatile))
     }
 }
 
@@ -93,12 +96,15 @@ impl Reports {
             return false;
         };
         let has_precedence = |other: &Report| {
-            let prevails = |origin| self.is_majority(&other.voters, |it| it.origin() == origin);
-            let newer = if own.log.last < other.log.last { other } else { own };
-            let gives_way = other.accepts_loss || other.is_volatile || newer.origin() == 0;
-            !prevails(own.origin()) && (prevails(other.origin()) || !gives_way)
+            let prevails =
+                |side: &Report| self.is_majority(&other.voters, |it| it.has_same_history(side));
+            let (older, newer) =
+                if own.log.last < other.log.last { (own, other) } else { (other, own) };
+            let is_replaced = newer.log.voters.replaces(&older.log.voters);
+            let gives_way = other.accepts_loss || other.is_volatile || is_replaced;
+            !prevails(own) && (prevails(other) || !gives_way)
         };
-        let is_rival = |other: &&Report| other.has_state() && other.origin() != own.origin();
+        let is_rival = |other: &&Report| other.has_state() && !other.has_same_history(own);
         let mut rivals = self.about(node).map(|(_, report)| report).filter(is_rival);
         rivals.any(has_precedence) && !planted(Bug::NewestHistoryWins)
     }

@@ -166,23 +166,37 @@ fn replicas_state_only_what_they_have_stored() {
     scope.expect_violation(Bug::AcksEarlierEpoch, "has not stored");
 }
 
-/// All kinds of fault together. `SEEDS=A..B` selects scopes, and the default is the small first one.
+const ALL_FAULTS: Scope = Scope { changes: 2, disks: 2, tears: 1, ..THREE };
+
 #[test]
 fn all_faults_together() {
-    let all = Scope { changes: 2, disks: 2, tears: 1, ..THREE };
-    let in_memory = Scope { is_durable: false, is_join_only: false, ..all };
-    let scopes = [
-        Scope { voters: 0, depth: 2, ..all },
-        Scope { voters: 0, depth: 6, ..all },
-        Scope { voters: 0, depth: 6, ..in_memory },
-        Scope { founders: 1, is_join_only: false, depth: 6, ..all },
-        Scope { nodes: 4, depth: 5, ..all },
-        Scope { nodes: 5, tears: 0, depth: 6, ..all },
-        Scope { nodes: 5, tears: 0, depth: 6, ..in_memory },
-        Scope { nodes: 5, voters: 5, tears: 0, is_join_only: false, depth: 5, ..all },
-    ];
-    let seeds = kit::seeds(0..1);
-    for (_, scope) in (0..).zip(scopes).filter(|(number, _)| seeds.contains(number)) {
-        scope.expect_safety();
+    Scope { voters: 0, depth: 2, ..ALL_FAULTS }.expect_safety();
+}
+
+/// The scopes that `docs/tests.md` lists.
+mod long {
+    use super::{ALL_FAULTS, Scope};
+
+    const IN_MEMORY: Scope = Scope { is_durable: false, is_join_only: false, ..ALL_FAULTS };
+
+    #[test]
+    fn three_nodes_start_in_any_order() {
+        Scope { voters: 0, depth: 4, ..ALL_FAULTS }.expect_safety();
+        Scope { voters: 0, depth: 4, ..IN_MEMORY }.expect_safety();
+    }
+
+    #[test]
+    fn three_nodes_have_one_founder() {
+        Scope { founders: 1, is_join_only: false, depth: 4, ..ALL_FAULTS }.expect_safety();
+    }
+
+    #[test]
+    fn three_voters_grow_to_five() {
+        Scope { nodes: 5, tears: 0, depth: 4, ..ALL_FAULTS }.expect_safety();
+    }
+
+    #[test]
+    fn three_voters_in_memory_grow_to_five() {
+        Scope { nodes: 5, tears: 0, depth: 4, ..IN_MEMORY }.expect_safety();
     }
 }

@@ -45,6 +45,12 @@ pub(crate) struct Voters {
     /// Nonce of the first epoch; 0 after the application has accepted a loss.
     #[prost(fixed64, tag = "4")]
     pub(crate) origin: u64,
+    /// The first epoch, also after a loss. Release 0.4 drops this field and the next one.
+    #[prost(message, required, tag = "5")]
+    pub(crate) founded: Ballot,
+    /// Ballot number of the last accepted loss. It covers the histories that began until then.
+    #[prost(uint64, tag = "6")]
+    pub(crate) consented_at: u64,
 }
 
 /// A request of an application.

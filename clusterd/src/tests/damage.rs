@@ -1,7 +1,7 @@
 //! Damaged disks, replicas that differ, and several releases of a program.
 #![expect(clippy::disallowed_types, reason = "applications use them")]
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap as UnorderedMap, HashSet as UnorderedSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,8 @@ fn a_damaged_replica_has_no_vote_until_it_is_rebuilt() {
         Simulation::new(3).seed(seed).durable().run(async |cluster| {
             let [a, _b, _c] = open_all(cluster).await;
             a.put(1, 10).await.unwrap();
+            // The write may have returned before node 3 has stored any state.
+            sleep(Duration::from_secs(1)).await;
             cluster.crash(3);
             a.put(1, 11).await.unwrap();
             cluster.crash(1);
@@ -129,7 +131,7 @@ fn a_map_with_another_value_is_named() {
 
 #[derive(Default, Serialize, Deserialize)]
 struct Queue {
-    owners: HashMap<u32, HashSet<u32>>,
+    owners: UnorderedMap<u32, UnorderedSet<u32>>,
     order: Vec<u32>,
     #[serde(skip)]
     count: u32,
@@ -206,7 +208,7 @@ fn a_hash_depends_on_each_value_and_a_layout_on_each_field() {
         vec![record(Some(0.0), "")],
         vec![record(Some(0.0), "b")],
     ];
-    let hashes: HashSet<u64> = shapes.iter().map(|it| hash::of(it).unwrap().0.hash).collect();
+    let hashes: BTreeSet<u64> = shapes.iter().map(|it| hash::of(it).unwrap().0.hash).collect();
     assert_eq!(hashes.len(), shapes.len());
     let of_map = |pairs: [(u8, u8); 2]| hash::of(&BTreeMap::from(pairs)).unwrap().0;
     assert_ne!(of_map([(1, 1), (2, 2)]), of_map([(1, 2), (2, 1)]));

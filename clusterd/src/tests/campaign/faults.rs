@@ -186,9 +186,10 @@ impl Run<'_> {
         let caller = self.any_voter();
         if self.maps.contains_key(&caller) {
             let (node, mut random) = (self.cluster.node(caller), self.random.fork());
-            let request = async move { drop(impatient(&mut random, change.request(node)).await) };
             let (sender, ended) = tokio::sync::oneshot::channel();
-            self.cluster.spawn(caller, async move { drop(sender.send(request.await)) });
+            self.cluster.spawn(caller, async move {
+                drop(sender.send(impatient(&mut random, change.request(node)).await));
+            });
             // A request that is still waiting could undo a later change.
             if timeout(Duration::from_secs(1), ended).await.is_err() && self.is_durable {
                 self.crash(caller, Disk::Intact);
@@ -202,8 +203,6 @@ impl Run<'_> {
         let mut last = Ok(());
         let repeat = async {
             loop {
-                // A node that has just restarted may not have the current list yet.
-                self.cluster.node(1).leader("lock").await.ok();
                 last = change.request(self.cluster.node(1)).await;
                 if last.is_ok() {
                     break;

@@ -1,0 +1,166 @@
+//! A map that has had a state does not start empty again, and a consent covers only its own past.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::returns::grow;
+use super::{Numbers, open, open_all, restart, value};
+use crate::testing::{Cluster, Simulation};
+use crate::{Error, Wait};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+async fn join(cluster: &Cluster, id: u32) -> Numbers {
+    cluster.join(id).await;
+    open(cluster, id).await
+}
+
+/// Requires that a map waits for its own consent, and then starts empty.
+async fn expect_consent(map: &Numbers) {
+    let waits = map.get(&1).await;
+    assert!(
+        matches!(waits, Err(Error::Unavailable(Wait::NoCluster | Wait::FirstStart))),
+        "{waits:?}"
+    );
+    map.accept_loss().await;
+    assert_eq!(value(map, 1).await, None);
+}
+
+/// Restarts the only voter empty, and accepts the loss.
+async fn start_by_consent(cluster: &Cluster) -> Numbers {
+    cluster.wipe(1);
+    let map = join(cluster, 1).await;
+    expect_consent(&map).await;
+    map
+}
+
+#[test]
+fn a_consent_does_not_cover_a_later_history() {
+    for second_has_consent in [false, true] {
+        Simulation::new(1).durable().run(async |cluster| {
+            start_by_consent(cluster).await.put(1, 10).await.unwrap();
+            let maps = grow(cluster).await;
+            cluster.wipe(1);
+            cluster.partition(&[1]);
+            let founder = if second_has_consent {
+                start_by_consent(cluster).await
+            } else {
+                restart(cluster, 1).await
+            };
+            founder.put(1, 11).await.unwrap();
+            cluster.set_disk_delay(3, Duration::from_millis(150));
+            cluster.heal();
+            sleep(2 * SECOND).await;
+            assert_eq!(value(&maps[1], 1).await, Some(10));
+            assert_eq!(founder.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
+            assert_eq!(founder.get_local(&1).unwrap().value, 11);
+        });
+    }
+}
+
+#[test]
+fn a_consent_replaces_the_state_of_an_absent_node() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [_a, _b, c] = open_all(cluster).await;
+        c.put(1, 10).await.unwrap();
+        cluster.partition(&[3]);
+        (1..=2).for_each(|id| cluster.wipe(id));
+        let [a, _b] = [join(cluster, 1).await, join(cluster, 2).await];
+        expect_consent(&a).await;
+        cluster.heal();
+        sleep(2 * SECOND).await;
+        assert_eq!(value(&c, 1).await, None);
+    });
+}
+
+#[test]
+fn the_first_write_of_another_history_is_kept_after_a_restart() {
+    Simulation::new(1).durable().run(async |cluster| {
+        let _maps = grow(cluster).await;
+        cluster.wipe(1);
+        cluster.partition(&[1]);
+        restart(cluster, 1).await.put(1, 11).await.unwrap();
+        cluster.crash(1);
+        cluster.heal();
+        sleep(SECOND).await;
+        let founder = restart(cluster, 1).await;
+        sleep(3 * SECOND).await;
+        assert_eq!(founder.status().waiting, Some(Wait::OtherHistory));
+    });
+}
+
+#[test]
+fn a_consent_for_the_leases_does_not_cover_a_map() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].put(1, 10).await.unwrap();
+        (1..=3).for_each(|id| cluster.wipe(id));
+        let [_a, b, _c] = [join(cluster, 1).await, join(cluster, 2).await, join(cluster, 3).await];
+        cluster.node(1).accept_loss().await;
+        cluster.node(2).leader("job").await.unwrap();
+        expect_consent(&b).await;
+    });
+}
+
+#[test]
+fn a_damaged_node_does_not_trust_a_lease_table_after_a_loss() {
+    Simulation::new(1).durable().run(async |cluster| {
+        cluster.wipe(1);
+        cluster.damage_disk(1);
+        let node = cluster.start(1).await;
+        node.accept_loss().await;
+        node.ready().await.unwrap();
+        expect_consent(&restart(cluster, 1).await).await;
+    });
+}
+
+#[test]
+fn a_map_in_memory_does_not_start_again_on_nodes_that_only_join() {
+    Simulation::new(3).run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 10).await.unwrap();
+        let _others = [join(cluster, 2).await, join(cluster, 3).await];
+        sleep(3 * SECOND).await;
+        expect_consent(&join(cluster, 1).await).await;
+    });
+}
+
+#[test]
+fn a_map_that_was_closed_while_the_voters_were_replaced_waits() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].put(1, 10).await.unwrap();
+        for (old, new) in [(1, 4), (2, 5), (3, 6)] {
+            cluster.node(3).add_voter(new, &format!("node{new}")).await.unwrap();
+            cluster.set_voters(new, &(old..=new).collect::<Vec<_>>());
+            cluster.start(new).await.ready().await.unwrap();
+            cluster.crash(old);
+            sleep(SECOND).await;
+            cluster.node(4).remove_voter(old).await.unwrap();
+            sleep(SECOND).await;
+        }
+        let maps = [open(cluster, 4).await, open(cluster, 5).await, open(cluster, 6).await];
+        expect_consent(&maps[0]).await;
+    });
+}
+
+#[test]
+fn an_outdated_list_does_not_confirm_a_change_of_the_voters() {
+    Simulation::new(5).durable().run(async |cluster| {
+        cluster.node(5).ready().await.unwrap();
+        cluster.crash(5);
+        sleep(SECOND).await;
+        cluster.node(1).add_voter(6, "node6").await.unwrap();
+        cluster.join(5).await.remove_voter(6).await.unwrap();
+        sleep(SECOND).await;
+        assert_eq!(cluster.node(1).views().next().await.unwrap().voters.len(), 5);
+    });
+}
+
+#[test]
+fn the_only_voter_can_repeat_an_addition() {
+    Simulation::new(1).durable().run(async |cluster| {
+        for _ in 0..2 {
+            cluster.node(1).add_voter(2, "node2").await.unwrap();
+        }
+    });
+}
