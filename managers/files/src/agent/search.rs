@@ -2,8 +2,6 @@
 //! that ship. It tries every order of pushes, steps of the nodes, and faults: stops, partitions,
 //! wiped states, and a host that is restored from a copy. Every partition is quorate, as with two
 //! nodes, a quorum disk, or daemons that do not run. [`host`] stands for the store.
-//!
-//! `SEEDS=A..B` selects among [`SCOPES`].
 
 mod host;
 
@@ -22,12 +20,10 @@ use crate::table::{Command, Refusal};
 
 const GROUP: &str = "g";
 
-/// Numbers of nodes, pushes and faults. The first [`QUICK`] are the default.
-const SCOPES: [(u32, u8, u8); 7] =
-    [(2, 2, 1), (2, 1, 2), (3, 1, 1), (2, 2, 2), (2, 3, 1), (3, 2, 1), (3, 1, 2)];
-const QUICK: u64 = 3;
+/// The bounds of a search: numbers of nodes, pushes and faults.
+type Bounds = (u32, u8, u8);
 
-/// No scope needs a higher version, so the merges do not end.
+/// No search needs a higher version, unless the merges never end.
 const MAX_NUMBER: u64 = 12;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -110,7 +106,8 @@ fn index(node: u32) -> usize {
 
 impl World {
     /// All nodes run together, and have the first version.
-    fn new((nodes, pushes, faults): (u32, u8, u8), cache: &mut Cache) -> Self {
+    fn new(bounds: Bounds, cache: &mut Cache) -> Self {
+        let (nodes, pushes, faults) = bounds;
         let hosts = vec![Hashed(0, Rc::new(Host::first())); index(nodes)];
         let tables = vec![None; index(nodes)];
         let mut world = Self { hosts, tables, copy: None, pushes, faults, has_wiped: false };
@@ -295,7 +292,7 @@ impl World {
                 self.form(node, 1 << node, cache);
             }
             Move::Unite(one, other) => {
-                self.form(one, self.partition(one) | self.partition(other), cache)
+                self.form(one, self.partition(one) | self.partition(other), cache);
             }
             Move::Start(node, other) => self.form(other, 1 << node | self.partition(other), cache),
             Move::Stop(node) => self.stop(node, cache),
@@ -393,11 +390,11 @@ struct Search {
 }
 
 impl Search {
-    fn run(scope: (u32, u8, u8)) -> Self {
+    fn run(bounds: Bounds) -> Self {
         let mut search = Self::default();
-        let world = World::new(scope, &mut search.cache);
+        let world = World::new(bounds, &mut search.cache);
         search.visit(&world);
-        println!("{scope:?}: {} states, {} of them at rest", search.seen.len(), search.ends);
+        println!("{bounds:?}: {} states, {} of them at rest", search.seen.len(), search.ends);
         search
     }
 
@@ -429,18 +426,34 @@ impl Search {
     }
 }
 
+fn check(bounds: Bounds) {
+    let search = Search::run(bounds);
+    assert!(search.found.is_empty() && search.ends > 1, "{bounds:?}: {:?}", search.found);
+}
+
 #[test]
 fn no_order_of_faults_loses_a_change_and_the_nodes_converge() {
-    for scope in kit::seeds(0..QUICK).map(|it| SCOPES[usize::try_from(it).unwrap()]) {
-        let search = Search::run(scope);
-        assert!(search.found.is_empty() && search.ends > 1, "{scope:?}: {:?}", search.found);
-    }
+    [(2, 2, 1), (2, 1, 2), (3, 1, 1)].into_iter().for_each(check);
 }
 
 #[test]
 fn the_search_finds_the_rollback_and_the_dropped_push_of_release_0_4() {
     planted::plant(Some("HighestWins"));
-    let [stops, partitions] = [(2, 1, 2), (2, 2, 1)].map(|scope| Search::run(scope).found);
+    let [stops, partitions] = [(2, 1, 2), (2, 2, 1)].map(|bounds| Search::run(bounds).found);
     assert!(stops.contains_key(&Violation::Rollback), "{stops:?}");
     assert!(partitions.contains_key(&Violation::Dropped), "{partitions:?}");
+}
+
+mod long {
+    use super::check;
+
+    #[test]
+    fn two_nodes_lose_no_change_and_converge() {
+        [(2, 2, 2), (2, 3, 1)].into_iter().for_each(check);
+    }
+
+    #[test]
+    fn three_nodes_lose_no_change_and_converge() {
+        [(3, 2, 1), (3, 1, 2)].into_iter().for_each(check);
+    }
 }

@@ -153,7 +153,7 @@ impl Host {
         (self.local.installed, self.manifest) = self.result(write);
         let stamp = Stamp::of(before + 1, &self.manifest);
         self.lineage.extend(&Lineage::step(before, stamp, [PATHS[file]].into_iter()));
-        // A file that is missing on both nodes looks the same, whoever has removed it.
+        // A file that is missing on both nodes looks the same, whichever node has removed it.
         new.past |= if self.disk[file].content == 0 { self.disk[file].past } else { 0 };
         self.version[file] = new;
         self.replace(file)
