@@ -9,6 +9,7 @@
 
 mod merge;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -150,6 +151,14 @@ impl Lineage {
         let mut lineage = if number == 0 { Self::default() } else { self.clone() };
         lineage.extend(steps.iter().rev().flatten());
         lineage
+    }
+
+    /// Selects among the lineages that the logs of several nodes give for one version. A node of
+    /// release 0.4 keeps its own logs when it follows a diverged version, so they may lead to
+    /// versions that never existed. Logs that lead to a version of this lineage are right.
+    pub(crate) fn closest(&self, traced: impl Iterator<Item = Self>) -> Self {
+        let shared = |other: &Self| other.versions.intersection(&self.versions).last().copied();
+        traced.max_by_key(|it| (shared(it), Reverse(it.horizon))).unwrap_or_default()
     }
 
     /// Forgets the oldest versions above the limit, with their tombstones.

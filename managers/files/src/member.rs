@@ -2,6 +2,7 @@
 //! with the store and the other nodes. The daemon and the simulation both use it.
 
 mod automatic;
+mod leftovers;
 mod propose;
 mod revert;
 mod update;
@@ -125,13 +126,15 @@ impl Member {
         let unreadable = store.scan().unknown.iter();
         let unreadable =
             unreadable.map(|(path, why)| Unreadable { path: path.clone(), why: why.clone() });
+        let edits = store.user_edits();
         Export {
             scope: Arc::clone(store.scope()),
             accounts: Arc::new(store.accounts()),
             installed: (store.installed().digest, store.base().manifest.clone()),
             number: store.base().number,
             recent: Arc::clone(&self.recent),
-            edits: Arc::new(store.user_edits()),
+            leftovers: Arc::new(self.leftovers(&edits).cloned().collect()),
+            edits: Arc::new(edits),
             unreadable: Arc::new(unreadable.collect()),
             change: self.proposal.clone(),
             history: Some(Arc::clone(store.history())),

@@ -346,8 +346,8 @@ impl Store {
         }
     }
 
-    /// Whether a file that no version has is not the work of a user: this host had it before it
-    /// joined the group, or it is a removed directory that stays for its excluded files.
+    /// Whether a file differs from the version without the work of a user: this host had it before
+    /// it joined the group, or it is a removed directory that stays for its excluded files.
     pub(crate) fn is_leftover(&self, edit: &Entry) -> bool {
         self.state.leftovers.get(&edit.path).is_some_and(|it| it.is_same(edit))
     }

@@ -54,7 +54,7 @@ const SEND_BUFFER: usize = 128 << 10;
 struct Request {
     #[prost(string, tag = "1")]
     group: String,
-    #[prost(oneof = "Query", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
+    #[prost(oneof = "Query", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
     query: Option<Query>,
 }
 
@@ -87,12 +87,15 @@ enum Query {
     /// The log of a version.
     #[prost(uint64, tag = "10")]
     Log(u64),
-    /// The lineage of the installed version, which must be this one. New in 0.5, as is the next.
+    /// The lineage of the installed version, which must be this one. New in 0.5, as are the next.
     #[prost(message, tag = "11")]
     Lineage(Stamp),
     /// The content of this entry, from the backups.
     #[prost(message, boxed, tag = "12")]
     Backup(Box<Entry>),
+    /// The edits that a push leaves out as leftovers.
+    #[prost(message, tag = "13")]
+    Leftovers(Empty),
 }
 
 /// The reply of a node to a request that it does not support.

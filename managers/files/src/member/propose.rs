@@ -10,8 +10,7 @@ use super::{Member, Network};
 use crate::entry::{Entry, Kind, argument, display};
 use crate::lineage::Stamp;
 use crate::manifest::{Format, Manifest};
-use crate::place::{parents, split};
-use crate::rules::is_below;
+use crate::place::split;
 use crate::selection::{self, is_named};
 use crate::store::{Contest, Store};
 use crate::table::{Change, Command, Replaces, Version};
@@ -134,6 +133,8 @@ impl Member {
         let stamp = Stamp::of(base.number + 1, &result);
         let result = Version { number: base.number + 1, digest, term: 0 };
         let mut plan = Plan { base, result, stamp, ..self.left_out(request, &entries) };
+        // Files that this host protects do not concern the edits of another one.
+        plan.left_out.retain(|_, _| request.source == network.me);
         plan.left_out.append(&mut left_out);
         plan.waiting = self.waiting(request, &withheld);
         (plan.large_removal, plan.withheld) = (large_removal, withheld);
@@ -269,10 +270,13 @@ impl Member {
             edits.unwrap_or(Ok(Vec::new()))?.into_iter().map(Arc::new).collect()
         };
         let mut entries = selection::named(store, &request.files, edits);
-        if is_own {
-            self.skip_leftovers(request, &mut entries, left_out);
-        }
+        left_out.append(&mut self.skip_leftovers(request, &mut entries, network)?);
         let contest = Contest { rule: self.roles.policy.conflicts, order: None };
+        // The files of an installer are often younger than those of the cluster.
+        let wins = |edit: &Entry| {
+            !store.is_leftover(edit)
+                && contest.wins(edit, &store.base().manifest.version(&edit.path))
+        };
         let is_outdated = |entry: &&Arc<Entry>| store.base().kept.contains_key(&entry.path);
         let mut outdated = entries.iter().filter(is_outdated).filter(|_| !planted!(OutdatedPush));
         if let Some(settled) = &request.settled {
@@ -282,8 +286,7 @@ impl Member {
                 .chain(outdated.map(|it| it.path.clone()))
                 .collect();
             selection::leave_out(store, &mut entries, without);
-        } else if let Some(entry) =
-            outdated.find(|it| !contest.wins(it, &store.base().manifest.version(&it.path)))
+        } else if let Some(entry) = outdated.find(|it| !wins(it))
             && is_own
             && !request.force
         {
@@ -301,37 +304,6 @@ impl Member {
         entries.sort_by(|one, other| one.path.cmp(&other.path));
         entries.dedup_by(|one, other| one.path == other.path);
         Ok(entries)
-    }
-
-    /// Leaves out the [leftovers](Store::is_leftover), unless the user has named them or a leftover
-    /// directory above them, or another edit needs them.
-    fn skip_leftovers(
-        &self,
-        request: &Request,
-        edits: &mut Vec<Arc<Entry>>,
-        left_out: &mut BTreeMap<String, String>,
-    ) {
-        let (store, scope) = (&self.store, self.store.scope());
-        let is_new = |file: &&Vec<u8>| store.base().manifest.get(&scope.common(file)).is_none();
-        let named: Vec<&Vec<u8>> = request.files.iter().filter(is_new).collect();
-        let is_skipped = |edit: &Entry| {
-            store.is_leftover(edit)
-                && !named.iter().any(|it| is_below(&scope.local(&edit.path), it))
-        };
-        let others = edits.iter().filter(|it| !is_skipped(it));
-        let firsts =
-            others.clone().filter(|it| it.kind() == Kind::Hardlink).map(|it| &it.content[..]);
-        let needed = firsts.flat_map(|it| parents(it).chain([it]));
-        let needed: BTreeSet<&[u8]> =
-            others.flat_map(|it| parents(&it.path)).chain(needed).collect();
-        let skipped = edits.iter().filter(|it| is_skipped(it) && !needed.contains(&it.path[..]));
-        let skipped: BTreeSet<Vec<u8>> = skipped.map(|it| it.path.clone()).collect();
-        edits.retain(|it| !skipped.contains(&it.path));
-        for path in skipped.iter().filter(|it| !skipped.contains(split(it).0)) {
-            let remedy = format!("cluster files push {}", argument(&scope.local(path)));
-            let why = format!("is a leftover on this node. To distribute it: {remedy}");
-            left_out.insert(store.display(path), why);
-        }
     }
 
     /// Adds the directories of edited files that the agreed version has removed or replaced.

@@ -102,10 +102,13 @@ impl Member {
                 Err(why) => failure = Some(why),
             }
         }
-        let traced = self.store.lineage().trace(number, manifest, |number| {
-            let mut logs = peers.iter_mut().map(|peer| peer.log(number));
-            logs.find_map(|log| log.map_err(|why| failure = Some(why)).ok()?)
-        });
+        let own = self.store.lineage();
+        let trace = |peer: &mut Peer| {
+            own.trace(number, manifest, |it| {
+                peer.log(it).map_err(|why| failure = Some(why)).ok()?
+            })
+        };
+        let traced = own.closest(peers.iter_mut().map(trace));
         failure.map_or(Ok(traced), Err)
     }
 

@@ -140,9 +140,11 @@ impl Store {
                 && self.scope.tree.directory(&self.scope.local(&entry.path)).is_ok()
         };
         let replaced = journal.steps.iter().filter_map(|it| it.present.as_deref());
-        let found = before.chain(replaced.filter(has_stayed));
+        let stayed = replaced.filter(|it| has_stayed(it) && !kept.contains_key(&it.path));
+        let still = kept.keys().filter_map(|path| self.state.leftovers.get(path));
+        let found = before.chain(stayed).chain(still);
         let found =
-            found.filter(|it| agreed.get(&it.path).is_none() && !kept.contains_key(&it.path));
+            found.filter(|it| agreed.get(&it.path).is_none() || kept.contains_key(&it.path));
         found.cloned().collect()
     }
 

@@ -182,8 +182,11 @@ impl State {
         let Exceptions { kept, settled, leftovers } = exceptions;
         let (number, change, mut facts) = (head.number, head.id.clone(), journal.facts.clone());
         if facts.is_empty() && number != self.base.number {
-            let stamp = Stamp::of(number, &self.base.manifest.with_shared(entries));
-            facts = Lineage::step(self.base.number, stamp, entries.iter().map(|it| &it.path[..]));
+            // A push of named files also lists those that it does not change.
+            let base = &self.base.manifest;
+            let changes = entries.iter().filter(|it| !base.version_shared(&it.path).is_same(it));
+            let stamp = Stamp::of(number, &base.with_shared(entries));
+            facts = Lineage::step(self.base.number, stamp, changes.map(|it| &it.path[..]));
         }
         let is_sum = Format::of(&head.digest) == Format::Sum;
         let delta = Delta { number, is_sum, change, kept, settled, ..Delta::default() };

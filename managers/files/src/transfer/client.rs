@@ -1,6 +1,6 @@
 //! Client for the transfer of files between nodes: gets lists of files and their contents.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Seek, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -184,6 +184,14 @@ impl Peer {
             Ok(())
         });
         result.map(|()| found).map_err(FetchError::into_text)
+    }
+
+    /// The paths of the node's edits that are leftovers. A node of an older release has none.
+    pub(crate) fn leftovers(&mut self) -> Result<BTreeSet<Vec<u8>>, String> {
+        match self.entries(Query::Leftovers(Empty {}), |entry| entry.path) {
+            Err(why) if why == UNSUPPORTED => Ok(BTreeSet::new()),
+            result => result.map(|(paths, _)| paths.into_iter().collect()),
+        }
     }
 
     /// Waits until the node has searched for changes below these common paths, or everywhere. A

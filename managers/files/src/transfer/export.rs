@@ -44,6 +44,8 @@ pub(crate) struct Export {
     /// Ids of the last changes that were installed.
     pub(crate) recent: Arc<VecDeque<String>>,
     pub(crate) edits: Arc<Vec<Arc<Entry>>>,
+    /// The edits that a push leaves out as leftovers.
+    pub(crate) leftovers: Arc<Vec<Arc<Entry>>>,
     pub(crate) unreadable: Arc<Vec<Unreadable>>,
     pub(crate) change: Option<Arc<Proposal>>,
     pub(crate) history: Option<Arc<History>>,
@@ -113,6 +115,7 @@ impl Export {
                     .try_for_each(|it| batch.add(it.clone(), |it| &mut it.unreadable))?;
                 batch.flush()
             }
+            Query::Leftovers(_) => send_entries(self.leftovers.iter(), send),
             Query::Blocks(path) => {
                 let mut batch = Batch::new(send);
                 blocks::blocks(self.open(&path)?)

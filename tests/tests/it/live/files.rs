@@ -6,6 +6,7 @@ mod commands;
 mod etc;
 mod faults;
 mod machines;
+mod releases;
 mod results;
 mod returning;
 mod ring;

@@ -295,26 +295,6 @@ fn an_automatic_push_leaves_conflicts_trees_and_receivers_alone() {
 }
 
 #[test]
-fn a_node_of_the_last_release_takes_part_and_keeps_its_state_after_the_upgrade() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    let Some(old) = lab::old_release::built("0.3.0") else { return };
-    drop(hosts.daemons[2].take());
-    fs::remove_dir_all(hosts.lab.home(2).dir().join("lib/files")).expect("the directory is ours");
-    hosts.launch(2, &old.programs);
-    hosts.until(0, "cluster-files status", |ran| !ran.stdout.contains("iscsi3"));
-    for (host, content) in [(0, "1\n"), (2, "2\n"), (1, "3\n")] {
-        hosts.write(host, "a", content);
-        hosts.ok(host, "cluster-files push");
-        assert_eq!(hosts.contents("a"), [content; 3]);
-    }
-    hosts.ok(0, "cluster-files revert 2");
-    hosts.restart(2);
-    hosts.until(2, "cluster-files status", |ran| ran.code == Some(0));
-    hosts.ok(2, &format!("cluster-files restore {} 1", hosts.path(2, "a")));
-    assert_eq!(hosts.contents("a"), ["2\n", "2\n", "3\n"]);
-}
-
-#[test]
 fn each_rule_for_conflicts_lets_only_the_winner_push() {
     // The first host has the older and bigger file. The losing hosts push first.
     let rules = [

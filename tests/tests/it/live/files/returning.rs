@@ -1,4 +1,4 @@
-//! Hosts that return with an old, diverged or lost state, also beside daemons of release 0.4.
+//! Hosts that return with an old, diverged or lost state.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ impl Hosts {
         Some(hosts)
     }
 
-    fn push_first(&self) {
+    pub(super) fn push_first(&self) {
         self.change(0, "echo 1 | tee a b old");
     }
 
@@ -29,23 +29,23 @@ impl Hosts {
     }
 
     /// Starts a daemon that is the only one, and waits until it has begun a term.
-    fn start_alone(&mut self, host: usize, programs: &Path) {
+    pub(super) fn start_alone(&mut self, host: usize, programs: &Path) {
         self.stop_all();
         self.launch(host, programs);
-        self.ok(host, "cluster-files push -n");
+        self.ok(host, "cluster-files push -n --force");
     }
 
     fn state(&self, host: usize) -> PathBuf {
         self.lab.home(host).dir().join("lib/files")
     }
 
-    fn wipe(&mut self, host: usize) {
+    pub(super) fn wipe(&mut self, host: usize) {
         drop(self.daemons[host].take());
         fs::remove_dir_all(self.state(host)).expect("the directory is ours");
     }
 
     /// Waits until all nodes have the same version.
-    fn converge(&self) {
+    pub(super) fn converge(&self) {
         self.until(0, "cluster-files status --json", |ran| {
             let status: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap_or_default();
             let group = &status["status"]["groups"][0];
@@ -54,7 +54,7 @@ impl Hosts {
         });
     }
 
-    fn has_everywhere(&self, files: &[(&str, &str)]) {
+    pub(super) fn has_everywhere(&self, files: &[(&str, &str)]) {
         self.converge();
         for (name, content) in files {
             assert_eq!(self.contents(name), [*content; 3], "{name}\n{}", self.logs());
@@ -96,6 +96,76 @@ fn diverged_versions_are_merged_and_a_file_of_both_is_a_conflict() {
     hosts.ok(0, "cluster-files push --force && cluster-files status");
     hosts.ok(0, "cluster-files revert 2");
     hosts.has_everywhere(&[("a", "1\n"), ("b", "two\n"), ("old", "1\n"), ("both", "")]);
+}
+
+#[test]
+fn a_push_of_a_directory_does_not_change_its_other_files_for_a_merge() {
+    let Some(mut hosts) = Hosts::with_version() else { return };
+    let programs = programs().expect("they are there");
+    hosts.start_alone(0, &programs);
+    hosts.change(0, "echo one >a");
+    hosts.start_alone(1, &programs);
+    for content in ["2\n", "3\n"] {
+        hosts.write(1, "b", content);
+        hosts.ok(1, &format!("cluster-files push {}", hosts.path(1, "")));
+    }
+    [0, 2].into_iter().for_each(|host| hosts.restart(host));
+    hosts.has_everywhere(&[("a", "one\n"), ("b", "3\n")]);
+}
+
+#[test]
+fn a_wiped_node_alone_makes_a_first_version_only_with_consent() {
+    let Some(mut hosts) = Hosts::with_version() else { return };
+    hosts.stop_all();
+    hosts.wipe(2);
+    hosts.write(2, "a", "package\n");
+    hosts.restart(2);
+    let refused = hosts.expect(2, "cluster-files push", 3, "iscsi1, iscsi2 may have one").stdout;
+    let remedy = refused.split_once("If the group is new: ").and_then(|it| it.1.lines().next());
+    hosts.ok(2, remedy.expect("it has a command"));
+    (0..2).for_each(|host| hosts.restart(host));
+    hosts.until(0, "cluster-files status", |ran| ran.stdout.contains("keeps its own edit"));
+    assert_eq!(hosts.contents("a"), ["1\n", "1\n", "package\n"]);
+}
+
+#[test]
+fn accepting_a_directory_of_a_new_machine_leaves_its_leftovers_out() {
+    let Some(mut hosts) = Hosts::with_version() else { return };
+    hosts.wipe(2);
+    hosts.write(2, "stray", "package\n");
+    hosts.restart(2);
+    hosts.converge();
+    hosts.write(2, "a", "2\n");
+    let line = format!("cluster-files accept iscsi3 {}", hosts.path(0, ""));
+    let printed = hosts.expect(0, &line, 0, "stray, which is a leftover on iscsi3").stdout;
+    assert_eq!([hosts.contents("a"), hosts.contents("stray")], [["2\n"; 3], ["", "", "package\n"]]);
+    hosts.ok(0, printed.split_once("To distribute it: ").expect("it has a command").1);
+    assert_eq!(hosts.contents("stray"), ["package\n"; 3]);
+}
+
+#[test]
+fn the_files_of_a_new_machine_win_by_no_rule_for_conflicts() {
+    let policy = "name=\"web\" conflicts=\"bigger\"";
+    let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else {
+        return;
+    };
+    hosts.push_first();
+    hosts.wipe(2);
+    ["a", "stray"].iter().for_each(|name| hosts.write(2, name, "package\n"));
+    hosts.restart(2);
+    hosts.converge();
+    hosts.expect(2, "cluster-files push", 3, "a was changed on other nodes");
+    drop(hosts.daemons[2].take());
+    hosts.change(0, "echo 2 | tee a stray");
+    hosts.restart(2);
+    hosts.converge();
+    for name in ["a", "stray"] {
+        let line = format!("cluster-files push {}", hosts.path(2, name));
+        hosts.expect(2, &line, 3, "was changed on other nodes");
+        hosts.write(2, name, "an edit\n");
+        hosts.ok(2, &line);
+        assert_eq!(hosts.contents(name), ["an edit\n"; 3]);
+    }
 }
 
 #[test]
@@ -156,34 +226,4 @@ fn a_new_machine_pushes_nothing_that_it_had_and_adopt_removes_the_removed_files(
     assert_eq!(hosts.contents("stray"), ["", "", "package\n"]);
     hosts.ok(2, printed.split_once("To distribute it: ").expect("it has a command").1);
     assert_eq!(hosts.contents("stray"), ["package\n"; 3]);
-}
-
-#[test]
-fn the_state_of_release_0_4_gives_ancestry_and_removals_and_its_daemons_follow_a_merge() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    let Some(old) = lab::old_release::built("0.4.0") else { return };
-    (0..3).for_each(|host| hosts.wipe(host));
-    (0..3).for_each(|host| hosts.launch(host, &old.programs));
-    hosts.push_first();
-    hosts.change(1, "rm old");
-    hosts.start_alone(0, &old.programs);
-    hosts.change(0, "echo one >a");
-    hosts.start_alone(1, &old.programs);
-    (1..3).for_each(|content| hosts.change(1, &format!("echo {content}{content} >b")));
-    hosts.restart(0);
-    hosts.launch(2, &old.programs);
-    hosts.until(0, "true", |_| hosts.contents("a") == ["one\n"; 3]);
-    hosts.has_everywhere(&[("b", "22\n")]);
-    for host in [1, 0] {
-        hosts.change(host, &format!("echo {host} >new"));
-        hosts.has_everywhere(&[("new", &format!("{host}\n"))]);
-    }
-    hosts.wipe(2);
-    hosts.write(2, "old", "package\n");
-    hosts.restart(2);
-    hosts.converge();
-    hosts.expect(2, "cluster-files push", 3, "old was changed on other nodes");
-    hosts.restart(1);
-    hosts.ok(1, &format!("cluster-files revert 1 {}", hosts.path(1, "b")));
-    hosts.has_everywhere(&[("b", "1\n")]);
 }
