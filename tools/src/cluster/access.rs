@@ -154,7 +154,7 @@ impl AccessList {
     }
 
     /// Whether the nodes log in to each other with keys of the list.
-    fn has_keys(&self) -> bool {
+    pub(super) fn has_keys(&self) -> bool {
         self.nodes.values().any(|it| !it.identity.is_empty())
     }
 
@@ -236,6 +236,12 @@ pub(super) fn with_list_of(running: &[u8], text: &[u8]) -> Vec<u8> {
     let merged = || {
         let list = AccessList::of(&configuration(CONF, running).ok()?);
         let mut document = Document::parse(CONF, text).ok()?;
+        let own = configuration(CONF, text).map(|it| AccessList::of(&it));
+        if own.is_ok_and(|own| {
+            own.elements() == list.elements() && own.witness_server == list.witness_server
+        }) {
+            return Some(text.to_vec());
+        }
         list.write(&mut document).ok().map(|()| document.text().into_bytes())
     };
     // The caller reports an invalid text.

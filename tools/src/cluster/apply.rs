@@ -122,7 +122,9 @@ impl Session<'_, '_, '_> {
             draft.editor.replace(CONF, text.as_bytes(), "correct the description")?;
         }
         let mut plan = gate::config::check(draft, |it| it.misspelled)?;
-        self.plan_joins(draft, &old, &new, &mut plan)?;
+        let joins = self.plan_joins(draft, &old, &new, &mut plan.findings)?;
+        // The cluster does not match while the lock-out of an earlier run is incomplete.
+        self.follow_nodes(draft, &mut plan, joins, AccessList::of(&old).pending())?;
         plan.steps.extend(await_services(&new));
         Ok(plan)
     }
@@ -133,8 +135,8 @@ impl Session<'_, '_, '_> {
         draft: &Draft,
         old: &Configuration,
         new: &Configuration,
-        plan: &mut Plan,
-    ) -> Checked<()> {
+        findings: &mut Vec<Finding>,
+    ) -> Checked<Vec<Step>> {
         let mut absent = node_names(new);
         absent.retain(|name| !draft.here.members().contains(name));
         let request = ReportRequest::default();
@@ -145,26 +147,23 @@ impl Session<'_, '_, '_> {
             absent.into_iter().partition(|it| old.cluster.node(it).is_none() || is_blank(it));
         if !stopped.is_empty() {
             let remedy = "cluster check finds the problem";
-            plan.findings.push(Finding::warning(&stopped, "it is not a member", remedy));
+            findings.push(Finding::warning(&stopped, "it is not a member", remedy));
         }
         if joining.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
         // The steps copy the new version, in which the nodes are configured.
         let text = Editor::text(&draft.editor);
-        let NodeChange { plan: Plan { steps, findings, .. }, hosts, .. } =
-            self.plan_add(&joining, |here, hosts| {
-                let mut here: Host = here.clone();
-                if draft.editor.is_changed() {
-                    here.report.conf = Some(text.clone());
-                }
-                plan::change::add(&here, hosts, false)
-            })?;
-        plan.findings.extend(findings);
-        // The nodes join before the wait for services, which may need them.
-        let place = usize::from(draft.editor.is_changed());
-        plan.steps.splice(place..place, steps.into_iter().chain([stop::start_managers(&hosts)]));
-        Ok(())
+        let NodeChange { mut plan, hosts, .. } = self.plan_add(&joining, |here, hosts| {
+            let mut here: Host = here.clone();
+            if draft.editor.is_changed() {
+                here.report.conf = Some(text.clone());
+            }
+            plan::change::add(&here, hosts, false)
+        })?;
+        findings.extend(plan.findings);
+        plan.steps.push(stop::start_managers(&hosts));
+        Ok(plan.steps)
     }
 }
 

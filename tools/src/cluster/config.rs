@@ -171,6 +171,7 @@ fn edit(draft: &mut Draft) -> Checked<Plan> {
     let edited = run_editor(draft.editor.original());
     let (file, text) = edited
         .map_err(|why| Finding::new(format!("the editor has failed: {why}"), "set EDITOR"))?;
+    let text = access::with_list_of(draft.editor.original(), &text);
     let replaced = draft.editor.replace(CONF, &text, "correct it").map_err(Vec::from);
     let planned = replaced.and_then(|()| gate::config::check(draft, |it| it.misspelled));
     let plan = planned.map_err(|mut problems| {

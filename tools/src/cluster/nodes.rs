@@ -11,6 +11,8 @@ use super::access::ssh::Survey;
 use super::access::{AccessList, inventory, lock_out};
 use super::backend::RealCluster;
 use super::command::{Checked, Plan, Status, Step};
+use super::draft::Draft;
+use super::edit::{NODES, names};
 use super::finding::{Finding, any_problem, list};
 use super::flags::StepOptions;
 use super::host_report::{Host, QdeviceState, ReportRequest};
@@ -158,6 +160,43 @@ impl Session<'_, '_, '_> {
         plan.steps.push(self.exchange_keys(&remote, &nodes, &conf).only_if_used().into());
         plan.steps.push(self.lock_out(&remote, &here, &conf, dropped));
         Ok(NodeChange { plan, remote, conf, hosts })
+    }
+
+    /// Completes the plan of a new text: after its activation, the `joins` run, and the hosts of the
+    /// nodes that it lacks are locked out. So are those in `pending`, which were dropped earlier.
+    pub(super) fn follow_nodes(
+        &self,
+        draft: &Draft,
+        plan: &mut Plan,
+        joins: Vec<Step>,
+        mut pending: Vec<String>,
+    ) -> Checked<()> {
+        let Draft { here, editor, cluster: RealCluster { remote, .. }, .. } = draft;
+        let Some(conf) = here.conf() else { return Ok(()) };
+        let (nodes, members) = (names(editor.tree(), NODES), here.members());
+        // A service that fails to start must not prevent the lock-out.
+        let activation = plan.steps.iter().rposition(|it| matches!(it, Step::Activate(_)));
+        let waits = plan.steps.split_off(activation.map_or(0, |it| it + 1));
+        for node in node_names(&conf).iter().filter(|it| !nodes.contains(it)) {
+            pending.extend(drop_host(&mut plan.steps, remote, here, node, None)?);
+        }
+        plan.steps.extend(joins);
+        // A text can be changed in a cluster that uses no `ssh`.
+        let has_ssh = || {
+            AccessList::of(&conf).has_keys()
+                || Survey::all(remote, &members, &[]).len() == members.len()
+        };
+        if !pending.is_empty() && has_ssh() {
+            plan.steps.push(self.exchange_keys(remote, &nodes, &conf).only_if_used().into());
+            plan.steps.push(self.lock_out(remote, here, &conf, pending));
+            plan.recovery = "to lock the old hosts out: cluster key revoke".to_owned();
+        } else if !pending.is_empty() {
+            let what = "its old host is not locked out, because ssh does not reach all members";
+            let remedy = "see \"Without ssh\" in /usr/share/doc/clusterd/docs/security.md";
+            plan.findings.push(Finding::warning(pending, what, remedy));
+        }
+        plan.steps.extend(waits);
+        Ok(())
     }
 
     /// Runs a change of the nodes unless there are problems, then checks the cluster.

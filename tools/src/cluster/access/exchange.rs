@@ -155,7 +155,9 @@ impl Exchange {
             access.nodes.get(node).is_some_and(|it| it.identity.is_empty() && !it.is_suspended)
                 && found.get(node).is_some_and(|it| it.is_used() && it.addresses().is_empty())
         };
-        let is_left_out = |node: &&String| !nodes.contains(node) && !has_old_line(node);
+        let is_left_out = |node: &&String| {
+            access.nodes.contains_key(*node) && !nodes.contains(node) && !has_old_line(node)
+        };
         let left_out: Vec<&String> = self.nodes.iter().filter(is_left_out).collect();
         let what = "it has not exchanged its ssh keys with the other nodes";
         findings.extend((!left_out.is_empty()).then(|| Finding::problem(left_out, what, REPEAT)));

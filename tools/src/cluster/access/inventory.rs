@@ -8,10 +8,12 @@ use confdb::Cluster;
 use confdb::edit::own_file;
 
 use super::ssh;
+use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
 use crate::cluster::key::usual_file;
 use crate::cluster::plan::witness::QDEVICE;
 use crate::cluster::plan::{Action, CONF_MODE, HostTask, Stages, shell_quote};
+use crate::cluster::remote::Remote;
 use crate::cluster::report::secrets::without_secrets;
 
 /// Where a secret is stored.
@@ -35,11 +37,11 @@ const SECRETS: [(Location, [&str; 3]); 8] = [
     (Location::RingKeys, ["/etc/cluster/key*", "the key of the ring", "changed"]),
     (
         Location::Pattern("/etc/cluster/ssh_key* /etc/cluster/ssh_list*"),
-        ["/etc/cluster/ssh_key", "the `ssh` key of this node", "revoked"],
+        ["/etc/cluster/ssh_key", "the `ssh` key of this node", REVOKED],
     ),
     (
         Location::Certificate,
-        ["/etc/corosync/qdevice/net/nssdb", "the certificate for the witness", "revoked"],
+        ["/etc/corosync/qdevice/net/nssdb", "the certificate for the witness", REVOKED],
     ),
     (
         Location::Configuration,
@@ -65,11 +67,13 @@ const SECRETS: [(Location, [&str; 3]); 8] = [
         Location::Pattern(COPIES),
         [
             "/var/lib/cluster/files/hosts",
-            "with `<host/>`: files of the other hosts, such as their private host keys",
+            "the copies of other hosts' files (`<host/>`), such as their private host keys",
             "create new host keys",
         ],
     ),
 ];
+
+const REVOKED: &str = "revoked";
 
 /// The files that `cluster-files` keeps of each host.
 const COPIES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/files/hosts";
@@ -133,6 +137,19 @@ pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool
 pub(in crate::cluster) fn erase_copies(node: &str) -> Option<String> {
     let is_file_name = !node.contains('/') && !node.trim_matches('.').is_empty();
     is_file_name.then(|| format!("rm -rf {COPIES}/{}", shell_quote(node)))
+}
+
+/// A warning for each secret of this host that a lock-out cannot change. The old hosts of `nodes`
+/// have a copy of it.
+pub(super) fn unchanged(remote: &Remote, here: &str, nodes: &[String]) -> Vec<Finding> {
+    let warning = |(location, [_, what, fate]): (Location, [&str; 3])| {
+        let Location::Pattern(pattern) = location else { return None };
+        let test = format!("find {pattern} -type f | grep -q .");
+        let is_left = fate != REVOKED && remote.run_idempotent(here, &test, ssh::TIMEOUT).is_ok();
+        let what = format!("its old host may still have {}", what.replace('`', ""));
+        is_left.then(|| Finding::warning(nodes, what, format!("erase its disk, or {fate}")))
+    };
+    SECRETS.into_iter().filter_map(warning).collect()
 }
 
 /// The table of the manual.

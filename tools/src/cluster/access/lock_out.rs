@@ -10,7 +10,7 @@ use confdb::{Configuration, Handle};
 
 use super::ssh::{self, Survey};
 use super::witness::{self, Witness};
-use super::{AccessList, State};
+use super::{AccessList, State, inventory};
 use crate::cluster::backend::RealCluster;
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::edit::{descendants, value};
@@ -36,7 +36,7 @@ pub(in crate::cluster) fn record(
     let entry = here.conf().and_then(|conf| AccessList::of(&conf).nodes.remove(node));
     let is_personal = entry.is_none_or(|it| it.identity.is_empty());
     marks.extend(line.filter(|_| is_personal).map(|it| ssh::mark(&it.key)));
-    for step in &mut *steps {
+    for step in steps.iter_mut().rev() {
         if let Step::Activate(editor) = step {
             return Ok(AccessList::drop_in(editor, node, marks)?);
         }
@@ -156,6 +156,9 @@ impl LockOut {
             let remedy = "erase its disk, or change them in the devices and in cluster.conf";
             steps.push(Step::Warn(Finding::warning(&nodes, what, remedy)));
         }
+        if !nodes.is_empty() {
+            steps.extend(inventory::unchanged(&remote, &here, &nodes).into_iter().map(Step::Warn));
+        }
         let witness = Witness::of(&remote, &state.list);
         steps.extend(witness.and_then(|it| renewal(it, &remote, &here, state)));
         steps.extend((!nodes.is_empty()).then(|| complete(&here, nodes)));
@@ -186,8 +189,11 @@ impl Session<'_, '_, '_> {
         mut dropped: Vec<String>,
     ) -> Step {
         let lock_out = self.plan_lock_out(remote, here, conf);
+        let planned_at = u64::from(conf.cluster.config_version);
         Step::later(move |_| {
             let state = State::of(&lock_out.remote, &lock_out.here)?;
+            // An earlier step of the same command may have locked them out.
+            dropped.retain(|_| state.list.version == planned_at);
             dropped.extend(state.list.pending());
             dropped.sort();
             dropped.dedup();

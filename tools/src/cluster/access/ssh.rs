@@ -158,17 +158,21 @@ impl Survey {
         let read_only = format!("command=\"cat {APPLIED}\",restrict");
         let line = |(node, entry): (&String, &Entry)| {
             let old = self.authorized.get(node);
+            let applied = self.applied.nodes.get(node);
             let is_dropped = |key: &String| {
-                list.dropped.get(node).is_some_and(|it| it.marks.contains(&mark(key)))
+                let was_listed = applied.is_some_and(|it| it.identity == *key);
+                list.dropped.get(node).is_some_and(|it| was_listed || it.marks.contains(&mark(key)))
             };
             let personal = || old.map(|it| it.key.clone()).filter(|key| !is_dropped(key));
             let key = public_key(&entry.identity).or_else(personal)?;
             let present = old.map_or("", |it| &it.prefix);
             let present = present.strip_prefix(&read_only).unwrap_or(present);
             let present = present.trim_start_matches(',');
-            let written = self.applied.nodes.get(node).map(options).unwrap_or_default();
-            let is_changed = !present.is_empty() && present != written;
-            let mut prefix = if is_changed { present.to_owned() } else { options(entry) };
+            let is_changed =
+                !present.is_empty() && Some(present) != applied.map(options).as_deref();
+            // A tool of an older release may have deleted the list. That must not widen the line.
+            let stays = is_changed || entry.identity.is_empty();
+            let mut prefix = if stays { present.to_owned() } else { options(entry) };
             if entry.is_suspended {
                 prefix = format!("{read_only},{prefix}").trim_end_matches(',').to_owned();
             }

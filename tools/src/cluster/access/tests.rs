@@ -111,6 +111,18 @@ fn a_line_of_release_0_4_stays_until_its_host_is_dropped() {
 }
 
 #[test]
+fn a_lost_list_widens_no_line_and_a_record_alone_revokes_the_key() {
+    let host = Host::new("");
+    let lines = host.apply(&list());
+    assert_eq!(host.apply(&parse(CONF_TEXT)), lines);
+
+    host.apply(&list());
+    let mut replaced = list();
+    replaced.drop_host("b", BTreeSet::new());
+    assert!(!host.apply(&replaced).contains("AAAAb"));
+}
+
+#[test]
 fn values_of_the_configuration_cannot_add_lines_or_options() {
     let mut list = list();
     list.nodes.insert("x\nt AAAAevil".into(), entry("x", "192.0.2.3"));

@@ -13,7 +13,6 @@ use confdb::diff::restart_needed;
 use confdb::load::normalize::normalize;
 use confdb::load::{Configuration, configuration};
 use confdb::{Handle, Problem, Tree};
-use text::quote;
 
 use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
@@ -37,9 +36,10 @@ impl Session<'_, '_, '_> {
         plan: impl FnOnce(&mut Draft) -> Checked<Plan>,
     ) -> Status {
         let mut draft = self.draft(options.force)?;
-        let plan = plan(&mut draft).map_err(|problems| {
+        let mut plan = plan(&mut draft).map_err(|problems| {
             problems.into_iter().map(|it| it.at(&draft.here.name)).collect::<Vec<_>>()
         })?;
+        self.follow_nodes(&draft, &mut plan, Vec::new(), Vec::new())?;
         self.carry_out(&draft.cluster, options.steps(), plan)
     }
 }
@@ -211,7 +211,6 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
     let problems = restart_needed(old, new, members.filter_map(|node| NonZeroU32::new(node.id)));
     let mut found: Vec<Finding> =
         problems.into_iter().map(|it| finding_of(it, here, true)).collect();
-    found.extend(dropped_nodes(old, new));
     let mut objects = descendants(tree, Handle::ROOT).into_iter();
     if objects.any(|it| tree.keys(it).iter().any(|key| value(tree, it, &key.name) == HIDDEN)) {
         let what = "the file is a copy without its passwords";
@@ -220,14 +219,11 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
     found
 }
 
-/// Nodes that the new text lacks. Their hosts would keep all credentials.
+/// Nodes that the new text lacks. `cman_tool` cannot lock their hosts out.
 fn dropped_nodes(old: &Configuration, new: &Configuration) -> Vec<Finding> {
-    let finding = |node: &String| {
-        let what = "it is not in the new configuration, and only cluster remove locks its host out";
-        Finding::problem([node], what, format!("remove it first: cluster remove {}", quote(node)))
-    };
-    let kept = node_names(new);
-    node_names(old).iter().filter(|it| !kept.contains(it)).map(finding).collect()
+    let what = "its host keeps the credentials of the cluster, until cluster remove locks it out";
+    let dropped = node_names(old).into_iter().filter(|it| new.cluster.node(it).is_none());
+    dropped.map(|node| Finding::warning([node], what, "")).collect()
 }
 
 /// Replaces the warnings about nodes that lose their last fence device by one that explains it.

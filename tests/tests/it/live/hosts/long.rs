@@ -129,7 +129,12 @@ fn a_replaced_host_gets_no_vote_when_all_members_are_stopped() {
     site.await_members(2, 1);
     site.authorize(2, &[3]);
     site.until(2, "cluster wait -t 1 node2");
+    site.ok(2, "install -D /etc/ssh/ssh_host_ed25519_key /var/lib/cluster/files/hosts/node1/key");
     let replaced = site.ok(2, "cluster replace node1 node3");
+    assert!(
+        replaced.contains("private host keys\n        erase its disk, or create"),
+        "{replaced}"
+    );
 
     site.ok(3, "cman_tool -w leave force");
     site.ok(2, "cman_tool -w leave force");
@@ -274,37 +279,69 @@ fn lines_of_release_0_4_are_revoked_and_replaced() {
     site.shows(2, "cluster check", "4 nodes checked, 0 problems, 1 warnings");
 }
 
+/// Deletes `node3` from a text.
+const WITHOUT_NODE: &str = "sed -i /<clusternode.name=.node3/d";
+
+/// Runs a command on `node1` that must drop `node3`, which is off. `/run/two` is a text without it.
+fn locks_out(line: &str) {
+    let _alone = lab::alone();
+    let Some(mut site) = Site::new(3) else { return };
+    site.authorize(1, &[2, 3, 4]);
+    site.ok(1, "cluster setup web node1 node2 node3 --witness witness");
+    site.unauthorize(&[2, 3, 4]);
+    site.switch_off(3);
+    site.await_members(1, 2);
+    site.until(1, "cluster wait -t 1 --witness node1");
+    let copy = "cp /etc/cluster/cluster.conf /run/three && cp /run/three /run/two";
+    site.ok(1, &format!("export VISUAL='{WITHOUT_NODE}'; {copy} && $VISUAL /run/two && {line}"));
+    site.ok(2, "cluster check");
+
+    // No text brings the keys back.
+    site.ok(1, "cluster config restore /run/three");
+    site.ok(1, "VISUAL='cp /run/three' cluster config edit");
+    site.switch_on(3);
+    assert_eq!([1, 2].map(|host| site.has_shell(3, host)), [false; 2]);
+    site.await_refusal();
+    site.until(1, "grep 'packets with another key' /var/log/cluster/clusterd.log");
+}
+
 #[test]
-fn only_remove_drops_a_node_and_no_version_brings_its_keys_back() {
+fn apply_locks_out_the_node_that_it_drops() {
+    locks_out("cluster apply /run/two && cluster apply /run/two --json | grep 'changed.:false'");
+}
+
+#[test]
+fn config_edit_locks_out_the_node_that_it_drops() {
+    locks_out("cluster config edit");
+}
+
+#[test]
+fn config_restore_locks_out_the_node_that_it_drops() {
+    locks_out("cluster config restore /run/two");
+}
+
+#[test]
+fn a_node_that_another_tool_has_dropped_is_reported_and_locked_out() {
+    let next = r#"sed -i 's/config_version="[0-9]*"/config_version="9"/' /run/two"#;
+    locks_out(&format!(
+        "{next} && cp /run/two /etc/cluster/cluster.conf && cman_tool version -r && \
+         cluster check | grep 'PROBLEM node3: its old host is not locked out' && \
+         cluster remove node3"
+    ));
+}
+
+#[test]
+fn a_text_drops_a_node_without_ssh_and_a_later_apply_locks_it_out() {
     let _alone = lab::alone();
     let Some(mut site) = Site::new(3) else { return };
     site.authorize(1, &[2, 3]);
-    site.ok(1, "cluster setup web node1 node2 node3");
-    site.unauthorize(&[2, 3]);
+    site.ok(1, "cluster setup web node1 node2 node3 --ssh 'ssh -q'");
     site.switch_off(3);
-    site.await_members(1, 2);
-    let delete = "sed -i '/<clusternode name=.node3/d'";
-    site.ok(1, &format!("cp /etc/cluster/cluster.conf /run/two && {delete} /run/two"));
-    let edit = format!(
-        "VISUAL=\"{}\" cluster config edit",
-        delete.replace(" name", ".name").replace('\'', "")
-    );
-    for line in ["cluster apply /run/two", "cluster config restore /run/two", &edit] {
-        let refused = site.exits(3, 1, &format!("{line} --force"));
-        assert!(refused.contains("remove it first: cluster remove node3"), "{refused}");
-    }
-
-    // The tools of CMAN do not refuse.
-    let next = "sed -i 's/config_version=\"[0-9]*\"/config_version=\"9\"/'";
-    site.ok(1, &format!("{next} /run/two && cp /run/two /etc/cluster/cluster.conf"));
-    site.ok(1, "cman_tool version -r");
-    let found = site.exits(1, 1, "cluster check");
-    assert!(found.contains("PROBLEM node2: an old key of node3 can still log in"), "{found}");
-    site.ok(1, "cluster remove node3");
-    site.ok(1, "cluster config restore 2 && ! grep '<node name=.node3' /etc/cluster/cluster.conf");
-    site.switch_on(3);
-    assert_eq!([1, 2].map(|host| site.has_shell(3, host)), [false; 2]);
-    site.until(1, "grep 'packets with another key' /var/log/cluster/clusterd.log");
+    site.await_members(2, 2);
+    let edited = site.ok(2, &format!("VISUAL='{WITHOUT_NODE}' cluster config edit"));
+    assert!(edited.contains("WARNING node3: its old host is not locked out"), "{edited}");
+    site.ok(1, "cp /etc/cluster/key /run && cluster config show >/run/two");
+    site.ok(1, "cluster apply /run/two && ! cmp /run/key /etc/cluster/key && cluster check");
 }
 
 #[test]

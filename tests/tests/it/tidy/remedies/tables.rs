@@ -17,11 +17,15 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ("a_removed_node_is_erased_or_locked_out", &[("cluster/key.rs", "cluster replace {}")]),
     (
         "an_incomplete_lock_out_is_reported_and_completed",
-        &[("access/check.rs", "cluster key revoke"), ("access/witness.rs", "cluster key revoke")],
+        &[
+            ("access/check.rs", "cluster key revoke"),
+            ("access/witness.rs", "cluster key revoke"),
+            ("cluster/nodes.rs", "cluster key revoke"),
+        ],
     ),
     ("lines_of_release_0_4_are_revoked_and_replaced", &[("access/check.rs", "cluster key ssh")]),
     (
-        "only_remove_drops_a_node_and_no_version_brings_its_keys_back",
+        "a_node_that_another_tool_has_dropped_is_reported_and_locked_out",
         &[("gate/config.rs", "cluster remove")],
     ),
     (
