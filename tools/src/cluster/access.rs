@@ -80,14 +80,52 @@ struct Entry {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 struct Dropped {
-    /// See [`Entry::marks`].
+    /// See [`Entry::all_marks`].
     marks: BTreeSet<String>,
     /// The host is neither erased nor locked out yet.
     is_pending: bool,
 }
 
 impl AccessList {
+    /// The list of a configuration. If a text without the keys was activated with another tool, the
+    /// list that this host has applied last stays in force.
     pub(super) fn of(conf: &Configuration) -> Self {
+        let list = Self::written_in(conf);
+        let is_lost = find(&conf.tree, ENTRIES).is_empty() && conf.tree.original().is_none();
+        if is_lost { list.inheriting(Self::applied()) } else { list }
+    }
+
+    fn applied() -> Self {
+        let json = read_file(Path::new(ssh::APPLIED)).unwrap_or_default();
+        serde_json::from_slice(&json).unwrap_or_default()
+    }
+
+    fn inheriting(mut self, earlier: Self) -> Self {
+        if earlier.cluster != self.cluster || earlier.version > self.version || !earlier.has_keys()
+        {
+            return self;
+        }
+        for (name, old) in earlier.dropped {
+            let dropped = self.dropped.entry(name).or_default();
+            dropped.marks.extend(old.marks);
+            dropped.is_pending |= old.is_pending;
+        }
+        earlier.nodes.into_iter().for_each(|(name, entry)| self.enter(&name, entry));
+        if self.witness == earlier.witness {
+            self.witness_server = earlier.witness_server;
+        }
+        self
+    }
+
+    /// Sets the entry of a node, or drops its host if another tool has deleted the node.
+    fn enter(&mut self, node: &str, entry: Entry) {
+        if self.nodes.insert(node.to_owned(), entry).is_none() {
+            self.drop_host(node, BTreeSet::new());
+            self.nodes.remove(node);
+        }
+    }
+
+    fn written_in(conf: &Configuration) -> Self {
         let tree = &conf.tree;
         let get = |object: Handle, key: &str| value(tree, object, key);
         let marks = |object| get(object, "marks").split_whitespace().map(str::to_owned).collect();
@@ -114,12 +152,7 @@ impl AccessList {
                 marks: marks(it),
                 is_suspended: get(it, "suspended") == "1",
             };
-            let name = get(it, "name");
-            // Another tool has deleted the node.
-            if list.nodes.insert(name.clone(), entry).is_none() {
-                list.drop_host(&name, BTreeSet::new());
-                list.nodes.remove(&name);
-            }
+            list.enter(&get(it, "name"), entry);
         }
         list
     }
@@ -128,15 +161,14 @@ impl AccessList {
     fn drop_host(&mut self, node: &str, marks: BTreeSet<String>) {
         let entry = self.nodes.get_mut(node).map(std::mem::take).unwrap_or_default();
         let dropped = self.dropped.entry(node.to_owned()).or_default();
-        dropped.marks.extend(marks.into_iter().chain(entry.marks));
+        dropped.marks.extend(marks.into_iter().chain(entry.all_marks()));
         dropped.is_pending = true;
     }
 
-    /// Like [`AccessList::drop_host`], as a part of the version that removes or renames the node.
+    /// Records a dropped host with its `marks`, in the version that removes or renames the node.
     fn drop_in(editor: &mut Editor, node: &str, marks: BTreeSet<String>) -> Result<(), Finding> {
-        let mut marks = Vec::from_iter(marks);
+        let marks = Vec::from_iter(marks);
         if let Some(entry) = find_named(editor.tree(), ENTRIES, node) {
-            marks.push(value(editor.tree(), entry, "marks"));
             editor.delete(entry)?;
         }
         let attributes = [("name", node), ("marks", &marks.join(" ")), ("pending", "1")];
@@ -219,6 +251,12 @@ impl AccessList {
 }
 
 impl Entry {
+    /// Fingerprints of all keys of the host.
+    fn all_marks(&self) -> BTreeSet<String> {
+        let identity = (!self.identity.is_empty()).then(|| ssh::mark(&self.identity));
+        self.marks.iter().cloned().chain(identity).collect()
+    }
+
     fn addresses(&self) -> String {
         Vec::from_iter(self.from.iter().map(ToString::to_string)).join(",")
     }
@@ -236,7 +274,7 @@ pub(super) fn with_list_of(running: &[u8], text: &[u8]) -> Vec<u8> {
     let merged = || {
         let list = AccessList::of(&configuration(CONF, running).ok()?);
         let mut document = Document::parse(CONF, text).ok()?;
-        let own = configuration(CONF, text).map(|it| AccessList::of(&it));
+        let own = configuration(CONF, text).map(|it| AccessList::written_in(&it));
         if own.is_ok_and(|own| {
             own.elements() == list.elements() && own.witness_server == list.witness_server
         }) {
@@ -285,8 +323,7 @@ impl State {
         let conf = configuration(CONF, &text).ok()?;
         let mut state = Self::new(&conf, daemon.as_ref());
         if conf.tree.original().is_some() {
-            let stored = read_file(Path::new(ssh::APPLIED)).unwrap_or_default();
-            let stored: AccessList = serde_json::from_slice(&stored).unwrap_or_default();
+            let stored = AccessList::applied();
             for (node, entry) in &mut state.list.nodes {
                 *entry = stored.nodes.get(node).cloned().unwrap_or_default();
             }

@@ -78,10 +78,10 @@ impl Session<'_, '_, '_> {
     ) -> Checked<NodeChange> {
         let (mut change, here) = self.plan_join(new, stages)?;
         let NodeChange { plan, remote, conf, hosts } = &mut change;
-        let blank = hosts.iter().filter(|it| it.report.conf.is_none()).map(|it| it.name.clone());
+        let others = hosts.iter().filter(|it| !lock_out::is_same_host(remote, &here, it));
         let is_replaced =
             |node: &String| lock_out::has_predecessor(conf, node, self.guest.is_none());
-        let replaced: Vec<String> = blank.filter(is_replaced).collect();
+        let replaced: Vec<String> = others.map(|it| it.name.clone()).filter(is_replaced).collect();
         for node in &replaced {
             lock_out::record(&mut plan.steps, &here, node, BTreeSet::new())?;
             plan.steps.insert(0, lock_out::evict(remote, &here, node));

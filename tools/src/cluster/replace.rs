@@ -49,11 +49,11 @@ pub(super) struct ReplaceOptions {
 
 impl ReplaceOptions {
     /// Plans how the machine joins. `hosts` has its report, if it has replied.
-    fn plan(&self, here: &Host, hosts: &[Host]) -> Checked<Vec<Step>> {
+    fn plan(&self, remote: &Remote, here: &Host, hosts: &[Host]) -> Checked<Vec<Step>> {
         let Some(new) = hosts.first() else { return Ok(Vec::new()) };
         let mut steps =
             plan::change::replace(here, &self.node, new, self.change_options.overwrite)?;
-        if new.report.conf.is_none() || new.name != self.node {
+        if new.name != self.node || !lock_out::is_same_host(remote, here, new) {
             lock_out::record(&mut steps, here, &self.node, BTreeSet::new())?;
         }
         Ok(steps)
@@ -67,10 +67,13 @@ impl Session<'_, '_, '_> {
         }
         let ReplaceOptions { node, by, change_options, .. } = options;
         let new = by.as_ref().unwrap_or(node);
-        let (mut change, here) =
-            self.plan_join(std::slice::from_ref(new), |here, hosts| options.plan(here, hosts))?;
+        let remote = self.remote([new]);
+        let (mut change, here) = self.plan_join(std::slice::from_ref(new), |here, hosts| {
+            options.plan(&remote, here, hosts)
+        })?;
+        let is_same = change.hosts.iter().any(|it| lock_out::is_same_host(&remote, &here, it));
         let is_blank = change.hosts.iter().all(|host| host.report.conf.is_none());
-        let dropped = Vec::from_iter((is_blank || new != node).then(|| node.clone()));
+        let dropped = Vec::from_iter((!is_same || new != node).then(|| node.clone()));
         let NodeChange { plan, remote, conf, .. } = &mut change;
         plan.steps.splice(0..0, dropped.iter().map(|it| lock_out::evict(remote, &here, it)));
         plan.steps.push(self.replace_keys(remote, conf, [node, new]));

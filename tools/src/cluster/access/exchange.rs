@@ -174,18 +174,19 @@ fn lacking_keys(state: &State, found: &Surveys) -> Vec<String> {
     let lacks_key = |(node, it): &(&String, &Survey)| {
         let key = it.output.key("identity");
         let listed = state.list.nodes.get(*node).filter(|it| !it.identity.is_empty());
-        let is_old = listed.is_some_and(|it| it.is_suspended || it.identity != key);
+        let is_old = listed.is_some_and(|it| it.is_suspended || it.identity != key)
+            || state.list.dropped.values().any(|it| it.marks.contains(&ssh::mark(&key)));
         let is_able = !it.addresses().is_empty() && !it.output.key("server").is_empty();
         state.is_quorate && state.members.contains(*node) && is_able && (key.is_empty() || is_old)
     };
     found.iter().filter(lacks_key).map(|(node, _)| node.clone()).collect()
 }
 
-/// The list in which members that have lost their key count as other machines.
+/// The list in which members without their listed key count as other machines.
 fn with_lost_keys(state: &State, found: &Surveys) -> AccessList {
     let mut list = state.list.clone();
     for (node, entry) in state.list.nodes.iter().filter(|it| state.members.contains(it.0)) {
-        let is_lost = found.get(node).is_some_and(|it| it.output.key("identity").is_empty());
+        let is_lost = found.get(node).is_some_and(|it| it.output.key("identity") != entry.identity);
         if is_lost && !entry.identity.is_empty() && !entry.is_suspended {
             list.drop_host(node, BTreeSet::new());
         }
@@ -209,11 +210,21 @@ fn updated(state: &State, found: &Surveys) -> AccessList {
             entry.is_suspended |= is_pending;
         } else if let Some(host) = found.get(node) {
             let (from, server, marks) = (host.addresses(), host.output.key("server"), host.marks());
+            // Names may fail to resolve for a moment.
+            if from.is_empty() && !entry.identity.is_empty() {
+                continue;
+            }
             let identity =
                 if from.is_empty() { String::new() } else { host.output.key("identity") };
-            // The same host is a node again.
-            list.dropped
-                .retain(|name, it| name != node || it.is_pending || !it.marks.is_subset(&marks));
+            if let Some(old) = list.dropped.get_mut(node).filter(|it| !it.is_pending) {
+                // The same host is a node again.
+                if old.marks.contains(&ssh::mark(&server)) {
+                    old.marks.retain(|it| !marks.contains(it));
+                }
+                if old.marks.is_empty() {
+                    list.dropped.remove(node);
+                }
+            }
             *entry = Entry { identity, from, server, marks, is_suspended: false };
         }
     }

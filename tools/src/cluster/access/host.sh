@@ -35,7 +35,9 @@ read)
     cd ~root || exit
     for file in .ssh/authorized_keys $files; do readlink -f "$file"; done | sort -u |
         while read -r file; do
-            awk "\$1 !~ /^#/ && !($marked)"' { print "foreign", FILENAME ":" FNR, $0 }' "$file"
+            # In another file, a marked line is a copy that the administrator has made.
+            [ "$file" = "$(readlink -f .ssh/authorized_keys)" ] && ours=$marked || ours=0
+            awk "\$1 !~ /^#/ && !($ours)"' { print "foreign", FILENAME ":" FNR, $0 }' "$file"
         done
     db=/etc/corosync/qdevice/net/nssdb
     [ ! -e $db/cert9.db ] || echo "certificate $(certutil -L -d $db -n 'Cluster Cert' -r | sha256sum)"

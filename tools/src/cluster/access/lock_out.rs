@@ -34,8 +34,8 @@ pub(in crate::cluster) fn record(
     // A line of release 0.4 has the personal key of the host.
     let line = Survey::of(&remote, &own, &[]).ok().and_then(|mut it| it.authorized.remove(node));
     let entry = here.conf().and_then(|conf| AccessList::of(&conf).nodes.remove(node));
-    let is_personal = entry.is_none_or(|it| it.identity.is_empty());
-    marks.extend(line.filter(|_| is_personal).map(|it| ssh::mark(&it.key)));
+    marks.extend(entry.unwrap_or_default().all_marks());
+    marks.extend(line.map(|it| ssh::mark(&it.key)));
     for step in steps.iter_mut().rev() {
         if let Step::Activate(editor) = step {
             return Ok(AccessList::drop_in(editor, node, marks)?);
@@ -97,7 +97,17 @@ fn change(remote: &Remote, here: &str, edit: impl FnOnce(&mut AccessList)) -> Ch
     Ok(Vec::new())
 }
 
-/// Whether a blank host that joins as a configured node takes the place of another host. Otherwise
+/// Whether a host is the one that the cluster has had under its name: it has a configuration of
+/// this cluster, and the listed key.
+pub(in crate::cluster) fn is_same_host(remote: &Remote, here: &Host, host: &Host) -> bool {
+    let Some((conf, its)) = here.conf().zip(host.conf()) else { return false };
+    let listed = AccessList::of(&conf).nodes.remove(&host.name).unwrap_or_default().identity;
+    let has_key = |it: Survey| it.output.key("identity") == listed;
+    its.cluster.name == conf.cluster.name
+        && (listed.is_empty() || Survey::of(remote, &host.name, &[]).is_ok_and(has_key))
+}
+
+/// Whether a new host that joins as a configured node takes the place of another host. Otherwise
 /// an earlier attempt to add it was interrupted. `is_likely` decides if the list cannot.
 pub(in crate::cluster) fn has_predecessor(
     conf: &Configuration,
@@ -124,7 +134,7 @@ pub(in crate::cluster) fn catch_up(remote: &Remote, here: &Host, hosts: &[Host])
         for (name, host) in &found {
             tasks.extend(host.correction(name, &list).filter(|_| host.is_used()));
             let here = here.iter().filter(|_| list.witness.is_some());
-            tasks.extend(here.flat_map(|here| witness::catch_up((name, host), (&own, here))));
+            tasks.extend(here.flat_map(|here| witness::catch_up(name, host, &own, here)));
         }
         Ok(vec![Step::Tasks(tasks)])
     })
@@ -167,14 +177,18 @@ impl LockOut {
 }
 
 impl Session<'_, '_, '_> {
-    fn plan_lock_out(&self, remote: &Remote, here: &Host, conf: &Configuration) -> LockOut {
+    /// The command that changes the key of the ring, or creates the first one.
+    fn rotation(&self) -> String {
         let (ssh, sudo) = (&self.options.ssh, if self.options.sudo { " --sudo" } else { "" });
         let ssh = (ssh != DEFAULT_SSH).then(|| format!(" --ssh {}", shell_quote(ssh)));
-        let rotation = format!("cluster key rotate --force{}{sudo}", ssh.unwrap_or_default());
+        format!("cluster key rotate --force{}{sudo}", ssh.unwrap_or_default())
+    }
+
+    fn plan_lock_out(&self, remote: &Remote, here: &Host, conf: &Configuration) -> LockOut {
         LockOut {
             remote: remote.clone(),
             here: here.name.clone(),
-            rotation: (!matches!(conf.cluster.ring.key, Key::Name(_))).then_some(rotation),
+            rotation: (!matches!(conf.cluster.ring.key, Key::Name(_))).then(|| self.rotation()),
             passwords: fence_passwords(conf),
         }
     }
@@ -207,7 +221,9 @@ impl Session<'_, '_, '_> {
         let nodes = node_names(&conf);
         let cluster = RealCluster::new(self.remote(&nodes));
         let away = nodes.iter().filter(|it| !force && !here.members().contains(it));
-        let lock_out = self.plan_lock_out(&cluster.remote, &here, &conf);
+        let mut lock_out = self.plan_lock_out(&cluster.remote, &here, &conf);
+        // Without a key, any host could still join.
+        lock_out.rotation = Some(self.rotation());
         let steps = vec![
             self.exchange_keys(&cluster.remote, &nodes, &conf).only_if_used().into(),
             Step::later(move |_| {

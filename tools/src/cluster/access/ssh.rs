@@ -160,8 +160,7 @@ impl Survey {
             let old = self.authorized.get(node);
             let applied = self.applied.nodes.get(node);
             let is_dropped = |key: &String| {
-                let was_listed = applied.is_some_and(|it| it.identity == *key);
-                list.dropped.get(node).is_some_and(|it| was_listed || it.marks.contains(&mark(key)))
+                list.dropped.get(node).is_some_and(|it| it.marks.contains(&mark(key)))
             };
             let personal = || old.map(|it| it.key.clone()).filter(|key| !is_dropped(key));
             let key = public_key(&entry.identity).or_else(personal)?;
@@ -170,9 +169,14 @@ impl Survey {
             let present = present.trim_start_matches(',');
             let is_changed =
                 !present.is_empty() && Some(present) != applied.map(options).as_deref();
-            // A tool of an older release may have deleted the list. That must not widen the line.
-            let stays = is_changed || entry.identity.is_empty();
-            let mut prefix = if stays { present.to_owned() } else { options(entry) };
+            let is_new_key = old.is_none_or(|it| it.key != key);
+            let mut prefix = match is_changed || entry.identity.is_empty() {
+                true if is_new_key && !present.contains("from=") => {
+                    format!("{},{present}", options(entry))
+                }
+                true => present.to_owned(),
+                false => options(entry),
+            };
             if entry.is_suspended {
                 prefix = format!("{read_only},{prefix}").trim_end_matches(',').to_owned();
             }

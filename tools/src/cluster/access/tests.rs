@@ -39,7 +39,7 @@ fn the_list_is_valid_in_a_configuration_and_a_deleted_node_counts_as_dropped() {
 
     let without = parse(&text.replace(r#"<clusternode name="b" nodeid="2"/>"#, ""));
     assert_eq!((without.pending(), without.nodes.len()), (vec!["b".to_owned()], 1));
-    assert_eq!(without.dropped["b"].marks, list().nodes["b"].marks);
+    assert_eq!(without.dropped["b"].marks, list().nodes["b"].all_marks());
 
     let restored = with_list_of(CONF_TEXT.as_bytes(), text.as_bytes());
     assert!(!parse(&String::from_utf8(restored).unwrap()).has_keys());
@@ -59,7 +59,9 @@ impl Host {
 
     fn run(&self, line: &str) -> String {
         let line = line.replace("~root", ".").replace("list=/etc/cluster/", "list=./");
-        let line = line.replace("/etc/ssh/", "./").replace("sshd -T", "false");
+        let line = line
+            .replace("/etc/ssh/", "./")
+            .replace("sshd -T -C user=root", "echo authorizedkeysfile second");
         let ran = Command::new("sh").args(["-c", &line]).current_dir(&self.0).output().unwrap();
         assert!(ran.status.success(), "{ran:?}");
         String::from_utf8_lossy(&ran.stdout).into_owned()
@@ -86,15 +88,16 @@ fn only_marked_lines_change_and_keep_the_options_of_the_administrator() {
     let own = "command=\"logger clusterd: x\" t AAAAown\n# t AAAAold clusterd:b\n";
     let host = Host::new(&format!("{own}t AAAAgone clusterd:c\r\nno-pty t AAAAroot clusterd:b"));
     let mut list = list();
+    let b = "from=\"2001:db8::2\",restrict,no-pty";
     let a = "from=\"192.0.2.1\",restrict t AAAAa clusterd:a\n";
-    assert_eq!(host.apply(&list), format!("{own}{a}no-pty t AAAAb clusterd:b\n"));
+    assert_eq!(host.apply(&list), format!("{own}{a}{b} t AAAAb clusterd:b\n"));
 
     list.nodes.values_mut().for_each(|it| it.is_suspended = true);
     assert_eq!(host.apply(&list).matches("command=\"cat /etc/cluster/ssh_list\",").count(), 2);
     list.nodes =
         [("a".into(), entry("a", "192.0.2.9")), ("b".into(), entry("c", "192.0.2.2"))].into();
     let moved = a.replace(".1", ".9");
-    assert_eq!(host.apply(&list), format!("{own}{moved}no-pty t AAAAc clusterd:b\n"));
+    assert_eq!(host.apply(&list), format!("{own}{moved}{b} t AAAAc clusterd:b\n"));
 
     let found = host.survey();
     let lines = found.output.lines_with(&[mark("t AAAAown"), mark("t AAAAold")].into());
@@ -120,6 +123,28 @@ fn a_lost_list_widens_no_line_and_a_record_alone_revokes_the_key() {
     let mut replaced = list();
     replaced.drop_host("b", BTreeSet::new());
     assert!(!host.apply(&replaced).contains("AAAAb"));
+}
+
+#[test]
+fn a_text_without_the_list_keeps_suspensions_and_pending_hosts() {
+    let mut applied = list();
+    applied.nodes.values_mut().for_each(|it| it.is_suspended = true);
+    applied.drop_host("gone", BTreeSet::new());
+    assert_eq!(parse(CONF_TEXT).inheriting(applied.clone()), applied);
+    let without = parse(&CONF_TEXT.replace(r#"<clusternode name="b" nodeid="2"/>"#, ""));
+    assert_eq!(without.inheriting(applied.clone()).pending(), ["b", "gone"]);
+    let of_former_cluster = AccessList { version: 4, ..applied };
+    assert!(!parse(CONF_TEXT).inheriting(of_former_cluster).has_keys());
+}
+
+#[test]
+fn a_copy_of_the_line_of_a_dropped_host_is_found() {
+    let (host, mut list) = (Host::new(""), list());
+    host.apply(&list);
+    host.run("cp shared second && sed -n '2s/$/ old/p' second >>shared");
+    list.drop_host("b", BTreeSet::new());
+    host.apply(&list);
+    assert_eq!(host.survey().output.lines_with(&list.dropped["b"].marks).len(), 2);
 }
 
 #[test]

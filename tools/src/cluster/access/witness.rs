@@ -91,6 +91,14 @@ impl Witness {
         self.call("authorize", &lines).map(drop)
     }
 
+    /// The certificates of these nodes, one on each line. The witness may have kept no copy.
+    fn held_by(&self, nodes: &[String]) -> String {
+        let line =
+            format!("certutil -L -d {QDEVICE}/nssdb -n 'Cluster Cert' -r | base64 -w 0; echo");
+        let held = in_parallel(nodes, |node| self.remote.run_idempotent(node, &line, TIMEOUT));
+        String::from_iter(BTreeSet::from_iter(held.into_iter().flatten()))
+    }
+
     /// Gives the `members` a new certificate, and revokes all earlier ones. Clients that report
     /// other members than `ids` are disconnected.
     pub(super) fn renew(&self, members: &[String], ids: &BTreeSet<u32>) -> Result<(), Finding> {
@@ -101,7 +109,7 @@ impl Witness {
             Finding::problem([host], what, remedy)
         };
         let at_witness = |why| failed(&self.host, why);
-        let Output(pair) = self.call("issue", "").map_err(at_witness)?;
+        let Output(pair) = self.call("issue", &self.held_by(members)).map_err(at_witness)?;
         let line =
             format!("umask 077; base64 -d >{PAIR}.new && mv {PAIR}.new {PAIR} && {}", import());
         let install = |node: &String| {
@@ -120,12 +128,15 @@ impl Witness {
     pub(in crate::cluster) fn forget(self) -> Step {
         let purpose = format!("{}: revoke the certificate and the keys of the cluster", self.host);
         Step::call(purpose, move || {
-            let warning = self.call("forget", "").err().map(|why| {
-                let what =
-                    format!("it still accepts the certificate of the cluster: {}", why.cause());
-                let remedy = "see \"The witness\" in /usr/share/doc/clusterd/docs/security.md";
-                Step::Warn(Finding::warning([&self.host], what, remedy))
-            });
+            let warning = self
+                .call("forget", &self.held_by(&Vec::from_iter(self.remote.own().cloned())))
+                .err()
+                .map(|why| {
+                    let what =
+                        format!("it still accepts the certificate of the cluster: {}", why.cause());
+                    let remedy = "see \"The witness\" in /usr/share/doc/clusterd/docs/security.md";
+                    Step::Warn(Finding::warning([&self.host], what, remedy))
+                });
             Ok(Vec::from_iter(warning))
         })
     }
@@ -139,15 +150,10 @@ fn import() -> String {
     )
 }
 
-/// The tasks that give a host the certificate of `here`, if it has another one.
-pub(super) fn catch_up(host: (&str, &Survey), here: (&str, &Survey)) -> Vec<HostTask> {
-    match (host.1.certificate(), here.1.certificate()) {
-        (Some(its), Some(own)) if its != own => {
-            vec![
-                HostTask::copy(host.0, here.0, PAIR, PAIR, SECRET),
-                HostTask::run(host.0, import()),
-            ]
-        }
-        (_, _) => Vec::new(),
+/// The tasks that give `host` the certificate of `here`, if it has another one.
+pub(super) fn catch_up(host: &str, its: &Survey, here: &str, own: &Survey) -> Vec<HostTask> {
+    if its.certificate().zip(own.certificate()).is_none_or(|(its, own)| its == own) {
+        return Vec::new();
     }
+    vec![HostTask::copy(host, here, PAIR, PAIR, SECRET), HostTask::run(host, import())]
 }

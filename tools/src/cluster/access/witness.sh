@@ -16,17 +16,34 @@ digest() { sha256sum <"$1" | cut -c 1-64; }
 
 clients() { corosync-qnetd-tool -l -c "$name"; }
 
-# Keeps the certificate in use for a later revocation.
-retire() { [ ! -e "$current" ] || cp "$current" "$current.retired-$(digest "$current")"; }
+# Keeps a certificate for a later revocation.
+retire() { [ ! -e "$1" ] || cp "$1" "$current.retired-$(digest "$1")"; }
+
+# Retires the last one that was signed, and those of the input, which the nodes hold: one in base64
+# on each line. A node cannot revoke any but those of its cluster.
+retire_all() {
+    retire "$current"
+    while read -r line; do
+        [ -n "$line" ] || continue
+        echo "$line" | base64 -d >"$work/held"
+        check=$(mktemp -d -p "$work")
+        certutil -N -d "$check" --empty-password
+        certutil -A -d "$check" -n authority -t CT,c,c -i $db/qnetd-cacert.crt
+        if certutil -A -d "$check" -n held -t ,, -i "$work/held" &&
+            certutil -V -d "$check" -n held -e -u C &&
+            certutil -L -d "$check" -n held | sed 's/^ *//' | grep -xF "Subject: \"CN=$name\""; then
+            retire "$work/held"
+        fi
+    done >&2
+}
 
 # A running corosync-qnetd refuses a distrusted certificate from its next connection on.
 revoke() {
     for file in "$current".retired-*; do
-        [ -e "$file" ] || continue
-        if ! cmp -s "$file" "$current"; then
+        if [ -e "$file" ] && ! cmp -s "$file" "$current"; then
             certutil -A -d $db -n "revoked-$(digest "$file")" -t p,p,p -i "$file"
+            rm "$file"
         fi
-        rm "$file"
     done
 }
 
@@ -72,7 +89,7 @@ authorize)
     authorize
     ;;
 issue)
-    retire
+    retire_all
     {
         head -c 64 /dev/urandom >"$work/noise"
         certutil -N -d "$work" --empty-password
@@ -81,6 +98,7 @@ issue)
         certutil -A -d "$work" -n 'Cluster Cert' -t u,u,u -i "$current"
         pk12util -d "$work" -n 'Cluster Cert' -W '' -o "$work/pair"
     } >&2 </dev/null
+    retire "$current"
     base64 "$work/pair"
     ;;
 revoke)
@@ -95,7 +113,7 @@ revoke)
     done
     ;;
 forget)
-    retire
+    retire_all
     rm -f "$current"
     revoke
     if [ -e "$own.$name" ]; then authorize </dev/null && rm "$own.$name"; fi

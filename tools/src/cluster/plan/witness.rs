@@ -93,8 +93,16 @@ fn certify(node: &str, witness: &str, cluster: &str) -> Stages {
     let asked = format!("/etc/corosync/qnetd/{cluster}.crq");
     let signed = format!("cluster-{cluster}.crt");
     let (there, here) = (format!("{QNETD}/{signed}"), format!("{QDEVICE}/nssdb/{signed}"));
+    // The next lock-out revokes the certificate that this one overwrites.
+    let retire = format!(
+        "f={}; test ! -e \"$f\" || cp \"$f\" \"$f.retired-$(date +%s)\"",
+        shell_quote(&there)
+    );
     vec![
-        vec![HostTask::run(node, format!("{NODE_CERTUTIL} -r -n {name}"))],
+        vec![
+            HostTask::run(node, format!("{NODE_CERTUTIL} -r -n {name}")),
+            HostTask::run(witness, retire),
+        ],
         vec![HostTask::copy(witness, node, &request, &asked, PUBLIC)],
         vec![HostTask::run(
             witness,

@@ -129,8 +129,9 @@ impl<'a> Adoption<'a> {
     /// The steps of `cluster replace`, or the problems that prevent them.
     fn plan_join(&self) -> Checked<Vec<Step>> {
         let new = std::slice::from_ref(&self.options.node);
-        let (change, here) =
-            self.planner.plan_join(new, |here, hosts| self.options.plan(here, hosts))?;
+        let (change, here) = self
+            .planner
+            .plan_join(new, |here, hosts| self.options.plan(&self.remote, here, hosts))?;
         let Plan { mut steps, mut findings, .. } = change.plan;
         if !self.is_member {
             steps.insert(0, lock_out::evict(&self.remote, &here, &self.options.node));

@@ -130,6 +130,8 @@ fn a_replaced_host_gets_no_vote_when_all_members_are_stopped() {
     site.authorize(2, &[3]);
     site.until(2, "cluster wait -t 1 node2");
     site.ok(2, "install -D /etc/ssh/ssh_host_ed25519_key /var/lib/cluster/files/hosts/node1/key");
+    // The witness does not need its copy of the certificate.
+    site.ok(4, "rm /etc/corosync/qnetd/nssdb/cluster-web.crt");
     let replaced = site.ok(2, "cluster replace node1 node3");
     assert!(
         replaced.contains("private host keys\n        erase its disk, or create"),
@@ -277,6 +279,21 @@ fn lines_of_release_0_4_are_revoked_and_replaced() {
     site.ok(3, "test $(grep -c '^from=\"[0-9.]*\",restrict ' ~/.ssh/authorized_keys) = 4");
     site.exits(255, 2, "ssh -o BatchMode=yes node3 true");
     site.shows(2, "cluster check", "4 nodes checked, 0 problems, 1 warnings");
+}
+
+#[test]
+fn a_machine_from_another_cluster_counts_as_a_new_host() {
+    let _alone = lab::alone();
+    let Some(site) = Site::new(3) else { return };
+    site.authorize(1, &[2, 3]);
+    site.ok(1, "cluster setup web node1 node2 node3");
+    let reuse = "cman_tool -w leave && cd /etc/cluster && cp key ssh_key /run && rm ssh_key* && \
+        ssh-keygen -q -N '' -f ssh_key && sed -i 's/name=.web./name=\"other\"/' cluster.conf";
+    site.ok(3, reuse);
+    site.await_members(1, 2);
+    site.ok(1, "cluster replace node3 --overwrite");
+    site.ok(3, "! cmp /run/key /etc/cluster/key");
+    site.exits(255, 3, "ssh -o BatchMode=yes -i /run/ssh_key node1 true");
 }
 
 /// Deletes `node3` from a text.
