@@ -22,8 +22,10 @@ use totem::{NodeId, RingSeq};
 
 pub use self::writer::Disk;
 
-/// Maximum length of a valid file: the digits of two `u64`, a space and a newline.
-const MAX_LENGTH: u64 = 42;
+/// The digits of `u64::MAX`.
+const MAX_DIGITS: usize = 20;
+/// Maximum length of a valid file: two numbers, a space and a newline.
+const MAX_LENGTH: u64 = 2 * MAX_DIGITS as u64 + 2;
 
 /// Why the persistent state cannot be read or written.
 #[derive(Debug, Error)]
@@ -166,7 +168,7 @@ fn read(path: &Path, max: u64) -> Result<Option<u64>, DiskError> {
             }
             None => Some(text),
         })
-        .filter(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()))
+        .filter(|digits| digits.len() <= MAX_DIGITS && digits.bytes().all(|it| it.is_ascii_digit()))
         .and_then(|digits| digits.parse().ok())
         .filter(|number| *number <= max);
     number.map(Some).ok_or_else(|| DiskError::Garbage {
