@@ -7,15 +7,19 @@
 //! The table follows from the source of `fence-agents` 4.12.1. A test of the crate `fence` compares
 //! it with the installed agents, and generates the table in `docs/fencing.md`.
 
-use self::Off::{Migrated, NoAccess, NoPower, NoStatus, NotOn, NotSeen, Suspended, Watchdog};
+use self::Off::{
+    Migrated, Misread, NoAccess, NoPower, NoStatus, NotOn, NotSeen, Suspended, Watchdog,
+};
 
 /// Meaning of the power state "off".
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Off {
     /// The device reports that the machine has no power.
     NoPower,
-    /// As [`Off::NoPower`], but the agent counts every answer except "on".
+    /// As [`Off::NoPower`], but the agent counts every complete answer over SNMP except "on".
     NotOn,
+    /// The agent reads a terminal, and reports it for a reply that is cut or about another outlet.
+    Misread,
     /// A guest does not run on the host or pool that was asked.
     Migrated,
     /// The machine may continue where it has stopped.
@@ -43,6 +47,7 @@ impl Off {
         match self {
             NoPower => "means that the machine has no power",
             NotOn => "means that the outlet or machine has any state except \"on\"",
+            Misread => "can mean that the agent has misread the reply of the device",
             Migrated => "can mean that the guest has migrated or is suspended",
             Suspended => "can mean that the machine is suspended or hibernates",
             NoAccess => "means that the node has no key or network port, and may still run",
@@ -58,7 +63,7 @@ impl Off {
 pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_ack_manual", NoStatus, ""),
     ("fence_aliyun", Suspended, "Aliyun"),
-    ("fence_alom", NoPower, ""),
+    ("fence_alom", Misread, "Sun ALOM"),
     ("fence_amt", Suspended, "for AMT"),
     ("fence_apc", NoPower, ""),
     ("fence_apc_snmp", NotOn, ""),
@@ -71,7 +76,7 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_cisco_ucs", NotSeen, "Cisco UCS"),
     ("fence_compute", NotSeen, "resurrection of OpenStack"),
     ("fence_crosslink", NotSeen, "cross-link"),
-    ("fence_cyberpower_ssh", NoPower, ""),
+    ("fence_cyberpower_ssh", Misread, "CyberPower over ssh"),
     ("fence_docker", Suspended, "Docker"),
     ("fence_drac", NoPower, ""),
     ("fence_drac5", NoPower, ""),
@@ -94,14 +99,14 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_ilo", NoPower, ""),
     ("fence_ilo2", NoPower, ""),
     ("fence_ilo3", NoPower, ""),
-    ("fence_ilo3_ssh", NotOn, ""),
+    ("fence_ilo3_ssh", Misread, "iLO over SSH"),
     ("fence_ilo4", NoPower, ""),
-    ("fence_ilo4_ssh", NotOn, ""),
+    ("fence_ilo4_ssh", Misread, "iLO over SSH"),
     ("fence_ilo5", NoPower, ""),
-    ("fence_ilo5_ssh", NotOn, ""),
+    ("fence_ilo5_ssh", Misread, "iLO over SSH"),
     ("fence_ilo_moonshot", NoPower, ""),
-    ("fence_ilo_mp", NotOn, ""),
-    ("fence_ilo_ssh", NotOn, ""),
+    ("fence_ilo_mp", Misread, "iLO MP"),
+    ("fence_ilo_ssh", Misread, "iLO over SSH"),
     ("fence_imm", NoPower, ""),
     ("fence_intelmodular", NotOn, ""),
     ("fence_ipdu", NotOn, ""),
@@ -140,7 +145,7 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_vmware_soap", Suspended, "VMWare over SOAP"),
     ("fence_vmware_vcloud", Suspended, "vCloud"),
     ("fence_watchdog", Watchdog, "Dummy watchdog"),
-    ("fence_wti", NotOn, ""),
+    ("fence_wti", Misread, "for WTI"),
     ("fence_xenapi", Migrated, "XenServer"),
     ("fence_xvm", Migrated, ""),
     ("fence_zvmip", Migrated, "z/VM"),
