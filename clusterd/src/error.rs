@@ -58,14 +58,6 @@ pub enum Wait {
          open this name there. If one is gone for good, call accept_loss"
     )]
     FirstStart,
-    /// No reachable replica has a state, and this node must not found a cluster
-    /// ([`Builder::join_only`](crate::Builder::join_only)), has found damaged files, or has a
-    /// record of an earlier state under this name.
-    #[error(
-        "no voter with a state responds, and this node must not found a cluster: start the \
-         others. If all state is gone for good, call accept_loss"
-    )]
-    NoCluster,
     /// Too few of the reachable replicas have kept their state. Writes may be missing in it.
     #[error(
         "too few voters have kept their state: start the others. If they are gone for good, call \
@@ -78,12 +70,6 @@ pub enum Wait {
          them, stop the nodes with the unwanted one, and move their state_dir aside"
     )]
     OtherHistory,
-    /// The cluster does not admit this node, so it cannot read, write or lead.
-    #[error(
-        "the cluster refuses this node: it was removed or never added, or its voters or \
-         failure_timeout differ from those of the members"
-    )]
-    Refused,
     /// This replica is receiving the state, or the vote of its node.
     #[error("this replica is catching up")]
     CatchUp,
@@ -91,4 +77,18 @@ pub enum Wait {
     /// voter must have started, and have opened all maps and machines.
     #[error("the voters or the members are changing: a new voter must be ready first")]
     Change,
+    /// No reachable replica has a state, and this node must not found a cluster
+    /// ([`Builder::join_only`](crate::Builder::join_only)), has found damaged files, or has a
+    /// record of an earlier state under this name.
+    #[error(
+        "no voter with a state responds, and this node must not found a cluster: start the \
+         others. If all state is gone for good, call accept_loss"
+    )]
+    NoCluster,
+    /// The cluster does not admit this node, so it cannot read, write or lead.
+    #[error(
+        "the cluster refuses this node: it was removed or never added, or its voters or \
+         failure_timeout differ from those of the members"
+    )]
+    Refused,
 }
