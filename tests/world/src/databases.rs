@@ -123,7 +123,7 @@ impl World {
         };
         (self.calm, self.hangs, self.crashes) = (true, false, false);
         (self.sloppy, self.lame, self.dead) = (None, None, None);
-        (self.watchdogs, self.reports) = (None, None);
+        (self.watchdogs, self.power) = (None, None);
         self.hosts.values_mut().for_each(|host| host.old = false);
         let ids = self.hosts.keys().copied();
         let release_0_4: BTreeSet<u32> =

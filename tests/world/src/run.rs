@@ -81,7 +81,7 @@ fn expect_none(failed: &BTreeMap<u64, String>) {
 /// Too rare for these worlds are `AdoptionForgotten`, `AnyBootOfWatchdog`, `ContestIgnored`,
 /// `NoPredecessor`, `PauseForEver`, `ProofNeverExpires` and `SameBootProves`, which unit tests
 /// cover.
-const BUGS: [(&str, u64); 51] = [
+const BUGS: [(&str, u64); 52] = [
     ("AbortForgotten", 1031),
     ("AbortProves", 29),
     ("AbsentForgotten", 2945),
