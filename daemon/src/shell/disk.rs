@@ -25,7 +25,7 @@ pub use self::writer::Disk;
 /// The digits of `u64::MAX`.
 const MAX_DIGITS: usize = 20;
 /// Maximum length of a valid file: two numbers, a space and a newline.
-const MAX_LENGTH: u64 = 2 * MAX_DIGITS as u64 + 2;
+const MAX_LENGTH: u64 = 42;
 
 /// Why the persistent state cannot be read or written.
 #[derive(Debug, Error)]

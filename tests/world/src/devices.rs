@@ -63,6 +63,18 @@ impl Call {
 }
 
 impl World {
+    /// Whether the same kind of caller on another host is fencing the victim.
+    fn is_fenced_by_another(&self, by: u32, victim: u32, caller: &Caller) -> bool {
+        let same = |call: &Call| match (&call.caller, caller) {
+            (Caller::Fenced(_), Caller::Fenced(_)) => call.connected,
+            (Caller::Manager, Caller::Manager) => {
+                call.connected && !call.forgotten && self.is_new()
+            }
+            _ => false,
+        };
+        self.calls.iter().any(|call| call.victim == victim && call.by != by && same(call))
+    }
+
     /// Calls the agent of a device, given its name and action. Without a device, `fence_node`
     /// reboots the host.
     pub(crate) fn fence(
@@ -79,15 +91,8 @@ impl World {
             Some("on") => Act::On,
             _ => Act::Reboot,
         };
-        let same = |call: &Call| match (&call.caller, &caller) {
-            (Caller::Fenced(_), Caller::Fenced(_)) => call.connected,
-            (Caller::Manager, Caller::Manager) => {
-                call.connected && !call.forgotten && self.is_new()
-            }
-            _ => false,
-        };
-        let rival = |call: &Call| call.victim == victim && call.by != by && same(call);
-        self.require(!self.calls.iter().any(rival), format_args!("two nodes fence the same one"));
+        let has_rival = self.is_fenced_by_another(by, victim, &caller);
+        self.require(!has_rival, format_args!("two nodes fence the same one"));
         if caller == Caller::Manager && self.is_new() {
             self.expect_pauses(victim);
         }

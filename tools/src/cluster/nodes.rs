@@ -162,8 +162,8 @@ impl Session<'_, '_, '_> {
         Ok(NodeChange { plan, remote, conf, hosts })
     }
 
-    /// Completes the plan of a new text: after its activation, the `joins` run, and the hosts of the
-    /// nodes that it lacks are locked out. So are those in `pending`, which were dropped earlier.
+    /// Completes the plan of a new text: after its activation, the `joins` run, and the hosts of
+    /// the nodes that it lacks are locked out. So are those in `pending`, dropped earlier.
     pub(super) fn follow_nodes(
         &self,
         draft: &Draft,

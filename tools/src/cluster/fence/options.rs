@@ -75,7 +75,8 @@ pub(in crate::cluster) struct DeviceOptions {
     #[arg(long)]
     pub(super) method: Option<String>,
     /// Remove a silent node after a second if the device reports that it is off. Ignored for
-    /// agents whose "off" can mean migrated or suspended. The argument trust_status=0 turns this off.
+    /// agents whose "off" can mean migrated or suspended. The argument trust_status=0 turns this
+    /// off.
     #[arg(long)]
     pub(super) trust_status: bool,
     /// File with the password; - for standard input.

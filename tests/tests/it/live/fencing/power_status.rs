@@ -107,8 +107,9 @@ esac
 #[test]
 fn a_guest_that_migrates_is_not_taken_for_fenced() {
     let device = "<fencedevice name=\"switch\" agent=\"fence_guest\" trust_status=\"1\" \
-                  action=\"off\" ip=\"localhost\" username=\"root\" identity_file=\"/etc/os-release\" \
-                  ssh_path=\"hypervisor\" login_timeout=\"30\" shell_timeout=\"30\"/>";
+                  action=\"off\" ip=\"localhost\" username=\"root\" \
+                  identity_file=\"/etc/os-release\" ssh_path=\"hypervisor\" \
+                  login_timeout=\"30\" shell_timeout=\"30\"/>";
     let Some(lab) = cluster(3, device, "<totem token=\"7000\"/>") else { return };
     if !has(&["fence_virsh"]) {
         return;
