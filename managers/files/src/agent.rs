@@ -70,6 +70,9 @@ pub fn next(table: &Table, name: &str, me: u32, local: &Local) -> Next {
         } else if table.silent().next().is_some() {
             // A node that has not reported yet may have seen that all nodes have prepared it.
             Next::Nothing
+        } else if table.report(me).and_then(|it| it.agreed.get(name)) > Some(&group.agreed) {
+            // The change of a joining node has lowered the agreed version until the next report.
+            Next::Nothing
         } else {
             Next::Discard
         };

@@ -53,6 +53,9 @@ fn a_prepared_change_waits_for_its_outcome() {
     report(&mut informed, 2, 1, 2);
     // This node has not stored the number yet.
     assert_eq!(next(&informed, "web", 1, &local), Next::Nothing);
+    planted::plant(Some("EarlyInstallation"));
+    assert_eq!(next(&informed, "web", 1, &local), Next::Commit);
+    planted::plant(None);
     let agreed = informed.group("web").map(|group| group.agreed.clone()).unwrap_or_default();
     for node in [1, 2] {
         let agreed = BTreeMap::from([("web".to_owned(), agreed.clone())]);
@@ -61,6 +64,30 @@ fn a_prepared_change_waits_for_its_outcome() {
         informed.on_command(node, Command::Report(report));
     }
     assert_eq!(next(&informed, "web", 1, &local), Next::Commit);
+}
+
+#[test]
+fn the_change_of_a_wiped_node_does_not_discard_an_agreed_version() {
+    let mut table = Table::default();
+    Shared::on_view(&mut table, [(2, 1)].into_iter());
+    report(&mut table, 2, 0, 0);
+    let (id, group, waiting) = ("b".to_owned(), "web".to_owned(), BTreeSet::new());
+    let (result, replaces) = (version(1), Replaces::None);
+    let change = Change { id: id.clone(), proposer: 2, source: 2, result, replaces, waiting };
+    table.on_command(2, Command::Propose { group: group.clone(), base: version(0), change });
+    Shared::on_view(&mut table, [(1, 1), (2, 1)].into_iter());
+    let agreed = BTreeMap::from([(group.clone(), Version { term: 1, ..version(2) })]);
+    let installed = BTreeMap::from([(group.clone(), version(1))]);
+    let own = Report { installed, agreed, ..Report::default() };
+    table.on_command(1, Command::Report(own.clone()));
+    table.on_command(2, Command::Prepared { group, id });
+    let prepared = Prepared { id: "a".to_owned(), version: version(2), has_begun: false };
+    let local = Local { installed: version(1), prepared: Some(prepared) };
+    assert_eq!(next(&table, "web", 1, &local), Next::Nothing);
+    assert!(must_report(&table, 1, &own));
+    table.on_command(1, Command::Report(own.clone()));
+    table.on_command(2, Command::Report(Report { agreed: own.agreed, ..Report::default() }));
+    assert_eq!(next(&table, "web", 1, &local), Next::Commit);
 }
 
 #[test]
