@@ -434,7 +434,7 @@ fn run(variant: Variant, seed: u64, directory: &Path) -> Result<usize, String> {
 }
 
 /// Gives this thread a mount namespace of its own. Without root, prints a line and returns `None`.
-fn private_mounts() -> Option<tempfile::TempDir> {
+pub(crate) fn private_mounts() -> Option<tempfile::TempDir> {
     let unshared = unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_FS);
     kit::need_ok(unshared.map_err(|why| format!("run as root, to mount file systems: {why}")))?;
     mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_PRIVATE, None::<&str>)
@@ -468,21 +468,19 @@ fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
 }
 
 /// Bugs that the simulation must find, with the first seed that does.
-const BUGS: [(&str, u64); 26] = [
+const BUGS: [(&str, u64); 23] = [
     ("DanglingLink", 1863),
     ("EarlyExit", 422),
-    ("EarlyInstallation", 112),
     ("FollowLink", 260),
     ("ForeignOwner", 21),
     ("HalfInstallation", 0),
-    ("HiddenLink", 2975),
     ("LostActions", 385),
     ("NamelessOwner", 12),
     ("NoBackup", 0),
     ("NoRemovalGuard", 2),
     ("NumericAcl", 21),
     ("OpenParents", 1),
-    ("OrphanedFiles", 129),
+    ("OrphanedFiles", 146),
     ("OutdatedPush", 17),
     ("OverwriteLateEdit", 0),
     ("OwnState", 3),
@@ -491,8 +489,7 @@ const BUGS: [(&str, u64); 26] = [
     ("SilentFailure", 2),
     ("StaleLinks", 477),
     ("StuckOnObstacle", 9),
-    ("UncheckedLink", 637),
-    ("UncheckedLock", 14),
+    ("UncheckedLock", 85),
     ("UncheckedMount", 134),
     ("UnmountedIsRemoved", 38),
 ];

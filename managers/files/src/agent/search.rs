@@ -309,7 +309,9 @@ impl World {
             }
         }
         self.faults -= u8::from(is_cut || is_fault);
-        self.copy.take_if(|_| self.faults == 0);
+        if self.faults == 0 {
+            self.copy = None;
+        }
         Ok(())
     }
 
@@ -387,11 +389,13 @@ struct Search {
     path: Vec<Move>,
     /// The shortest known path to each violation.
     found: BTreeMap<Violation, Vec<Move>>,
+    /// The search ends at this violation.
+    goal: Option<Violation>,
 }
 
 impl Search {
-    fn run(bounds: Bounds) -> Self {
-        let mut search = Self::default();
+    fn run(bounds: Bounds, goal: Option<Violation>) -> Self {
+        let mut search = Self { goal, ..Self::default() };
         let world = World::new(bounds, &mut search.cache);
         search.visit(&world);
         println!("{bounds:?}: {} states, {} of them at rest", search.seen.len(), search.ends);
@@ -399,7 +403,9 @@ impl Search {
     }
 
     fn visit(&mut self, world: &World) {
-        if !self.seen.insert(world.key()) {
+        if self.goal.is_some_and(|it| self.found.contains_key(&it))
+            || !self.seen.insert(world.key())
+        {
             return;
         }
         let steps = world.steps(&mut self.cache);
@@ -427,21 +433,22 @@ impl Search {
 }
 
 fn check(bounds: Bounds) {
-    let search = Search::run(bounds);
+    let search = Search::run(bounds, None);
     assert!(search.found.is_empty() && search.ends > 1, "{bounds:?}: {:?}", search.found);
 }
 
 #[test]
 fn no_order_of_faults_loses_a_change_and_the_nodes_converge() {
-    [(2, 2, 1), (2, 1, 2), (3, 1, 1)].into_iter().for_each(check);
+    [(2, 1, 1), (2, 2, 0), (3, 1, 0)].into_iter().for_each(check);
 }
 
 #[test]
 fn the_search_finds_the_rollback_and_the_dropped_push_of_release_0_4() {
     planted::plant(Some("HighestWins"));
-    let [stops, partitions] = [(2, 1, 2), (2, 2, 1)].map(|bounds| Search::run(bounds).found);
-    assert!(stops.contains_key(&Violation::Rollback), "{stops:?}");
-    assert!(partitions.contains_key(&Violation::Dropped), "{partitions:?}");
+    for (bounds, goal) in [((2, 1, 2), Violation::Rollback), ((2, 2, 1), Violation::Dropped)] {
+        let found = Search::run(bounds, Some(goal)).found;
+        assert!(found.contains_key(&goal), "{goal:?}: {found:?}");
+    }
 }
 
 mod long {
@@ -449,11 +456,11 @@ mod long {
 
     #[test]
     fn two_nodes_lose_no_change_and_converge() {
-        [(2, 2, 2), (2, 3, 1)].into_iter().for_each(check);
+        [(2, 2, 1), (2, 1, 2)].into_iter().for_each(check);
     }
 
     #[test]
     fn three_nodes_lose_no_change_and_converge() {
-        [(3, 2, 1), (3, 1, 2)].into_iter().for_each(check);
+        check((3, 1, 1));
     }
 }

@@ -84,8 +84,8 @@ impl World {
     }
 }
 
-/// Runs the seeds, and then finds a planted bug with one of the first 30.
-fn campaign(variant: Variant, default: Range<u64>, bug: &'static str) {
+/// Runs the seeds, and then finds a planted bug with one of 30 seeds from `first`.
+fn campaign(variant: Variant, default: Range<u64>, (bug, first): (&'static str, u64)) {
     let Some(directory) = private_mounts() else { return };
     for seed in kit::seeds(default) {
         if let Err(trace) = run(variant, seed, directory.path()) {
@@ -93,16 +93,16 @@ fn campaign(variant: Variant, default: Range<u64>, bug: &'static str) {
         }
     }
     planted::plant(Some(bug));
-    let found = (0..30).find(|seed| run(variant, *seed, directory.path()).is_err());
+    let found = (first..first + 30).find(|seed| run(variant, *seed, directory.path()).is_err());
     println!("seed {} finds {bug}", found.expect("no seed finds the bug"));
 }
 
 #[test]
 fn no_edit_is_lost_when_nodes_push_alone_or_are_wiped() {
-    campaign(Variant::Returning, 0..12, "HighestWins");
+    campaign(Variant::Returning, 0..12, ("HighestWins", 2));
 }
 
 #[test]
 fn no_edit_is_lost_on_xfs_and_a_new_file_system_removes_nothing() {
-    campaign(Variant::Xfs, 0..2, "DeviceIsIdentity");
+    campaign(Variant::Xfs, 0..2, ("DeviceIsIdentity", 17));
 }

@@ -2,11 +2,13 @@ use std::io::Write;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
 use confdb::cluster::files::{Group, Pattern, Prefix};
+use nix::mount::{MsFlags, mount, umount};
 
 use super::*;
 use crate::disk::interrupt_after;
 use crate::entry::{Kind, as_path};
 use crate::manifest::Manifest;
+use crate::simulation::private_mounts;
 
 /// The group `%root%/etc` in a directory of its own.
 struct Host {
@@ -114,6 +116,46 @@ fn a_linked_file_has_its_new_content_under_all_names() {
     other.take(&mut one, Mode::Keep).unwrap();
     assert!(!other.file("a-link").exists());
     assert_eq!(fs::read_to_string(other.file("a/file")).unwrap(), "2");
+}
+
+/// Runs `check` while a path is a mount point, without a planted bug and then with it.
+fn with_mount(path: &Path, bug: &'static str, mut check: impl FnMut() -> bool) -> [bool; 2] {
+    mount(Some(path), path, None::<&str>, MsFlags::MS_BIND, None::<&str>).unwrap();
+    let results = [None, Some(bug)].map(|bug| {
+        planted::plant(bug);
+        check()
+    });
+    umount(path).unwrap();
+    results
+}
+
+#[test]
+fn a_new_link_to_a_mount_point_is_refused_in_advance() {
+    let Some(_mounts) = private_mounts() else { return };
+    let (mut one, mut other) = (Host::new("bound-one"), Host::new("bound-other"));
+    fs::write(one.file("a"), "1").unwrap();
+    other.take(&mut one, Mode::Refuse).unwrap();
+    fs::hard_link(one.file("a"), one.file("b")).unwrap();
+    let refused = with_mount(&other.file("a"), "UncheckedLink", || {
+        other.take(&mut one, Mode::Refuse).is_err_and(|it| it.why.contains("is a hard link to"))
+    });
+    assert_eq!(refused, [true, false]);
+}
+
+#[test]
+fn a_link_is_unknown_together_with_its_first_name() {
+    let Some(_mounts) = private_mounts() else { return };
+    let (mut one, mut other) = (Host::new("hidden-one"), Host::new("hidden-other"));
+    fs::create_dir(one.file("a")).unwrap();
+    fs::write(one.file("a/file"), "1").unwrap();
+    fs::hard_link(one.file("a/file"), one.file("b")).unwrap();
+    other.take(&mut one, Mode::Refuse).unwrap();
+    fs::write(other.file("b"), "edited").unwrap();
+    let unknown = with_mount(&other.file("a"), "HiddenLink", || {
+        other.store.rescan();
+        other.store.scan().reason(b"%root%/etc/b").is_some()
+    });
+    assert_eq!(unknown, [true, false]);
 }
 
 #[test]

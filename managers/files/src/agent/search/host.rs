@@ -86,9 +86,10 @@ impl Host {
         host
     }
 
-    /// Removes the state. The files stay.
+    /// Removes the state. The files stay, but only the state has told a removed file from one that
+    /// never existed.
     pub(super) fn wipe(&mut self) {
-        *self = Self::new(self.disk);
+        *self = Self::new(self.disk.map(|it| if it.content == 0 { File::MISSING } else { it }));
     }
 
     pub(super) fn local(&self) -> &Local {
