@@ -58,11 +58,16 @@ enum Field {
     Origin = 2,
     Change = 3,
     Contested = 4,
+    Excluded = 5,
 }
 
 impl Fact {
     fn new(field: Field, stamp: Stamp, path: &[u8]) -> Self {
         Self { field: field.into(), stamp, path: path.to_vec() }
+    }
+
+    pub(crate) fn excluded(version: Stamp, path: &[u8]) -> Self {
+        Self::new(Field::Excluded, version, path)
     }
 
     fn horizon(number: u64) -> Self {
@@ -83,6 +88,8 @@ pub(crate) struct Lineage {
     changes: BTreeMap<Arc<[u8]>, Stamp>,
     /// Changes that a merge has left out. No user has replaced them, so their nodes keep them.
     contested: BTreeSet<(Vec<u8>, Stamp)>,
+    /// Changes that have taken an excluded path out of the version. They have removed no file.
+    excluded: BTreeSet<(Vec<u8>, Stamp)>,
 }
 
 impl Lineage {
@@ -101,9 +108,14 @@ impl Lineage {
         self.changes.get(path).copied().or_else(origin).unwrap_or_default()
     }
 
-    /// The tombstones: paths that an ancestor of the installed `manifest` has had.
+    fn was_excluded(&self, path: &[u8]) -> bool {
+        self.changes.get(path).is_some_and(|it| self.excluded.contains(&(path.to_vec(), *it)))
+    }
+
+    /// The tombstones: paths that a user has removed in an ancestor of the installed `manifest`.
     pub(crate) fn removed<'a>(&'a self, manifest: &'a Manifest) -> impl Iterator<Item = &'a [u8]> {
-        self.changes.keys().map(|path| &path[..]).filter(|path| manifest.get(path).is_none())
+        let paths = self.changes.keys().map(|path| &path[..]);
+        paths.filter(|path| manifest.get(path).is_none() && !self.was_excluded(path))
     }
 
     pub(crate) fn facts(&self) -> impl Iterator<Item = Fact> {
@@ -111,8 +123,9 @@ impl Lineage {
         let changes = self.changes.iter().map(|(path, it)| Fact::new(Field::Change, *it, path));
         let contested =
             self.contested.iter().map(|(path, it)| Fact::new(Field::Contested, *it, path));
+        let excluded = self.excluded.iter().map(|(path, it)| Fact::excluded(*it, path));
         let start = [Fact::horizon(self.horizon), Fact::new(Field::Origin, self.origin, b"")];
-        start.into_iter().chain(versions).chain(changes).chain(contested)
+        start.into_iter().chain(versions).chain(changes).chain(contested).chain(excluded)
     }
 
     /// The facts of a `version` that follows the number `previous`, and changes these paths.
@@ -168,6 +181,7 @@ impl Lineage {
         self.versions.retain(|it| it.number > horizon);
         self.changes.retain(|path, it| it.number > horizon || manifest.get(path).is_some());
         self.contested.retain(|(_, it)| it.number > horizon);
+        self.excluded.retain(|(_, it)| it.number > horizon);
         self.horizon = horizon;
     }
 }
@@ -181,6 +195,7 @@ impl<'f> Extend<&'f Fact> for Lineage {
                 Ok(Field::Origin) => self.origin = *stamp,
                 Ok(Field::Change) => drop(self.changes.insert(path[..].into(), *stamp)),
                 Ok(Field::Contested) => drop(self.contested.insert((path.clone(), *stamp))),
+                Ok(Field::Excluded) => drop(self.excluded.insert((path.clone(), *stamp))),
                 // A newer release has written it.
                 Err(_) => {}
             }

@@ -81,7 +81,9 @@ impl Side<'_> {
             if self.number > 0 || agreed.lineage.changes.contains_key(*path) {
                 facts.push(Fact::new(Field::Change, after, path));
             }
-            entries.push(manifest.version_shared(path));
+            if differing.contains(path) || !agreed.lineage.was_excluded(path) {
+                entries.push(manifest.version_shared(path));
+            }
         }
         Successor { number, manifest, entries, contested, facts }
     }
@@ -98,10 +100,12 @@ impl Side<'_> {
         let (own, other) = (self.lineage, agreed.lineage);
         let versions = other.versions.difference(&own.versions);
         let contested = other.contested.difference(&own.contested);
+        let excluded = other.excluded.difference(&own.excluded);
         let mut facts = vec![Fact::horizon(other.horizon)];
         facts.extend((self.number == 0).then(|| Fact::new(Field::Origin, other.origin, b"")));
         facts.extend(versions.map(|it| Fact::new(Field::Version, *it, b"")));
         facts.extend(contested.map(|(path, it)| Fact::new(Field::Contested, *it, path)));
+        facts.extend(excluded.map(|(path, it)| Fact::excluded(*it, path)));
         facts
     }
 

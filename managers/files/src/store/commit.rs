@@ -115,7 +115,10 @@ impl Store {
         let settled = settled.map(|it| it.path.clone()).collect();
         self.history.commit(journal.head.number);
         let is_repair = journal.head.number == self.base().number;
-        let exceptions = Exceptions { kept: origins.into_values().collect(), settled, leftovers };
+        let missing = journal.entries.iter().filter(|it| it.is_missing()).map(|it| &it.path);
+        let excluded = missing.filter(|it| !self.scope.includes(&self.scope.local(it)));
+        let (origins, excluded) = (origins.into_values().collect(), excluded.cloned().collect());
+        let exceptions = Exceptions { kept: origins, settled, leftovers, excluded };
         self.state.install(journal, exceptions)?;
         for (path, why) in kept {
             let before = self.missed.get(&path).filter(|_| is_repair);

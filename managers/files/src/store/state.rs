@@ -58,6 +58,8 @@ pub(super) struct Exceptions {
     pub(super) kept: Vec<Entry>,
     pub(super) settled: Vec<Vec<u8>>,
     pub(super) leftovers: Vec<Entry>,
+    /// Paths that leave the version because they are excluded. Their files stay.
+    pub(super) excluded: Vec<Vec<u8>>,
 }
 
 /// An encoded [`Delta`] with its SHA-256, which shows a write that a crash has interrupted.
@@ -179,7 +181,7 @@ impl State {
     /// Records an installation.
     pub(super) fn install(&mut self, journal: &Journal, exceptions: Exceptions) -> io::Result<()> {
         let Journal { head, entries, .. } = journal;
-        let Exceptions { kept, settled, leftovers } = exceptions;
+        let Exceptions { kept, settled, leftovers, excluded } = exceptions;
         let (number, change, mut facts) = (head.number, head.id.clone(), journal.facts.clone());
         if facts.is_empty() && number != self.base.number {
             // A push of named files also lists those that it does not change.
@@ -187,6 +189,7 @@ impl State {
             let changes = entries.iter().filter(|it| !base.version_shared(&it.path).is_same(it));
             let stamp = Stamp::of(number, &base.with_shared(entries));
             facts = Lineage::step(self.base.number, stamp, changes.map(|it| &it.path[..]));
+            facts.extend(excluded.iter().map(|path| Fact::excluded(stamp, path)));
         }
         let is_sum = Format::of(&head.digest) == Format::Sum;
         let delta = Delta { number, is_sum, change, kept, settled, ..Delta::default() };
