@@ -12,6 +12,10 @@ use crate::leader::table::Table;
 use crate::overview::Overview;
 use crate::{Replica, lock};
 
+/// Recorded like a group after a program has accepted a loss of the lease table, and with it of
+/// records. The name of a real group has slashes.
+const CONSENT: &str = "consent";
+
 /// The facts about an empty replica that the decision needs.
 pub(crate) struct Founder<'a> {
     pub(crate) group: &'a str,
@@ -37,8 +41,6 @@ struct Facts {
     recorded: BTreeSet<String>,
     is_current: bool,
     has_had_loss: bool,
-    /// Whether the program has accepted a loss of the lease table.
-    has_consented: bool,
 }
 
 impl Founding {
@@ -52,11 +54,10 @@ impl Founding {
         let is_recorded = facts.recorded.contains(founder.group);
         let is_allowed = if !self.is_join_only && !founder.is_damaged {
             !is_recorded || !founder.is_durable
-        } else if founder.is_lease_table {
-            !facts.started.is_empty()
         } else {
-            let may_lack_record = facts.has_had_loss && (founder.is_damaged || facts.has_consented);
-            facts.is_current && !is_recorded && !may_lack_record
+            let has_consented = facts.started.contains(CONSENT) || facts.recorded.contains(CONSENT);
+            let may_lack_record = facts.has_had_loss && (founder.is_damaged || has_consented);
+            !founder.is_lease_table && facts.is_current && !is_recorded && !may_lack_record
         };
         is_allowed.then_some(self.listens_until)
     }
@@ -66,7 +67,7 @@ impl Founding {
     }
 
     pub(crate) fn on_consent(&self) {
-        lock(&self.facts).has_consented = true;
+        self.on_ready(CONSENT);
     }
 }
 

@@ -154,11 +154,10 @@ impl Node {
     /// have its vote. In a rolling restart, wait for this before the next node stops. Cancel safe.
     ///
     /// # Errors
-    /// The error that has stopped the node.
+    /// The error that has stopped the node, or an open map or machine.
     pub async fn ready(&self) -> Result<(), Error> {
         self.0.leases.table().ready().await?;
-        self.0.registry.overview.until_all(|replica| replica.is_ready).await;
-        self.0.leases.table().check()
+        self.0.registry.overview.until_all(|replica| replica.is_ready).await
     }
 
     /// The condition of the lease table, which says why [`Node::lead`] waits.
@@ -168,8 +167,8 @@ impl Node {
     }
 
     /// Like [`Replica::accept_loss`], for the lease table. The absent voters must be gone for good:
-    /// otherwise there can be two leaders. Maps and machines need their own consent. But the table
-    /// records which of them exist, so one that no voter has may later start empty.
+    /// otherwise there can be two leaders. Maps and machines need their own consent. The table
+    /// records which of them exist, so with `join_only`, new ones need it from then on, too.
     pub async fn accept_loss(&self) {
         self.0.registry.overview.founding.on_consent();
         self.0.leases.table().accept_loss().await;
@@ -265,7 +264,8 @@ impl Node {
     /// [`Error::Unavailable`] without quorum or during another change. [`Error::Invalid`] if the
     /// cluster refuses the change for another reason, or has daemons as members.
     /// [`Error::OutcomeUnknown`] without a reply; the call can be repeated. [`Error::Io`] if the
-    /// change is in force, and this node cannot store it.
+    /// change is in force, and this node cannot store it. The error that has stopped an open map or
+    /// machine.
     pub async fn add_voter(&self, id: u32, host: &str) -> Result<(), Error> {
         self.set_voter(id, Some(host)).await
     }
@@ -332,8 +332,8 @@ impl Node {
                 nodes == voters || nodes.contains(&id) != voters.contains(&id)
             }
         };
-        if timeout(REQUEST_TIMEOUT, overview.until_all(is_settled)).await.is_ok() {
-            return Ok(());
+        if let Ok(result) = timeout(REQUEST_TIMEOUT, overview.until_all(is_settled)).await {
+            return result;
         }
         let groups = overview.exceptions(is_settled);
         warn!(?groups, "the voters stay unchanged: not all of them have a vote in these groups");

@@ -2,11 +2,13 @@
 //! readiness and seats.
 
 use std::collections::BTreeMap;
+use std::sync::{Mutex, Weak};
 
 use tokio::sync::watch;
 
 use crate::founding::Founding;
 use crate::replication::Seating;
+use crate::{Error, Status, lock};
 
 /// The condition of one replica.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -21,11 +23,13 @@ pub(crate) struct Overview {
     pub(crate) founding: Founding,
     /// The running replicas, by group.
     replicas: watch::Sender<BTreeMap<String, Summary>>,
+    /// The status of each replica that has stopped. It exists while the program has a handle.
+    stopped: Mutex<BTreeMap<String, Weak<Mutex<Status>>>>,
 }
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        Self { founding, replicas: watch::Sender::default() }
+        Self { founding, replicas: watch::Sender::default(), stopped: Mutex::default() }
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {
@@ -36,20 +40,29 @@ impl Overview {
         if self.replicas.borrow().get(group) == Some(&summary) {
             return;
         }
+        lock(&self.stopped).remove(group);
         if summary.is_ready {
             self.founding.on_ready(group);
         }
         self.replicas.send_modify(|all| drop(all.insert(group.to_owned(), summary)));
     }
 
-    pub(crate) fn remove(&self, group: &str) {
+    /// Notes that a replica has ended. `status` is `None` if the program has closed it.
+    pub(crate) fn remove(&self, group: &str, status: Option<Weak<Mutex<Status>>>) {
+        let mut stopped = lock(&self.stopped);
+        stopped.retain(|_, it| it.strong_count() > 0);
+        stopped.extend(status.map(|it| (group.to_owned(), it)));
+        drop(stopped);
         self.replicas.send_modify(|all| drop(all.remove(group)));
     }
 
-    /// Waits until a condition holds for all running replicas.
-    pub(crate) async fn until_all(&self, holds: impl Fn(&Summary) -> bool) {
+    /// Waits until a condition holds for all running replicas. Returns the error of one that has
+    /// stopped and is still open.
+    pub(crate) async fn until_all(&self, holds: impl Fn(&Summary) -> bool) -> Result<(), Error> {
         // Fails only without a sender.
         let _ = self.replicas.subscribe().wait_for(|all| all.values().all(&holds)).await;
+        let error = |status: &Weak<Mutex<Status>>| lock(&*status.upgrade()?).stopped.clone();
+        lock(&self.stopped).values().find_map(error).map_or(Ok(()), Err)
     }
 
     /// The groups for which a condition does not hold.

@@ -93,7 +93,7 @@ pub(crate) type HashFunction<M> = fn(&M) -> Option<(StateHash, usize)>;
 
 struct Shared<M> {
     machine: Mutex<M>,
-    status: Mutex<Status>,
+    status: Arc<Mutex<Status>>,
     /// Notified after a change of the machine or the status.
     changed: Notify,
     hooks: Option<LeaseHooks<M>>,
@@ -113,7 +113,7 @@ impl<M: Machine> Replica<M> {
         let (unresponsive, differing) = (Vec::new(), Vec::new());
         let status =
             Status { waiting: Some(Wait::Majority), unresponsive, differing, stopped: None };
-        let (machine, status) = (Mutex::default(), Mutex::new(status));
+        let (machine, status) = (Mutex::default(), Arc::new(Mutex::new(status)));
         let shared = Arc::new(Shared { machine, status, changed: Notify::new(), hooks, hash });
         let (requests, queue) = mpsc::channel(QUEUE);
         let (host, node) = (Arc::clone(&place.host), place.node);

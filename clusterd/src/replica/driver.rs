@@ -348,7 +348,8 @@ fn missing(view: &View, replicas: &[u32]) -> Option<String> {
 impl<M: Machine> Drop for Driver<M> {
     fn drop(&mut self) {
         lock(&self.shared.status).stopped.get_or_insert(Error::Stopped);
-        self.place.overview.remove(&self.place.group);
+        let status = (!self.requests.is_closed()).then(|| Arc::downgrade(&self.shared.status));
+        self.place.overview.remove(&self.place.group, status);
         self.shared.changed.notify_waiters();
     }
 }

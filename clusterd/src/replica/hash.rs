@@ -2,7 +2,7 @@
 //!
 //! The order of maps and sets does not count, because that of a `HashMap` differs between
 //! processes. Two releases of a program may have other fields, so the hash comes with the *layout*
-//! under each field name, and only hashes with the same layouts are compared.
+//! under each field name, and only hashes whose layouts do not contradict each other are compared.
 
 use std::collections::BTreeMap;
 use std::fmt::Error;
@@ -15,6 +15,9 @@ use crate::replication::wire::StateHash;
 /// value, and one for each byte of a string.
 const MAX_COST: usize = 8 << 20;
 const VALUE_COST: usize = 32;
+
+/// More layouts under one field name are merged. Those of a flattened map depend on its keys.
+const MAX_LAYOUTS: usize = 16;
 
 /// The hash of an unordered collection of values.
 #[derive(Debug, Default)]
@@ -42,10 +45,15 @@ impl Sum {
     }
 
     pub(crate) fn finish(&self) -> StateHash {
+        let used = self.layouts.iter().filter(|(_, count)| **count > 0);
+        let used: Vec<(u64, u64)> = used.map(|(it, _)| *it).collect();
         let mut layouts = BTreeMap::new();
-        for ((field, layout), _) in self.layouts.iter().filter(|(_, count)| **count > 0) {
-            let all = layouts.entry(*field).or_default();
-            *all = mix(*all, *layout);
+        for of_field in used.chunk_by(|one, other| one.0 == other.0) {
+            let size = if of_field.len() > MAX_LAYOUTS { of_field.len() } else { 1 };
+            for part in of_field.chunks(size) {
+                let field = part[0].0;
+                layouts.insert(part.iter().fold(field, |all, (_, it)| mix(all, *it)), field);
+            }
         }
         StateHash { hash: self.hash, layouts }
     }

@@ -4,7 +4,7 @@
 //! message, which no replica has passed yet. Each one sends its hash when it has applied that
 //! entry. The result is only reported. Replicas of release 0.4 ignore both messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::wire::{Body, Digest, Position, StateHash};
@@ -39,10 +39,17 @@ pub(super) struct Comparison {
 }
 
 impl StateHash {
-    /// Whether the states are equal; `None` if the programs have other fields.
+    /// Whether the states are equal; `None` if the programs have other fields. A type that
+    /// only one state has is no sign of that: a collection may be empty in the other one.
     fn equals(&self, other: &Self) -> Option<bool> {
-        let agrees = |(field, layout)| other.layouts.get(field).is_none_or(|it| it == layout);
-        self.layouts.iter().all(agrees).then_some(self.hash == other.hash)
+        let is_comparable = self.exclusive_fields(other).is_disjoint(&other.exclusive_fields(self));
+        is_comparable.then_some(self.hash == other.hash)
+    }
+
+    /// The fields with a type that the other state lacks.
+    fn exclusive_fields(&self, other: &Self) -> BTreeSet<u64> {
+        let exclusive = self.layouts.iter().filter(|(it, _)| !other.layouts.contains_key(it));
+        exclusive.map(|(_, field)| *field).collect()
     }
 }
 

@@ -51,11 +51,14 @@ impl<S: State> Core<S> {
             && is_majority(&self.roster.voters, |node| self.members.contains(node))
     }
 
+    fn wall_micros(&self) -> u64 {
+        u64::try_from(self.wall.as_micros()).unwrap_or(0)
+    }
+
     /// Proposes a new epoch.
     pub(super) fn prepare(&mut self) {
         let highest = self.meta.promised.number.max(self.last_prepared);
-        let wall = u64::try_from(self.wall.as_micros()).unwrap_or(0);
-        self.last_prepared = highest.saturating_add(1).max(wall);
+        self.last_prepared = highest.saturating_add(1).max(self.wall_micros());
         self.prepare_at = self.now + RETRY_INTERVAL;
         let ballot = Ballot { number: self.last_prepared, nonce: self.nonce() };
         self.send_in(ballot, Body::Prepare(()));
@@ -231,7 +234,7 @@ impl<S: State> Core<S> {
                 });
             (obstacle == Wait::StateLost && (consents || (is_volatile && is_alone)), true)
         };
-        is_allowed.then(|| Force { nodes: nodes.clone(), consented })
+        is_allowed.then(|| Force { nodes: nodes.clone(), consented, wall: self.wall_micros() })
     }
 
     /// Why the election so far does not start an epoch.

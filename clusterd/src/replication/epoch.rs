@@ -46,7 +46,9 @@ impl Voters {
 
     /// Whether a consent in this history has given up the other one.
     pub(super) fn replaces(&self, other: &Self) -> bool {
-        self.origin == 0 && other.first_epoch().number <= self.consented_at
+        let (own, first) = (self.first_epoch(), other.first_epoch());
+        let is_own_past = own.nonce == first.nonce && other.consented_at <= self.consented_at;
+        self.origin == 0 && (is_own_past || first.number <= self.consented_at)
     }
 
     /// Whether the nodes with a seat have a majority without those that are `is_present`.
@@ -120,13 +122,15 @@ impl Epoch {
             let previous = || best.voters.current.get(node).copied();
             promises.get(node).map(|promise| promise.id).or_else(previous).unwrap_or(0)
         };
+        let now = if force.wall == 0 { ballot.number } else { force.wall };
+        let first = Ballot { number: now, ..ballot };
         let voters = Voters {
             current: force.nodes.iter().map(|node| (*node, id(node))).collect(),
             next: Seats::new(),
             lineage: ballot.nonce,
             origin: if force.consented { 0 } else { ballot.nonce },
-            founded: if best.last.index == 0 { ballot } else { best.voters.first_epoch() },
-            consented_at: if force.consented { ballot.number } else { 0 },
+            founded: if best.last.index == 0 { first } else { best.voters.first_epoch() },
+            consented_at: if force.consented { now } else { 0 },
         };
         let (epoch, entry) = Self::begin(ballot, donor, best.last, voters);
         Some((epoch, Entry { after_loss: true, ..entry }))

@@ -45,10 +45,11 @@ pub(crate) struct Voters {
     /// Nonce of the first epoch; 0 after the application has accepted a loss.
     #[prost(fixed64, tag = "4")]
     pub(crate) origin: u64,
-    /// The first epoch, also after a loss. Release 0.4 drops this field and the next one.
+    /// Time and nonce of the first epoch, also after a loss. Release 0.4 drops this field and the
+    /// next one.
     #[prost(message, required, tag = "5")]
     pub(crate) founded: Ballot,
-    /// Ballot number of the last accepted loss. It covers the histories that began until then.
+    /// Time of the last accepted loss. It covers the histories that began until then.
     #[prost(uint64, tag = "6")]
     pub(crate) consented_at: u64,
 }
@@ -189,6 +190,10 @@ pub(super) struct Force {
     /// Whether the application accepts a loss. Otherwise this is the first start.
     #[prost(bool, tag = "2")]
     pub(super) consented: bool,
+    /// Unix time of the sender in microseconds; 0 from release 0.4. The number of the ballot is no
+    /// substitute, because it keeps the time of a clock that was once ahead.
+    #[prost(uint64, tag = "3")]
+    pub(super) wall: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -286,7 +291,7 @@ pub(super) struct Chunk {
 pub(crate) struct StateHash {
     #[prost(fixed64, tag = "1")]
     pub(crate) hash: u64,
-    /// For the hash of each field name, a hash of the types under it.
+    /// A hash of each type under a field name, with the hash of that name.
     #[prost(btree_map = "fixed64, fixed64", tag = "2")]
     pub(crate) layouts: BTreeMap<u64, u64>,
 }

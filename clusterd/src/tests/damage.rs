@@ -183,6 +183,40 @@ fn replicas_that_differ_are_named_and_a_hash_map_alone_is_no_difference() {
     });
 }
 
+/// Nested collections, whose types show only while they have elements.
+#[derive(Default, Serialize, Deserialize)]
+struct Jobs {
+    queues: BTreeMap<u32, Vec<OldJob>>,
+    #[serde(skip)]
+    is_open: bool,
+}
+
+impl Machine for Jobs {
+    type Command = ();
+    type Reply = ();
+
+    fn apply(&mut self, (): ()) {
+        let job = std::mem::replace(&mut self.is_open, true).then(OldJob::default);
+        self.queues.entry(1).or_default().extend(job);
+    }
+}
+
+#[test]
+fn an_empty_collection_is_not_taken_for_another_release() {
+    Simulation::new(3).force_snapshots().run(async |cluster| {
+        let jobs = async |id| cluster.node(id).replicate::<Jobs>("it").await.unwrap();
+        let [a, _b, _c] = [jobs(1).await, jobs(2).await, jobs(3).await];
+        a.submit(()).await.unwrap();
+        sleep(SETTLE).await;
+        cluster.start(3).await;
+        let c = jobs(3).await;
+        c.ready().await.unwrap();
+        a.submit(()).await.unwrap();
+        sleep(SETTLE).await;
+        assert_eq!(a.status().differing, [3]);
+    });
+}
+
 #[test]
 fn a_hash_depends_on_each_value_and_a_layout_on_each_field() {
     #[derive(Serialize)]

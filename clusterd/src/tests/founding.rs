@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use super::returns::grow;
 use super::{Numbers, open, open_all, restart, value};
 use crate::testing::{Cluster, Simulation};
-use crate::{Error, Wait};
+use crate::{Error, Safety, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -32,6 +32,7 @@ async fn start_by_consent(cluster: &Cluster) -> Numbers {
     cluster.wipe(1);
     let map = join(cluster, 1).await;
     expect_consent(&map).await;
+    cluster.node(1).accept_loss().await;
     map
 }
 
@@ -98,7 +99,79 @@ fn a_consent_for_the_leases_does_not_cover_a_map() {
         let [_a, b, _c] = [join(cluster, 1).await, join(cluster, 2).await, join(cluster, 3).await];
         cluster.node(1).accept_loss().await;
         cluster.node(2).leader("job").await.unwrap();
+        sleep(SECOND).await;
+        // The table remembers the consent.
+        let _restarted = join(cluster, 1).await;
         expect_consent(&b).await;
+    });
+}
+
+#[test]
+fn a_consent_for_a_map_does_not_cover_the_leases() {
+    Simulation::new(1).durable().run(async |cluster| {
+        let _maps = grow(cluster).await;
+        let lease = Safety::Lease(2 * SECOND);
+        let leader = cluster.node(2).lead("job", lease).await.unwrap();
+        cluster.wipe(1);
+        cluster.partition(&[1]);
+        expect_consent(&join(cluster, 1).await).await;
+        let second = tokio::time::timeout(10 * SECOND, cluster.node(1).lead("job", lease)).await;
+        assert!(leader.is_valid() && second.is_err());
+        assert_eq!(cluster.node(1).status().waiting, Some(Wait::NoCluster));
+    });
+}
+
+#[test]
+fn a_clock_that_was_once_ahead_does_not_extend_a_consent() {
+    Simulation::new(1).durable().run(async |cluster| {
+        let right = cluster.wall_clock(1);
+        cluster.set_wall_clock(1, right + 1_000_000 * SECOND);
+        let first = open(cluster, 1).await;
+        first.put(1, 10).await.unwrap();
+        cluster.set_wall_clock(1, right + 3 * SECOND);
+        let add = async |by, new| {
+            cluster.node(by).add_voter(new, &format!("node{new}")).await.unwrap();
+            cluster.set_voters(new, &Vec::from_iter(1..=new));
+            let map = join(cluster, new).await;
+            cluster.node(new).ready().await.unwrap();
+            map
+        };
+        let second = add(1, 2).await;
+        cluster.wipe(1);
+        cluster.set_voters(1, &[1, 2]);
+        let _first = join(cluster, 1).await;
+        sleep(4 * SECOND).await;
+        second.accept_loss().await;
+        cluster.node(2).accept_loss().await;
+        cluster.node(1).ready().await.unwrap();
+        let _third = add(1, 3).await;
+
+        cluster.wipe(1);
+        cluster.partition(&[1]);
+        cluster.set_voters(1, &[1]);
+        let founder = restart(cluster, 1).await;
+        founder.put(1, 11).await.unwrap();
+        cluster.heal();
+        sleep(5 * SECOND).await;
+        assert_eq!(value(&second, 1).await, Some(10));
+        assert_eq!(founder.status().waiting, Some(Wait::OtherHistory));
+    });
+}
+
+#[test]
+fn a_node_is_not_ready_while_an_open_map_has_stopped() {
+    Simulation::new(3).run(async |cluster| {
+        let mut maps = Vec::new();
+        for id in 1..=3 {
+            maps.push(cluster.node(id).map::<u32, String>("texts").await.unwrap());
+        }
+        maps[0].put(1, "ten".to_owned()).await.unwrap();
+        let node = cluster.join(3).await;
+        let other_release: Numbers = node.map("texts").await.unwrap();
+        assert!(matches!(node.ready().await, Err(Error::Encoding(_))));
+        assert!(matches!(node.add_voter(4, "node4").await, Err(Error::Encoding(_))));
+        drop(other_release);
+        node.ready().await.unwrap();
     });
 }
 
