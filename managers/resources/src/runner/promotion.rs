@@ -34,10 +34,14 @@ impl Runner {
         if self.observe(primary).await == Answer::Done {
             return Answer::Done;
         }
-        if let Some(reason) = primary.clone_name().and_then(|clone| self.shared.veto(clone)) {
+        let clone = primary.clone_name().unwrap_or_default();
+        if let Some(reason) = self.shared.veto(clone) {
             return Answer::Failed(format!("its agent forbids a promotion: {reason}"));
         }
-        let answer = match self.job(primary, JobAction::Other("promote")).run().await {
+        self.shared.set_promoting(clone, true);
+        let answer = self.job(primary, JobAction::Other("promote")).run().await;
+        self.shared.set_promoting(clone, false);
+        let answer = match answer {
             Answer::Done if self.observe(primary).await == Answer::Done => return Answer::Done,
             Answer::Done => Answer::Failed("its monitor does not report the promotion".to_owned()),
             Answer::Absent(why) => return Answer::Absent(why),
@@ -52,6 +56,13 @@ impl Runner {
 
     /// Makes sure that the instance is not promoted. `ran` is whether it may have been promoted.
     pub(super) async fn demote(&self, primary: &Resource, ran: bool) -> Answer {
+        let clone = primary.clone_name().unwrap_or_default();
+        // The agent was killed, and the server may still complete what the agent has requested.
+        if self.shared.is_promoting(clone) {
+            let stopped = self.stop_instance(primary, "has not finished its promotion").await;
+            self.shared.set_promoting(clone, stopped != Answer::Done);
+            return stopped;
+        }
         match self.observe(primary).await {
             Answer::Stopped => return Answer::Done,
             Answer::Absent(why) if !ran => return Answer::Absent(why),
@@ -61,7 +72,11 @@ impl Runner {
         if self.observe(primary).await == Answer::Stopped {
             return Answer::Done;
         }
-        (self.log)(&format!("{} was not demoted, stopping its instance", primary.id()));
+        self.stop_instance(primary, "was not demoted").await
+    }
+
+    async fn stop_instance(&self, primary: &Resource, why: &str) -> Answer {
+        (self.log)(&format!("{} {why}, stopping its instance", primary.id()));
         let stopped = self.halt(&Resource { role: Role::Instance, ..primary.clone() }, true).await;
         if stopped == Answer::Done && self.observe(primary).await == Answer::Done {
             return Answer::Failed(STILL_RUNNING.to_owned());

@@ -7,7 +7,8 @@ use crate::plan::{Plan, Service};
 use crate::runner::Outcome;
 use crate::types::Types;
 
-/// An action fails if there is a file `fail.ACTION`, and does nothing with a file `skip.ACTION`.
+/// An action fails if there is a file `fail.ACTION`, does nothing with a file `skip.ACTION`, and
+/// does not end with a file `hang.ACTION`.
 const ROLES: &str = r#"#!/bin/sh
 d=$OCF_RESKEY_dir
 case $1 in
@@ -21,6 +22,7 @@ test $1 = monitor && exit $(cat $d/role || echo 7)
 echo "$1" >>$d/log
 test "$OCF_RESKEY_CRM_meta_promotable" = true -a ! -e $d/fail.$1 || exit 1
 test -e $d/skip.$1 && exit 0
+test -e $d/hang.$1 && rmdir $d/busy && exec sleep 60
 case $1 in
 start) if test -e $d/crashed; then echo 8; else echo 0; fi ;;
 demote) echo 0 ;;
@@ -74,6 +76,24 @@ async fn an_instance_that_is_not_demoted_is_stopped_or_the_stop_fails() {
         let mark = lab.mark(fault);
         assert_eq!(failed(&lab.runner.stop(&primary).await).0, "ocf:roles", "{fault}");
         std::fs::remove_file(mark).unwrap();
+    }
+    assert_eq!(lab.runner.stop(&primary).await, Outcome::Done);
+    assert!(lab.runner.probe(&instance).await.is_stopped());
+}
+
+#[tokio::test]
+async fn an_instance_whose_promotion_is_cancelled_is_stopped() {
+    let lab = Lab::new("cancelled-promotion");
+    let [instance, primary] = running(&lab).await;
+    lab.mark("hang.promote");
+    let has_begun = async {
+        while !lab.log().iter().any(|it| it == "promote") || lab.dir.join("busy").exists() {
+            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        }
+    };
+    tokio::select! {
+        outcome = lab.runner.start(&primary) => panic!("{outcome:?}"),
+        () = has_begun => {}
     }
     assert_eq!(lab.runner.stop(&primary).await, Outcome::Done);
     assert!(lab.runner.probe(&instance).await.is_stopped());
