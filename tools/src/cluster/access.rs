@@ -87,12 +87,26 @@ struct Dropped {
 }
 
 impl AccessList {
-    /// The list of a configuration. If a text without the keys was activated with another tool, the
-    /// list that this host has applied last stays in force.
+    /// The list of a configuration. If another tool has activated a text without the keys, or with
+    /// that of a dropped host, the list that this host has applied last stays in force.
     pub(super) fn of(conf: &Configuration) -> Self {
         let list = Self::written_in(conf);
-        let is_lost = find(&conf.tree, ENTRIES).is_empty() && conf.tree.original().is_none();
-        if is_lost { list.inheriting(Self::applied()) } else { list }
+        if conf.tree.original().is_some() {
+            return list;
+        }
+        let applied = Self::applied();
+        let is_lost = find(&conf.tree, ENTRIES).is_empty() || list.is_older_than(&applied);
+        if is_lost { list.inheriting(applied) } else { list }
+    }
+
+    /// Whether this list has a key that the other one has revoked. A host that becomes a node again
+    /// gets a new key.
+    fn is_older_than(&self, other: &Self) -> bool {
+        self.nodes.values().any(|it| other.has_revoked(&it.identity))
+    }
+
+    fn has_revoked(&self, key: &str) -> bool {
+        !key.is_empty() && self.dropped.values().any(|it| it.marks.contains(&ssh::mark(key)))
     }
 
     fn applied() -> Self {
@@ -104,6 +118,9 @@ impl AccessList {
         if earlier.cluster != self.cluster || earlier.version > self.version || !earlier.has_keys()
         {
             return self;
+        }
+        for entry in self.nodes.values_mut().filter(|it| earlier.has_revoked(&it.identity)) {
+            *entry = Entry::default();
         }
         for (name, old) in earlier.dropped {
             let dropped = self.dropped.entry(name).or_default();

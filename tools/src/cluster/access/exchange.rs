@@ -37,12 +37,19 @@ pub(in crate::cluster) struct Exchange {
     is_plain: bool,
     /// Whether the operator has requested it, so that a failed log-in is an error.
     is_requested: bool,
+    /// Whether a lock-out follows in any case.
+    revokes: bool,
 }
 
 impl Exchange {
     /// Limits the exchange to clusters that have had one.
     pub(in crate::cluster) fn only_if_used(self) -> Self {
         Self { is_wanted: false, ..self }
+    }
+
+    /// Suspends the nodes that are away, also if no lock-out is pending.
+    pub(super) fn revoking(self) -> Self {
+        Self { revokes: true, ..self }
     }
 
     /// Adds hosts that the nodes will connect to.
@@ -68,7 +75,7 @@ impl Exchange {
         let witness = Witness::of(&self.remote, &state.list);
         let is_done = self.nodes.iter().all(|it| state.list.nodes.contains_key(it))
             && lacking_keys(&state, &found).is_empty()
-            && updated(&state, &found) == state.list
+            && updated(&state, &found, self.revokes) == state.list
             && found.iter().all(|(host, it)| it.correction(host, &state.list).is_none())
             && witness.is_none_or(|witness| {
                 witness.status().is_ok_and(|status| witness.has_applied(&status, &state.list))
@@ -106,7 +113,7 @@ impl Exchange {
                 list(&blank)
             )));
         }
-        let mut new = updated(&state, &found);
+        let mut new = updated(&state, &found, self.revokes);
         if let Some(witness) = Witness::of(remote, &new) {
             match witness.authorize(&new).and_then(|()| witness.status()) {
                 Ok(status) => new.witness_server = status.key("server"),
@@ -175,7 +182,7 @@ fn lacking_keys(state: &State, found: &Surveys) -> Vec<String> {
         let key = it.output.key("identity");
         let listed = state.list.nodes.get(*node).filter(|it| !it.identity.is_empty());
         let is_old = listed.is_some_and(|it| it.is_suspended || it.identity != key)
-            || state.list.dropped.values().any(|it| it.marks.contains(&ssh::mark(&key)));
+            || state.list.has_revoked(&key);
         let is_able = !it.addresses().is_empty() && !it.output.key("server").is_empty();
         state.is_quorate && state.members.contains(*node) && is_able && (key.is_empty() || is_old)
     };
@@ -194,10 +201,10 @@ fn with_lost_keys(state: &State, found: &Surveys) -> AccessList {
     list
 }
 
-/// The list with the present keys of the members. While a lock-out is pending, the other nodes are
+/// The list with the present keys of the members. Before a lock-out, the other nodes are
 /// suspended.
-fn updated(state: &State, found: &Surveys) -> AccessList {
-    let (mut list, is_pending) = (state.list.clone(), !state.list.pending().is_empty());
+fn updated(state: &State, found: &Surveys, revokes: bool) -> AccessList {
+    let (mut list, is_pending) = (state.list.clone(), revokes || !state.list.pending().is_empty());
     for (node, entry) in list.nodes.iter_mut().filter(|_| state.is_quorate) {
         // The line of release 0.4 is all that is known of a node that is away.
         let lines = found.values().filter_map(|it| it.authorized.get(node));
@@ -253,7 +260,8 @@ impl Session<'_, '_, '_> {
         let peers = nodes.iter().map(|it| remote.destination(it).to_owned());
         let peers = peers.chain(AccessList::of(conf).witness).collect();
         let remote = remote.clone();
-        Exchange { remote, nodes, peers, is_wanted: is_plain, is_plain, is_requested: false }
+        let (is_wanted, is_requested, revokes) = (is_plain, false, false);
+        Exchange { remote, nodes, peers, is_wanted, is_plain, is_requested, revokes }
     }
 
     /// `cluster key ssh`.

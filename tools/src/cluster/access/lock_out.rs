@@ -98,13 +98,19 @@ fn change(remote: &Remote, here: &str, edit: impl FnOnce(&mut AccessList)) -> Ch
 }
 
 /// Whether a host is the one that the cluster has had under its name: it has a configuration of
-/// this cluster, and the listed key.
-pub(in crate::cluster) fn is_same_host(remote: &Remote, here: &Host, host: &Host) -> bool {
-    let Some((conf, its)) = here.conf().zip(host.conf()) else { return false };
+/// this cluster, and the key that the list or a line of release 0.4 has. `None` without such a key.
+pub(in crate::cluster) fn is_same_host(remote: &Remote, here: &Host, host: &Host) -> Option<bool> {
+    let is_ours =
+        |(conf, its): &(Configuration, Configuration)| its.cluster.name == conf.cluster.name;
+    let Some((conf, _)) = here.conf().zip(host.conf()).filter(is_ours) else { return Some(false) };
     let listed = AccessList::of(&conf).nodes.remove(&host.name).unwrap_or_default().identity;
-    let has_key = |it: Survey| it.output.key("identity") == listed;
-    its.cluster.name == conf.cluster.name
-        && (listed.is_empty() || Survey::of(remote, &host.name, &[]).is_ok_and(has_key))
+    let has = |key: &dyn Fn(Survey) -> bool| Survey::of(remote, &host.name, &[]).is_ok_and(key);
+    if !listed.is_empty() {
+        return Some(has(&|it| it.output.key("identity") == listed));
+    }
+    let mut own = Survey::of(&Remote::local(&here.name), &here.name, &[]).ok()?;
+    let mark = ssh::mark(&own.authorized.remove(&host.name)?.key);
+    Some(has(&|it| it.marks().contains(&mark)))
 }
 
 /// Whether a new host that joins as a configured node takes the place of another host. Otherwise
@@ -225,7 +231,7 @@ impl Session<'_, '_, '_> {
         // Without a key, any host could still join.
         lock_out.rotation = Some(self.rotation());
         let steps = vec![
-            self.exchange_keys(&cluster.remote, &nodes, &conf).only_if_used().into(),
+            self.exchange_keys(&cluster.remote, &nodes, &conf).only_if_used().revoking().into(),
             Step::later(move |_| {
                 let state = State::of(&lock_out.remote, &lock_out.here)?;
                 let pending = state.list.pending();

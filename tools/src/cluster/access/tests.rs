@@ -138,6 +138,17 @@ fn a_text_without_the_list_keeps_suspensions_and_pending_hosts() {
 }
 
 #[test]
+fn an_old_text_does_not_let_a_replaced_or_removed_host_in_again() {
+    let mut replaced = list();
+    replaced.drop_host("b", BTreeSet::new());
+    replaced.nodes.insert("b".into(), entry("new", "2001:db8::2"));
+    assert!(list().is_older_than(&replaced) && !replaced.is_older_than(&replaced));
+    assert_eq!(list().inheriting(replaced.clone()), replaced);
+    replaced.nodes.remove("b");
+    assert_eq!(list().inheriting(replaced).nodes["b"], Entry::default());
+}
+
+#[test]
 fn a_copy_of_the_line_of_a_dropped_host_is_found() {
     let (host, mut list) = (Host::new(""), list());
     host.apply(&list);

@@ -22,6 +22,7 @@ use crate::cluster::draft::Draft;
 use crate::cluster::edit::{descendants, finding_of, findings, value};
 use crate::cluster::finding::{Finding, Level, any_problem};
 use crate::cluster::flags::EditOptions;
+use crate::cluster::plan::join::key_and_witness;
 use crate::cluster::question::Question;
 use crate::cluster::report::secrets::HIDDEN;
 use crate::cluster::service::hosts::{self, Definition, definitions};
@@ -94,6 +95,7 @@ pub(crate) fn objections(socket: &Path, daemon: &mut Connection, text: &[u8]) ->
     let old = daemon.running().ok().and_then(|it| configuration(CONF, &it.text).ok());
     let Some((old, new)) = old.zip(configuration(CONF, text).ok()) else { return Vec::new() };
     let mut findings = dropped_nodes(&old, &new);
+    findings.extend(dropped_witness(&old, &new));
     lost_fencing(&old.tree, &new.tree, &mut findings);
     let proposal = Proposal::new(&old, &new, String::from_utf8_lossy(&normalize(text)).into());
     let mut cluster = RealCluster::at(socket);
@@ -216,7 +218,17 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
         let what = "the file is a copy without its passwords";
         found.push(Finding::problem([here], what, "insert them, or use another copy"));
     }
+    let witness = dropped_witness(old, new);
+    found.extend(witness.map(|it| if draft.force { it.into_warning() } else { it }));
     found
+}
+
+/// A witness that the new text lacks. Later lock-outs would not revoke the certificate there.
+fn dropped_witness(old: &Configuration, new: &Configuration) -> Option<Finding> {
+    let witness =
+        key_and_witness(old).1.filter(|it| key_and_witness(new).1.as_ref() != Some(it))?;
+    let what = "it is no longer the witness, and still votes for hosts with the old configuration";
+    Some(Finding::problem([witness], what, "remove it first: cluster witness remove"))
 }
 
 /// Nodes that the new text lacks. `cman_tool` cannot lock their hosts out.

@@ -362,6 +362,24 @@ fn a_text_drops_a_node_without_ssh_and_a_later_apply_locks_it_out() {
 }
 
 #[test]
+fn no_edit_drops_the_witness_and_a_stolen_node_loses_its_shell() {
+    let _alone = lab::alone();
+    let Some(mut site) = Site::new(3) else { return };
+    site.authorize(1, &[2, 3, 4]);
+    site.ok(1, "cluster setup web node1 node2 node3 --witness witness");
+    let refused =
+        site.exits(1, 1, "VISUAL='sed -i /host=.witness/s/witness/other/' cluster config edit");
+    assert!(refused.contains("remove it first: cluster witness remove"), "{refused}");
+    site.ok(1, "cluster witness remove");
+    site.unauthorize(&[2, 3, 4]);
+    site.switch_off(3);
+    site.await_members(1, 2);
+    site.ok(1, "cluster key revoke --force");
+    site.switch_on(3);
+    assert_eq!([1, 2].map(|host| site.has_shell(3, host)), [false; 2]);
+}
+
+#[test]
 fn the_lines_of_the_administrator_stay_and_destroy_leaves_no_secret() {
     let _alone = lab::alone();
     let Some(site) = Site::new(3) else { return };

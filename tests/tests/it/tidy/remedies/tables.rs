@@ -23,6 +23,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
             ("cluster/nodes.rs", "cluster key revoke"),
         ],
     ),
+    (
+        "no_edit_drops_the_witness_and_a_stolen_node_loses_its_shell",
+        &[("gate/config.rs", "cluster witness remove")],
+    ),
     ("lines_of_release_0_4_are_revoked_and_replaced", &[("access/check.rs", "cluster key ssh")]),
     (
         "a_node_that_another_tool_has_dropped_is_reported_and_locked_out",
