@@ -79,9 +79,9 @@ fn expect_none(failed: &BTreeMap<u64, String>) {
 /// simulation that has detected it. The search begins with that seed.
 ///
 /// Too rare for these worlds are `AdoptionForgotten`, `AnyBootOfWatchdog`, `ContestIgnored`,
-/// `NoPredecessor`, `PauseForEver`, `ProofNeverExpires` and `SameBootProves`, which unit tests
-/// cover.
-const BUGS: [(&str, u64); 52] = [
+/// `NoPredecessor`, `OffIsProof`, `PauseForEver`, `ProofNeverExpires` and `SameBootProves`, which
+/// unit tests cover.
+const BUGS: [(&str, u64); 51] = [
     ("AbortForgotten", 1031),
     ("AbortProves", 29),
     ("AbsentForgotten", 2945),
@@ -94,7 +94,7 @@ const BUGS: [(&str, u64); 52] = [
     ("CallBeforeBegun", 1839),
     ("CrashIsLoss", 23),
     ("DependIgnored", 0),
-    ("EveryOffIsTrusted", 28),
+    ("EveryOffIsTrusted", 521),
     ("ExclusiveIgnored", 6),
     ("FailureIsSuccess", 4),
     ("FalseSuccessCounts", 111),
@@ -109,7 +109,6 @@ const BUGS: [(&str, u64); 52] = [
     ("LookSkipped", 0),
     ("LossIgnored", 3),
     ("LostForgotten", 224),
-    ("OffIsProof", 200),
     ("OffOfAnyBoot", 47),
     ("OnBetweenOffs", 35),
     ("OneRestartMore", 21),
@@ -136,19 +135,13 @@ const BUGS: [(&str, u64); 52] = [
     ("WorkForEver", 10),
 ];
 
-/// The same for the promotion of clones, with the seeds after [`FIRST_SEED`].
-const PROMOTION_BUGS: [(&str, u64); 11] = [
+/// The same for the promotion of clones, with the seeds after [`FIRST_SEED`]. The unit tests of
+/// `services` plant further ones, whose effect a second rule hides in these worlds.
+const PROMOTION_BUGS: [(&str, u64); 4] = [
     ("AbsentIsOlder", 0),
-    ("AnyRecordCounts", 0),
-    ("BlankIsOlder", 0),
-    ("LastForEver", 0),
-    ("ObservationsOutlast", 0),
-    ("OldPrimaryUnrecorded", 0),
-    ("PermitUnchecked", 0),
-    ("PromotedBeforeStored", 0),
-    ("RestartStaysCurrent", 0),
-    ("TickIgnored", 0),
-    ("VetoIgnored", 0),
+    ("AnyRecordCounts", 8),
+    ("PermitUnchecked", 51),
+    ("PromotedBeforeStored", 104),
 ];
 
 /// Number of simulations for each bug.

@@ -248,3 +248,10 @@ fn a_node_that_is_reported_off_gets_a_short_head_start_in_a_fence_race() {
         assert!(!domain.is_safe(2, 1), "a report is no proof");
     }
 }
+
+#[test]
+fn a_report_that_counts_as_a_proof_is_found() {
+    common::planted::plant(Some("OffIsProof"));
+    let test = a_node_that_is_reported_off_gets_a_short_head_start_in_a_fence_race;
+    assert!(std::panic::catch_unwind(test).is_err());
+}

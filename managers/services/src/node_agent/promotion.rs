@@ -249,3 +249,6 @@ impl Promotions {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -82,3 +82,16 @@ fn the_last_primary_yields_to_an_old_manager_only_if_that_has_followed_it() {
     let followed = Record { secondaries: BTreeSet::from([2]), ..after(&[1]) };
     assert_eq!(obstacles(&restarted(&[followed]), Presence::Old), [Some(Obstacle::Blank(2))]);
 }
+
+#[test]
+fn planted_bugs_are_found() {
+    let bugs: [(&str, fn()); 3] = [
+        ("BlankIsOlder", an_absent_or_wiped_node_may_have_been_the_primary),
+        ("TickIgnored", a_restored_primary_and_diverged_histories_need_consent),
+        ("VetoIgnored", only_a_consent_overrules_a_veto),
+    ];
+    for (bug, test) in bugs {
+        common::planted::plant(Some(bug));
+        assert!(std::panic::catch_unwind(test).is_err(), "{bug}");
+    }
+}

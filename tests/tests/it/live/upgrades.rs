@@ -170,7 +170,10 @@ fn upgrade(transport: &str) {
     let mut copies: Vec<KvReplica> =
         ALL.into_iter().map(|host| KvReplica::of(&former.programs, &lab, host)).collect();
     copies.iter().for_each(|copy| copy.view("1 2 3"));
-    let manager = compiled_with(&former.programs, &former.source.join("capi"), &lab, "manager");
+    // Release 0.4 has moved the crate.
+    let capi = ["client/capi", "capi"].map(|it| former.source.join(it));
+    let capi = capi.iter().find(|it| it.exists()).expect("every release has the crate");
+    let manager = compiled_with(&former.programs, capi, &lab, "manager");
     let before = ALL.map(|host| shown(&lab, host, &manager));
     assert!(before[0].contains("quorate: 1\ncount: 3\n"), "{}", before[0]);
     let now = programs().expect("there is a lab");

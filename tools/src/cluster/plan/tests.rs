@@ -4,6 +4,7 @@ use super::change::{add, add_witness, remove, remove_witness, replace};
 use super::config::{NewCluster, cluster_conf};
 use super::setup::setup;
 use super::{lines, shell_quote};
+use crate::cluster::access::inventory::erase;
 use crate::cluster::command::{Checked, Step};
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Daemon, Host, HostReport, KeyFile, QdeviceState};
@@ -186,7 +187,6 @@ fn removing_a_node_keeps_quorum() {
         ["iscsi3: cman_tool -t 60 -w leave", "iscsi1: cluster wait --gone -- iscsi3"]
     );
     assert!(steps[2].contains(TWO_NODE) && !steps[2].contains("iscsi3"), "{steps:?}");
-    assert_eq!(steps.last().unwrap(), "iscsi3: rm -f /etc/cluster/cluster.conf");
     // A node that cannot be reached is removed by the others.
     all = nodes(3, 2, &conf(3));
     assert!(done(remove(&all[0], "iscsi3", None))[0].contains(TWO_NODE));
@@ -209,7 +209,10 @@ fn a_removed_node_leaves_its_failover_domains_and_keeps_no_password() {
         steps[2].contains(r#"<failoverdomainnode name="iscsi1"/></failoverdomain>"#),
         "{steps:?}"
     );
-    let steps = steps[3..].concat();
+    let erasure = erase(&all[2], &all[2].conf().unwrap().cluster, true);
+    let steps = texts(Ok(Step::stages(erasure).collect()));
+    assert!(steps.last().unwrap().contains("remove /etc/cluster/cluster.conf,"), "{steps:?}");
+    let steps = steps.concat();
     assert!(steps.contains("password=\"(hidden)\"") && !steps.contains("hunter2"), "{steps}");
 }
 

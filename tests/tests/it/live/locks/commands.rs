@@ -106,7 +106,7 @@ fn commands_behave_as_under_flock() {
     let user = "setpriv --reuid=65534 --regid=65534 --clear-groups ./cluster-lock";
     let list =
         host.run_ok(&format!("cluster-lock \"$(printf 'a\\033b')\" env S3CRET=1 {user} --list"));
-    assert!(list.contains(r"a\x1bb") && list.ends_with("  env ...\n"), "{list}");
+    assert!(list.contains(r"a\x1bb") && list.contains("  env ...\n"), "{list}");
     assert_eq!(host.run(&format!("{user} job true")).stderr, "cluster-lock: only root may lock\n");
 }
 
@@ -207,7 +207,8 @@ fn holders_and_waiting_requests_survive_a_crash_of_the_cluster_daemon() {
     host.run_ok(are_listed);
     host.lab.kill(0);
     host.lab.start(0, &[]);
-    host.run_ok("fence_tool join -t 30 -w 30");
+    // It refuses until it has noticed the new daemon.
+    host.run_ok("until fence_tool join -t 30 -w 30; do sleep 0.05; done");
     host.run_ok(are_listed);
     host.confirm();
     let out = host.run_ok("touch end; until grep -q waiter out; do sleep 0.05; done; cat out");

@@ -1,0 +1,148 @@
+//! The observations of two nodes whose agents always succeed.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use common::now::Now;
+use common::planted::plant;
+use common::replica::Standing;
+
+use super::{MAX_PAUSE, Promotions, Records};
+use crate::clones::ClonePolicy;
+use crate::machine::{Job, Operation, Outcome, RULES, RULES_3, Request, Services, Ticket};
+use crate::node_agent::{Action, Input, NodeAgent};
+use crate::policy::{ClusterPolicy, NodePolicy, Policy};
+use crate::promotion::Report;
+
+const PRIMARY: &str = "service:db";
+
+/// A process id that announces these rules.
+const fn pid(rules: u32) -> u32 {
+    rules << 24
+}
+
+#[derive(Default)]
+struct Pair {
+    agents: BTreeMap<u32, NodeAgent>,
+    services: Services,
+    now: Duration,
+}
+
+impl Pair {
+    /// Starts a clone with its primary on node 1, whose manager has these rules.
+    fn new(rules: u32) -> Self {
+        let node = |id| NodePolicy { name: format!("node{id}"), fenced: true, standby: false };
+        let primary = Policy { with: Some("clone:db".to_owned()), ..Policy::default() };
+        let primary = Some((PRIMARY.to_owned(), primary));
+        let clone = ClonePolicy { instance: Policy::default(), primary };
+        let policies = ClusterPolicy {
+            version: 1,
+            nodes: [1, 2].map(|id| (id, node(id))).into(),
+            clones: [("clone:db".to_owned(), clone)].into(),
+            ..ClusterPolicy::default()
+        };
+        let mut pair = Self::default();
+        pair.services.on_view([(1, pid(rules)), (2, pid(RULES))]);
+        for id in [1, 2] {
+            let mut agent = NodeAgent::new(id, format!("boot{id}"), 1, true);
+            if id == 2 || rules == RULES {
+                Promotions::attach(&mut agent, Records::new());
+            }
+            pair.agents.insert(id, agent);
+        }
+        pair.run([1, 2].map(|id| (id, Input::Configured(Box::new(policies.clone())))));
+        assert_eq!(pair.services.services()[PRIMARY].owner, Some(1));
+        pair
+    }
+
+    /// Processes the inputs, and all that follows from them within a second.
+    fn run(&mut self, inputs: impl IntoIterator<Item = (u32, Input)>) {
+        let mut inputs = VecDeque::from_iter(inputs);
+        for step in 0..200 {
+            self.now += Duration::from_millis(5);
+            let now = Now { elapsed: self.now, unix: self.now.as_secs() };
+            let (id, input) = inputs.pop_front().unwrap_or((1 + step % 2, Input::Nothing));
+            let agent = self.agents.get_mut(&id).unwrap();
+            let actions = agent.step(now, &self.services, Standing::Acting, input);
+            if let Some(promotions) = Promotions::of(agent) {
+                promotions.set_stored(promotions.records.clone());
+                for message in promotions.take_messages() {
+                    self.services.on_message(id, message);
+                }
+            }
+            for action in actions {
+                let (service, outcome) = match action {
+                    Action::Send(command) => {
+                        self.services.on_command(id, command);
+                        continue;
+                    }
+                    Action::Run { service, job: Job::Look } => (service, Outcome::Absent),
+                    Action::Run { service, job: Job::Start } => (service, Outcome::Started),
+                    Action::Run { service, job: Job::Stop } => (service, Outcome::Stopped),
+                    Action::Run { .. } | Action::Abort(_) | Action::Fence(_) => continue,
+                };
+                inputs.push_back((id, Input::Ended { service, outcome }));
+            }
+        }
+    }
+
+    fn request(&mut self, service: &str, wish: Operation) {
+        let ticket = Ticket { node: 2, number: self.now.as_secs() };
+        let request = Request { ticket, service: service.to_owned(), wish, at: 0 };
+        self.run([(2, Input::Request(request))]);
+    }
+
+    fn report(&self, node: u32) -> &Report {
+        &self.services.evidence(PRIMARY).unwrap().reports[&node]
+    }
+
+    fn are_current(&self) -> [bool; 2] {
+        [1, 2].map(|node| self.report(node).is_current)
+    }
+}
+
+#[test]
+fn a_secondary_that_restarts_without_a_primary_is_not_current() {
+    let mut pair = Pair::new(RULES);
+    pair.request(PRIMARY, Operation::Disable);
+    assert_eq!(pair.are_current(), [true, true]);
+    pair.request("clone:db@node2", Operation::Restart);
+    assert_eq!(pair.are_current(), [true, false]);
+}
+
+#[test]
+fn a_former_primary_counts_as_a_secondary() {
+    let mut pair = Pair::new(RULES);
+    pair.request(PRIMARY, Operation::Relocate { target: Some(2) });
+    pair.request(PRIMARY, Operation::Disable);
+    pair.request("clone:db@node1", Operation::Restart);
+    assert_eq!(pair.are_current(), [false, true]);
+}
+
+#[test]
+fn a_long_pause_discards_the_observations() {
+    let mut pair = Pair::new(RULES);
+    pair.request(PRIMARY, Operation::Disable);
+    pair.now += MAX_PAUSE;
+    pair.run([]);
+    assert_eq!(pair.are_current(), [false, false]);
+}
+
+#[test]
+fn a_primary_under_an_old_manager_is_recorded() {
+    assert_eq!(Pair::new(RULES_3).report(2).record.primary, 1);
+}
+
+#[test]
+fn planted_bugs_are_found() {
+    let bugs: [(&str, fn()); 4] = [
+        ("RestartStaysCurrent", a_secondary_that_restarts_without_a_primary_is_not_current),
+        ("LastForEver", a_former_primary_counts_as_a_secondary),
+        ("ObservationsOutlast", a_long_pause_discards_the_observations),
+        ("OldPrimaryUnrecorded", a_primary_under_an_old_manager_is_recorded),
+    ];
+    for (bug, test) in bugs {
+        plant(Some(bug));
+        assert!(std::panic::catch_unwind(test).is_err(), "{bug}");
+    }
+}
