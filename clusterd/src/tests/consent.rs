@@ -68,6 +68,8 @@ fn one_node_that_only_joins_prevents_a_first_start_until_consent() {
         assert_eq!(maps[0].get(&1).await, Err(Error::Unavailable(Wait::FirstStart)));
         maps[2].accept_loss().await;
         assert_eq!(value(&maps[0], 1).await, None);
+        assert!(cluster.node(3).status().waiting.is_some(), "the leases need their own consent");
+        cluster.node(3).accept_loss().await;
         cluster.node(3).ready().await.unwrap();
     });
 }

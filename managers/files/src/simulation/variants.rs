@@ -85,7 +85,7 @@ impl World {
 }
 
 /// Runs the seeds, and then finds a planted bug with one of 30 seeds from `first`.
-fn campaign(variant: Variant, default: Range<u64>, (bug, first): (&'static str, u64)) {
+fn campaign(variant: Variant, default: Range<u64>, bug: &'static str, first: u64) {
     let Some(directory) = private_mounts() else { return };
     for seed in kit::seeds(default) {
         if let Err(trace) = run(variant, seed, directory.path()) {
@@ -99,10 +99,10 @@ fn campaign(variant: Variant, default: Range<u64>, (bug, first): (&'static str, 
 
 #[test]
 fn no_edit_is_lost_when_nodes_push_alone_or_are_wiped() {
-    campaign(Variant::Returning, 0..12, ("HighestWins", 2));
+    campaign(Variant::Returning, 0..12, "HighestWins", 2);
 }
 
 #[test]
 fn no_edit_is_lost_on_xfs_and_a_new_file_system_removes_nothing() {
-    campaign(Variant::Xfs, 0..2, ("DeviceIsIdentity", 17));
+    campaign(Variant::Xfs, 0..2, "DeviceIsIdentity", 17);
 }

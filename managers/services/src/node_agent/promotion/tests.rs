@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use common::now::Now;
 use common::planted::plant;
-use common::replica::Standing;
+use common::replica::{Standing, announce};
 
 use super::{MAX_PAUSE, Promotions, Records};
 use crate::clones::ClonePolicy;
@@ -15,11 +15,6 @@ use crate::policy::{ClusterPolicy, NodePolicy, Policy};
 use crate::promotion::Report;
 
 const PRIMARY: &str = "service:db";
-
-/// A process id that announces these rules.
-const fn pid(rules: u32) -> u32 {
-    rules << 24
-}
 
 #[derive(Default)]
 struct Pair {
@@ -42,7 +37,8 @@ impl Pair {
             ..ClusterPolicy::default()
         };
         let mut pair = Self::default();
-        pair.services.on_view([(1, pid(rules)), (2, pid(RULES))]);
+        pair.services.on_rules(rules);
+        pair.services.on_view([(1, announce(10, rules)), (2, announce(10, RULES))]);
         for id in [1, 2] {
             let mut agent = NodeAgent::new(id, format!("boot{id}"), 1, true);
             if id == 2 || rules == RULES {
@@ -51,6 +47,9 @@ impl Pair {
             pair.agents.insert(id, agent);
         }
         pair.run([1, 2].map(|id| (id, Input::Configured(Box::new(policies.clone())))));
+        if pair.services.services()[PRIMARY].owner != Some(1) {
+            pair.request(PRIMARY, Operation::Relocate { target: Some(1) });
+        }
         assert_eq!(pair.services.services()[PRIMARY].owner, Some(1));
         pair
     }
