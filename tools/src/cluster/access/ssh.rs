@@ -193,7 +193,10 @@ impl Survey {
             let line = new.or_else(|| self.known.get(host).cloned())?;
             is_host_name(host).then(|| (host.clone(), line))
         };
-        witness.chain(nodes).filter_map(line).collect()
+        // `cluster remove` erases the host after the version that drops its node is active.
+        let erased = list.pending().into_iter().filter(|it| !list.nodes.contains_key(it));
+        let erased = erased.filter_map(|host| self.known.get(&host).map(|it| (host, it.clone())));
+        witness.chain(nodes).filter_map(line).chain(erased).collect()
     }
 
     /// Whether the host accepts the keys of this list, and has stored it.

@@ -149,6 +149,19 @@ fn an_old_text_does_not_let_a_replaced_or_removed_host_in_again() {
 }
 
 #[test]
+fn the_host_key_of_a_removed_node_stays_until_its_host_is_erased() {
+    let (host, mut list) = (Host::new(""), list());
+    host.apply(&list);
+    list.drop_host("b", BTreeSet::new());
+    list.nodes.remove("b");
+    for is_pending in [true, false] {
+        list.dropped.values_mut().for_each(|it| it.is_pending = is_pending);
+        assert!(!host.apply(&list).contains("clusterd:b"));
+        assert_eq!(host.run("cat .ssh/known_hosts").contains("AAAAhostb"), is_pending);
+    }
+}
+
+#[test]
 fn a_copy_of_the_line_of_a_dropped_host_is_found() {
     let (host, mut list) = (Host::new(""), list());
     host.apply(&list);
