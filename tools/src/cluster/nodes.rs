@@ -78,9 +78,7 @@ impl Session<'_, '_, '_> {
     ) -> Checked<NodeChange> {
         let (mut change, here) = self.plan_join(new, stages)?;
         let NodeChange { plan, remote, conf, hosts } = &mut change;
-        // A host without a known key may be that of an interrupted attempt.
-        let others =
-            hosts.iter().filter(|it| lock_out::is_same_host(remote, &here, it) == Some(false));
+        let others = hosts.iter().filter(|it| !lock_out::is_same_host(remote, &here, it));
         let is_replaced =
             |node: &String| lock_out::has_predecessor(conf, node, self.guest.is_none());
         let replaced: Vec<String> = others.map(|it| it.name.clone()).filter(is_replaced).collect();

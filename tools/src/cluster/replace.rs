@@ -53,7 +53,7 @@ impl ReplaceOptions {
         let Some(new) = hosts.first() else { return Ok(Vec::new()) };
         let mut steps =
             plan::change::replace(here, &self.node, new, self.change_options.overwrite)?;
-        if new.name != self.node || lock_out::is_same_host(remote, here, new) != Some(true) {
+        if new.name != self.node || !lock_out::is_same_host(remote, here, new) {
             lock_out::record(&mut steps, here, &self.node, BTreeSet::new())?;
         }
         Ok(steps)
@@ -71,8 +71,7 @@ impl Session<'_, '_, '_> {
         let (mut change, here) = self.plan_join(std::slice::from_ref(new), |here, hosts| {
             options.plan(&remote, here, hosts)
         })?;
-        let is_same =
-            change.hosts.iter().any(|it| lock_out::is_same_host(&remote, &here, it) == Some(true));
+        let is_same = change.hosts.iter().any(|it| lock_out::is_same_host(&remote, &here, it));
         let is_blank = change.hosts.iter().all(|host| host.report.conf.is_none());
         let dropped = Vec::from_iter((!is_same || new != node).then(|| node.clone()));
         let NodeChange { plan, remote, conf, .. } = &mut change;

@@ -98,19 +98,20 @@ fn change(remote: &Remote, here: &str, edit: impl FnOnce(&mut AccessList)) -> Ch
 }
 
 /// Whether a host is the one that the cluster has had under its name: it has a configuration of
-/// this cluster, and the key that the list or a line of release 0.4 has. `None` without such a key.
-pub(in crate::cluster) fn is_same_host(remote: &Remote, here: &Host, host: &Host) -> Option<bool> {
-    let is_ours =
-        |(conf, its): &(Configuration, Configuration)| its.cluster.name == conf.cluster.name;
-    let Some((conf, _)) = here.conf().zip(host.conf()).filter(is_ours) else { return Some(false) };
-    let listed = AccessList::of(&conf).nodes.remove(&host.name).unwrap_or_default().identity;
-    let has = |key: &dyn Fn(Survey) -> bool| Survey::of(remote, &host.name, &[]).is_ok_and(key);
-    if !listed.is_empty() {
-        return Some(has(&|it| it.output.key("identity") == listed));
+/// this cluster, and the key that the list or a line of release 0.4 has, if there is such a key.
+pub(in crate::cluster) fn is_same_host(remote: &Remote, here: &Host, host: &Host) -> bool {
+    let Some((conf, its)) = here.conf().zip(host.conf()) else { return false };
+    if its.cluster.name != conf.cluster.name {
+        return false;
     }
-    let mut own = Survey::of(&Remote::local(&here.name), &here.name, &[]).ok()?;
-    let mark = ssh::mark(&own.authorized.remove(&host.name)?.key);
-    Some(has(&|it| it.marks().contains(&mark)))
+    let listed = AccessList::of(&conf).nodes.remove(&host.name).unwrap_or_default().identity;
+    let found = || Survey::of(remote, &host.name, &[]);
+    if !listed.is_empty() {
+        return found().is_ok_and(|it| it.output.key("identity") == listed);
+    }
+    let own = Survey::of(&Remote::local(&here.name), &here.name, &[]).ok();
+    let line = own.and_then(|mut it| it.authorized.remove(&host.name));
+    line.is_none_or(|line| found().is_ok_and(|it| it.marks().contains(&ssh::mark(&line.key))))
 }
 
 /// Whether a new host that joins as a configured node takes the place of another host. Otherwise

@@ -368,7 +368,7 @@ fn no_edit_drops_the_witness_and_a_stolen_node_loses_its_shell() {
     site.authorize(1, &[2, 3, 4]);
     site.ok(1, "cluster setup web node1 node2 node3 --witness witness");
     let refused =
-        site.exits(1, 1, "VISUAL='sed -i /host=.witness/s/witness/other/' cluster config edit");
+        site.exits(3, 1, "VISUAL='sed -i /host=.witness/s/witness/other/' cluster config edit");
     assert!(refused.contains("remove it first: cluster witness remove"), "{refused}");
     site.ok(1, "cluster witness remove");
     site.unauthorize(&[2, 3, 4]);
