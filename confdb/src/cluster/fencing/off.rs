@@ -16,7 +16,7 @@ use self::Off::{
 pub enum Off {
     /// The device reports that the machine has no power.
     NoPower,
-    /// As [`Off::NoPower`], but the agent counts every complete answer over SNMP except "on".
+    /// The agent queries the device over SNMP, and reports "off" for every state except "on".
     NotOn,
     /// The agent reads a terminal, and reports it for a reply that is cut or about another outlet.
     Misread,
