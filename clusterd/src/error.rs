@@ -85,10 +85,7 @@ pub enum Wait {
          others. If all state is gone for good, call accept_loss"
     )]
     NoCluster,
-    /// The cluster does not admit this node, so it cannot read, write or lead.
-    #[error(
-        "the cluster refuses this node: it was removed or never added, or its voters or \
-         failure_timeout differ from those of the members"
-    )]
+    /// A majority of the voters does not list this node, so it cannot read, write or lead.
+    #[error("the cluster refuses this node: it was removed or never added")]
     Refused,
 }

@@ -326,7 +326,7 @@ impl<M: Machine> Driver<M> {
             self.waiting_since = now;
         }
         if now >= self.waiting_since + LOG_DELAY && self.logged.replace(wait) != Some(wait) {
-            let missing = || self.view.as_ref().and_then(|view| missing(view, &self.members));
+            let missing = || missing(self.view.as_ref()?, &self.members);
             let cause = self.outside.as_ref().map(|(_, why)| why.clone()).or_else(missing);
             warn!(group, cause, "the replica is waiting: {wait}");
         }
@@ -335,6 +335,9 @@ impl<M: Machine> Driver<M> {
 
 /// Names the voters that have no replica in the group.
 fn missing(view: &View, replicas: &[u32]) -> Option<String> {
+    if view.members.is_empty() && replicas.len() > 1 {
+        return Some("the others have another list of voters or failure_timeout".to_owned());
+    }
     let voters = view.voters.iter().filter(|voter| !replicas.contains(&voter.id));
     let reason = |voter: &Member| {
         let is_member = view.members.contains(voter);

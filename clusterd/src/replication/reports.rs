@@ -109,6 +109,19 @@ impl Reports {
         rivals.any(has_precedence) && !planted(Bug::NewestHistoryWins)
     }
 
+    /// Whether a majority of some list of voters has a state, and no other member of the group has
+    /// this node in its list or among its seats.
+    pub(super) fn refuse(&self, node: u32, members: &[u32]) -> bool {
+        let others = || members.iter().filter(|member| **member != node);
+        let reports = || others().filter_map(|member| self.get(*member));
+        let has_node = |it: &Report| it.lists(node) || it.log.voters.current.contains_key(&node);
+        let has_state =
+            |it: &u32| members.contains(it) && self.get(*it).is_some_and(Report::has_state);
+        others().all(|member| self.has_replied(*member))
+            && !reports().any(has_node)
+            && reports().any(|report| is_majority(&report.voters, has_state))
+    }
+
     /// Whether another replica with a seat lists this node, or none of them has reported.
     pub(super) fn admits(&self, node: u32, seats: &Seats) -> bool {
         let is_seated = |(sender, report): &(&u32, &Report)| {

@@ -65,9 +65,12 @@ impl<S: State> Core<S> {
         self.reports.admits(self.node, &epoch.voters.current) || planted(Bug::RefusedNodesTakePart)
     }
 
-    /// Whether the other nodes refuse this one.
+    /// Whether the other nodes have reported that this one is not a voter. A view without this node
+    /// proves nothing: views arrive apart from the events of the group, and a node with an old
+    /// configuration is outside until it has received the current one.
     pub(super) fn is_refused(&self) -> bool {
-        matches!(self.role, Role::Unlisted) || (!self.roster.is_admitted && self.members.len() > 1)
+        let is_outside = matches!(self.role, Role::Unlisted) || !self.roster.is_admitted;
+        is_outside && self.reports.refuse(self.node, &self.members)
     }
 
     /// The change that makes the vote of this replica agree with the configuration of its node.
@@ -83,5 +86,57 @@ impl<S: State> Core<S> {
         let is_obsolete =
             |node: &&u32| !self.roster.voters.contains(node) && self.reports.get(**node).is_none();
         epoch.voters.current.keys().find(is_obsolete).map(|&node| Seat { node, id: 0 })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Limits;
+    use super::super::wire::{Position, Promise, Report};
+    use super::*;
+    use crate::{Error, Wait};
+
+    struct Nothing;
+
+    impl State for Nothing {
+        type Reply = ();
+        fn apply(&mut self, _: &[u8]) -> Result<(), Error> {
+            Ok(())
+        }
+        fn after_loss(&mut self, _: super::super::Ballot) {}
+        fn save(&self) -> Result<bytes::Bytes, Error> {
+            Ok(bytes::Bytes::new())
+        }
+        fn restore(&mut self, _: &[u8]) -> Result<(), Error> {
+            Ok(())
+        }
+    }
+
+    fn report(voters: &[u32], seats: &[u32]) -> Report {
+        let current = seats.iter().map(|node| (*node, 1)).collect();
+        let last = Position { index: 1, ..Position::default() };
+        let log =
+            Promise { last, voters: Voters { current, ..Voters::default() }, ..Promise::default() };
+        Report { log, voters: voters.to_vec(), ..Report::default() }
+    }
+
+    #[test]
+    fn a_node_without_a_view_is_refused_only_by_the_reports_of_a_majority() {
+        let mut core = Core::new(3, Nothing, 0, Limits::default());
+        core.set_members(vec![1, 2, 3]);
+        assert_eq!(core.wait(), Some(Wait::Majority));
+        core.on_report(1, report(&[1], &[1]));
+        assert_eq!(core.wait(), Some(Wait::Majority), "node 2 may list it");
+        for (second, wait) in [
+            (report(&[1, 2, 3], &[1, 2]), Wait::Majority),
+            (report(&[1, 2], &[1, 2, 3]), Wait::Majority),
+            (report(&[1, 2], &[1, 2]), Wait::Refused),
+        ] {
+            core.on_report(1, report(&[1, 2], &[1, 2]));
+            core.on_report(2, second);
+            assert_eq!(core.wait(), Some(wait));
+        }
+        core.set_members(vec![1, 3]);
+        assert_eq!(core.wait(), Some(Wait::Majority));
     }
 }

@@ -100,3 +100,22 @@ fn a_refused_node_says_so_and_joins_when_it_is_added() {
         assert_eq!(value(&restart(cluster, 4).await, 1).await, Some(10));
     });
 }
+
+#[test]
+fn a_voter_with_an_old_list_is_never_refused() {
+    for simulation in [Simulation::new(4), Simulation::new(4).durable()] {
+        simulation.run(async |cluster| {
+            cluster.node(3).ready().await.unwrap();
+            cluster.crash(3);
+            sleep(SECOND).await;
+            cluster.node(1).add_voter(5, "node5").await.unwrap();
+            cluster.set_latency(3, Duration::from_millis(5));
+            let node = cluster.start(3).await;
+            for _ in 0..2000 {
+                assert_ne!(node.status().waiting, Some(Wait::Refused));
+                sleep(Duration::from_millis(1)).await;
+            }
+            assert_eq!(node.status().waiting, None);
+        });
+    }
+}

@@ -213,6 +213,7 @@ fn a_second_change_of_the_voters_waits_for_the_first() {
 async fn expect_outsider(cluster: &Cluster, voter: &Numbers, id: u32) {
     let map = restart(cluster, id).await;
     assert!(map.get(&1).await.is_err() && map.put(1, 11).await.is_err());
+    assert_eq!(map.status().waiting, Some(Wait::Refused));
     assert!(try_lead(cluster, id).await.is_none());
     cluster.crash(id);
     cluster.crash(3);
