@@ -22,7 +22,7 @@ test $1 = monitor && exit $(cat $d/role || echo 7)
 echo "$1" >>$d/log
 test "$OCF_RESKEY_CRM_meta_promotable" = true -a ! -e $d/fail.$1 || exit 1
 test -e $d/skip.$1 && exit 0
-test -e $d/hang.$1 && rmdir $d/busy && exec sleep 60
+test -e $d/hang.$1 && rmdir $d/busy && touch $d/hangs && exec sleep 60
 case $1 in
 start) if test -e $d/crashed; then echo 8; else echo 0; fi ;;
 demote) echo 0 ;;
@@ -87,7 +87,7 @@ async fn an_instance_whose_promotion_is_cancelled_is_stopped() {
     let [instance, primary] = running(&lab).await;
     lab.mark("hang.promote");
     let has_begun = async {
-        while !lab.log().iter().any(|it| it == "promote") || lab.dir.join("busy").exists() {
+        while !lab.dir.join("hangs").exists() {
             tokio::time::sleep(std::time::Duration::from_millis(10)).await;
         }
     };
