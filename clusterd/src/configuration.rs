@@ -130,15 +130,6 @@ pub(crate) fn with_voter(
     Ok(Some(Proposal { text: configuration.text()?, force, before }))
 }
 
-/// Returns the `other` text as a proposal, if it differs from the own one only by later voters.
-pub(crate) fn with_later_voters(own: &[u8], other: &[u8]) -> Option<Proposal> {
-    let (own, Configuration { version, voters, .. }) =
-        (Configuration::parse(own)?, Configuration::parse(other)?);
-    let (is_later, before) = (version > own.version, own.voters.keys().copied().collect());
-    let text = Configuration { version, voters, ..own }.text().ok()?;
-    (is_later && text.as_bytes() == other).then_some(Proposal { text, force: true, before })
-}
-
 fn invalid(why: impl std::fmt::Display) -> Error {
     Error::Invalid(why.to_string())
 }

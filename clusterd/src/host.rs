@@ -20,6 +20,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use crate::configuration::Proposal;
+use crate::precedence::Claim;
 use crate::replication::wire::Ticket;
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
@@ -55,6 +56,8 @@ pub(crate) trait Host: Send + Sync {
     fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>>;
     /// Makes all nodes use another text.
     fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>>;
+    /// Sets the history that an embedded node claims on the next rings.
+    fn claim(&self, claim: Claim);
     /// Closes the storage, and makes an embedded node leave the cluster.
     fn stop(&self) -> Task<'_, ()>;
     fn limits(&self) -> Limits {

@@ -29,9 +29,9 @@ mod map;
 mod node;
 mod overview;
 mod planted;
+mod precedence;
 mod replica;
 mod replication;
-mod reunion;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod view;

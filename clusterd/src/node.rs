@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tracing::warn;
 
-use crate::configuration::{Configuration, DEFAULT_FAILURE_TIMEOUT};
+use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
 use crate::founding::{self, Founding};
 use crate::host::Host;
 use crate::leader::Leases;
@@ -19,8 +19,8 @@ use crate::overview::{Overview, Summary};
 use crate::replica::{LeaseHooks, Place};
 use crate::replication::{REQUEST_TIMEOUT, Seating};
 use crate::{
-    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, Status, Views,
-    Wait, configuration, leader, lock, reunion,
+    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, Status, View,
+    Views, Wait, configuration, leader, lock,
 };
 
 /// Maximum length of the name of an application, a map or a state machine, bytes.
@@ -51,6 +51,7 @@ struct Inner {
     registry: Registry,
     /// The leases of this application. Every node has a replica, so that any node can take one.
     leases: Leases,
+    lease_group: String,
     options: Options,
     /// The shortest lease that has been compared with the failure timeout of the cluster.
     checked_lease: Mutex<Duration>,
@@ -125,17 +126,18 @@ impl Node {
         let registry = Registry { host, id, application, overview, groups: Mutex::default() };
         let place = registry.reserve("leases", "all").await?;
         let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
-        let (group, overview) = (place.group.clone(), Arc::clone(&place.overview));
+        let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
-        leases.spawn(founding::record(leases.table().clone(), group, overview));
+        leases.spawn(founding::record(leases.table().clone(), lease_group.clone(), overview));
         let (checked_lease, changing) = (Mutex::new(Duration::MAX), Arc::default());
-        if options.run_dir.is_none() {
-            let group = format!("clusterd/1/{}/voters", registry.application);
-            let task =
-                reunion::run(Arc::downgrade(&registry.host), id, group, Arc::clone(&changing));
-            registry.host.spawn(Box::pin(async { task.await.unwrap_or_default() }));
-        }
-        Ok(Self(Arc::new(Inner { registry, leases, options, checked_lease, changing })))
+        Ok(Self(Arc::new(Inner {
+            registry,
+            leases,
+            lease_group,
+            options,
+            checked_lease,
+            changing,
+        })))
     }
 
     /// The id of this node.
@@ -273,6 +275,9 @@ impl Node {
     /// Removes a voter that has stopped, or undoes the addition of one that has never started.
     /// Waits and can be cancelled like [`Node::add_voter`].
     ///
+    /// One of two voters is no majority. To remove the other one after it has had a vote, call
+    /// [`Node::accept_loss`] before, and `accept_loss` of each map and machine afterwards.
+    ///
     /// # Errors
     /// As [`Node::add_voter`].
     pub async fn remove_voter(&self, id: u32) -> Result<(), Error> {
@@ -283,16 +288,21 @@ impl Node {
         let host = Arc::clone(&self.0.registry.host);
         let changing = Arc::clone(&self.0.changing).lock_owned().await;
         let mut text = host.configuration().await?;
-        if configuration::with_voter(&text, id, name)?.is_none() && self.may_be_outdated(&text) {
+        if configuration::with_voter(&text, id, name)?.is_none() && self.may_be_outdated() {
             self.0.leases.table().read(|_| ()).await?;
             text = host.configuration().await?;
         }
-        let Some(proposal) = configuration::with_voter(&text, id, name)? else { return Ok(()) };
+        let Some(mut proposal) = configuration::with_voter(&text, id, name)? else { return Ok(()) };
         if name.is_some() {
             // Otherwise the first start could follow the change, and would wait for the new node.
             self.0.leases.table().read(|_| ()).await?;
         }
-        self.wait_for_seats(&proposal.before, id).await?;
+        if name.is_none() && proposal.before.len() == 2 {
+            self.wait_until_sufficient(id).await?;
+            proposal.force = true;
+        } else {
+            self.wait_for_seats(&proposal.before, id).await?;
+        }
         let needs_quorum = !proposal.force;
         let change = self.detach(async move {
             let _changing = changing;
@@ -300,24 +310,56 @@ impl Node {
         });
         let result = change.await.unwrap_or(Err(Error::OutcomeUnknown));
         if !matches!(result, Err(Error::Invalid(_))) {
-            result
+            return result;
         } else if self.0.registry.host.configuration().await? != text {
-            Err(Error::Unavailable(Wait::Change))
-        } else if needs_quorum && !self.is_quorate().await {
+            return Err(Error::Unavailable(Wait::Change));
+        }
+        let view = self.view().await;
+        let (running, voters) = (view.members.len(), view.voters.len() + 1);
+        if needs_quorum && !view.quorate {
             Err(Error::Unavailable(Wait::Majority))
+        } else if name.is_none() {
+            self.check_stopped(id).await.and(result)
+        } else if needs_quorum && 2 * running <= voters {
+            Err(Error::Invalid(format!(
+                "only {running} of the {voters} voters would be running: first start the others, \
+                 or remove those that are gone"
+            )))
         } else {
             result
         }
     }
 
-    /// Whether the voters may have changed without this node. With two, there is no such quorum.
-    fn may_be_outdated(&self, text: &[u8]) -> bool {
-        Configuration::parse(text).is_none_or(|it| it.voters.len() > 2)
-            || !self.0.leases.table().read_local(Table::has_started)
+    /// Whether the voters may have changed without this node.
+    fn may_be_outdated(&self) -> bool {
+        let table = self.0.registry.overview.get(&self.0.lease_group);
+        table.is_none_or(|table| table.claim.seats != [self.id()])
     }
 
-    async fn is_quorate(&self) -> bool {
-        self.views().next().await.is_some_and(|view| view.quorate)
+    async fn view(&self) -> View {
+        self.views().next().await.unwrap_or_default()
+    }
+
+    async fn check_stopped(&self, id: u32) -> Result<(), Error> {
+        if self.view().await.members.iter().any(|member| member.id == id) {
+            return Err(Error::Invalid(format!(
+                "node {id} is running: stop it before you remove it"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Waits until this node may continue without the only other voter. There is no majority for
+    /// that, and node `id` could decide the same, so it needs consent unless that node has no seat.
+    async fn wait_until_sufficient(&self, id: u32) -> Result<(), Error> {
+        let suffices = |table: &Summary| table.accepts_loss || table.claim.seats == [self.id()];
+        let until = self.0.registry.overview.until(&self.0.lease_group, suffices);
+        if timeout(REQUEST_TIMEOUT, until).await.is_ok() {
+            return Ok(());
+        }
+        self.check_stopped(id).await?;
+        warn!("one of two voters is no majority: if node {id} is gone for good, call accept_loss");
+        Err(Error::Unavailable(Wait::Majority))
     }
 
     /// Waits until the previous change is complete in all replicas, unless that of node `id` undoes
@@ -337,7 +379,11 @@ impl Node {
         }
         let groups = overview.exceptions(is_settled);
         warn!(?groups, "the voters stay unchanged: not all of them have a vote in these groups");
-        Err(Error::Unavailable(if self.is_quorate().await { Wait::Change } else { Wait::Majority }))
+        Err(Error::Unavailable(if self.view().await.quorate {
+            Wait::Change
+        } else {
+            Wait::Majority
+        }))
     }
 
     /// Runs work to its end, also if the caller is cancelled. Returns `None` if the runtime ends.

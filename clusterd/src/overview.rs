@@ -7,6 +7,7 @@ use std::sync::{Mutex, Weak};
 use tokio::sync::watch;
 
 use crate::founding::Founding;
+use crate::precedence::Claim;
 use crate::replication::Seating;
 use crate::{Error, Status, lock};
 
@@ -15,7 +16,9 @@ use crate::{Error, Status, lock};
 pub(crate) struct Summary {
     pub(crate) is_ready: bool,
     pub(crate) has_had_loss: bool,
+    pub(crate) accepts_loss: bool,
     pub(crate) seating: Seating,
+    pub(crate) claim: Claim,
 }
 
 #[derive(Debug)]
@@ -63,6 +66,16 @@ impl Overview {
         let _ = self.replicas.subscribe().wait_for(|all| all.values().all(&holds)).await;
         let error = |status: &Weak<Mutex<Status>>| lock(&*status.upgrade()?).stopped.clone();
         lock(&self.stopped).values().find_map(error).map_or(Ok(()), Err)
+    }
+
+    /// Waits until a condition holds for the replica in this group.
+    pub(crate) async fn until(&self, group: &str, holds: impl Fn(&Summary) -> bool) {
+        // Fails only without a sender.
+        let _ = self.replicas.subscribe().wait_for(|all| all.get(group).is_some_and(&holds)).await;
+    }
+
+    pub(crate) fn get(&self, group: &str) -> Option<Summary> {
+        self.replicas.borrow().get(group).cloned()
     }
 
     /// The groups for which a condition does not hold.

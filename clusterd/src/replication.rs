@@ -76,6 +76,7 @@ use self::durability::{Compaction, KEEP_LOG, Receipt};
 pub(crate) use self::durability::{Stored, Write};
 use self::election::Election;
 use self::epoch::Epoch;
+pub(crate) use self::epoch::is_majority;
 use self::log::Log;
 use self::reports::Reports;
 use self::requests::Queue;
@@ -386,8 +387,10 @@ impl<S: State> Core<S> {
 
     /// Why this replica is not ready; `None` if it is up to date and has the vote of its node.
     pub(crate) fn wait(&self) -> Option<Wait> {
+        if let Some(reason) = self.exclusion() {
+            return Some(reason);
+        }
         match (&self.role, &self.epoch) {
-            _ if self.is_refused() => Some(Wait::Refused),
             (Role::Electing(election), _) => Some(self.obstacle(election)),
             (Role::Behind(_), _) => Some(Wait::CatchUp),
             (Role::Excluded, _) => Some(Wait::OtherHistory),
@@ -403,6 +406,11 @@ impl<S: State> Core<S> {
     pub(crate) fn has_had_loss(&self) -> bool {
         let voters = self.epoch.as_ref().map(|epoch| &epoch.voters);
         voters.is_some_and(|voters| voters.origin == 0)
+    }
+
+    /// Whether a consent has been given and not yet used.
+    pub(crate) const fn accepts_loss(&self) -> bool {
+        self.accepts_loss
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -11,6 +11,8 @@ mod leaders;
 mod planted;
 mod replicas;
 mod returns;
+mod rivals;
+mod voters;
 
 use crate::Map;
 use crate::testing::Cluster;

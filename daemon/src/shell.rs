@@ -31,6 +31,7 @@ mod versions;
 use std::time::Duration;
 
 use confdb::replica::Edition;
+use tokio::sync::watch;
 use totem::{Input, Instant, NodeId};
 use tracing::{Level, debug, error, info, warn};
 
@@ -53,6 +54,7 @@ use crate::net::{Arrival, Limiter, Look, Net, PathEvent, Row};
 use crate::stack::Stack;
 use crate::stack::command::{Command, RequestId, SessionId};
 use crate::stack::effect::{Effect, Exit, LinkReport, Reply, Report};
+use crate::stack::internal::{Arbiter, set_arbiter};
 
 /// Session id for requests of the shell itself. No program has this id.
 const OWN: SessionId = SessionId(u64::MAX - 1);
@@ -100,6 +102,7 @@ pub struct Shell {
     outgrown: bool,
     /// Whether the node shares its runtime and its heap with a program.
     embedded: bool,
+    pub(crate) arbiter: Option<watch::Receiver<Option<Arbiter>>>,
     /// Held until the end, otherwise unused.
     #[expect(dead_code, reason = "a lock is there to be held")]
     lock: Option<start::Lock>,
@@ -178,6 +181,10 @@ impl Shell {
     }
 
     async fn apply(&mut self, wake: LoopEvent) {
+        let changed = self.arbiter.as_mut().filter(|it| it.has_changed().unwrap_or(false));
+        if let Some(arbiter) = changed.and_then(|it| it.borrow_and_update().clone()) {
+            set_arbiter(&mut self.stack, arbiter);
+        }
         match wake {
             LoopEvent::Network => {
                 self.network(if self.stack.is_idle() { Look::Calm } else { Look::Eager });

@@ -9,12 +9,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::proto::{self, reply, request};
 use daemon::settings::KeySource;
+use daemon::shell::Shell;
 use daemon::shell::clock::{self, Clock};
 use daemon::shell::start::{StartError, embedded};
+use daemon::stack::internal::Arbiter;
 use rustix::rand::{GetRandomFlags, getrandom};
 use tokio::net::UnixStream;
 use tokio::runtime::Handle;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
@@ -25,6 +27,7 @@ use super::socket::{Connection, Failure};
 use super::voters::VotersFile;
 use super::{Event, Host, LINK_QUEUE, Link, Storage, Task};
 use crate::configuration::{Configuration, NOT_EMBEDDED, Proposal};
+use crate::precedence::Claim;
 use crate::replication::wire::Ticket;
 use crate::replication::{Stored, Write};
 use crate::view::Publisher;
@@ -85,6 +88,8 @@ pub(crate) struct System {
     follower: JoinHandle<()>,
     courier: Arc<Courier>,
     voters: Option<Arc<VotersFile>>,
+    /// Has a value after the lease table is loaded.
+    arbiter: watch::Sender<Option<Arbiter>>,
     /// The file is closed when the node stops, also if handles of the node remain.
     database: Mutex<Option<Arc<Database>>>,
     weak_database: Option<Weak<Database>>,
@@ -133,9 +138,20 @@ impl System {
             }
         })?;
         let mut system = Self::new(Endpoint::Embedded(handle), id, database, transfer_port);
-        system.voters.clone_from(&voters);
-        let (views, endpoint) = (Arc::clone(&system.views), Arc::clone(&system.endpoint));
-        let shell = tokio::spawn(async move {
+        system.voters = voters;
+        let shell = system.spawn_shell(shell);
+        *lock(&system.shell) = Some((stop, shell));
+        Ok(system)
+    }
+
+    /// Runs an embedded node as soon as it has its first claim.
+    fn spawn_shell(&self, mut shell: Shell) -> JoinHandle<()> {
+        let (views, endpoint) = (Arc::clone(&self.views), Arc::clone(&self.endpoint));
+        let (voters, mut arbiter) = (self.voters.clone(), self.arbiter.subscribe());
+        tokio::spawn(async move {
+            // Fails if the start has failed. The shell then ends by itself.
+            let _ = arbiter.wait_for(Option::is_some).await;
+            daemon::internal::follow_arbiter(&mut shell, arbiter);
             let mut run = std::pin::pin!(shell.run());
             let (end, _) = tokio::select! {
                 biased;
@@ -146,9 +162,7 @@ impl System {
                 warn!("the node has ended: {end:?}");
             }
             views.close();
-        });
-        *lock(&system.shell) = Some((stop, shell));
-        Ok(system)
+        })
     }
 
     /// Connects to the daemon, and returns the id of its node, too.
@@ -173,6 +187,7 @@ impl System {
             follower: tokio::spawn(follow(id, endpoint.clone(), views.clone(), courier.clone())),
             courier,
             voters: None,
+            arbiter: watch::Sender::default(),
             endpoint,
             views,
             weak_database: database.as_ref().map(Arc::downgrade),
@@ -333,6 +348,13 @@ impl Host for System {
                 Err(_) => Err(Error::OutcomeUnknown),
             }
         })
+    }
+
+    fn claim(&self, claim: Claim) {
+        let is_first = self.arbiter.send_replace(Some(claim.arbiter())).is_none();
+        if let Some(file) = self.voters.as_ref().filter(|_| is_first) {
+            file.report_if_missing(&claim.seats);
+        }
     }
 
     fn stop(&self) -> Task<'_, ()> {

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
-use tracing::error;
+use tracing::{error, warn};
 
 use super::files::{Directory, PRIVATE, StateDir};
 use crate::configuration::Configuration;
@@ -50,6 +50,8 @@ pub(super) struct VotersFile {
     dir: PathBuf,
     /// The version in the file, or 1 without a file. Locked during a write.
     version: Mutex<u32>,
+    /// The voters of the program, if there was no file at the start.
+    fallback: Option<Vec<u32>>,
 }
 
 impl VotersFile {
@@ -74,7 +76,24 @@ impl VotersFile {
                 )));
             }
         }
-        Ok(Self { dir: dir.to_owned(), version: Mutex::new(configuration.version) })
+        let Configuration { version, ref voters, .. } = *configuration;
+        let fallback = (version == 1).then(|| voters.keys().copied().collect());
+        Ok(Self { dir: dir.to_owned(), version: Mutex::new(version), fallback })
+    }
+
+    /// Logs that the file is missing if the stored state has other `seats` than the program has
+    /// voters. Returns whether it did.
+    pub(super) fn report_if_missing(&self, seats: &[u32]) -> bool {
+        let differing = self.fallback.as_ref().filter(|it| !seats.is_empty() && *it != seats);
+        if let Some(voters) = differing {
+            let path = self.dir.join(FILE);
+            warn!(
+                "{} is missing, and the stored state has the voters {seats:?}. Starting with those \
+                 of the program, {voters:?}, until other nodes have a later list",
+                path.display()
+            );
+        }
+        differing.is_some()
     }
 
     /// Stores the voters of a configuration that is newer than the file. Blocks.
@@ -109,6 +128,18 @@ mod tests {
         VotersFile::load(dir.path(), &mut configuration).unwrap();
         let is_kept = dir.path().join("voters.json.damaged-1").exists();
         (configuration.version, configuration.voters, is_kept)
+    }
+
+    #[test]
+    fn a_missing_list_is_reported_if_the_state_has_other_voters() {
+        let (dir, mut configuration) = (tempfile::tempdir().unwrap(), Configuration::new("it"));
+        configuration.voters.insert(1, "a".to_owned());
+        let file = VotersFile::load(dir.path(), &mut configuration).unwrap();
+        let reported = [&[][..], &[1], &[1, 2]].map(|seats| file.report_if_missing(seats));
+        assert_eq!(reported, [false, false, true]);
+        file.store(Configuration { version: 2, ..configuration.clone() }).unwrap();
+        let file = VotersFile::load(dir.path(), &mut configuration).unwrap();
+        assert!(!file.report_if_missing(&[1, 2]));
     }
 
     #[test]

@@ -137,7 +137,7 @@ impl Table {
         Some((version, known.max(unknown)))
     }
 
-    pub(crate) const fn has_started(&self) -> bool {
+    const fn has_started(&self) -> bool {
         self.loss != 0
     }
 

@@ -17,6 +17,7 @@ use super::{Machine, Place, Shared, Status};
 use crate::founding::Founder;
 use crate::host::{Event, Link, Storage, Task};
 use crate::overview::Summary;
+use crate::precedence::Claim;
 use crate::replication::wire::Position;
 use crate::replication::{Core, Outcome, Output};
 use crate::{Error, Member, View, Views, Wait, lock};
@@ -64,6 +65,8 @@ pub(super) struct Driver<M: Machine> {
     published: Position,
     waiting_since: Duration,
     logged: Option<Wait>,
+    /// The last claim that the lease table has passed to its host.
+    claim: Option<Claim>,
 }
 
 impl<M: Machine> Driver<M> {
@@ -83,9 +86,7 @@ impl<M: Machine> Driver<M> {
             is_damaged = stored.is_damaged;
             core.load(stored)?;
         }
-        let summary = Summary { is_ready: false, has_had_loss: false, seating: core.seating() };
-        place.overview.publish(&place.group, summary);
-        Ok(Self {
+        let mut driver = Self {
             shared,
             core,
             requests,
@@ -103,8 +104,11 @@ impl<M: Machine> Driver<M> {
             published: Position::default(),
             waiting_since: host.now(),
             logged: None,
+            claim: None,
             place,
-        })
+        };
+        driver.summarize(false);
+        Ok(driver)
     }
 
     pub(super) async fn run(mut self) {
@@ -285,9 +289,7 @@ impl<M: Machine> Driver<M> {
         if let Some(hooks) = &self.shared.hooks {
             (hooks.on_applied)(&mut lock(&self.shared.machine), self.place.host.now());
         }
-        let (has_had_loss, seating) = (self.core.has_had_loss(), self.core.seating());
-        let summary = Summary { is_ready: waiting.is_none(), has_had_loss, seating };
-        self.place.overview.publish(&self.place.group, summary);
+        self.summarize(waiting.is_none());
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
         let new = Status { waiting, unresponsive, differing, stopped: None };
@@ -297,6 +299,18 @@ impl<M: Machine> Driver<M> {
         if std::mem::replace(&mut self.published, applied) != applied || old != new {
             self.shared.changed.notify_waiters();
         }
+    }
+
+    /// Passes the condition of this replica to its node.
+    fn summarize(&mut self, is_ready: bool) {
+        let Self { core, place, .. } = self;
+        let (seating, claim) = (core.seating(), core.claim());
+        if self.shared.hooks.is_some() && self.claim.as_ref() != Some(&claim) {
+            place.host.claim(self.claim.insert(claim.clone()).clone());
+        }
+        let (has_had_loss, accepts_loss) = (core.has_had_loss(), core.accepts_loss());
+        let summary = Summary { is_ready, has_had_loss, accepts_loss, seating, claim };
+        place.overview.publish(&place.group, summary);
     }
 
     fn log(&mut self, old: &Status, new: &Status) {

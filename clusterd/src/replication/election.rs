@@ -97,9 +97,13 @@ impl<S: State> Core<S> {
     }
 
     pub(super) fn on_report(&mut self, from: u32, report: Report) {
+        let was_admitted = self.reports.get(from).is_some();
         self.reports.insert(from, report);
-        if matches!(self.role, Role::Unlisted)
-            && self.epoch.as_ref().is_some_and(|epoch| self.is_listed_in(epoch))
+        // A node learns late that it is outside, and may have started this epoch before.
+        let has_left = was_admitted && self.reports.get(from).is_none();
+        let is_listed = || self.epoch.as_ref().is_some_and(|epoch| self.is_listed_in(epoch));
+        if (matches!(self.role, Role::Unlisted) && is_listed())
+            || (matches!(self.role, Role::Excluded) && has_left)
         {
             self.interrupt();
         }

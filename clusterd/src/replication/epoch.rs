@@ -13,7 +13,7 @@ use crate::planted::{Bug, planted};
 pub(super) type Promises = BTreeMap<u32, Promise>;
 
 /// Whether `is_present` holds for more than half of the nodes.
-pub(super) fn is_majority(nodes: &[u32], is_present: impl Fn(&u32) -> bool) -> bool {
+pub(crate) fn is_majority(nodes: &[u32], is_present: impl Fn(&u32) -> bool) -> bool {
     2 * nodes.iter().filter(|node| is_present(node)).count() > nodes.len()
 }
 
@@ -30,18 +30,19 @@ fn majority_index(seats: &Seats, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
 }
 
 impl Voters {
-    /// The first epoch. Release 0.4 has not stored its number, and after a loss not its nonce.
-    fn first_epoch(&self) -> Ballot {
-        if self.founded.nonce == 0 {
-            Ballot { number: 0, nonce: self.origin }
-        } else {
-            self.founded
+    /// The first epoch. Release 0.4 has not stored its number, and after a loss not its nonce. The
+    /// epoch of that loss then stands for it.
+    pub(super) const fn first_epoch(&self) -> Ballot {
+        match (self.founded.nonce, self.origin) {
+            (0, 0) => Ballot { number: 0, nonce: self.lineage },
+            (0, nonce) => Ballot { number: 0, nonce },
+            (_, _) => self.founded,
         }
     }
 
     pub(super) fn has_same_history(&self, other: &Self) -> bool {
         let (own, others) = (self.first_epoch().nonce, other.first_epoch().nonce);
-        self.origin == other.origin && (own == others || own == 0 || others == 0)
+        self.origin == other.origin && (own == others || self.lineage == other.lineage)
     }
 
     /// Whether a consent in this history has given up the other one.
@@ -206,6 +207,17 @@ impl Epoch {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_history_of_release_0_4_differs_from_one_that_a_later_consent_has_founded() {
+        let old = Voters { lineage: 7, ..Voters::default() };
+        let founded = Ballot { number: 100, nonce: 8 };
+        let new = Voters { lineage: 9, founded, consented_at: 100, ..Voters::default() };
+        assert!(!old.has_same_history(&new) && !old.replaces(&new));
+        // Release 0.4 drops the fields that it does not know, and forces an epoch after each loss.
+        let copy = Voters { lineage: 9, ..Voters::default() };
+        assert!(copy.has_same_history(&new) && copy.replaces(&old));
+    }
 
     #[test]
     fn the_planted_bug_is_found() {

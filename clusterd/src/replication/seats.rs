@@ -5,10 +5,14 @@
 //! replica takes part only while the cluster admits its node, and only if a replica with a seat
 //! lists it. The second condition holds even before the node has learned of its refusal.
 
+use std::collections::BTreeSet;
+
 use super::epoch::Epoch;
-use super::wire::{Seat, Voters};
+use super::wire::{Ballot, Report, Seat, Voters};
 use super::{Core, Role, State};
+use crate::Wait;
 use crate::planted::{Bug, planted};
+use crate::precedence::Claim;
 
 /// The nodes of the cluster, as this node sees them. Both lists ascend.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -65,12 +69,36 @@ impl<S: State> Core<S> {
         self.reports.admits(self.node, &epoch.voters.current) || planted(Bug::RefusedNodesTakePart)
     }
 
-    /// Whether the other nodes have reported that this one is not a voter. A view without this node
-    /// proves nothing: views arrive apart from the events of the group, and a node with an old
+    /// Why this node is outside, if the reports of the others prove a reason. A view without this
+    /// node proves nothing: views arrive apart from the events of the group, and a node with an old
     /// configuration is outside until it has received the current one.
-    pub(super) fn is_refused(&self) -> bool {
-        let is_outside = matches!(self.role, Role::Unlisted) || !self.roster.is_admitted;
-        is_outside && self.reports.refuse(self.node, &self.members)
+    pub(super) fn exclusion(&self) -> Option<Wait> {
+        if self.roster.is_admitted && !matches!(self.role, Role::Unlisted) {
+            return None;
+        }
+        let own = self.latest_voters();
+        let is_rival = |report: &Report| {
+            let others = &report.log.voters;
+            report.has_state() && !others.has_same_history(own) && !others.replaces(own)
+        };
+        let mut reports = self.members.iter().filter_map(|node| self.reports.get(*node));
+        if !self.is_empty() && reports.any(is_rival) {
+            Some(Wait::OtherHistory)
+        } else {
+            self.reports.refuse(self.node, &self.members).then_some(Wait::Refused)
+        }
+    }
+
+    /// The last voters in the log, committed or not.
+    fn latest_voters(&self) -> &Voters {
+        self.followed().map_or_else(|| self.log.voters_at(self.log.last().index), |it| &it.voters)
+    }
+
+    pub(crate) fn claim(&self) -> Claim {
+        let voters = self.latest_voters();
+        let seats: BTreeSet<_> = voters.current.keys().chain(voters.next.keys()).copied().collect();
+        let Ballot { number, nonce } = voters.first_epoch();
+        Claim { history: nonce, founded_at: number, seats: seats.into_iter().collect() }
     }
 
     /// The change that makes the vote of this replica agree with the configuration of its node.
@@ -92,9 +120,9 @@ impl<S: State> Core<S> {
 #[cfg(test)]
 mod tests {
     use super::super::Limits;
-    use super::super::wire::{Position, Promise, Report};
+    use super::super::wire::{Position, Promise};
     use super::*;
-    use crate::{Error, Wait};
+    use crate::Error;
 
     struct Nothing;
 
@@ -103,7 +131,7 @@ mod tests {
         fn apply(&mut self, _: &[u8]) -> Result<(), Error> {
             Ok(())
         }
-        fn after_loss(&mut self, _: super::super::Ballot) {}
+        fn after_loss(&mut self, _: Ballot) {}
         fn save(&self) -> Result<bytes::Bytes, Error> {
             Ok(bytes::Bytes::new())
         }

@@ -13,6 +13,7 @@ use super::world::Shared;
 use crate::Error;
 use crate::configuration::Proposal;
 use crate::host::{Host, LINK_QUEUE, Link, Storage, Task};
+use crate::precedence::Claim;
 use crate::replication::wire::Ticket;
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
@@ -120,6 +121,12 @@ impl Host for SimulatedHost {
             let result = self.shared.world().on_node(self.id, |node| node.propose(proposal));
             result.await.unwrap_or(Err(Error::OutcomeUnknown))
         })
+    }
+
+    fn claim(&self, claim: Claim) {
+        if self.check().is_ok() {
+            self.shared.world().on_node(self.id, |node| node.claim(&claim));
+        }
     }
 
     fn stop(&self) -> Task<'_, ()> {

@@ -78,6 +78,8 @@ pub struct Reporter {
     waits: Waits,
     /// Whether advice has to name the keys of a `corosync.conf`.
     is_corosync: bool,
+    /// Whether advice has to name the settings of a program.
+    is_embedded: bool,
 }
 
 impl Reporter {
@@ -95,6 +97,7 @@ impl Reporter {
             killed: BTreeMap::new(),
             waits: Waits::default(),
             is_corosync: false,
+            is_embedded: false,
         }
     }
 
@@ -102,6 +105,10 @@ impl Reporter {
     #[must_use]
     pub fn of_cluster(self, name: &str, has_key: bool) -> Self {
         Self { cluster: (name.to_owned(), has_key), ..self }
+    }
+
+    pub(super) fn embedded(self, is_embedded: bool) -> Self {
+        Self { is_embedded, ..self }
     }
 
     /// Gives advice for a `corosync.conf` from now on.

@@ -488,8 +488,7 @@ fn open(
         wall: clock.unix_time_at_origin(),
         clock,
         sources,
-        reporter: Reporter::new(me, &settings.nodes)
-            .of_cluster(&settings.cluster.name, settings.key.is_secret()),
+        reporter: reporter(&settings, embedded),
         readiness,
         logging: prepared.logging,
         follower: Follower::new(settings.following, prepared.copy),
@@ -502,8 +501,15 @@ fn open(
         stopping: None,
         outgrown: false,
         embedded,
+        arbiter: None,
         lock: prepared.lock,
     })
+}
+
+fn reporter(settings: &Settings, is_embedded: bool) -> Reporter {
+    Reporter::new(settings.me, &settings.nodes)
+        .of_cluster(&settings.cluster.name, settings.key.is_secret())
+        .embedded(is_embedded)
 }
 
 impl StartError {

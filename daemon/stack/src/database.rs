@@ -15,6 +15,7 @@
 //! | … | kind 1: the message; 2: state of the replica, then the hello; 3: 0 for no, 1 for yes; |
 //! |   | 4: defined in `files.rs` |
 
+pub(crate) mod arbiter;
 mod files;
 pub(crate) mod quorum_check;
 mod requests;
@@ -33,6 +34,7 @@ use confdb::replica::{
 };
 use totem::{Features, Guarantee, NodeId, NodeSet, Plant, RingId, RingSeq, planted};
 
+use self::arbiter::Arbitration;
 use self::files::{FILES, Files};
 use self::waiting_clients::{PendingChange, Requester};
 use super::api::versions::{NotReloaded, Reloaded, Wanted};
@@ -59,6 +61,7 @@ const WRITTEN: &str = "the changed configuration";
 pub(crate) struct Database {
     me: NodeId,
     replica: Replica,
+    pub(crate) arbitration: Arbitration,
     ring: Option<RingId>,
     /// Reload requests that wait for the configuration file of this node, with the digest of the
     /// configuration that was in use at the time of the request.
@@ -135,6 +138,7 @@ impl Database {
                 text,
                 config.held.accepted.clone(),
             ),
+            arbitration: Arbitration::default(),
             ring: None,
             fetching: BTreeMap::new(),
             trying: BTreeMap::new(),
@@ -292,6 +296,7 @@ impl Database {
                 Err(error) => outbox.report(Report::Malformed { node, error }),
             }
         }
+        self.arbitration.apply(self.me, &mut ring);
         self.replica.on_states(ring);
         self.check_postponed();
         if self.blind {

@@ -21,6 +21,8 @@ pub mod effect;
 mod evs;
 mod groups;
 mod history;
+#[doc(hidden)]
+pub mod internal;
 mod links;
 pub mod lookup;
 mod managers;

@@ -174,6 +174,8 @@ impl Members {
         let hello = self.nodes.hello(self.voting.quorum().state());
         let mut states =
             vec![(ServiceId::Nodes, hello), (ServiceId::Database, self.database.state())];
+        let claim = self.database.arbitration.pieces(self.nodes.configured());
+        states.extend(claim.into_iter().map(|piece| (ServiceId::Database, piece)));
         states.extend(self.voting.release_state().map(|state| (ServiceId::Voting, state)));
         states
     }

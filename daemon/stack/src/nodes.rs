@@ -285,6 +285,11 @@ impl Nodes {
         self.entries.iter().map(|(&id, entry)| entry.row(id, quorum)).collect()
     }
 
+    /// The nodes in the configuration, by ascending id.
+    pub(crate) fn configured(&self) -> impl Iterator<Item = NodeId> {
+        self.entries.iter().filter(|(_, entry)| entry.configured).map(|(&id, _)| id)
+    }
+
     /// Number of members of the cluster.
     pub(crate) fn member_count(&self) -> usize {
         self.entries.values().filter(|entry| entry.state == NodeState::Member).count()

@@ -20,6 +20,7 @@ use totem::{Destination, Guarantee, Input, Instant, NodeId, RingSeq};
 use super::CLUSTER;
 use crate::configuration::{Configuration, Proposal, SOURCE};
 use crate::host::{Event, socket};
+use crate::precedence::Claim;
 use crate::testing::process::Process;
 use crate::view::Publisher;
 use crate::{Error, Member, View};
@@ -165,6 +166,10 @@ impl Running {
 
     pub(in crate::testing) fn leave(&mut self) {
         self.command(OWN, Command::Stop);
+    }
+
+    pub(in crate::testing) fn claim(&mut self, claim: &Claim) {
+        stack::internal::set_arbiter(&mut self.stack, claim.arbiter());
     }
 
     pub(in crate::testing) fn text(&self) -> Vec<u8> {

@@ -107,7 +107,9 @@ impl Members {
     /// Determines which nodes belong to this cluster, after all nodes have introduced themselves.
     pub(in super::super) fn on_introductions(&mut self, states: &States, outbox: &mut Outbox) {
         outbox.report(Report::Synchronized { members: states.members.clone() });
-        let hellos = self.nodes.introductions(states, outbox);
+        let mut hellos = self.nodes.introductions(states, outbox);
+        self.database.arbitration.judge(self.nodes.me(), hellos.keys().copied(), states);
+        hellos.retain(|id, _| !self.database.arbitration.is_foreign(*id));
         self.missed = Missed { hellos, log: Vec::new() };
     }
 
@@ -241,7 +243,7 @@ impl Members {
             outbox.report(Report::Conflict { node: from, why });
             return Ok(false);
         }
-        if !self.sync.is_done() {
+        if !self.sync.is_done() || self.database.arbitration.is_foreign(from) {
             return Ok(false);
         }
         self.database.on_hellos(from, holding);

@@ -1,0 +1,154 @@
+//! Decides whose list of voters counts when embedded nodes meet, without I/O.
+//!
+//! Each change of the voters raises the version of the configuration. Versions of two histories
+//! (two first starts) are not comparable, so each node claims the history of its lease table, and
+//! all nodes of a new ring compute the same result from these claims:
+//!
+//! 1. Histories without a common seat are separate clusters. They ignore each other.
+//! 2. Of the histories with common seats, one continues: see [`Side::rank`].
+//! 3. Its highest version counts, also against a quorum under an older one. Unlike the file of a
+//!    daemon, it can only be the result of a change that the voters have accepted.
+//! 4. A node of another history takes over that version only if all its seats are seats of the
+//!    winner. Otherwise its own history could win later, and would spread the foreign list.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use daemon::stack::internal::{Arbiter, Candidate, Verdict};
+use prost::Message;
+use tracing::warn;
+
+use crate::replication::is_majority;
+
+/// The history of a lease table.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Claim {
+    /// The nonce of the first epoch, and its Unix time in microseconds.
+    #[prost(fixed64, tag = "1")]
+    pub(crate) history: u64,
+    #[prost(uint64, tag = "2")]
+    pub(crate) founded_at: u64,
+    /// The nodes with a seat, ascending. An empty table has none.
+    #[prost(uint32, repeated, tag = "3")]
+    pub(crate) seats: Vec<u32>,
+}
+
+impl Claim {
+    pub(crate) fn arbiter(&self) -> Arbiter {
+        Arbiter { claim: self.encode_to_vec().into(), judge }
+    }
+}
+
+type Ring = BTreeMap<u32, Candidate>;
+
+/// The present nodes of one history, with the claim and the list of the most recent one.
+struct Side<'a> {
+    nodes: Vec<u32>,
+    claim: Claim,
+    voters: &'a [u32],
+}
+
+fn common(these: &[u32], those: &[u32]) -> usize {
+    these.iter().filter(|node| those.contains(node)).count()
+}
+
+fn includes(all: &[u32], part: &[u32]) -> bool {
+    common(part, all) == part.len()
+}
+
+impl Side<'_> {
+    /// A node is taken if another history has its seat: it has probably lost its disk, and founded
+    /// this one. That does not hold if this side has replaced a majority of those seats.
+    fn has_taken(&self, node: u32, family: &[&Self]) -> bool {
+        let is_replaced = |seats| is_majority(seats, |it| self.nodes.contains(it));
+        let rivals = family.iter().filter(|it| it.claim.history != self.claim.history);
+        rivals.map(|it| &it.claim.seats).any(|seats| seats.contains(&node) && !is_replaced(seats))
+    }
+
+    /// Prefers a majority without taken nodes, then no taken node, then the earlier first start.
+    fn rank(&self, family: &[&Self]) -> impl Ord + use<> {
+        let is_own = |node: &u32| self.nodes.contains(node) && !self.has_taken(*node, family);
+        let Claim { history, founded_at, ref seats } = self.claim;
+        (is_majority(seats, is_own), self.nodes.iter().all(is_own), Reverse(founded_at), history)
+    }
+}
+
+fn sides(ring: &Ring) -> Option<Vec<Side<'_>>> {
+    let mut newest_first: Vec<_> = ring.iter().collect();
+    newest_first.sort_by_key(|(_, it)| Reverse((it.state.edition.version, it.state.quorate)));
+    let mut sides = BTreeMap::new();
+    for (&node, candidate) in newest_first {
+        let (claim, voters) = (Claim::decode(&*candidate.claim).ok()?, &*candidate.configured);
+        if !claim.seats.is_empty() {
+            let side = sides.entry(claim.history);
+            side.or_insert(Side { nodes: Vec::new(), claim, voters }).nodes.push(node);
+        }
+    }
+    Some(sides.into_values().collect())
+}
+
+/// The side of a node, or for an empty node the one that it wants to join.
+fn home<'a>(sides: &'a [Side<'a>], node: u32, configured: &[u32]) -> Option<&'a Side<'a>> {
+    sides.iter().max_by_key(|Side { nodes, claim, voters }| {
+        let is_seated = claim.seats.contains(&node);
+        (nodes.contains(&node), is_seated, common(configured, &claim.seats), voters.contains(&node))
+    })
+}
+
+/// The sides that common seats connect with this one.
+fn family<'a>(sides: &'a [Side<'a>], first: &'a Side<'a>) -> Vec<&'a Side<'a>> {
+    let mut family = vec![first];
+    while let Some(next) = sides.iter().find(|side| {
+        family.iter().all(|it| it.claim != side.claim)
+            && family.iter().any(|it| common(&it.claim.seats, &side.claim.seats) > 0)
+    }) {
+        family.push(next);
+    }
+    family
+}
+
+fn select(ring: &Ring, matches: impl Fn(u32, &Candidate) -> bool) -> BTreeSet<u32> {
+    ring.iter().filter(|(node, it)| matches(**node, it)).map(|(node, _)| *node).collect()
+}
+
+/// The nodes with the highest version among those that count. Nodes of the `winner` break a tie.
+fn newest(ring: &Ring, counting: &BTreeSet<u32>, winner: &[u32]) -> BTreeSet<u32> {
+    let rank = |node: &u32| {
+        let state = &ring[node].state;
+        (state.edition.version, winner.contains(node), state.quorate)
+    };
+    let highest = counting.iter().map(rank).max();
+    counting.iter().copied().filter(|node| Some(rank(node)) == highest).collect()
+}
+
+fn judge(me: u32, ring: &Ring) -> Option<Verdict> {
+    let (sides, all) = (sides(ring)?, select(ring, |_, _| true));
+    let Some(own) = home(&sides, me, &ring.get(&me)?.configured) else {
+        let sources = newest(ring, &all, &[]);
+        return Some(Verdict { cluster: all.clone(), eligible: all, sources });
+    };
+    let family = family(&sides, own);
+    let winner = family.iter().max_by_key(|side| side.rank(&family))?;
+    let cluster = select(ring, |node, it| {
+        let home = home(&sides, node, &it.configured);
+        family.iter().any(|side| home.is_some_and(|home| home.claim == side.claim))
+    });
+    if cluster != all {
+        let nodes: Vec<_> = all.difference(&cluster).collect();
+        warn!(
+            "nodes {nodes:?} are another cluster with the same name and key, and are ignored. A \
+             new voter must start with an empty state_dir"
+        );
+    }
+    let side_of = |node: u32| family.iter().find(|side| side.nodes.contains(&node));
+    // The version of any other node counts, too, if its list shuts out no voter of the winner.
+    let counting = select(ring, |node, it| match side_of(node) {
+        Some(_) => winner.nodes.contains(&node) || it.configured == winner.voters,
+        None => cluster.contains(&node) && includes(&it.configured, &winner.claim.seats),
+    });
+    let eligible = select(ring, |node, _| {
+        let fits = |side: &&Side<'_>| includes(&winner.claim.seats, &side.claim.seats);
+        counting.contains(&node) || (cluster.contains(&node) && side_of(node).is_none_or(fits))
+    });
+    Some(Verdict { cluster, eligible, sources: newest(ring, &counting, &winner.nodes) })
+}
