@@ -18,6 +18,9 @@ const MAX_SINGLE: usize = 64;
 /// Maximum size of a record in bytes.
 const MAX_RECORD: u64 = 256 << 20;
 
+/// A comparison with this block finds holes many times faster than a loop over bytes.
+static ZEROS: [u8; 4096] = [0; 4096];
+
 /// Creates or truncates a file that only its owner can read.
 pub(crate) fn create(path: &Path) -> io::Result<File> {
     step()?;
@@ -119,7 +122,7 @@ impl<'f> Sparse<'f> {
     }
 
     pub(crate) fn write_all(&mut self, data: &[u8]) -> io::Result<()> {
-        self.ends_with_hole = data.iter().all(|byte| *byte == 0);
+        self.ends_with_hole = data.chunks(ZEROS.len()).all(|it| *it == ZEROS[..it.len()]);
         if self.ends_with_hole {
             self.file.seek_relative(i64::try_from(data.len()).map_err(io::Error::other)?)
         } else {

@@ -5,6 +5,9 @@
 //! on, even one whose hosts were away, wiped or restored from a copy. So a version is identified by
 //! its number together with its files. Nothing depends on a counter that a host could repeat.
 //!
+//! A first version that is made while nodes are absent begins a *provisional* history: the present
+//! nodes may all be wiped. If it meets an unrelated history, the older one wins.
+//!
 //! The lineage is independent of the [`history`](crate::history), which may be trimmed or off.
 
 mod merge;
@@ -22,6 +25,9 @@ pub(crate) use self::merge::{Side, Successor};
 
 /// Number of versions whose ancestry and removals are remembered.
 const MAX_VERSIONS: usize = 100_000;
+
+/// Number of lower versions whose logs are tried to tell a gap in a history from its beginning.
+const MAX_GAP: u64 = 16;
 
 /// Identifies a version among all histories. The default is the empty state before the first one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Message)]
@@ -59,6 +65,7 @@ enum Field {
     Change = 3,
     Contested = 4,
     Excluded = 5,
+    Provisional = 6,
 }
 
 impl Fact {
@@ -68,6 +75,15 @@ impl Fact {
 
     pub(crate) fn excluded(version: Stamp, path: &[u8]) -> Self {
         Self::new(Field::Excluded, version, path)
+    }
+
+    /// See [`Lineage::provisional_since`].
+    pub(crate) fn provisional(since: u64) -> Self {
+        Self::new(Field::Provisional, Stamp { number: since, checksum: 0 }, b"")
+    }
+
+    pub(crate) fn is_version(&self) -> bool {
+        self.field == i32::from(Field::Version)
     }
 
     fn horizon(number: u64) -> Self {
@@ -84,6 +100,8 @@ pub(crate) struct Lineage {
     horizon: u64,
     /// The first version. Existing files that are not in `changes` come from it.
     origin: Stamp,
+    /// Unix time of the first version if nodes were absent then and at every push since, or 0.
+    provisional_since: u64,
     /// The version that has last written or removed each path.
     changes: BTreeMap<Arc<[u8]>, Stamp>,
     /// Changes that a merge has left out. No user has replaced them, so their nodes keep them.
@@ -96,6 +114,38 @@ impl Lineage {
     /// Whether a version is the installed one or one of its ancestors.
     pub(crate) fn has(&self, version: Stamp) -> bool {
         version.number <= self.horizon || self.versions.contains(&version)
+    }
+
+    /// Like [`Lineage::has`], without the assumption about the horizon.
+    pub(crate) fn lists(&self, version: Stamp) -> bool {
+        version.number == 0 || self.versions.contains(&version)
+    }
+
+    /// Whether all ancestors are listed.
+    pub(crate) const fn is_complete(&self) -> bool {
+        self.horizon == 0 && self.origin.number <= 1
+    }
+
+    /// Whether this history is provisional, and `other` is an unrelated one that is older or is
+    /// not provisional. So clocks decide only between two provisional histories.
+    fn yields_to(&self, other: &Self) -> bool {
+        self.provisional_since > other.provisional_since
+            && self.origin != other.origin
+            && !self.lists(other.origin)
+    }
+
+    /// Whether the facts of a [`Successor`] begin or replace the history of this node.
+    pub(crate) fn is_replaced_by(&self, facts: &[Fact]) -> bool {
+        facts.iter().any(|it| it.field == i32::from(Field::Origin) && it.stamp != self.origin)
+    }
+
+    /// The fact that a push at this Unix time adds to its [step](Lineage::step).
+    pub(crate) fn attendance(&self, time: i64, has_all_nodes: bool) -> Option<Fact> {
+        if has_all_nodes {
+            (self.provisional_since > 0).then(|| Fact::provisional(0))
+        } else {
+            self.versions.is_empty().then(|| Fact::provisional(time.unsigned_abs().max(1)))
+        }
     }
 
     pub(crate) fn head(&self) -> Stamp {
@@ -125,7 +175,8 @@ impl Lineage {
             self.contested.iter().map(|(path, it)| Fact::new(Field::Contested, *it, path));
         let excluded = self.excluded.iter().map(|(path, it)| Fact::excluded(*it, path));
         let start = [Fact::horizon(self.horizon), Fact::new(Field::Origin, self.origin, b"")];
-        start.into_iter().chain(versions).chain(changes).chain(contested).chain(excluded)
+        let start = start.into_iter().chain([Fact::provisional(self.provisional_since)]);
+        start.chain(versions).chain(changes).chain(contested).chain(excluded)
     }
 
     /// The facts of a `version` that follows the number `previous`, and changes these paths.
@@ -156,6 +207,16 @@ impl Lineage {
         let (mut manifest, mut steps) = (manifest.clone(), Vec::new());
         while number > 0 && stamp != self.head() {
             let found = log(number).filter(|(record, _)| record.previous < number);
+            let mut lower = (number.saturating_sub(MAX_GAP).max(1)..number).rev();
+            if found.is_none() && lower.any(|it| log(it).is_some()) {
+                // Trimming removes the oldest logs, and a rollback in release 0.4 leaves a gap.
+                // After a rollback, a lower number is no sign of an ancestor.
+                steps.push(
+                    [Field::Version, Field::Origin].map(|it| Fact::new(it, stamp, b"")).into(),
+                );
+                number = 0;
+                break;
+            }
             let (Record { previous, .. }, items) = found.unwrap_or_default();
             steps.push(Self::step(previous, stamp, items.iter().map(|it| &it.before.path[..])));
             items.into_iter().for_each(|item| manifest.set(item.before));
@@ -171,7 +232,9 @@ impl Lineage {
     /// versions that never existed. Logs that lead to a version of this lineage are right.
     pub(crate) fn closest(&self, traced: impl Iterator<Item = Self>) -> Self {
         let shared = |other: &Self| other.versions.intersection(&self.versions).last().copied();
-        traced.max_by_key(|it| (shared(it), Reverse(it.horizon))).unwrap_or_default()
+        traced
+            .max_by_key(|it| (shared(it), it.is_complete(), Reverse(it.horizon)))
+            .unwrap_or_default()
     }
 
     /// Forgets the oldest versions above the limit, with their tombstones.
@@ -196,6 +259,7 @@ impl<'f> Extend<&'f Fact> for Lineage {
                 Ok(Field::Change) => drop(self.changes.insert(path[..].into(), *stamp)),
                 Ok(Field::Contested) => drop(self.contested.insert((path.clone(), *stamp))),
                 Ok(Field::Excluded) => drop(self.excluded.insert((path.clone(), *stamp))),
+                Ok(Field::Provisional) => self.provisional_since = stamp.number,
                 // A newer release has written it.
                 Err(_) => {}
             }

@@ -133,7 +133,7 @@ impl Member {
             installed: (store.installed().digest, store.base().manifest.clone()),
             number: store.base().number,
             recent: Arc::clone(&self.recent),
-            leftovers: Arc::new(self.leftovers(&edits).cloned().collect()),
+            leftovers: Arc::new(edits.iter().filter(|it| store.is_leftover(it)).cloned().collect()),
             edits: Arc::new(edits),
             unreadable: Arc::new(unreadable.collect()),
             change: self.proposal.clone(),
@@ -289,12 +289,16 @@ impl Member {
         self.save_edits(change, &entries, network)?;
         let contest = self.roles.contest(&details, change.source, network.me);
         let record = Record { id: change.id.clone(), number: result.number, ..details.record };
+        let is_present = |id: u32| network.table.members(network.group).any(|it| it == id);
+        let has_all_nodes = self.roles.nodes.iter().all(|(id, _)| is_present(*id));
+        let facts = self.store.lineage().attendance(record.time, has_all_nodes);
         let mode = if replace { Mode::Replace } else { Mode::Refuse };
         let update = Update {
             is_own: change.source == network.me && !details.is_revert,
             contest: contest.unwrap_or_default(),
             may_renumber: details.may_renumber,
             is_automatic: details.is_automatic,
+            facts: facts.into_iter().collect(),
             ..Update::new(record, entries, mode, &result.digest)
         };
         let peer = if update.is_own { None } else { Some((network.connect)(change.source)?) };

@@ -130,7 +130,9 @@ impl World {
         let mut store = Store::open_with(&directory, rules, backups, options).unwrap();
         store.rescan();
         self.nodes[host.id].may_act = true;
-        self.nodes[host.id].member = Some(Member::new(store, Roles::default(), &directory));
+        let nodes = (0..NODES).map(|id| (id, id.to_string())).collect();
+        let roles = Roles { nodes, ..Roles::default() };
+        self.nodes[host.id].member = Some(Member::new(store, roles, &directory));
     }
 
     /// Forms a partition of all nodes that run, except `without`.

@@ -298,7 +298,7 @@ impl Store {
         settled.extend(gone.cloned());
         if !settled.is_empty() && self.journal.as_ref().is_none_or(|it| !it.has_begun) {
             // The next scan tries again.
-            let _ = self.state.set_kept(&[], &settled);
+            let _ = self.state.settle(&settled);
         }
         self.missed.retain(|path, _| self.state.base.kept.contains_key(path));
         self.remove_abandoned();
@@ -347,7 +347,8 @@ impl Store {
     }
 
     /// Whether a file differs from the version without the work of a user: this host had it before
-    /// it joined the group, or it is a removed directory that stays for its excluded files.
+    /// it joined the group, it came with another file system, or it is a removed directory that
+    /// stays for its excluded files.
     pub(crate) fn is_leftover(&self, edit: &Entry) -> bool {
         self.state.leftovers.get(&edit.path).is_some_and(|it| it.is_same(edit))
     }
@@ -426,11 +427,12 @@ impl Store {
     /// # Errors
     /// The state cannot be stored.
     pub fn forget_kept(&mut self) -> io::Result<()> {
-        self.state.set_kept(&[], &self.base().kept.keys().cloned().collect::<Vec<_>>())
+        self.state.settle(&self.base().kept.keys().cloned().collect::<Vec<_>>())
     }
 
     /// Accepts the present file system at a local path. Its missing files become pending, and
-    /// different ones become conflicts. Returns whether another file system was recorded there.
+    /// its other files are treated like those of a new node. Returns whether another file system
+    /// was recorded there.
     pub(crate) fn refill(&mut self, path: &[u8]) -> io::Result<bool> {
         self.rescan();
         if !self.found.moved.contains(path) {
@@ -443,7 +445,18 @@ impl Store {
             Some(present) if self.scan.manifest.is_directory(&agreed.path) => Entry::clone(present),
             _ => Entry::missing(&agreed.path, 0),
         };
-        self.state.set_kept(&agreed.iter().map(origin).collect::<Vec<_>>(), &[])?;
+        let mut kept: Vec<Entry> = agreed.iter().map(origin).collect();
+        let (base, mut leftovers) = (&self.base().manifest, Vec::new());
+        let removed: BTreeSet<&[u8]> = self.lineage().removed(base).collect();
+        for present in self.scope.below(&self.scan.manifest, path) {
+            if removed.contains(&present.path[..]) {
+                kept.push(Entry::missing(&present.path, 0));
+            }
+            if !base.version_shared(&present.path).is_same(&present) {
+                leftovers.push(Entry::clone(&present));
+            }
+        }
+        self.state.set_foreign(kept, leftovers)?;
         let mut mounts = self.index.mounts().clone();
         let root = self.scope.tree.root_of(path) == Some(path);
         mounts.retain(|it, _| !is_below(it, path));

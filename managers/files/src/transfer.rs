@@ -93,7 +93,7 @@ enum Query {
     /// The content of this entry, from the backups.
     #[prost(message, boxed, tag = "12")]
     Backup(Box<Entry>),
-    /// The edits that a push leaves out as leftovers.
+    /// The edits that are leftovers, including conflicts.
     #[prost(message, tag = "13")]
     Leftovers(Empty),
 }

@@ -4,6 +4,9 @@
 //! version that descends from both (a merge). Each file comes from the side that has seen the last
 //! change of the other one. If neither has, the file is *contested*: the version gets that of the
 //! agreed side, and the nodes of the other side keep theirs as a conflict.
+//!
+//! A provisional history that [yields](Lineage::yields_to) adds no file to a merge. Its nodes are
+//! treated like new ones.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -52,16 +55,22 @@ impl Side<'_> {
 
     /// The successor of this version and of `agreed`, whose number is not lower.
     pub(crate) fn follow(&self, agreed: &Self) -> Successor {
-        let is_merge = !agreed.lineage.has(self.lineage.head()) && !planted!(HighestWins);
+        let (head, yields) = (self.lineage.head(), self.lineage.yields_to(agreed.lineage));
+        let is_ancestor =
+            if yields { agreed.lineage.lists(head) } else { agreed.lineage.has(head) };
+        let is_merge = !is_ancestor && !planted!(HighestWins);
+        let prevails = is_merge && self.number > 0 && agreed.lineage.yields_to(self.lineage);
         let differences = self.manifest.differences(agreed.manifest);
         let differing: BTreeSet<&[u8]> = differences.iter().map(|it| &it.path[..]).collect();
         let mut own = differing.clone();
-        own.retain(|path| is_merge && self.is_ahead(agreed, path));
+        own.retain(|path| prevails || (is_merge && !yields && self.is_ahead(agreed, path)));
         let manifest = self.combine(agreed, &mut own, &differing);
         let number = agreed.number + u64::from(is_merge);
         let stamp = Stamp::of(number, &manifest);
         let mut facts = self.news(agreed);
         facts.push(Fact::new(Field::Version, stamp, b""));
+        let overruled = own.iter().filter(|it| prevails && agreed.last_change(it).number > 0);
+        facts.extend(overruled.map(|it| Fact::new(Field::Contested, agreed.last_change(it), it)));
         let (mut entries, mut contested) = (Vec::new(), BTreeSet::new());
         let unseen = agreed.lineage.changes.iter().filter(|(_, it)| !self.lineage.has(**it));
         let paths: BTreeSet<&[u8]> =
@@ -70,7 +79,8 @@ impl Side<'_> {
             let (before, mut after) = (self.last_change(path), agreed.last_change(path));
             let was_left_out = before != Stamp::default()
                 && agreed.lineage.contested.contains(&(path.to_vec(), before));
-            let is_left_out = is_merge && !agreed.is_ahead(self, path);
+            let is_left_out = is_merge
+                && if yields { before != Stamp::default() } else { !agreed.is_ahead(self, path) };
             if differing.contains(path) && (was_left_out || is_left_out) {
                 contested.insert(path.to_vec());
                 facts.push(Fact::new(Field::Contested, before, path));
@@ -102,7 +112,12 @@ impl Side<'_> {
         let contested = other.contested.difference(&own.contested);
         let excluded = other.excluded.difference(&own.excluded);
         let mut facts = vec![Fact::horizon(other.horizon)];
-        facts.extend((self.number == 0).then(|| Fact::new(Field::Origin, other.origin, b"")));
+        if self.number == 0 || own.yields_to(other) {
+            facts.push(Fact::new(Field::Origin, other.origin, b""));
+        }
+        if self.number == 0 || other.provisional_since < own.provisional_since {
+            facts.push(Fact::provisional(other.provisional_since));
+        }
         facts.extend(versions.map(|it| Fact::new(Field::Version, *it, b"")));
         facts.extend(contested.map(|(path, it)| Fact::new(Field::Contested, *it, path)));
         facts.extend(excluded.map(|(path, it)| Fact::excluded(*it, path)));

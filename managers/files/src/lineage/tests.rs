@@ -110,6 +110,59 @@ fn without_logs_a_lower_number_is_an_ancestor_and_an_equal_one_a_conflict() {
 }
 
 #[test]
+fn a_lower_number_is_no_ancestor_of_a_node_that_was_rolled_back() {
+    let right = base().push("/b=2").push("/b=3");
+    let mut rolled_back = right.clone();
+    // The log leads back to a higher version, so the history does not return it.
+    rolled_back.logs.remove(&3);
+    let (wrong, mut node) = (rolled_back.traced(0), base().push("/a=1 /n=1"));
+    let both = [right.lineage.clone(), wrong.lineage.clone()];
+    assert_eq!(node.lineage.closest(both.into_iter()), right.lineage);
+    assert_eq!(node.follow(&wrong), "/a /b");
+    assert!(node.manifest.get(b"/n").is_some());
+}
+
+#[test]
+fn a_provisional_history_adds_nothing_to_an_older_one_whichever_is_higher() {
+    let provisional = |mut line: Line, since| {
+        line.lineage.extend([&Fact::provisional(since)]);
+        line
+    };
+    for (since, pushes) in [(0, 0), (0, 3), (5, 0), (5, 3)] {
+        let older = provisional(base().push("/a=1"), since);
+        let wiped = provisional(Line::default().push("/a=9 /b=0 /junk=9"), 9);
+        let wiped = (0..pushes).fold(wiped, |line, it| line.push(&format!("/junk={it}")));
+        let mut nodes = [older.clone(), older.clone(), wiped.clone(), wiped.clone()];
+        let (merger, agreed) = if pushes == 0 { (2, &older) } else { (0, &wiped) };
+        let mut contested = [""; 4].map(str::to_owned);
+        contested[merger] = nodes[merger].follow(agreed);
+        let merge = nodes[merger].clone();
+        for node in (0..4).filter(|it| *it != merger) {
+            contested[node] = nodes[node].follow(&merge);
+        }
+        assert_eq!(contested, ["", "", "/a /junk", "/a /junk"], "{since} {pushes}");
+        for node in nodes {
+            assert_eq!((&node.manifest, node.number), (&older.manifest, merge.number));
+            let Lineage { origin, provisional_since, .. } = node.lineage;
+            assert_eq!((origin, provisional_since), (older.lineage.origin, since));
+        }
+    }
+}
+
+#[test]
+fn a_push_with_all_nodes_ends_a_provisional_history() {
+    assert_eq!(Lineage::default().attendance(7, true), None);
+    let mut first = base();
+    first.lineage.extend(&Lineage::default().attendance(7, false));
+    assert_eq!(first.lineage.attendance(8, false), None);
+    let (mut second, mut new) = (first.clone().push("/a=1"), Line::default());
+    new.follow(&second);
+    assert_eq!(new.lineage.provisional_since, 7);
+    second.lineage.extend(&first.lineage.attendance(8, true));
+    assert_eq!((first.follow(&second), first.lineage.provisional_since), (String::new(), 0));
+}
+
+#[test]
 fn a_new_node_learns_the_removed_paths() {
     let agreed = base().push("/n=1").push("/n /b");
     let mut node = Line::default();

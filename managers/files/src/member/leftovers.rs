@@ -10,38 +10,27 @@ use crate::place::{parents, split};
 use crate::rules::is_below;
 
 impl Member {
-    /// The leftovers among edits of this node, except for conflicts, which stop a push.
-    pub(super) fn leftovers<'e>(
-        &self,
-        edits: &'e [Arc<Entry>],
-    ) -> impl Iterator<Item = &'e Arc<Entry>> {
-        let store = &self.store;
-        edits.iter().filter(|it| store.is_leftover(it) && !store.base().kept.contains_key(&it.path))
-    }
-
-    /// Leaves out the leftovers of the source, unless the user has named them or a leftover
-    /// directory above them, or another edit needs them. Returns their paths with the reason.
+    /// Leaves out the leftovers of the source, unless the user has named them or a new directory
+    /// above them, or another edit needs them. Conflicts of this node stay, because they stop a
+    /// push. Returns the paths that were left out.
     pub(super) fn skip_leftovers(
         &self,
         request: &Request,
         edits: &mut Vec<Arc<Entry>>,
         network: &Network<'_>,
-    ) -> Result<BTreeMap<String, String>, String> {
-        if edits.is_empty() {
-            return Ok(BTreeMap::new());
-        }
-        let (store, scope, node) =
-            (&self.store, self.store.scope(), self.roles.name(request.source));
-        let (mut skipped, command) = if request.source == network.me {
-            (self.leftovers(edits).map(|it| it.path.clone()).collect(), "push".to_owned())
+    ) -> Result<BTreeSet<Vec<u8>>, String> {
+        let (store, scope, base) = (&self.store, self.store.scope(), self.store.base());
+        let mut skipped: BTreeSet<Vec<u8>> = if request.source == network.me || edits.is_empty() {
+            let leftovers = edits.iter().filter(|it| store.is_leftover(it));
+            leftovers.map(|it| it.path.clone()).filter(|it| !base.kept.contains_key(it)).collect()
         } else {
-            ((network.connect)(request.source)?.leftovers()?, format!("accept {node}"))
+            (network.connect)(request.source)?.leftovers()?
         };
-        let is_new = |file: &&Vec<u8>| store.base().manifest.get(&scope.common(file)).is_none();
-        let named: Vec<&Vec<u8>> = request.files.iter().filter(is_new).collect();
+        let mut named: Vec<Vec<u8>> = request.files.iter().map(|it| scope.common(it)).collect();
+        named.retain(|it| skipped.remove(it) && !base.manifest.is_directory(it));
         skipped.retain(|path| {
             edits.binary_search_by(|it| it.path.cmp(path)).is_ok()
-                && !named.iter().any(|it| is_below(&scope.local(path), it))
+                && !named.iter().any(|it| is_below(&scope.local(path), &scope.local(it)))
         });
         let others = edits.iter().filter(|it| !skipped.contains(&it.path));
         let firsts =
@@ -51,10 +40,26 @@ impl Member {
             others.flat_map(|it| parents(&it.path)).chain(needed).collect();
         skipped.retain(|path| !needed.contains(&path[..]));
         edits.retain(|it| !skipped.contains(&it.path));
+        Ok(skipped)
+    }
+
+    /// The local paths of skipped leftovers with the reason. A new directory stands for its files.
+    pub(super) fn describe_leftovers(
+        &self,
+        skipped: &BTreeSet<Vec<u8>>,
+        source: u32,
+        me: u32,
+    ) -> BTreeMap<String, String> {
+        let (store, scope, node) = (&self.store, self.store.scope(), self.roles.name(source));
+        let command = if source == me { "push".to_owned() } else { format!("accept {node}") };
+        let is_covered = |path: &[u8]| {
+            let parent = split(path).0;
+            skipped.contains(parent) && !store.base().manifest.is_directory(parent)
+        };
         let describe = |path: &Vec<u8>| {
             let remedy = format!("cluster files {command} {}", argument(&scope.local(path)));
             (store.display(path), format!("is a leftover on {node}. To distribute it: {remedy}"))
         };
-        Ok(skipped.iter().filter(|it| !skipped.contains(split(it).0)).map(describe).collect())
+        skipped.iter().filter(|it| !is_covered(it)).map(describe).collect()
     }
 }

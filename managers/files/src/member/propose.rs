@@ -270,7 +270,8 @@ impl Member {
             edits.unwrap_or(Ok(Vec::new()))?.into_iter().map(Arc::new).collect()
         };
         let mut entries = selection::named(store, &request.files, edits);
-        left_out.append(&mut self.skip_leftovers(request, &mut entries, network)?);
+        let skipped = self.skip_leftovers(request, &mut entries, network)?;
+        left_out.append(&mut self.describe_leftovers(&skipped, request.source, network.me));
         let contest = Contest { rule: self.roles.policy.conflicts, order: None };
         // The files of an installer are often younger than those of the cluster.
         let wins = |edit: &Entry| {
@@ -299,8 +300,13 @@ impl Member {
                 && !store.base().kept.contains_key(&entry.path);
             (is_there || !is_own) && store.scope().includes(&store.scope().local(&entry.path))
         };
+        // A conflict of this node may be a file that the version does not have.
+        let kept =
+            store.base().kept.keys().filter(|it| is_named(store.scope(), &request.files, it));
+        let kept = kept.filter(|_| !is_own && !request.files.is_empty());
+        let named = named.chain(kept.map(|it| store.base().manifest.version_shared(it)));
         // The sort is stable, so an edit comes before the unchanged entry.
-        entries.extend(named.filter(is_usable));
+        entries.extend(named.filter(|it| is_usable(it) && !skipped.contains(&it.path)));
         entries.sort_by(|one, other| one.path.cmp(&other.path));
         entries.dedup_by(|one, other| one.path == other.path);
         Ok(entries)

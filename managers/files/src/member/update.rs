@@ -18,6 +18,9 @@ use crate::transfer::client::{Peer, Peers};
 /// Maximum number of logs that a returning node copies.
 const MAX_IMPORTED: usize = 1000;
 
+/// Beginning of the id of a catch-up. The id of a push is random.
+const CATCH_UP: &str = "update";
+
 impl Member {
     /// Installs the agreed version, which the nodes in `sources` have, or merges it with the own
     /// one. Edited files stay. Without sources the version is lost, and the own one succeeds it.
@@ -43,6 +46,7 @@ impl Member {
         let successor = self.store.side().follow(&agreed);
         let (is_merge, conflicts) = (successor.number > version.number, successor.contested.len());
         let own = self.store.history().read(before, |_| Ok(())).unwrap_or_default();
+        let is_assumed = !lineage.lists(self.store.lineage().head());
         let mut peers = self.install(successor, version, peers)?;
         if is_merge {
             warn!(
@@ -53,6 +57,13 @@ impl Member {
                 version.number
             );
             self.log_merge(&agreed, Record { number: before, ..own }, network.me);
+        } else if is_assumed {
+            warn!(
+                group,
+                "group {group}: no history reaches back to version {before} of this node, assuming \
+                 that version {} descends from it; replaced files are in the backups",
+                version.number
+            );
         }
         peers.first().into_iter().for_each(|peer| self.import_logs(version.number, peer));
         Ok(())
@@ -87,29 +98,39 @@ impl Member {
         Ok((manifest.ok_or(failure)?, peers))
     }
 
-    /// Gets the lineage of a version. If all its nodes have an older release, their logs give it.
+    /// Gets the lineage of a version. The logs give that of a node with an older release. Such logs
+    /// may be wrong or trimmed, also after an upgrade, so all nodes are asked in case of doubt.
     fn lineage_of(
         &self,
         number: u64,
         manifest: &Manifest,
         peers: &mut [Peer],
     ) -> Result<Lineage, String> {
-        let mut failure = None;
-        for peer in &mut *peers {
-            match peer.lineage(Stamp::of(number, manifest)) {
-                Ok(Some(lineage)) => return Ok(lineage),
-                Ok(None) => {}
-                Err(why) => failure = Some(why),
-            }
+        let (own, mut failure) = (self.store.lineage(), None);
+        let (mut closest, mut doubtful) = (None, None);
+        for peer in peers {
+            // Release 0.4 logs a catch-up as a step from its own version, even from a diverged one,
+            // until it has copied the real logs.
+            let mut has_catch_up = false;
+            let lineage = match peer.lineage(Stamp::of(number, manifest)) {
+                Ok(Some(it)) if it.is_complete() && it.lists(own.head()) => return Ok(it),
+                Ok(Some(lineage)) => lineage,
+                Ok(None) => own.trace(number, manifest, |it| {
+                    let log = peer.log(it).map_err(|why| failure = Some(why)).ok()??;
+                    has_catch_up |= log.0.id.starts_with(CATCH_UP);
+                    Some(log)
+                }),
+                Err(why) => {
+                    failure = Some(why);
+                    continue;
+                }
+            };
+            let best = if has_catch_up { &mut doubtful } else { &mut closest };
+            *best = Some(own.closest(best.take().into_iter().chain([lineage])));
         }
-        let own = self.store.lineage();
-        let trace = |peer: &mut Peer| {
-            own.trace(number, manifest, |it| {
-                peer.log(it).map_err(|why| failure = Some(why)).ok()?
-            })
-        };
-        let traced = own.closest(peers.iter_mut().map(trace));
-        failure.map_or(Ok(traced), Err)
+        let complete = closest.take_if(|it| it.is_complete());
+        let closest = complete.unwrap_or_else(|| own.closest(doubtful.into_iter().chain(closest)));
+        failure.map_or(Ok(closest), Err)
     }
 
     fn install(
@@ -123,7 +144,7 @@ impl Member {
         let (scope, base) = (self.store.scope(), &self.store.base().manifest);
         let is_change = |entry: &Arc<Entry>| !base.version_shared(&entry.path).is_same(entry);
         entries.retain(|it| is_change(it) || scope.includes(&scope.local(&it.path)));
-        let (id, time) = (format!("update{number}"), jiff::Timestamp::now().as_second());
+        let (id, time) = (format!("{CATCH_UP}{number}"), jiff::Timestamp::now().as_second());
         let record = Record { id, number, time, ..Record::default() };
         let update =
             Update { contested, facts, ..Update::new(record, entries, Mode::Keep, &agreed.digest) };

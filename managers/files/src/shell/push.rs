@@ -142,9 +142,6 @@ async fn plan(
             ..Request::default()
         };
         let plan = propose(context, &group.name, &request).await?;
-        if plan.base.number == 0 && !plan.proposal.entries.is_empty() && !push.base.force {
-            check_first(context, &group)?;
-        }
         let missing = unmatched.get_or_insert_with(|| plan.unmatched.clone());
         missing.retain(|file, why| {
             plan.unmatched.get(file).inspect(|it| *why = why.clone().max((*it).clone())).is_some()
@@ -158,23 +155,6 @@ async fn plan(
         Some((file, why)) => Err(format!("{file} {why}")),
         None => Ok(planned),
     }
-}
-
-/// Refuses the first version of a group without a majority of its nodes. The present ones may be
-/// new or wiped, and a merge would bring everything that they had to all nodes.
-fn check_first(context: &Context, group: &files::Group) -> Result<(), String> {
-    let (shared, nodes) = (context.shared(), context.nodes(group));
-    let absent: Vec<u32> =
-        nodes.iter().copied().filter(|it| shared.0.report(*it).is_none()).collect();
-    if 2 * absent.len() < nodes.len() {
-        return Ok(());
-    }
-    Err(format!(
-        "no present node has a version of the group {}, but {} may have one. Start cluster-files \
-         there. If the group is new: cluster files push --force",
-        group.name,
-        context.list(&absent)
-    ))
 }
 
 async fn propose(context: &Context, group: &str, request: &Request) -> Result<Plan, String> {

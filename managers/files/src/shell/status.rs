@@ -98,6 +98,7 @@ fn describe(
 ) -> Group {
     let agreed = table.group(&group.name).map(|group| group.agreed.clone()).unwrap_or_default();
     let since = if is_one_file { u64::MAX } else { 0 };
+    let manifest = context.export(&group.name).installed.1;
     let configured = context.names.iter().filter(|(_, name)| group.has_node(name));
     let nodes = configured.map(|(node, name)| {
         let report = table.report(*node);
@@ -111,13 +112,17 @@ fn describe(
             installed.is_some_and(|it| it.number >= agreed.number && !it.has_same_files(&agreed));
         let merging = has_diverged.then(|| "has a diverged version, and is merging it".to_owned());
         let failure = problems.filter(|it| !it.is_empty()).or(failure).or(merging);
+        let unreadable = edits.get(node).into_iter().flatten().flat_map(|it| &it.unreadable);
+        let is_hidden =
+            |entry: &Entry| unreadable.clone().any(|it| is_below(&entry.path, &it.path));
+        let is_blind = !is_one_file && !manifest.is_empty() && manifest.entries().all(is_hidden);
+        let failure = failure.or_else(|| is_blind.then(|| "can read none of the files".to_owned()));
         Node {
             name: name.clone(),
             version: installed.map(|version| version.number),
             problem: failure.or(starting),
         }
     });
-    let manifest = context.export(&group.name).installed.1;
     let mut files = differences(context, &manifest, edits);
     files.iter_mut().for_each(|file| file.path = context.local(&group.name, &file.path));
     let more = files.len().saturating_sub(MAX_FILES);

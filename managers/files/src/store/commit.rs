@@ -17,6 +17,7 @@ use super::state::Exceptions;
 use super::{CHANGED, Changed, INDEX, Store};
 use crate::disk::{self, Unsynced};
 use crate::entry::{Entry, Kind, as_path};
+use crate::lineage::Fact;
 use crate::manifest::Manifest;
 use crate::metadata;
 use crate::place::{Place, Stat, optional};
@@ -135,8 +136,9 @@ impl Store {
         agreed: &Manifest,
         kept: &BTreeMap<Vec<u8>, String>,
     ) -> Vec<Entry> {
-        let is_joining =
-            self.base().number == 0 && !journal.facts.is_empty() && !self.options.is_own_host;
+        let is_first = self.base().number == 0 && journal.facts.iter().any(Fact::is_version);
+        let is_joining = (is_first || self.lineage().is_replaced_by(&journal.facts))
+            && !self.options.is_own_host;
         let before = self.scan.manifest.entries().take_while(|_| is_joining);
         let has_stayed = |entry: &&Entry| {
             entry.kind() == Kind::Directory

@@ -172,10 +172,18 @@ impl State {
         Delta { number, is_sum, change: self.change.clone(), ..Delta::default() }
     }
 
-    /// Records origins of kept files, and forgets those of `settled`.
-    pub(super) fn set_kept(&mut self, kept: &[Entry], settled: &[Vec<u8>]) -> io::Result<()> {
-        let delta = Delta { kept: kept.to_vec(), settled: settled.to_vec(), ..self.unchanged() };
-        self.store(delta, &[])
+    /// Forgets the origins of kept files.
+    pub(super) fn settle(&mut self, settled: &[Vec<u8>]) -> io::Result<()> {
+        self.store(Delta { settled: settled.to_vec(), ..self.unchanged() }, &[])
+    }
+
+    /// Records the origins and the leftovers of another file system.
+    pub(super) fn set_foreign(
+        &mut self,
+        kept: Vec<Entry>,
+        leftovers: Vec<Entry>,
+    ) -> io::Result<()> {
+        self.store(Delta { kept, leftovers, ..self.unchanged() }, &[])
     }
 
     /// Records an installation.
@@ -183,12 +191,12 @@ impl State {
         let Journal { head, entries, .. } = journal;
         let Exceptions { kept, settled, leftovers, excluded } = exceptions;
         let (number, change, mut facts) = (head.number, head.id.clone(), journal.facts.clone());
-        if facts.is_empty() && number != self.base.number {
+        if !facts.iter().any(Fact::is_version) && number != self.base.number {
             // A push of named files also lists those that it does not change.
             let base = &self.base.manifest;
             let changes = entries.iter().filter(|it| !base.version_shared(&it.path).is_same(it));
             let stamp = Stamp::of(number, &base.with_shared(entries));
-            facts = Lineage::step(self.base.number, stamp, changes.map(|it| &it.path[..]));
+            facts.extend(Lineage::step(self.base.number, stamp, changes.map(|it| &it.path[..])));
             facts.extend(excluded.iter().map(|path| Fact::excluded(stamp, path)));
         }
         let is_sum = Format::of(&head.digest) == Format::Sum;

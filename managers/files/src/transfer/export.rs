@@ -44,7 +44,7 @@ pub(crate) struct Export {
     /// Ids of the last changes that were installed.
     pub(crate) recent: Arc<VecDeque<String>>,
     pub(crate) edits: Arc<Vec<Arc<Entry>>>,
-    /// The edits that a push leaves out as leftovers.
+    /// The edits that are leftovers, including conflicts.
     pub(crate) leftovers: Arc<Vec<Arc<Entry>>>,
     pub(crate) unreadable: Arc<Vec<Unreadable>>,
     pub(crate) change: Option<Arc<Proposal>>,

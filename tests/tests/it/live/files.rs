@@ -16,7 +16,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use lab::{Lab, Ran, Setup, TIMEOUT, programs};
 use testbed::process::Process;
@@ -24,6 +24,9 @@ use testbed::scratch::Scratch;
 
 /// Directory with programs that fail, which comes first in the `PATH`.
 const ABSENT: &str = "absent";
+
+/// Pause between two attempts of a command, which leaves the processor to the daemons.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Three hosts, each with a directory for its files. The network namespaces of the lab share `/`.
 struct Hosts {
@@ -112,11 +115,12 @@ impl Hosts {
     fn until(&self, host: usize, line: &str, wanted: impl Fn(&Ran) -> bool) {
         let end = Instant::now() + TIMEOUT;
         loop {
-            let ran = self.lab.run(host, line);
+            let ran = self.run(host, line);
             if wanted(&ran) {
                 return;
             }
             assert!(Instant::now() < end, "{line}: {ran:?}\n{}", self.logs());
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
@@ -125,9 +129,13 @@ impl Hosts {
         (0..3).map(|host| fs::read_to_string(log(host)).unwrap_or_default()).collect()
     }
 
-    fn ok(&self, host: usize, line: &str) -> String {
+    fn run(&self, host: usize, line: &str) -> Ran {
         let absent = self.files.path().join(ABSENT);
-        let ran = self.lab.run(host, &format!("PATH={}:$PATH; {line}", absent.display()));
+        self.lab.run(host, &format!("PATH={}:$PATH; {line}", absent.display()))
+    }
+
+    fn ok(&self, host: usize, line: &str) -> String {
+        let ran = self.run(host, line);
         assert_eq!(ran.code, Some(0), "{line}: {ran:?}");
         ran.stdout
     }

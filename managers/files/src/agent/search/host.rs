@@ -6,7 +6,7 @@ use std::hash::{Hash, Hasher};
 use super::{GROUP, Violation};
 use crate::agent::{Local, Prepared};
 use crate::entry::{Entry, Kind};
-use crate::lineage::{Lineage, Side, Stamp};
+use crate::lineage::{Fact, Lineage, Side, Stamp};
 use crate::manifest::{Format, Manifest};
 use crate::table::{Change, Command, Replaces, Version};
 
@@ -154,6 +154,10 @@ impl Host {
         (self.local.installed, self.manifest) = self.result(write);
         let stamp = Stamp::of(before + 1, &self.manifest);
         self.lineage.extend(&Lineage::step(before, stamp, [PATHS[file]].into_iter()));
+        // Only wiped hosts make a further first version. Their clocks may be wrong.
+        if before == 0 && new.content > 1 {
+            self.lineage.extend([&Fact::provisional(new.content.into())]);
+        }
         // A file that is missing on both nodes looks the same, whichever node has removed it.
         new.past |= if self.disk[file].content == 0 { self.disk[file].past } else { 0 };
         self.version[file] = new;

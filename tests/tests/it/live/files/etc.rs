@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,8 +28,8 @@ pub(super) const ACL: [u8; 44] = [
     32, 0, 4, 0, 255, 255, 255, 255, // others
 ];
 
-/// Size of a file without data.
-const SPARSE: u64 = 128 << 20;
+/// Size of a file without data. Each node computes its SHA-256, which is slow in a debug build.
+const SPARSE: u64 = 4 << 20;
 
 /// Everything that is compared of a file.
 fn describe(path: &Path) -> String {
@@ -37,7 +37,7 @@ fn describe(path: &Path) -> String {
     let kind = metadata.file_type();
     let content = if kind.is_symlink() {
         fs::read_link(path).expect("it is a link").display().to_string()
-    } else if kind.is_file() && metadata.len() < SPARSE {
+    } else if kind.is_file() {
         format!("{:x?}", Sha256::digest(fs::read(path).expect("it is readable")))
     } else {
         String::new()
@@ -117,7 +117,7 @@ fn debians_etc_is_identical_on_three_hosts() {
     extend(&etc);
     // A program writes all the time.
     let (busy, ends) = (hosts.file(0, "busy.log"), AtomicBool::new(false));
-    fs::write(&busy, vec![b'x'; 16 << 20]).expect("the directory is ours");
+    fs::write(&busy, vec![b'x'; 256 << 10]).expect("the directory is ours");
     thread::scope(|scope| {
         scope.spawn(|| {
             for number in 0_u64.. {
@@ -125,8 +125,10 @@ fn debians_etc_is_identical_on_three_hosts() {
                     break;
                 }
                 fs::write(hosts.file(0, "counter"), number.to_string()).expect("it is ours");
-                let file = File::options().append(true).open(&busy).expect("it is ours");
-                file.set_modified(SystemTime::now()).expect("it is ours");
+                let file = File::options().write(true).open(&busy).expect("it is ours");
+                file.write_all_at(&number.to_be_bytes(), 0).expect("it is ours");
+                // A loop without a pause would take the processor from the daemons.
+                thread::sleep(Duration::from_millis(2));
             }
         });
         let pushed = hosts.lab.run(0, "cluster-files push");

@@ -21,7 +21,7 @@ impl Hosts {
 
     /// Runs a command that has to end with this status, and to print this text.
     pub(super) fn expect(&self, host: usize, line: &str, status: i32, text: &str) -> Ran {
-        let ran = self.lab.run(host, line);
+        let ran = self.run(host, line);
         let is_right = ran.code == Some(status) && ran.stdout.contains(text);
         assert!(is_right, "{line}: {ran:?}\n{}", self.logs());
         ran

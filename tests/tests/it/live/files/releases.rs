@@ -93,6 +93,43 @@ fn the_logs_of_a_node_of_the_last_release_that_has_dropped_a_version_cause_no_co
     hosts.has_everywhere(&[("a", "one\n"), ("new", "one\n"), ("b", "3\n")]);
 }
 
+/// The first node falls back from version 4 to the version 3 of the second one. The third one has
+/// stopped after a push that neither version 3 has.
+fn rolled_back() -> Option<Hosts> {
+    let mut hosts = Hosts::start()?;
+    let old = built(LAST)?;
+    (0..3).for_each(|host| hosts.wipe(host));
+    (0..3).for_each(|host| hosts.launch(host, &old.programs));
+    hosts.push_first();
+    drop(hosts.daemons[1].take());
+    hosts.change(2, "echo one | tee a new");
+    drop(hosts.daemons[2].take());
+    (3..5).for_each(|content| hosts.change(0, &format!("echo {content} >old")));
+    hosts.start_alone(1, &old.programs);
+    (2..4).for_each(|content| hosts.change(1, &format!("echo {content} >b")));
+    hosts.launch(0, &old.programs);
+    hosts.until(0, "cluster-files status", |ran| ran.stdout.contains("version 3"));
+    hosts.until(0, "true", |_| hosts.contents("b")[0] == "3\n");
+    Some(hosts)
+}
+
+#[test]
+fn an_upgraded_node_that_was_rolled_back_makes_no_other_node_lose_its_push() {
+    let Some(mut hosts) = rolled_back() else { return };
+    hosts.restart(0);
+    hosts.restart(2);
+    hosts.has_everywhere(&[("a", "one\n"), ("new", "one\n"), ("b", "3\n")]);
+}
+
+#[test]
+fn a_push_stays_if_only_a_node_that_was_rolled_back_has_the_agreed_version() {
+    let Some(mut hosts) = rolled_back() else { return };
+    drop(hosts.daemons[1].take());
+    hosts.restart(2);
+    hosts.until(2, "cluster-files status", |ran| ran.stdout.contains("keeps its own edit"));
+    assert_eq!([&hosts.contents("a")[2], &hosts.contents("new")[2]], ["one\n"; 2]);
+}
+
 /// Release 0.3 is the first one with `cluster-files`. It has no history and sends no notes.
 mod long {
     use lab::old_release::THIRD;

@@ -8,6 +8,17 @@ use rustix::process::Signal;
 
 use super::Hosts;
 
+impl Hosts {
+    /// Replaces a text in the configuration, which gets the number `version`.
+    fn reconfigure(&self, version: u32, old: &str, new: &str) {
+        let conf = self.lab.home(0).dir().join("cluster.conf");
+        let [before, after] = [version - 1, version].map(|it| format!("_version=\"{it}\""));
+        let text = fs::read_to_string(&conf).expect("the file is ours");
+        fs::write(conf, text.replace(old, new).replace(&before, &after)).expect("it is ours");
+        self.ok(0, "cman_tool version -r");
+    }
+}
+
 fn with_policy(policy: &str) -> Option<Hosts> {
     Hosts::start_with(|conf| conf.replace("name=\"web\"", &format!("name=\"web\" {policy}")))
 }
@@ -56,11 +67,7 @@ fn a_push_names_excluded_files_replaced_edits_and_the_end_of_its_daemon() {
             assert!(hosts.logs().contains("replaced the edit of"));
         },
         |hosts| {
-            let conf = hosts.lab.home(0).dir().join("cluster.conf");
-            let text = fs::read_to_string(&conf).expect("the file is ours");
-            let text = text.replace("<exclude", "<exclude path=\"cache\"/><exclude");
-            fs::write(conf, text.replace("_version=\"1\"", "_version=\"2\"")).expect("it is ours");
-            hosts.ok(0, "cman_tool version -r");
+            hosts.reconfigure(2, "*~\"/>", "*~\"/><exclude path=\"cache\"/>");
             hosts.until(0, "cluster-files push -n", |it| it.stdout.contains("1 "));
             let pushed = hosts.expect(0, "cluster-files push", 0, "1 excluded file left in place");
             assert!(!pushed.stdout.contains("removed"), "{pushed:?}");
@@ -78,6 +85,41 @@ fn a_push_names_excluded_files_replaced_edits_and_the_end_of_its_daemon() {
     hosts.restart(0);
     hosts.ok(0, "cluster-files push");
     assert_eq!(hosts.contents("b"), ["2\n"; 3]);
+}
+
+#[test]
+fn a_file_that_was_excluded_for_a_while_does_not_count_as_removed() {
+    let Some(mut hosts) = Hosts::start() else { return };
+    hosts.change(0, "echo 1 | tee a cache");
+    let (without, with) = ("*~\"/>", "*~\"/><exclude path=\"cache\"/>");
+    hosts.reconfigure(2, without, with);
+    (0..3).for_each(|it| hosts.until(it, "cluster-files push -n", |it| it.stdout.contains("1 ")));
+    hosts.expect(0, "cluster-files push", 0, "1 excluded file left in place");
+    hosts.reconfigure(3, with, without);
+    hosts.until(1, "cluster-files push -n", |it| it.stdout.contains("cache"));
+    hosts.restart(1);
+    hosts.wipe(2);
+    hosts.restart(2);
+    hosts.converge();
+    hosts.expect(2, "cluster-files push", 0, "cache, which is a leftover");
+    for host in [1, 2] {
+        hosts.until(host, "cluster-files adopt -n", |ran| ran.code == Some(0));
+        hosts.ok(host, "cluster-files adopt");
+    }
+    assert_eq!(hosts.contents("cache"), ["1\n"; 3]);
+}
+
+#[test]
+fn a_second_write_to_a_mapped_page_is_an_edit() {
+    let Some(hosts) = Hosts::start() else { return };
+    hosts.change(0, "echo 1 >a");
+    // A scan trusts the times of a file only after a second.
+    let program = "import mmap, os, sys, time; file = open(sys.argv[1], 'r+b'); \
+                   page = mmap.mmap(file.fileno(), 0); page[:1] = b'2'; time.sleep(1.5); \
+                   assert os.system('cluster-files push') == 0; page[:1] = b'3'";
+    hosts.ok(0, &format!("python3 -c \"{program}\" {}", hosts.path(0, "a")));
+    hosts.ok(0, "cluster-files push");
+    assert_eq!(hosts.contents("a"), ["3\n"; 3]);
 }
 
 #[test]

@@ -114,33 +114,108 @@ fn a_push_of_a_directory_does_not_change_its_other_files_for_a_merge() {
 }
 
 #[test]
-fn a_wiped_node_alone_makes_a_first_version_only_with_consent() {
-    let Some(mut hosts) = Hosts::with_version() else { return };
+fn a_first_push_needs_no_other_daemon() {
+    let Some(mut hosts) = Hosts::start() else { return };
+    hosts.start_alone(0, &programs().expect("they are there"));
+    hosts.push_first();
+    (1..3).for_each(|host| hosts.restart(host));
+    hosts.has_everywhere(&[("a", "1\n")]);
+    hosts.ok(0, "cluster-files status");
+}
+
+/// Two wiped nodes make this many versions while the third one is away with version 2.
+fn wiped_nodes_distribute_nothing(versions: u8) {
+    let policy = "name=\"web\" conflicts=\"bigger\"";
+    let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else {
+        return;
+    };
+    hosts.push_first();
+    hosts.change(0, "rm old");
     hosts.stop_all();
-    hosts.wipe(2);
-    hosts.write(2, "a", "package\n");
-    hosts.restart(2);
-    let refused = hosts.expect(2, "cluster-files push", 3, "iscsi1, iscsi2 may have one").stdout;
-    let remedy = refused.split_once("If the group is new: ").and_then(|it| it.1.lines().next());
-    hosts.ok(2, remedy.expect("it has a command"));
-    (0..2).for_each(|host| hosts.restart(host));
-    hosts.until(0, "cluster-files status", |ran| ran.stdout.contains("keeps its own edit"));
-    assert_eq!(hosts.contents("a"), ["1\n", "1\n", "package\n"]);
+    (1..3).for_each(|host| hosts.wipe(host));
+    (1..3).for_each(|host| hosts.restart(host));
+    hosts.write(2, "unpushed", "package\n");
+    for version in 0..versions {
+        hosts.change(1, &format!("echo package {version} | tee a old stray"));
+    }
+    hosts.restart(0);
+    hosts.has_everywhere(&[("b", "1\n")]);
+    for host in 1..3 {
+        hosts.expect(host, "cluster-files push", 3, "a was changed on other nodes");
+    }
+    hosts.expect(2, "cluster-files push -n --force", 0, "unpushed, which is a leftover");
+    for (name, content) in [("a", "1\n"), ("old", ""), ("stray", "")] {
+        let found = hosts.contents(name);
+        assert!(found[0] == content && found[2].starts_with("package"), "{name}: {found:?}");
+    }
+    for host in 1..3 {
+        hosts.until(host, "cluster-files adopt -n", |ran| ran.code == Some(0));
+        hosts.ok(host, "cluster-files adopt");
+    }
+    hosts.has_everywhere(&[("a", "1\n"), ("old", "")]);
+}
+
+#[test]
+fn wiped_nodes_with_a_lower_version_distribute_nothing() {
+    wiped_nodes_distribute_nothing(1);
+}
+
+#[test]
+fn wiped_nodes_with_a_higher_version_distribute_nothing() {
+    wiped_nodes_distribute_nothing(3);
+}
+
+#[test]
+fn the_old_files_of_a_refilled_disk_are_no_edits() {
+    let policy = "name=\"web\" conflicts=\"younger\"";
+    let Some(hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else { return };
+    hosts.change(0, "mkdir disk && echo 1 | tee a disk/a disk/old");
+    hosts.change(0, "rm disk/old");
+    let disk = hosts.path(2, "disk");
+    let fill = format!("cd {disk} && echo past | tee a old stray");
+    hosts.beside(2, &format!("mount -t tmpfs -o mode=755 test {disk} && {fill}"));
+    hosts.ok(2, &format!("cluster-files refill {disk}"));
+    for name in ["a", "old"] {
+        let text = format!("disk/{name} was changed on other nodes");
+        hosts.expect(2, &format!("cluster-files push {disk}/{name}"), 3, &text);
+    }
+    hosts.expect(2, "cluster-files push -n --force", 0, "stray, which is a leftover");
+    assert_eq!(hosts.contents("disk/a")[..2], ["1\n"; 2]);
+}
+
+#[test]
+fn a_node_that_can_read_no_file_is_not_called_identical() {
+    let Some(hosts) = Hosts::with_version() else { return };
+    hosts.beside(2, &format!("mount -t tmpfs test {}", hosts.path(2, "")));
+    let status = hosts.expect(0, "cluster-files status", 1, "iscsi3: can read none").stdout;
+    assert!(!status.contains("identical"), "{status}");
 }
 
 #[test]
 fn accepting_a_directory_of_a_new_machine_leaves_its_leftovers_out() {
     let Some(mut hosts) = Hosts::with_version() else { return };
+    hosts.change(0, "rm old");
     hosts.wipe(2);
-    hosts.write(2, "stray", "package\n");
+    ["b", "old", "stray"].iter().for_each(|name| hosts.write(2, name, "package\n"));
     hosts.restart(2);
     hosts.converge();
+    let above = format!("cluster-files push -n --force $(dirname {})", hosts.path(2, ""));
+    hosts.expect(2, &above, 0, "stray, which is a leftover");
     hosts.write(2, "a", "2\n");
     let line = format!("cluster-files accept iscsi3 {}", hosts.path(0, ""));
     let printed = hosts.expect(0, &line, 0, "stray, which is a leftover on iscsi3").stdout;
     assert_eq!([hosts.contents("a"), hosts.contents("stray")], [["2\n"; 3], ["", "", "package\n"]]);
-    hosts.ok(0, printed.split_once("To distribute it: ").expect("it has a command").1);
+    assert_eq!([&hosts.contents("b")[0], &hosts.contents("old")[0]], ["1\n", ""]);
+    hosts.ok(0, printed.rsplit_once("To distribute it: ").expect("it has a command").1);
     assert_eq!(hosts.contents("stray"), ["package\n"; 3]);
+    for name in ["b", "old"] {
+        let line = format!("cluster-files push {}", hosts.path(2, name));
+        let refused = hosts.expect(2, &line, 3, "was changed on other nodes").stdout;
+        let remedy = refused.split_once("Use that of a node:").expect("it has a command").1;
+        hosts.ok(2, &remedy.lines().next().unwrap_or_default().replace("NODE", "iscsi1"));
+    }
+    hosts.has_everywhere(&[("b", "1\n"), ("old", "")]);
+    hosts.ok(2, "cluster-files status");
 }
 
 #[test]

@@ -28,12 +28,14 @@ pub(super) struct Operator {
     token: Duration,
     /// The port of each node at its fence device.
     ports: Vec<(Host, String)>,
+    /// Hosts that have joined with files of their own, and may still have them.
+    fresh: Vec<Host>,
 }
 
 impl Operator {
     pub(super) fn new(site: Site, life: &Life) -> Self {
         let (model, oracle) = (Model::new(life.nodes), Oracle::new(site.log.clone()));
-        Self { site, model, oracle, token: life.token, ports: Vec::new() }
+        Self { site, model, oracle, token: life.token, ports: Vec::new(), fresh: Vec::new() }
     }
 
     pub(super) fn violations(&self) -> impl Iterator<Item = String> {
@@ -254,6 +256,7 @@ impl Operator {
         if !self.site.is_on(host) {
             self.site.install(host);
         }
+        self.fresh.push(host);
         let desk = self.desk(&[]);
         self.change_nodes(desk, &[host], &format!("cluster add {}", name(host)))?;
         let device = match self.model.guest {
@@ -290,6 +293,7 @@ impl Operator {
     /// The new machine gets the outlet of the old one, or its name at the hypervisor.
     fn replace(&mut self, old: Host, new: Host) -> Result<(), String> {
         self.site.install(new);
+        self.fresh.push(new);
         let port = self.ports.iter().find(|(host, _)| *host == old).ok_or("it has no port")?;
         self.connect(new, port.1.clone());
         let hosts = if old == new { name(old) } else { names(&[old, new]) };

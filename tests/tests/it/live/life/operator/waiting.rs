@@ -40,6 +40,9 @@ impl Operator {
                 self.oracle.check_votes(&self.site, &self.model);
                 self.site.log.write(&format!("waiting: {pending:?}"));
                 self.repair(outdated)?;
+                if let Pending::Files(host, _) = pending {
+                    self.accept_agreed_files(host)?;
+                }
                 if pending == Pending::NoPrimary && (is_restart || !outdated.is_empty()) {
                     self.consent_to_promotion()?;
                 }
@@ -124,6 +127,21 @@ impl Operator {
             }
         }
         Ok(())
+    }
+
+    /// A host that joins without `--adopt` keeps its files as conflicts if the cluster has removed
+    /// or changed them. The operator ends these once, if the status reports them.
+    fn accept_agreed_files(&mut self, host: Host) -> Result<(), String> {
+        let conflict = format!("{}: keeps its own edit", name(host));
+        if !self.fresh.contains(&host)
+            || !self.attempt(host, "cluster files status").stdout.contains(&conflict)
+        {
+            return Ok(());
+        }
+        let has_files = |it: &Host| oracle::files(&self.site, *it) == self.oracle.files;
+        let Some(source) = self.model.running().into_iter().find(has_files) else { return Ok(()) };
+        self.fresh.retain(|it| *it != host);
+        self.run(host, &format!("cluster files accept {} /srv/site", name(source)))
     }
 
     /// The running node with the most writes, unless a missing node has more: the operator then
