@@ -7,6 +7,7 @@
 
 mod checks;
 mod host;
+mod long;
 mod users;
 mod variants;
 
@@ -17,7 +18,6 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use common::planted;
 use common::replica::{Shared, announce};
 use confdb::cluster::files::{Group, Pattern, Prefix};
 use fastrand::Rng;
@@ -467,53 +467,4 @@ fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
     assert_eq!(failed, [0; 0], "repeat one with SEEDS=SEED");
     println!("{completed} pushes were checked");
     assert!(count < 30 || completed >= 30, "only {completed} pushes were checked");
-}
-
-/// Bugs that the simulation must find, with the first seed that does.
-const BUGS: [(&str, u64); 23] = [
-    ("DanglingLink", 1863),
-    ("EarlyExit", 422),
-    ("FollowLink", 260),
-    ("ForeignOwner", 21),
-    ("HalfInstallation", 0),
-    ("LostActions", 385),
-    ("NamelessOwner", 12),
-    ("NoBackup", 0),
-    ("NoRemovalGuard", 2),
-    ("NumericAcl", 21),
-    ("OpenParents", 1),
-    ("OrphanedFiles", 146),
-    ("OutdatedPush", 17),
-    ("OverwriteLateEdit", 0),
-    ("OwnState", 3),
-    ("PendingIsEdit", 15),
-    ("RepeatedActions", 0),
-    ("SilentFailure", 2),
-    ("StaleLinks", 477),
-    ("StuckOnObstacle", 9),
-    ("UncheckedLock", 85),
-    ("UncheckedMount", 134),
-    ("UnmountedIsRemoved", 38),
-];
-
-/// After a change of the simulation, `SEEDS=0..1000` finds and prints new seeds.
-/// `FILES_BUG` selects one bug.
-#[test]
-fn the_simulation_finds_planted_bugs() {
-    let Some(directory) = private_mounts() else { return };
-    let mut missed = Vec::new();
-    let only = std::env::var("FILES_BUG").unwrap_or_default();
-    for (bug, first) in BUGS.into_iter().filter(|(bug, _)| bug.contains(&only)) {
-        let finds = |seed: &u64| {
-            planted::plant(Some(bug));
-            let has_failed = run(Variant::Plain, *seed, directory.path()).is_err();
-            planted::plant(None);
-            has_failed && run(Variant::Plain, *seed, directory.path()).is_ok()
-        };
-        match kit::seeds(first..first + 100).find(finds) {
-            Some(seed) => println!("(\"{bug}\", {seed}),"),
-            None => missed.push(bug),
-        }
-    }
-    assert_eq!(missed, [""; 0]);
 }

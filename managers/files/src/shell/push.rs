@@ -1,42 +1,33 @@
 //! Distributes files: `push`, `accept`, `revert`, and automatic pushes.
 
+mod waiting;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use confdb::cluster::files;
 use host::internal::channel::Token;
-use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::Instant;
 use tracing::info;
 
+use self::waiting::{Outcome, agree, finish};
 use super::affected::Affected;
 use super::context::Context;
 use super::worker::Job;
 use crate::entry::{display, parse};
 use crate::history::Record;
 use crate::member::{Plan, Request};
-use crate::notes::Progress;
 use crate::requests::{Push, Pushed, Reply};
-use crate::table::{Command, Refusal, Table, Version};
+use crate::table::Table;
 use crate::transfer::Details;
-use crate::transfer::client::Peer;
 use crate::transfer::export::Export;
-
-/// Time for all nodes to copy the files, and to install them and run their actions.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
-
-/// Time for a node of release 0.3 to install the files. It does not report failures.
-const OLDER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time for this node to become ready for a change, or to see its cancellation.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Interval of the check whether the user still waits.
 const TICK: Duration = Duration::from_millis(200);
-
-/// Interval of the check whether slow nodes still answer.
-const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Maximum number of attempts, each after another change or without further files.
 const MAX_ATTEMPTS: usize = 20;
@@ -316,171 +307,4 @@ fn is_superseded(context: &Context, group: &str, plan: &Plan) -> bool {
     let agreed = context.shared().0.group(group).map(|it| it.agreed.clone()).unwrap_or_default();
     !agreed.has_same_files(&plan.result)
         && context.export(group).lineage.is_some_and(|it| !it.has(plan.stamp))
-}
-
-enum Outcome {
-    Agreed,
-    Refused(u32, Refusal),
-    /// Another change was faster.
-    Overtaken,
-}
-
-fn outcome(table: &Table, group: &str, id: &str, base: &Version) -> Option<Outcome> {
-    let group = table.group(group)?;
-    if let Some(last) = group.last.as_ref().filter(|last| last.id == id) {
-        return Some(
-            last.refused.clone().map_or(Outcome::Agreed, |(node, it)| Outcome::Refused(node, it)),
-        );
-    }
-    let is_under_way = group.change.as_ref().is_some_and(|change| change.id == id);
-    (!is_under_way && !group.agreed.has_same_files(base)).then_some(Outcome::Overtaken)
-}
-
-/// Proposes a change, and waits for its outcome. Cancels it if the user or a node is gone.
-async fn agree(
-    context: &mut Context,
-    group: &str,
-    command: Command,
-    plan: &Plan,
-) -> Result<Outcome, String> {
-    let (id, began) = (&plan.proposal.details.record.id, Instant::now());
-    let outcome = |table: &Table| outcome(table, group, id, &plan.base);
-    // Without a receiver, the daemon is ending, and the wait ends too.
-    let _ = context.proposals.send((group.to_owned(), Some(command)));
-    let (mut probes, mut next_probe) = (Probes::new(), began + PROBE_INTERVAL);
-    let (why, found) = loop {
-        if let Some(found) = context.wait(TICK, outcome).await {
-            break (None, Some(found));
-        }
-        let shared = context.shared();
-        let change = shared.0.group(group).and_then(|it| it.change.as_ref());
-        let waiting: Vec<u32> =
-            change.iter().flat_map(|it| it.waiting.clone()).chain(shared.0.silent()).collect();
-        context.report(format!("{} to copy the files", context.list(&waiting)));
-        probe(context, group, &waiting, &mut probes, &mut next_probe);
-        let why = match probes.try_join_next() {
-            Some(Ok((node, Err(why)))) if waiting.contains(&node) => {
-                format!("{}: {why}", context.name(node))
-            }
-            _ if context.is_cancelled() => "the user has cancelled the push".to_owned(),
-            _ if !context.is_quorate() && began.elapsed() > READY_TIMEOUT => {
-                "this node has lost the quorum".to_owned()
-            }
-            _ if began.elapsed() > CHANGE_TIMEOUT => {
-                format!("{} did not copy the files in time", context.list(&waiting))
-            }
-            _ => continue,
-        };
-        info!(group, "group {group}: aborting the push: {why}");
-        let refusal = Refusal { why: why.clone(), ..Refusal::default() };
-        let cancel = Command::Refuse { group: group.to_owned(), id: id.clone(), refusal };
-        let _ = context.proposals.send((group.to_owned(), Some(cancel)));
-        break (Some(why), context.wait(PROBE_INTERVAL, outcome).await);
-    };
-    match (found, why) {
-        // A later change may have replaced the outcome of this one.
-        (Some(Outcome::Overtaken), _) => {
-            let me = context.me;
-            context
-                .wait(READY_TIMEOUT, |table| Context::is_current(table, me, group).then_some(()))
-                .await;
-            Ok(if context.export(group).recent.contains(id) {
-                Outcome::Agreed
-            } else {
-                Outcome::Overtaken
-            })
-        }
-        (Some(Outcome::Agreed), _) => Ok(Outcome::Agreed),
-        (Some(found), None) => Ok(found),
-        (None, Some(why)) if !context.is_quorate() => {
-            Err(format!("{why}; cluster files log shows later whether the others have the version"))
-        }
-        (_, why) => Err(why.unwrap_or_default()),
-    }
-}
-
-type Probes = JoinSet<(u32, Result<(), String>)>;
-
-/// Checks from time to time whether the daemons of slow nodes still accept connections.
-fn probe(context: &Context, group: &str, nodes: &[u32], probes: &mut Probes, next: &mut Instant) {
-    if !probes.is_empty() || Instant::now() < *next {
-        return;
-    }
-    *next = Instant::now() + PROBE_INTERVAL;
-    for node in nodes.iter().copied().filter(|node| *node != context.me) {
-        let Some(report) = context.shared().0.report(node).cloned() else { continue };
-        let group = group.to_owned();
-        probes.spawn(async move {
-            // A busy link can delay one attempt.
-            let connect =
-                move || Peer::connect(&report, &group).or_else(|_| Peer::connect(&report, &group));
-            (node, spawn_blocking(connect).await.map_or(Ok(()), |it| it.map(drop)))
-        });
-    }
-}
-
-/// The node that keeps all others from installing the version `number`, because it cannot store it.
-fn blocker(table: &Table, group: &str, number: u64) -> Option<u32> {
-    let is_behind = |node: u32| {
-        table
-            .report(node)
-            .is_some_and(|it| it.agreed.get(group).is_none_or(|it| it.number < number))
-    };
-    let has_failed = |node: u32| {
-        let notes = table.notes.get(&node);
-        notes.is_some_and(|it| !it.is_empty() && it.values().all(|it| it.failure.is_some()))
-    };
-    table.present().find(|it| is_behind(*it) && has_failed(*it))
-}
-
-/// Waits until all present nodes have installed a version and run their actions, or have failed.
-async fn finish(
-    context: &mut Context,
-    group: &files::Group,
-    version: &Version,
-    pushed: &mut Pushed,
-) {
-    let (number, me) = (version.number, context.me);
-    let (name, began, mut working) = (&group.name[..], Instant::now(), context.nodes(group));
-    let (mut probes, mut next_probe) = (Probes::new(), began + PROBE_INTERVAL);
-    while !working.is_empty() && !context.is_cancelled() {
-        let has_ended = |table: &Table, node: u32| {
-            !table.present().any(|it| it == node)
-                || table.progress(node, name, version, me) != Progress::Working
-        };
-        context
-            .wait(TICK, |it| working.iter().any(|node| has_ended(it, *node)).then_some(()))
-            .await;
-        let (shared, probed) = (context.shared(), probes.try_join_next().and_then(Result::ok));
-        let is_slow = began.elapsed() > PROBE_INTERVAL;
-        let blocker = blocker(&shared.0, name, number).filter(|_| is_slow);
-        let is_dropped = is_slow && shared.0.group(name).is_none_or(|it| it.agreed.number < number);
-        working.retain(|node| {
-            let limit = if shared.0.is_older(*node) { OLDER_TIMEOUT } else { CHANGE_TIMEOUT };
-            let problems = match (shared.0.progress(*node, name, version, me), &probed) {
-                (Progress::Done, _) => Vec::new(),
-                (Progress::Failed(problems), _) => problems,
-                _ if !context.is_quorate() && is_slow => {
-                    vec!["is unknown: this node has lost the quorum".to_owned()]
-                }
-                _ if !shared.0.present().any(|it| it == *node) => {
-                    pushed.later.push(context.name(*node));
-                    Vec::new()
-                }
-                _ if is_dropped => vec!["has returned to an older version: try again".to_owned()],
-                _ if blocker.is_some() => {
-                    vec![format!("waits for {}", context.list(blocker.as_slice()))]
-                }
-                (_, Some((probed, Err(why)))) if probed == node => vec![why.clone()],
-                _ if began.elapsed() > limit => {
-                    vec!["has not installed the version in time: see its log".to_owned()]
-                }
-                _ => return true,
-            };
-            pushed.problems.extend(problems.into_iter().map(|why| (context.name(*node), why)));
-            false
-        });
-        context.report(format!("{} to install the files", context.list(&working)));
-        probe(context, name, &working, &mut probes, &mut next_probe);
-    }
 }

@@ -1,0 +1,55 @@
+//! Planted bugs, each of which the simulation must find.
+
+use common::planted;
+
+use super::variants::Variant;
+use super::{private_mounts, run};
+
+/// Bugs that the simulation must find, with the first seed that does.
+const BUGS: [(&str, u64); 23] = [
+    ("DanglingLink", 1863),
+    ("EarlyExit", 422),
+    ("FollowLink", 260),
+    ("ForeignOwner", 21),
+    ("HalfInstallation", 0),
+    ("LostActions", 385),
+    ("NamelessOwner", 12),
+    ("NoBackup", 0),
+    ("NoRemovalGuard", 2),
+    ("NumericAcl", 21),
+    ("OpenParents", 1),
+    ("OrphanedFiles", 146),
+    ("OutdatedPush", 17),
+    ("OverwriteLateEdit", 0),
+    ("OwnState", 3),
+    ("PendingIsEdit", 15),
+    ("RepeatedActions", 0),
+    ("SilentFailure", 2),
+    ("StaleLinks", 477),
+    ("StuckOnObstacle", 9),
+    ("UncheckedLock", 85),
+    ("UncheckedMount", 134),
+    ("UnmountedIsRemoved", 38),
+];
+
+/// After a change of the simulation, `SEEDS=0..1000` finds and prints new seeds.
+/// `FILES_BUG` selects one bug.
+#[test]
+fn the_simulation_finds_planted_bugs() {
+    let Some(directory) = private_mounts() else { return };
+    let mut missed = Vec::new();
+    let only = std::env::var("FILES_BUG").unwrap_or_default();
+    for (bug, first) in BUGS.into_iter().filter(|(bug, _)| bug.contains(&only)) {
+        let finds = |seed: &u64| {
+            planted::plant(Some(bug));
+            let has_failed = run(Variant::Plain, *seed, directory.path()).is_err();
+            planted::plant(None);
+            has_failed && run(Variant::Plain, *seed, directory.path()).is_ok()
+        };
+        match kit::seeds(first..first + 100).find(finds) {
+            Some(seed) => println!("(\"{bug}\", {seed}),"),
+            None => missed.push(bug),
+        }
+    }
+    assert_eq!(missed, [""; 0]);
+}
