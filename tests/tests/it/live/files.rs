@@ -16,7 +16,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use lab::{Lab, Ran, Setup, TIMEOUT, programs};
 use testbed::process::Process;
@@ -24,9 +24,6 @@ use testbed::scratch::Scratch;
 
 /// Directory with programs that fail, which comes first in the `PATH`.
 const ABSENT: &str = "absent";
-
-/// Pause between two attempts of a command, which leaves the processor to the daemons.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Three hosts, each with a directory for its files. The network namespaces of the lab share `/`.
 struct Hosts {
@@ -120,7 +117,6 @@ impl Hosts {
                 return;
             }
             assert!(Instant::now() < end, "{line}: {ran:?}\n{}", self.logs());
-            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
@@ -210,36 +206,6 @@ fn a_push_reaches_all_nodes_and_no_edit_is_lost() {
 }
 
 #[test]
-fn an_edit_appears_in_the_status_the_metrics_and_the_log() {
-    let Some(hosts) = Hosts::start() else { return };
-    hosts.write(0, "site", "one\n");
-    hosts.ok(0, "cluster-files push");
-    let programs = programs().expect("the programs are there");
-    let mut monitor = Command::new(programs.join("cluster-monitor"));
-    hosts.lab.home(1).settle(&mut monitor);
-    let _monitor = hosts.lab.spawn(1, monitor.stdin(Stdio::null()).stderr(Stdio::null()));
-    let until_edited = |count: u32| {
-        let line = format!("clusterd_files_edited{{group=\"web\"}} {count}\n");
-        hosts
-            .until(1, "curl -s -m 5 http://127.0.0.1:9664/metrics", |it| it.stdout.contains(&line));
-    };
-    until_edited(0);
-
-    // Nothing requests a scan, and the next regular one is ten minutes away.
-    hosts.write(1, "site", "edited\n");
-    until_edited(1);
-    let note = "iscsi2 has 1 undistributed changes in the group web";
-    hosts.until(1, "curl -s -m 5 http://127.0.0.1:9664/", |it| it.stdout.contains(note));
-    hosts.lab.until_logged(1, "cluster-files.log", "site differs from the agreed version");
-    let status = hosts.lab.run(0, "cluster-files status");
-    let row = status.stdout.lines().find(|line| line.contains("/etc/site")).unwrap_or_default();
-    let words: Vec<&str> = row.split_whitespace().skip(1).collect();
-    // The last two are the date and the time of the edit.
-    assert!(matches!(words[..], ["iscsi2", "edited", _, _]), "{status:?}");
-    assert_eq!(status.code, Some(1));
-}
-
-#[test]
 fn a_new_machine_gets_the_files_of_its_predecessor() {
     let Some(mut hosts) = Hosts::start() else { return };
     hosts.write(2, "../own/network", "address 3\n");
@@ -264,52 +230,93 @@ fn a_new_machine_gets_the_files_of_its_predecessor() {
     assert!(backups.starts_with("1 "), "{backups}");
 }
 
-#[test]
-fn the_settings_can_have_a_file_of_their_own() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    let path = |hosts: &Hosts, host, name| hosts.lab.home(host).dir().join(name);
-    let read =
-        |hosts: &Hosts, host, name| fs::read_to_string(path(hosts, host, name)).unwrap_or_default();
-    let conf = read(&hosts, 0, "cluster.conf");
-    let (start, end) = (conf.find("<files "), conf.find("</files>"));
-    let (start, end) = (start.expect("it is there"), end.expect("it is there") + "</files>".len());
-    let part = format!("<!-- for the web servers -->\n{}\n", &conf[start..end]);
-    let change = |hosts: &Hosts, version: u32, part: &str| {
-        let conf = format!("{}<files file=\"files.conf\"/>{}", &conf[..start], &conf[end..]);
-        let conf = conf.replace("config_version=\"1\"", &format!("config_version=\"{version}\""));
-        fs::write(path(hosts, 0, "cluster.conf"), conf).expect("the directory is ours");
-        fs::write(path(hosts, 0, "files.conf"), part).expect("the directory is ours");
-        hosts.lab.run(0, "cman_tool version -r")
-    };
-    let refused = change(&hosts, 2, &part.replace("<exclude path=", "<exclude pth="));
-    let said = format!("{}{}", refused.stdout, refused.stderr);
-    assert!(refused.code != Some(0) && said.contains("files.conf:5: "), "{refused:?}");
-    assert!(read(&hosts, 1, "files.conf").is_empty() && read(&hosts, 1, "cluster.conf") == conf);
+mod long {
+    use super::*;
 
-    for (version, name) in [(2, "web"), (3, "servers")] {
-        let part = part.replace("name=\"web\"", &format!("name=\"{name}\""));
-        let changed = change(&hosts, version, &part);
-        assert_eq!(changed.code, Some(0), "{changed:?}");
-        for host in 0..3 {
-            hosts.until(host, "cluster-files status", |ran| {
-                ran.stdout.starts_with(&format!("{name}: "))
-                    && read(&hosts, host, "files.conf").contains(&format!("name=\"{name}\""))
-                    && read(&hosts, host, "cluster.conf").contains("<files file=\"files.conf\"/>")
+    #[test]
+    fn an_edit_appears_in_the_status_the_metrics_and_the_log() {
+        let Some(hosts) = Hosts::start() else { return };
+        hosts.write(0, "site", "one\n");
+        hosts.ok(0, "cluster-files push");
+        let programs = programs().expect("the programs are there");
+        let mut monitor = Command::new(programs.join("cluster-monitor"));
+        hosts.lab.home(1).settle(&mut monitor);
+        let _monitor = hosts.lab.spawn(1, monitor.stdin(Stdio::null()).stderr(Stdio::null()));
+        let until_edited = |count: u32| {
+            let line = format!("clusterd_files_edited{{group=\"web\"}} {count}\n");
+            hosts.until(1, "curl -s -m 5 http://127.0.0.1:9664/metrics", |it| {
+                it.stdout.contains(&line)
             });
-        }
-    }
-    assert!(read(&hosts, 2, "files.conf").contains("<!-- for the web servers -->"));
-    assert_eq!(hosts.ok(1, "ccs_config_dump | grep -c 'group name=\"servers\"'"), "1\n");
+        };
+        until_edited(0);
 
-    // After a restart, the node has the same version, and fetches nothing.
-    let before = read(&hosts, 2, "cluster.conf");
-    drop(hosts.daemons[2].take());
-    let _ = hosts.lab.terminate(2);
-    let _ = hosts.lab.ended(2);
-    hosts.lab.start(2, &[]);
-    hosts.lab.agree(&[0, 1, 2]);
-    hosts.launch(2, &programs().expect("the programs are there"));
-    hosts.until(2, "cluster-files status", |ran| ran.stdout.starts_with("servers: "));
-    assert_eq!(read(&hosts, 2, "cluster.conf"), before);
-    assert!(!hosts.lab.log(2).contains("another config version"), "{}", hosts.lab.log(2));
+        // Nothing requests a scan, and the next regular one is ten minutes away.
+        hosts.write(1, "site", "edited\n");
+        until_edited(1);
+        let note = "iscsi2 has 1 undistributed changes in the group web";
+        hosts.until(1, "curl -s -m 5 http://127.0.0.1:9664/", |it| it.stdout.contains(note));
+        hosts.lab.until_logged(1, "cluster-files.log", "site differs from the agreed version");
+        let status = hosts.lab.run(0, "cluster-files status");
+        let row = status.stdout.lines().find(|line| line.contains("/etc/site")).unwrap_or_default();
+        let words: Vec<&str> = row.split_whitespace().skip(1).collect();
+        // The last two are the date and the time of the edit.
+        assert!(matches!(words[..], ["iscsi2", "edited", _, _]), "{status:?}");
+        assert_eq!(status.code, Some(1));
+    }
+
+    #[test]
+    fn the_settings_can_have_a_file_of_their_own() {
+        let Some(mut hosts) = Hosts::start() else { return };
+        let path = |hosts: &Hosts, host, name| hosts.lab.home(host).dir().join(name);
+        let read = |hosts: &Hosts, host, name| {
+            fs::read_to_string(path(hosts, host, name)).unwrap_or_default()
+        };
+        let conf = read(&hosts, 0, "cluster.conf");
+        let (start, end) = (conf.find("<files "), conf.find("</files>"));
+        let (start, end) =
+            (start.expect("it is there"), end.expect("it is there") + "</files>".len());
+        let part = format!("<!-- for the web servers -->\n{}\n", &conf[start..end]);
+        let change = |hosts: &Hosts, version: u32, part: &str| {
+            let conf = format!("{}<files file=\"files.conf\"/>{}", &conf[..start], &conf[end..]);
+            let conf =
+                conf.replace("config_version=\"1\"", &format!("config_version=\"{version}\""));
+            fs::write(path(hosts, 0, "cluster.conf"), conf).expect("the directory is ours");
+            fs::write(path(hosts, 0, "files.conf"), part).expect("the directory is ours");
+            hosts.lab.run(0, "cman_tool version -r")
+        };
+        let refused = change(&hosts, 2, &part.replace("<exclude path=", "<exclude pth="));
+        let said = format!("{}{}", refused.stdout, refused.stderr);
+        assert!(refused.code != Some(0) && said.contains("files.conf:5: "), "{refused:?}");
+        assert!(
+            read(&hosts, 1, "files.conf").is_empty() && read(&hosts, 1, "cluster.conf") == conf
+        );
+
+        for (version, name) in [(2, "web"), (3, "servers")] {
+            let part = part.replace("name=\"web\"", &format!("name=\"{name}\""));
+            let changed = change(&hosts, version, &part);
+            assert_eq!(changed.code, Some(0), "{changed:?}");
+            for host in 0..3 {
+                hosts.until(host, "cluster-files status", |ran| {
+                    ran.stdout.starts_with(&format!("{name}: "))
+                        && read(&hosts, host, "files.conf").contains(&format!("name=\"{name}\""))
+                        && read(&hosts, host, "cluster.conf")
+                            .contains("<files file=\"files.conf\"/>")
+                });
+            }
+        }
+        assert!(read(&hosts, 2, "files.conf").contains("<!-- for the web servers -->"));
+        assert_eq!(hosts.ok(1, "ccs_config_dump | grep -c 'group name=\"servers\"'"), "1\n");
+
+        // After a restart, the node has the same version, and fetches nothing.
+        let before = read(&hosts, 2, "cluster.conf");
+        drop(hosts.daemons[2].take());
+        let _ = hosts.lab.terminate(2);
+        let _ = hosts.lab.ended(2);
+        hosts.lab.start(2, &[]);
+        hosts.lab.agree(&[0, 1, 2]);
+        hosts.launch(2, &programs().expect("the programs are there"));
+        hosts.until(2, "cluster-files status", |ran| ran.stdout.starts_with("servers: "));
+        assert_eq!(read(&hosts, 2, "cluster.conf"), before);
+        assert!(!hosts.lab.log(2).contains("another config version"), "{}", hosts.lab.log(2));
+    }
 }

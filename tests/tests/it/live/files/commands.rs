@@ -11,22 +11,6 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::Hosts;
 
-#[test]
-fn commands_report_what_is_on_the_disks() {
-    let Some(hosts) = Hosts::start() else { return };
-    hosts.check_all(&[
-        fresh_edit,
-        closed_pipe,
-        without_root,
-        labels,
-        one_action,
-        other_permissions,
-        link_to_directory,
-        unchanged_files,
-        import,
-    ]);
-}
-
 fn fresh_edit(hosts: &Hosts) {
     for content in ["1\n", "2\n"] {
         hosts.write(0, "fresh", content);
@@ -163,36 +147,6 @@ fn import(hosts: &Hosts) {
 }
 
 #[test]
-fn commands_name_a_hanging_node() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    hosts.write(0, "a", "1\n");
-    hosts.ok(0, "cluster-files push");
-    hosts.write(0, "a", "2\n");
-    hosts.signal(2, Signal::STOP);
-    let [(push, pushing), (mut status, comparing), (_local, asking)] =
-        [(0, "push"), (1, "status"), (2, "status")].map(|(host, it)| hosts.begin(host, it));
-    let waits = [
-        (pushing, "Waiting for iscsi3 to copy the files"),
-        (comparing, "Waiting for iscsi3 to search for changed files"),
-        (asking, "Waiting for cluster-files on this node"),
-    ];
-    for (path, text) in waits {
-        hosts
-            .until(0, &format!("sleep 0.1; cat {}", path.display()), |it| it.stdout.contains(text));
-    }
-    drop(push);
-    hosts.signal(2, Signal::CONT);
-    let status = status.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
-    assert!(status.is_some());
-
-    // Nothing is known about the file of a node that is away.
-    hosts.ok(0, "cluster-files push");
-    drop(hosts.daemons[2].take());
-    let diff = format!("cluster-files diff {}", hosts.path(0, "a"));
-    hosts.expect(0, &diff, 1, "iscsi3: ");
-}
-
-#[test]
 fn an_interrupt_cancels_a_push() {
     let Some(hosts) = Hosts::start() else { return };
     hosts.write(0, "a", "1\n");
@@ -210,4 +164,55 @@ fn an_interrupt_cancels_a_push() {
     hosts.write(1, "b", "1\n");
     hosts.ok(1, "cluster-files push");
     assert_eq!(hosts.contents("a"), ["2\n", "1\n", "1\n"]);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn commands_report_what_is_on_the_disks() {
+        let Some(hosts) = Hosts::start() else { return };
+        hosts.check_all(&[
+            fresh_edit,
+            closed_pipe,
+            without_root,
+            labels,
+            one_action,
+            other_permissions,
+            link_to_directory,
+            unchanged_files,
+            import,
+        ]);
+    }
+
+    #[test]
+    fn commands_name_a_hanging_node() {
+        let Some(mut hosts) = Hosts::start() else { return };
+        hosts.write(0, "a", "1\n");
+        hosts.ok(0, "cluster-files push");
+        hosts.write(0, "a", "2\n");
+        hosts.signal(2, Signal::STOP);
+        let [(push, pushing), (mut status, comparing), (_local, asking)] =
+            [(0, "push"), (1, "status"), (2, "status")].map(|(host, it)| hosts.begin(host, it));
+        let waits = [
+            (pushing, "Waiting for iscsi3 to copy the files"),
+            (comparing, "Waiting for iscsi3 to search for changed files"),
+            (asking, "Waiting for cluster-files on this node"),
+        ];
+        for (path, text) in waits {
+            hosts.until(0, &format!("sleep 0.1; cat {}", path.display()), |it| {
+                it.stdout.contains(text)
+            });
+        }
+        drop(push);
+        hosts.signal(2, Signal::CONT);
+        let status = status.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
+        assert!(status.is_some());
+
+        // Nothing is known about the file of a node that is away.
+        hosts.ok(0, "cluster-files push");
+        drop(hosts.daemons[2].take());
+        let diff = format!("cluster-files diff {}", hosts.path(0, "a"));
+        hosts.expect(0, &diff, 1, "iscsi3: ");
+    }
 }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use lab::programs;
 use rustix::fs::{XattrFlags, lgetxattr, listxattr, lsetxattr};
@@ -30,6 +30,9 @@ pub(super) const ACL: [u8; 44] = [
 
 /// Size of a file without data. Each node computes its SHA-256, which is slow in a debug build.
 const SPARSE: u64 = 4 << 20;
+
+/// Time for the first push. Unoptimised daemons need about 15 s of processor time for `/etc`.
+const PUSH_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Everything that is compared of a file.
 fn describe(path: &Path) -> String {
@@ -105,19 +108,18 @@ fn extend(etc: &Path) {
     File::options().append(true).open(&special).and_then(|it| it.set_modified(old)).expect("ours");
 }
 
-#[test]
-fn debians_etc_is_identical_on_three_hosts() {
-    if programs().is_none() {
-        return;
-    }
-    let Some(hosts) = Hosts::start() else { return };
+/// Pushes the files of the first host and unusual ones, and compares the hosts.
+fn push_and_compare(hosts: &Hosts) {
     let etc = hosts.file(0, "");
-    let copied = Command::new("cp").args(["-a", "/etc/."]).arg(&etc).status();
-    assert!(copied.expect("it is installed").success());
     extend(&etc);
     // A program writes all the time.
     let (busy, ends) = (hosts.file(0, "busy.log"), AtomicBool::new(false));
     fs::write(&busy, vec![b'x'; 256 << 10]).expect("the directory is ours");
+    let output = hosts.files.path().join("output");
+    let mut push = Command::new(programs().expect("the programs are there").join("cluster-files"));
+    hosts.lab.home(0).settle(&mut push);
+    push.arg("push").stdout(File::create(&output).expect("the directory is ours"));
+    let mut push = hosts.lab.spawn(0, &mut push);
     thread::scope(|scope| {
         scope.spawn(|| {
             for number in 0_u64.. {
@@ -127,18 +129,16 @@ fn debians_etc_is_identical_on_three_hosts() {
                 fs::write(hosts.file(0, "counter"), number.to_string()).expect("it is ours");
                 let file = File::options().write(true).open(&busy).expect("it is ours");
                 file.write_all_at(&number.to_be_bytes(), 0).expect("it is ours");
-                // A loop without a pause would take the processor from the daemons.
-                thread::sleep(Duration::from_millis(2));
             }
         });
-        let pushed = hosts.lab.run(0, "cluster-files push");
+        let pushed = push.wait(Some(Instant::now() + PUSH_TIMEOUT));
         ends.store(true, Ordering::Relaxed);
-        assert_eq!(pushed.code, Some(0), "{pushed:?}");
-        assert!(pushed.stdout.contains("busy.log, which cannot be read"), "{pushed:?}");
+        let printed = fs::read_to_string(&output).unwrap_or_default();
+        assert!(matches!(pushed, Ok(Some(it)) if it.success()), "{pushed:?}: {printed}");
+        assert!(printed.contains("busy.log, which cannot be read"), "{printed}");
     });
     let _ = hosts.ok(0, "cluster-files push");
     let expected = tree(&etc);
-    assert!(expected.len() > 500, "{}", expected.len());
     for host in 1..3 {
         let found = tree(&hosts.file(host, ""));
         let different = expected.iter().filter(|(name, value)| found.get(*name) != Some(value));
@@ -153,4 +153,23 @@ fn debians_etc_is_identical_on_three_hosts() {
         assert!(link("first") == link("a-link") && link("first") == link("links/second"));
     }
     assert!(hosts.ok(0, "cluster-files status").contains("All files are identical"));
+}
+
+#[test]
+fn unusual_files_are_identical_on_three_hosts() {
+    let Some(hosts) = Hosts::start() else { return };
+    push_and_compare(&hosts);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn debians_etc_is_identical_on_three_hosts() {
+        let Some(hosts) = Hosts::start() else { return };
+        let copied = Command::new("cp").args(["-a", "/etc/."]).arg(hosts.file(0, "")).status();
+        assert!(copied.expect("it is installed").success());
+        assert!(tree(&hosts.file(0, "")).len() > 500);
+        push_and_compare(&hosts);
+    }
 }

@@ -96,61 +96,6 @@ fn an_unmounted_disk_removes_nothing_and_large_removals_need_consent() {
     assert_eq!(hosts.contents("disk/data"), ["", "data\n", ""]);
 }
 
-/// The included directory is below the mount point, or is the mount point and has a stray file.
-#[test]
-fn an_unmounted_disk_above_an_included_directory_removes_nothing() {
-    let includes = "<include path=\"%root%/above/www\"/><include path=\"%root%/point\"/><exclude";
-    let Some(hosts) = Hosts::start_with(|conf| conf.replace("<exclude", includes)) else { return };
-    let root = hosts.path(0, "..");
-    let mount = "mount -t tmpfs test above && mount -t tmpfs test point && mkdir above/www";
-    hosts.ok(0, &format!("cd {root} && mkdir above point && touch point/stray"));
-    hosts.beside(0, &format!("cd {root} && {mount} && echo 1 | tee above/www/a point/a"));
-    hosts.ok(0, "cluster-files push");
-    hosts.beside(0, &format!("cd {root} && umount above point"));
-    hosts.write(0, "other", "1\n");
-    let pushed = hosts.expect(0, "cluster-files push", 0, "1 file distributed");
-    assert_eq!(pushed.stdout.matches("is not mounted").count(), 2, "{pushed:?}");
-    for name in ["../above/www/a", "../point/a"] {
-        assert_eq!(hosts.contents(name), ["", "1\n", "1\n"], "{name}");
-    }
-}
-
-#[test]
-fn a_returning_node_overwrites_nothing() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    ["a", "b"].iter().for_each(|name| hosts.write(0, name, "1\n"));
-    hosts.ok(0, "cluster-files push");
-    drop(hosts.daemons[2].take());
-    ["a", "b"].iter().for_each(|name| hosts.write(2, name, "away\n"));
-    ["a", "b", "z"].iter().for_each(|name| hosts.write(0, name, "2\n"));
-    hosts.ok(0, "cluster-files push");
-    hosts.restart(2);
-    hosts.until(2, "true", |_| hosts.contents("z") == ["2\n"; 3]);
-    for name in ["a", "b"] {
-        let line = format!("cluster-files push {}", hosts.path(2, name));
-        hosts.expect(2, &line, 3, "was changed on other nodes");
-        assert_eq!(hosts.contents(name), ["2\n", "2\n", "away\n"]);
-    }
-    hosts.expect(0, "cluster-files status", 1, "iscsi3: ");
-}
-
-#[test]
-fn a_returning_node_keeps_a_file_in_the_place_of_a_directory_and_gets_the_rest() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    hosts.write(0, "z", "1\n");
-    hosts.ok(0, "cluster-files push");
-    drop(hosts.daemons[2].take());
-    hosts.write(2, "new", "away\n");
-    fs::create_dir(hosts.file(0, "new")).expect("the directory is ours");
-    ["new/file", "z"].iter().for_each(|name| hosts.write(0, name, "2\n"));
-    hosts.ok(0, "cluster-files push");
-    hosts.restart(2);
-    hosts.until(2, "true", |_| hosts.contents("z") == ["2\n"; 3]);
-    assert_eq!(hosts.contents("new")[2], "away\n");
-    hosts.ok(2, &format!("cluster-files accept iscsi1 {}", hosts.path(2, "new")));
-    assert_eq!(hosts.contents("new/file"), ["2\n"; 3]);
-}
-
 #[test]
 fn an_edit_during_a_push_stays_and_is_reported() {
     let Some(hosts) = Hosts::start() else { return };
@@ -201,155 +146,221 @@ fn obstacles_refuse_the_whole_push() {
     hosts.ok(0, "cluster-files push");
 }
 
-#[test]
-fn failures_of_a_node_of_an_action_and_of_a_second_group_are_reported() {
-    let Some(mut hosts) = Hosts::start_with(|conf| {
-        let second = "<run command=\"false --password secret\" path=\"%root%/etc/fail\"/></group>\
-                      <group name=\"second\"><include path=\"%root%/second\"/></group>";
-        conf.replace("</group>", second)
-    }) else {
-        return;
-    };
-    hosts.check_all(&[
-        |hosts| {
-            hosts.write(0, "fail", "1\n");
-            let text = "iscsi2 failed to run command 2 of the group (false)";
-            hosts.expect(0, "cluster-files push", 1, text);
-            assert!(!hosts.logs().contains("secret"));
-            hosts.expect(0, "cluster status --full", 1, "iscsi2 failed to run command 2");
-        },
-        |hosts| {
-            hosts.write(0, "a", "1\n");
-            (0..2).for_each(|host| hosts.write(host, "../second", &host.to_string()));
-            let text = "The group second and later ones were not";
-            let ran = hosts.expect(0, "cluster-files push", 1, text);
-            assert!(!ran.stdout.contains("Nothing was changed"));
-            assert_eq!(hosts.contents("a"), ["1\n"; 3]);
-        },
-    ]);
-    let installed = hosts.lab.home(2).dir().join("lib/files/groups/web/installed");
-    fs::write(installed, b"\xff\xff\xff").expect("the directory is ours");
-    hosts.restart(2);
-    hosts.write(0, "a", "2\n");
-    let line = format!("cluster-files push {}", hosts.path(0, "a"));
-    hosts.expect(0, &line, 1, "iscsi3 cannot read its state");
-}
+mod long {
+    use super::*;
 
-#[test]
-fn printed_commands_can_be_pasted_and_diffs_have_no_control_characters() {
-    let Some(hosts) = Hosts::start() else { return };
-    let name = "my 'file' $(touch pasted)";
-    hosts.write(0, name, "mine\x1b[2J\n");
-    hosts.write(1, name, "yours\n");
-    let refused = hosts.expect(0, "cluster-files push", 3, "+mine\\x1b[2J").stdout;
-    let directory = hosts.files.path().display();
-    for (begin, status) in [("Compare:", 1), ("Use this version:", 0)] {
-        let line = refused.lines().find_map(|line| line.strip_prefix(begin)).expect("it is there");
-        hosts.expect(0, &format!("cd {directory} && {line}"), status, "");
-    }
-    assert_eq!(hosts.contents(name), ["mine\x1b[2J\n"; 3]);
-    assert!(!hosts.files.path().join("pasted").exists());
-}
-
-#[test]
-fn the_history_shows_compares_and_reverts_versions() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    ["a", "b"].iter().for_each(|name| hosts.write(0, name, "1\n"));
-    hosts.ok(0, "cluster-files push -m first");
-    drop(hosts.daemons[2].take());
-    for content in ["2\n", "3\n"] {
-        ["a", "b", "c"].iter().for_each(|name| hosts.write(1, name, content));
-        hosts.ok(1, &format!("SUDO_USER=admin cluster-files push -m 'now {content}'"));
-    }
-    hosts.restart(2);
-    hosts.until(2, "cluster-files log", |ran| ran.stdout.contains("iscsi2  admin\n    now 2\n"));
-    hosts.expect(2, "cluster-files diff --from 1 --to 2", 1, "-1\n+2\n");
-    hosts.ok(2, &format!("cluster-files revert 2 {}", hosts.path(2, "a")));
-    assert_eq!([hosts.contents("a"), hosts.contents("b")], [["2\n"; 3], ["3\n"; 3]]);
-    hosts.write(1, "b", "edit\n");
-    hosts.expect(0, "cluster-files revert 1", 3, "iscsi2 has refused");
-    hosts.ok(0, "cluster-files revert 1 --force");
-    assert_eq!([hosts.contents("b"), hosts.contents("c")], [["1\n"; 3], [""; 3]]);
-}
-
-#[test]
-fn an_automatic_push_leaves_conflicts_trees_and_receivers_alone() {
-    let policy = "name=\"web\" auto_push=\"yes\" receive_only=\"iscsi3\" conflicts=\"bigger\"";
-    let Some(hosts) = Hosts::start_with(|conf| conf.replace("name=\"web\"", policy)) else {
-        return;
-    };
-    fs::create_dir(hosts.file(0, "tree")).expect("the directory is ours");
-    ["a", "tree/file"].iter().for_each(|name| hosts.write(0, name, "1\n"));
-    hosts.until(0, "true", |_| hosts.contents("tree/file") == ["1\n"; 3]);
-    hosts.write(2, "a", "3\n");
-    hosts.expect(2, "cluster-files push", 3, "only receives");
-    fs::remove_dir_all(hosts.file(0, "tree")).expect("the directory is ours");
-    ["a", "b"].iter().for_each(|name| hosts.write(0, name, "bigger\n"));
-    let began = Instant::now();
-    hosts.until(0, "true", |_| hosts.contents("b") == ["bigger\n"; 3]);
-    super::super::figure("automatic push", &[began.elapsed()]);
-    assert_eq!(hosts.contents("a"), ["bigger\n", "1\n", "3\n"]);
-    assert_eq!(hosts.contents("tree/file"), ["", "1\n", "1\n"]);
-    hosts.ok(0, "cluster-files push");
-    assert_eq!(hosts.contents("a"), ["bigger\n"; 3]);
-}
-
-#[test]
-fn each_rule_for_conflicts_lets_only_the_winner_push() {
-    // The first host has the older and bigger file. The losing hosts push first.
-    let rules = [
-        ("first", None, 1),
-        ("younger", Some(0), 1),
-        ("older", Some(1), 0),
-        ("bigger", Some(1), 0),
-        ("smaller", Some(0), 1),
-        ("left", Some(0), 1),
-        ("right", Some(1), 0),
-    ];
-    let group = |(rule, ..): &(&str, _, _)| {
-        format!(
-            "<group name=\"{rule}\" conflicts=\"{rule}\" nodes=\"iscsi2 iscsi1 iscsi3\">\
-             <include path=\"%root%/{rule}\"/></group>"
-        )
-    };
-    let groups = rules.iter().map(group).collect::<String>() + "</files>";
-    let Some(hosts) = Hosts::start_with(|conf| conf.replace("</files>", &groups)) else { return };
-    let contents = ["old and big", "new"];
-    for (rule, loser, winner) in rules {
-        let (name, push) = (format!("../{rule}"), format!("cluster-files push --group {rule}"));
-        (0..2).for_each(|host| hosts.write(host, &name, contents[host]));
-        let old = fs::File::open(hosts.file(0, &name));
-        old.and_then(|it| it.set_modified(std::time::UNIX_EPOCH)).expect("the file is ours");
-        if let Some(loser) = loser {
-            hosts.expect(loser, &push, 3, "has refused");
-            assert_eq!(hosts.contents(&name)[..2], contents, "{rule}");
+    /// The included directory is below the mount point, or is the mount point and has a stray file.
+    #[test]
+    fn an_unmounted_disk_above_an_included_directory_removes_nothing() {
+        let includes =
+            "<include path=\"%root%/above/www\"/><include path=\"%root%/point\"/><exclude";
+        let Some(hosts) = Hosts::start_with(|conf| conf.replace("<exclude", includes)) else {
+            return;
+        };
+        let root = hosts.path(0, "..");
+        let mount = "mount -t tmpfs test above && mount -t tmpfs test point && mkdir above/www";
+        hosts.ok(0, &format!("cd {root} && mkdir above point && touch point/stray"));
+        hosts.beside(0, &format!("cd {root} && {mount} && echo 1 | tee above/www/a point/a"));
+        hosts.ok(0, "cluster-files push");
+        hosts.beside(0, &format!("cd {root} && umount above point"));
+        hosts.write(0, "other", "1\n");
+        let pushed = hosts.expect(0, "cluster-files push", 0, "1 file distributed");
+        assert_eq!(pushed.stdout.matches("is not mounted").count(), 2, "{pushed:?}");
+        for name in ["../above/www/a", "../point/a"] {
+            assert_eq!(hosts.contents(name), ["", "1\n", "1\n"], "{name}");
         }
-        hosts.ok(winner, &push);
-        assert_eq!(hosts.contents(&name), [contents[winner]; 3], "{rule}");
-        let replaced = hosts.path(1 - winner, &name);
-        hosts.ok(1 - winner, &format!("cluster-files restore {replaced} 1"));
-        assert_eq!(hosts.contents(&name)[1 - winner], contents[1 - winner], "{rule}");
     }
-}
 
-#[test]
-fn the_remedy_for_a_new_file_in_a_removed_directory_works_and_typos_fail() {
-    let Some(hosts) = Hosts::start() else { return };
-    let etc = hosts.path(0, "");
-    hosts.ok(0, &format!("cd {etc} && mkdir tree && touch other tree/a && cluster-files push"));
-    hosts.write(1, "tree/new", "1\n");
-    hosts.ok(1, "! cluster-files status");
-    let shown = hosts.expect(0, "cluster status --full", 0, "undistributed").stdout;
-    assert_eq!(shown.matches("has no key").count(), 1, "{shown}");
-    let refused = hosts.expect(0, &format!("rm -r {etc}/tree && cluster-files push"), 3, "new");
-    let remedy = refused.stdout.lines().find(|line| line.starts_with("Use this version:"));
-    let (_, remedy) = remedy.and_then(|it| it.split_once("cluster files")).expect("it has one");
-    let named = format!("replaced or removed:\n  iscsi2: {etc}/tree/new\n");
-    hosts.expect(0, &format!("cluster-files{remedy} -n"), 0, &format!("would be {named}"));
-    hosts.expect(0, &format!("cluster-files{remedy}"), 0, &format!("edit {named}"));
-    hosts.ok(0, "cluster-files status");
-    assert!(!hosts.file(1, "tree").exists());
-    for command in ["push", "diff"] {
-        hosts.expect(0, &format!("cluster-files {command} {etc}/typo"), 3, "does not exist");
+    #[test]
+    fn a_returning_node_overwrites_nothing() {
+        let Some(mut hosts) = Hosts::start() else { return };
+        ["a", "b"].iter().for_each(|name| hosts.write(0, name, "1\n"));
+        hosts.ok(0, "cluster-files push");
+        drop(hosts.daemons[2].take());
+        ["a", "b"].iter().for_each(|name| hosts.write(2, name, "away\n"));
+        ["a", "b", "z"].iter().for_each(|name| hosts.write(0, name, "2\n"));
+        hosts.ok(0, "cluster-files push");
+        hosts.restart(2);
+        hosts.until(2, "true", |_| hosts.contents("z") == ["2\n"; 3]);
+        for name in ["a", "b"] {
+            let line = format!("cluster-files push {}", hosts.path(2, name));
+            hosts.expect(2, &line, 3, "was changed on other nodes");
+            assert_eq!(hosts.contents(name), ["2\n", "2\n", "away\n"]);
+        }
+        hosts.expect(0, "cluster-files status", 1, "iscsi3: ");
+    }
+
+    #[test]
+    fn a_returning_node_keeps_a_file_in_the_place_of_a_directory_and_gets_the_rest() {
+        let Some(mut hosts) = Hosts::start() else { return };
+        hosts.write(0, "z", "1\n");
+        hosts.ok(0, "cluster-files push");
+        drop(hosts.daemons[2].take());
+        hosts.write(2, "new", "away\n");
+        fs::create_dir(hosts.file(0, "new")).expect("the directory is ours");
+        ["new/file", "z"].iter().for_each(|name| hosts.write(0, name, "2\n"));
+        hosts.ok(0, "cluster-files push");
+        hosts.restart(2);
+        hosts.until(2, "true", |_| hosts.contents("z") == ["2\n"; 3]);
+        assert_eq!(hosts.contents("new")[2], "away\n");
+        hosts.ok(2, &format!("cluster-files accept iscsi1 {}", hosts.path(2, "new")));
+        assert_eq!(hosts.contents("new/file"), ["2\n"; 3]);
+    }
+
+    #[test]
+    fn failures_of_a_node_of_an_action_and_of_a_second_group_are_reported() {
+        let Some(mut hosts) = Hosts::start_with(|conf| {
+            let second = "<run command=\"false --password secret\" path=\"%root%/etc/fail\"/>\
+                          </group><group name=\"second\"><include path=\"%root%/second\"/></group>";
+            conf.replace("</group>", second)
+        }) else {
+            return;
+        };
+        hosts.check_all(&[
+            |hosts| {
+                hosts.write(0, "fail", "1\n");
+                let text = "iscsi2 failed to run command 2 of the group (false)";
+                hosts.expect(0, "cluster-files push", 1, text);
+                assert!(!hosts.logs().contains("secret"));
+                hosts.expect(0, "cluster status --full", 1, "iscsi2 failed to run command 2");
+            },
+            |hosts| {
+                hosts.write(0, "a", "1\n");
+                (0..2).for_each(|host| hosts.write(host, "../second", &host.to_string()));
+                let text = "The group second and later ones were not";
+                let ran = hosts.expect(0, "cluster-files push", 1, text);
+                assert!(!ran.stdout.contains("Nothing was changed"));
+                assert_eq!(hosts.contents("a"), ["1\n"; 3]);
+            },
+        ]);
+        let installed = hosts.lab.home(2).dir().join("lib/files/groups/web/installed");
+        fs::write(installed, b"\xff\xff\xff").expect("the directory is ours");
+        hosts.restart(2);
+        hosts.write(0, "a", "2\n");
+        let line = format!("cluster-files push {}", hosts.path(0, "a"));
+        hosts.expect(0, &line, 1, "iscsi3 cannot read its state");
+    }
+
+    #[test]
+    fn printed_commands_can_be_pasted_and_diffs_have_no_control_characters() {
+        let Some(hosts) = Hosts::start() else { return };
+        let name = "my 'file' $(touch pasted)";
+        hosts.write(0, name, "mine\x1b[2J\n");
+        hosts.write(1, name, "yours\n");
+        let refused = hosts.expect(0, "cluster-files push", 3, "+mine\\x1b[2J").stdout;
+        let directory = hosts.files.path().display();
+        for (begin, status) in [("Compare:", 1), ("Use this version:", 0)] {
+            let line =
+                refused.lines().find_map(|line| line.strip_prefix(begin)).expect("it is there");
+            hosts.expect(0, &format!("cd {directory} && {line}"), status, "");
+        }
+        assert_eq!(hosts.contents(name), ["mine\x1b[2J\n"; 3]);
+        assert!(!hosts.files.path().join("pasted").exists());
+    }
+
+    #[test]
+    fn the_history_shows_compares_and_reverts_versions() {
+        let Some(mut hosts) = Hosts::start() else { return };
+        ["a", "b"].iter().for_each(|name| hosts.write(0, name, "1\n"));
+        hosts.ok(0, "cluster-files push -m first");
+        drop(hosts.daemons[2].take());
+        for content in ["2\n", "3\n"] {
+            ["a", "b", "c"].iter().for_each(|name| hosts.write(1, name, content));
+            hosts.ok(1, &format!("SUDO_USER=admin cluster-files push -m 'now {content}'"));
+        }
+        hosts.restart(2);
+        hosts
+            .until(2, "cluster-files log", |ran| ran.stdout.contains("iscsi2  admin\n    now 2\n"));
+        hosts.expect(2, "cluster-files diff --from 1 --to 2", 1, "-1\n+2\n");
+        hosts.ok(2, &format!("cluster-files revert 2 {}", hosts.path(2, "a")));
+        assert_eq!([hosts.contents("a"), hosts.contents("b")], [["2\n"; 3], ["3\n"; 3]]);
+        hosts.write(1, "b", "edit\n");
+        hosts.expect(0, "cluster-files revert 1", 3, "iscsi2 has refused");
+        hosts.ok(0, "cluster-files revert 1 --force");
+        assert_eq!([hosts.contents("b"), hosts.contents("c")], [["1\n"; 3], [""; 3]]);
+    }
+
+    #[test]
+    fn an_automatic_push_leaves_conflicts_trees_and_receivers_alone() {
+        let policy = "name=\"web\" auto_push=\"yes\" receive_only=\"iscsi3\" conflicts=\"bigger\"";
+        let Some(hosts) = Hosts::start_with(|conf| conf.replace("name=\"web\"", policy)) else {
+            return;
+        };
+        fs::create_dir(hosts.file(0, "tree")).expect("the directory is ours");
+        ["a", "tree/file"].iter().for_each(|name| hosts.write(0, name, "1\n"));
+        hosts.until(0, "true", |_| hosts.contents("tree/file") == ["1\n"; 3]);
+        hosts.write(2, "a", "3\n");
+        hosts.expect(2, "cluster-files push", 3, "only receives");
+        fs::remove_dir_all(hosts.file(0, "tree")).expect("the directory is ours");
+        ["a", "b"].iter().for_each(|name| hosts.write(0, name, "bigger\n"));
+        let began = Instant::now();
+        hosts.until(0, "true", |_| hosts.contents("b") == ["bigger\n"; 3]);
+        crate::live::figure("automatic push", &[began.elapsed()]);
+        assert_eq!(hosts.contents("a"), ["bigger\n", "1\n", "3\n"]);
+        assert_eq!(hosts.contents("tree/file"), ["", "1\n", "1\n"]);
+        hosts.ok(0, "cluster-files push");
+        assert_eq!(hosts.contents("a"), ["bigger\n"; 3]);
+    }
+
+    #[test]
+    fn each_rule_for_conflicts_lets_only_the_winner_push() {
+        // The first host has the older and bigger file. The losing hosts push first.
+        let rules = [
+            ("first", None, 1),
+            ("younger", Some(0), 1),
+            ("older", Some(1), 0),
+            ("bigger", Some(1), 0),
+            ("smaller", Some(0), 1),
+            ("left", Some(0), 1),
+            ("right", Some(1), 0),
+        ];
+        let group = |(rule, ..): &(&str, _, _)| {
+            format!(
+                "<group name=\"{rule}\" conflicts=\"{rule}\" nodes=\"iscsi2 iscsi1 iscsi3\">\
+                 <include path=\"%root%/{rule}\"/></group>"
+            )
+        };
+        let groups = rules.iter().map(group).collect::<String>() + "</files>";
+        let Some(hosts) = Hosts::start_with(|conf| conf.replace("</files>", &groups)) else {
+            return;
+        };
+        let contents = ["old and big", "new"];
+        for (rule, loser, winner) in rules {
+            let (name, push) = (format!("../{rule}"), format!("cluster-files push --group {rule}"));
+            (0..2).for_each(|host| hosts.write(host, &name, contents[host]));
+            let old = fs::File::open(hosts.file(0, &name));
+            old.and_then(|it| it.set_modified(std::time::UNIX_EPOCH)).expect("the file is ours");
+            if let Some(loser) = loser {
+                hosts.expect(loser, &push, 3, "has refused");
+                assert_eq!(hosts.contents(&name)[..2], contents, "{rule}");
+            }
+            hosts.ok(winner, &push);
+            assert_eq!(hosts.contents(&name), [contents[winner]; 3], "{rule}");
+            let replaced = hosts.path(1 - winner, &name);
+            hosts.ok(1 - winner, &format!("cluster-files restore {replaced} 1"));
+            assert_eq!(hosts.contents(&name)[1 - winner], contents[1 - winner], "{rule}");
+        }
+    }
+
+    #[test]
+    fn the_remedy_for_a_new_file_in_a_removed_directory_works_and_typos_fail() {
+        let Some(hosts) = Hosts::start() else { return };
+        let etc = hosts.path(0, "");
+        hosts.ok(0, &format!("cd {etc} && mkdir tree && touch other tree/a && cluster-files push"));
+        hosts.write(1, "tree/new", "1\n");
+        hosts.ok(1, "! cluster-files status");
+        let shown = hosts.expect(0, "cluster status --full", 0, "undistributed").stdout;
+        assert_eq!(shown.matches("has no key").count(), 1, "{shown}");
+        let refused = hosts.expect(0, &format!("rm -r {etc}/tree && cluster-files push"), 3, "new");
+        let remedy = refused.stdout.lines().find(|line| line.starts_with("Use this version:"));
+        let (_, remedy) = remedy.and_then(|it| it.split_once("cluster files")).expect("it has one");
+        let named = format!("replaced or removed:\n  iscsi2: {etc}/tree/new\n");
+        hosts.expect(0, &format!("cluster-files{remedy} -n"), 0, &format!("would be {named}"));
+        hosts.expect(0, &format!("cluster-files{remedy}"), 0, &format!("edit {named}"));
+        hosts.ok(0, "cluster-files status");
+        assert!(!hosts.file(1, "tree").exists());
+        for command in ["push", "diff"] {
+            hosts.expect(0, &format!("cluster-files {command} {etc}/typo"), 3, "does not exist");
+        }
     }
 }

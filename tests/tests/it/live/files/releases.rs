@@ -46,53 +46,6 @@ fn a_node_of_the_last_release_rolls_no_upgraded_node_back() {
     rolls_no_upgraded_node_back(LAST);
 }
 
-#[test]
-fn the_state_of_the_last_release_gives_ancestry_and_removals_and_its_daemons_follow_a_merge() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    let Some(old) = built(LAST) else { return };
-    (0..3).for_each(|host| hosts.wipe(host));
-    (0..3).for_each(|host| hosts.launch(host, &old.programs));
-    hosts.push_first();
-    hosts.change(1, "rm old");
-    hosts.start_alone(0, &old.programs);
-    hosts.change(0, "echo one >a");
-    hosts.start_alone(1, &old.programs);
-    (1..3).for_each(|content| hosts.change(1, &format!("echo {content}{content} >b")));
-    hosts.restart(0);
-    hosts.launch(2, &old.programs);
-    hosts.until(0, "true", |_| hosts.contents("a") == ["one\n"; 3]);
-    hosts.has_everywhere(&[("b", "22\n")]);
-    for host in [1, 0] {
-        hosts.change(host, &format!("echo {host} >new"));
-        hosts.has_everywhere(&[("new", &format!("{host}\n"))]);
-    }
-    hosts.wipe(2);
-    hosts.write(2, "old", "package\n");
-    hosts.restart(2);
-    hosts.converge();
-    hosts.expect(2, "cluster-files push", 3, "old was changed on other nodes");
-    hosts.restart(1);
-    hosts.ok(1, &format!("cluster-files revert 1 {}", hosts.path(1, "b")));
-    hosts.has_everywhere(&[("b", "1\n")]);
-}
-
-#[test]
-fn the_logs_of_a_node_of_the_last_release_that_has_dropped_a_version_cause_no_conflict() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    let Some(old) = built(LAST) else { return };
-    (0..3).for_each(|host| hosts.wipe(host));
-    (0..3).for_each(|host| hosts.launch(host, &old.programs));
-    hosts.push_first();
-    drop(hosts.daemons[1].take());
-    hosts.change(2, "echo one | tee a new");
-    hosts.start_alone(1, &old.programs);
-    (2..4).for_each(|content| hosts.change(1, &format!("echo {content} >b")));
-    hosts.launch(0, &old.programs);
-    hosts.until(0, "cluster-files log", |ran| ran.stdout.contains("web version 3"));
-    hosts.restart(2);
-    hosts.has_everywhere(&[("a", "one\n"), ("new", "one\n"), ("b", "3\n")]);
-}
-
 /// The first node falls back from version 4 to the version 3 of the second one. The third one has
 /// stopped after a push that neither version 3 has.
 fn rolled_back() -> Option<Hosts> {
@@ -113,34 +66,83 @@ fn rolled_back() -> Option<Hosts> {
     Some(hosts)
 }
 
-#[test]
-fn an_upgraded_node_that_was_rolled_back_makes_no_other_node_lose_its_push() {
-    let Some(mut hosts) = rolled_back() else { return };
-    hosts.restart(0);
-    hosts.restart(2);
-    hosts.has_everywhere(&[("a", "one\n"), ("new", "one\n"), ("b", "3\n")]);
-}
-
-#[test]
-fn a_push_stays_if_only_a_node_that_was_rolled_back_has_the_agreed_version() {
-    let Some(mut hosts) = rolled_back() else { return };
-    drop(hosts.daemons[1].take());
-    hosts.restart(2);
-    hosts.until(2, "cluster-files status", |ran| ran.stdout.contains("keeps its own edit"));
-    assert_eq!([&hosts.contents("a")[2], &hosts.contents("new")[2]], ["one\n"; 2]);
-}
-
-/// Release 0.3 is the first one with `cluster-files`. It has no history and sends no notes.
 mod long {
+    // Release 0.3 is the first one with `cluster-files`. It has no history and sends no notes.
     use lab::old_release::THIRD;
+
+    use super::*;
 
     #[test]
     fn a_node_of_release_0_3_takes_part_and_keeps_its_state_after_the_upgrade() {
-        super::takes_part_and_keeps_its_state(THIRD);
+        takes_part_and_keeps_its_state(THIRD);
     }
 
     #[test]
     fn a_node_of_release_0_3_rolls_no_upgraded_node_back() {
-        super::rolls_no_upgraded_node_back(THIRD);
+        rolls_no_upgraded_node_back(THIRD);
+    }
+
+    #[test]
+    fn the_state_of_the_last_release_gives_ancestry_and_removals_and_its_daemons_follow_a_merge() {
+        let Some(mut hosts) = Hosts::start() else { return };
+        let Some(old) = built(LAST) else { return };
+        (0..3).for_each(|host| hosts.wipe(host));
+        (0..3).for_each(|host| hosts.launch(host, &old.programs));
+        hosts.push_first();
+        hosts.change(1, "rm old");
+        hosts.start_alone(0, &old.programs);
+        hosts.change(0, "echo one >a");
+        hosts.start_alone(1, &old.programs);
+        (1..3).for_each(|content| hosts.change(1, &format!("echo {content}{content} >b")));
+        hosts.restart(0);
+        hosts.launch(2, &old.programs);
+        hosts.until(0, "true", |_| hosts.contents("a") == ["one\n"; 3]);
+        hosts.has_everywhere(&[("b", "22\n")]);
+        for host in [1, 0] {
+            hosts.change(host, &format!("echo {host} >new"));
+            hosts.has_everywhere(&[("new", &format!("{host}\n"))]);
+        }
+        hosts.wipe(2);
+        hosts.write(2, "old", "package\n");
+        hosts.restart(2);
+        hosts.converge();
+        hosts.expect(2, "cluster-files push", 3, "old was changed on other nodes");
+        hosts.restart(1);
+        hosts.ok(1, &format!("cluster-files revert 1 {}", hosts.path(1, "b")));
+        hosts.has_everywhere(&[("b", "1\n")]);
+    }
+
+    #[test]
+    fn the_logs_of_a_node_of_the_last_release_that_has_dropped_a_version_cause_no_conflict() {
+        let Some(mut hosts) = Hosts::start() else { return };
+        let Some(old) = built(LAST) else { return };
+        (0..3).for_each(|host| hosts.wipe(host));
+        (0..3).for_each(|host| hosts.launch(host, &old.programs));
+        hosts.push_first();
+        drop(hosts.daemons[1].take());
+        hosts.change(2, "echo one | tee a new");
+        hosts.start_alone(1, &old.programs);
+        (2..4).for_each(|content| hosts.change(1, &format!("echo {content} >b")));
+        hosts.launch(0, &old.programs);
+        hosts.until(0, "cluster-files log", |ran| ran.stdout.contains("web version 3"));
+        hosts.restart(2);
+        hosts.has_everywhere(&[("a", "one\n"), ("new", "one\n"), ("b", "3\n")]);
+    }
+
+    #[test]
+    fn an_upgraded_node_that_was_rolled_back_makes_no_other_node_lose_its_push() {
+        let Some(mut hosts) = rolled_back() else { return };
+        hosts.restart(0);
+        hosts.restart(2);
+        hosts.has_everywhere(&[("a", "one\n"), ("new", "one\n"), ("b", "3\n")]);
+    }
+
+    #[test]
+    fn a_push_stays_if_only_a_node_that_was_rolled_back_has_the_agreed_version() {
+        let Some(mut hosts) = rolled_back() else { return };
+        drop(hosts.daemons[1].take());
+        hosts.restart(2);
+        hosts.until(2, "cluster-files status", |ran| ran.stdout.contains("keeps its own edit"));
+        assert_eq!([&hosts.contents("a")[2], &hosts.contents("new")[2]], ["one\n"; 2]);
     }
 }

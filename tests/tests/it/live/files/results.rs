@@ -55,113 +55,6 @@ fn a_second_push_reports_the_failure_of_the_first() {
 }
 
 #[test]
-fn a_push_names_excluded_files_replaced_edits_and_the_end_of_its_daemon() {
-    let Some(mut hosts) = with_policy("conflicts=\"first\"") else { return };
-    hosts.change(0, "echo 1 | tee a cache");
-    hosts.check_all(&[
-        |hosts| {
-            (0..2).for_each(|host| hosts.write(host, "a", &host.to_string()));
-            let named = format!("replaced or removed:\n  iscsi2: {}\n", hosts.path(0, "a"));
-            hosts.expect(0, "cluster-files push -n", 0, &named);
-            hosts.expect(0, "cluster-files push", 0, &named);
-            assert!(hosts.logs().contains("replaced the edit of"));
-        },
-        |hosts| {
-            hosts.reconfigure(2, "*~\"/>", "*~\"/><exclude path=\"cache\"/>");
-            hosts.until(0, "cluster-files push -n", |it| it.stdout.contains("1 "));
-            let pushed = hosts.expect(0, "cluster-files push", 0, "1 excluded file left in place");
-            assert!(!pushed.stdout.contains("removed"), "{pushed:?}");
-        },
-    ]);
-    hosts.write(0, "b", "2\n");
-    hosts.signal(2, Signal::STOP);
-    let (mut push, errors) = hosts.begin(0, "push");
-    hosts.until(1, "true", |_| hosts.has_prepared(1));
-    drop(hosts.daemons[0].take());
-    hosts.signal(2, Signal::CONT);
-    push.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
-    let errors = fs::read_to_string(errors).unwrap_or_default();
-    assert!(errors.contains("the result is unknown"), "{errors}");
-    hosts.restart(0);
-    hosts.ok(0, "cluster-files push");
-    assert_eq!(hosts.contents("b"), ["2\n"; 3]);
-}
-
-#[test]
-fn a_file_that_was_excluded_for_a_while_does_not_count_as_removed() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    hosts.change(0, "echo 1 | tee a cache");
-    let (without, with) = ("*~\"/>", "*~\"/><exclude path=\"cache\"/>");
-    hosts.reconfigure(2, without, with);
-    (0..3).for_each(|it| hosts.until(it, "cluster-files push -n", |it| it.stdout.contains("1 ")));
-    hosts.expect(0, "cluster-files push", 0, "1 excluded file left in place");
-    hosts.reconfigure(3, with, without);
-    hosts.until(1, "cluster-files push -n", |it| it.stdout.contains("cache"));
-    hosts.restart(1);
-    hosts.wipe(2);
-    hosts.restart(2);
-    hosts.converge();
-    hosts.expect(2, "cluster-files push", 0, "cache, which is a leftover");
-    for host in [1, 2] {
-        hosts.until(host, "cluster-files adopt -n", |ran| ran.code == Some(0));
-        hosts.ok(host, "cluster-files adopt");
-    }
-    assert_eq!(hosts.contents("cache"), ["1\n"; 3]);
-}
-
-#[test]
-fn a_second_write_to_a_mapped_page_is_an_edit() {
-    let Some(hosts) = Hosts::start() else { return };
-    hosts.change(0, "echo 1 >a");
-    // A scan trusts the times of a file only after a second.
-    let program = "import mmap, os, sys, time; file = open(sys.argv[1], 'r+b'); \
-                   page = mmap.mmap(file.fileno(), 0); page[:1] = b'2'; time.sleep(1.5); \
-                   assert os.system('cluster-files push') == 0; page[:1] = b'3'";
-    hosts.ok(0, &format!("python3 -c \"{program}\" {}", hosts.path(0, "a")));
-    hosts.ok(0, "cluster-files push");
-    assert_eq!(hosts.contents("a"), ["3\n"; 3]);
-}
-
-#[test]
-fn a_removed_directory_with_an_excluded_file_does_not_come_back() {
-    let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
-    hosts.change(0, "mkdir -p tree/sub && touch a tree/sub/file");
-    hosts.write(1, "tree/sub/file~", "excluded\n");
-    hosts.change(0, "rm -r tree");
-    hosts.write(1, "a", "2\n");
-    hosts.until(0, "true", |_| hosts.contents("a") == ["2\n"; 3]);
-    assert!(!hosts.file(0, "tree").exists());
-}
-
-#[test]
-fn removals_that_need_consent_are_a_warning_and_hold_up_no_others() {
-    let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
-    hosts.change(0, "mkdir many && echo 1 | tee a site many/kept $(seq -f many/%g 60)");
-    // The daemon must not see a part of the removals.
-    hosts.signal(0, Signal::STOP);
-    hosts.ok(0, &format!("cd {} && rm $(seq -f many/%g 60)", hosts.path(0, "")));
-    hosts.signal(0, Signal::CONT);
-    hosts.until(1, "cluster status --full", |it| it.stdout.contains("need consent"));
-    fs::remove_file(hosts.file(0, "site")).expect("the file is ours");
-    hosts.until(0, "true", |_| hosts.contents("site") == [""; 3]);
-    assert_eq!(hosts.contents("many/1"), ["", "1\n", "1\n"]);
-    let status = hosts.expect(1, "cluster status --full", 1, "need consent: ").stdout;
-    let remedy = status.split_once("need consent: ").and_then(|it| it.1.lines().next());
-    hosts.ok(0, remedy.expect("it has a command"));
-    assert_eq!(hosts.contents("many/1"), [""; 3]);
-}
-
-#[test]
-fn an_unmounted_directory_holds_up_no_automatic_push_of_other_files() {
-    let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
-    hosts.change(0, "mkdir disk && echo 1 >disk/data");
-    hosts.beside(1, &format!("mount -t tmpfs test {}", hosts.path(1, "disk")));
-    ["disk/data", "other"].iter().for_each(|name| hosts.write(0, name, "2\n"));
-    hosts.until(0, "true", |_| hosts.contents("other") == ["2\n"; 3]);
-    assert_eq!(hosts.contents("disk/data"), ["2\n", "1\n", "1\n"]);
-}
-
-#[test]
 fn a_new_xfs_on_the_same_device_removes_nothing() {
     let Some(hosts) = Hosts::start() else { return };
     let (image, disk) = (hosts.path(0, "../image"), hosts.path(0, "disk"));
@@ -173,4 +66,117 @@ fn a_new_xfs_on_the_same_device_removes_nothing() {
     hosts.beside(0, &format!("{device} && mkfs.xfs -qf $device && mount $device {disk}"));
     hosts.expect(0, "cluster-files push", 0, "cluster files refill");
     assert_eq!(hosts.contents("disk/data")[1], "1\n");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_push_names_excluded_files_replaced_edits_and_the_end_of_its_daemon() {
+        let Some(mut hosts) = with_policy("conflicts=\"first\"") else { return };
+        hosts.change(0, "echo 1 | tee a cache");
+        hosts.check_all(&[
+            |hosts| {
+                (0..2).for_each(|host| hosts.write(host, "a", &host.to_string()));
+                let named = format!("replaced or removed:\n  iscsi2: {}\n", hosts.path(0, "a"));
+                hosts.expect(0, "cluster-files push -n", 0, &named);
+                hosts.expect(0, "cluster-files push", 0, &named);
+                assert!(hosts.logs().contains("replaced the edit of"));
+            },
+            |hosts| {
+                hosts.reconfigure(2, "*~\"/>", "*~\"/><exclude path=\"cache\"/>");
+                hosts.until(0, "cluster-files push -n", |it| it.stdout.contains("1 "));
+                let pushed =
+                    hosts.expect(0, "cluster-files push", 0, "1 excluded file left in place");
+                assert!(!pushed.stdout.contains("removed"), "{pushed:?}");
+            },
+        ]);
+        hosts.write(0, "b", "2\n");
+        hosts.signal(2, Signal::STOP);
+        let (mut push, errors) = hosts.begin(0, "push");
+        hosts.until(1, "true", |_| hosts.has_prepared(1));
+        drop(hosts.daemons[0].take());
+        hosts.signal(2, Signal::CONT);
+        push.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
+        let errors = fs::read_to_string(errors).unwrap_or_default();
+        assert!(errors.contains("the result is unknown"), "{errors}");
+        hosts.restart(0);
+        hosts.ok(0, "cluster-files push");
+        assert_eq!(hosts.contents("b"), ["2\n"; 3]);
+    }
+
+    #[test]
+    fn a_file_that_was_excluded_for_a_while_does_not_count_as_removed() {
+        let Some(mut hosts) = Hosts::start() else { return };
+        hosts.change(0, "echo 1 | tee a cache");
+        let (without, with) = ("*~\"/>", "*~\"/><exclude path=\"cache\"/>");
+        hosts.reconfigure(2, without, with);
+        (0..3)
+            .for_each(|it| hosts.until(it, "cluster-files push -n", |it| it.stdout.contains("1 ")));
+        hosts.expect(0, "cluster-files push", 0, "1 excluded file left in place");
+        hosts.reconfigure(3, with, without);
+        hosts.until(1, "cluster-files push -n", |it| it.stdout.contains("cache"));
+        hosts.restart(1);
+        hosts.wipe(2);
+        hosts.restart(2);
+        hosts.converge();
+        hosts.expect(2, "cluster-files push", 0, "cache, which is a leftover");
+        for host in [1, 2] {
+            hosts.until(host, "cluster-files adopt -n", |ran| ran.code == Some(0));
+            hosts.ok(host, "cluster-files adopt");
+        }
+        assert_eq!(hosts.contents("cache"), ["1\n"; 3]);
+    }
+
+    #[test]
+    fn a_second_write_to_a_mapped_page_is_an_edit() {
+        let Some(hosts) = Hosts::start() else { return };
+        hosts.change(0, "echo 1 >a");
+        // A scan trusts the times of a file only after a second.
+        let program = "import mmap, os, sys, time; file = open(sys.argv[1], 'r+b'); \
+                       page = mmap.mmap(file.fileno(), 0); page[:1] = b'2'; time.sleep(1.5); \
+                       assert os.system('cluster-files push') == 0; page[:1] = b'3'";
+        hosts.ok(0, &format!("python3 -c \"{program}\" {}", hosts.path(0, "a")));
+        hosts.ok(0, "cluster-files push");
+        assert_eq!(hosts.contents("a"), ["3\n"; 3]);
+    }
+
+    #[test]
+    fn a_removed_directory_with_an_excluded_file_does_not_come_back() {
+        let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
+        hosts.change(0, "mkdir -p tree/sub && touch a tree/sub/file");
+        hosts.write(1, "tree/sub/file~", "excluded\n");
+        hosts.change(0, "rm -r tree");
+        hosts.write(1, "a", "2\n");
+        hosts.until(0, "true", |_| hosts.contents("a") == ["2\n"; 3]);
+        assert!(!hosts.file(0, "tree").exists());
+    }
+
+    #[test]
+    fn removals_that_need_consent_are_a_warning_and_hold_up_no_others() {
+        let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
+        hosts.change(0, "mkdir many && echo 1 | tee a site many/kept $(seq -f many/%g 60)");
+        // The daemon must not see a part of the removals.
+        hosts.signal(0, Signal::STOP);
+        hosts.ok(0, &format!("cd {} && rm $(seq -f many/%g 60)", hosts.path(0, "")));
+        hosts.signal(0, Signal::CONT);
+        hosts.until(1, "cluster status --full", |it| it.stdout.contains("need consent"));
+        fs::remove_file(hosts.file(0, "site")).expect("the file is ours");
+        hosts.until(0, "true", |_| hosts.contents("site") == [""; 3]);
+        assert_eq!(hosts.contents("many/1"), ["", "1\n", "1\n"]);
+        let status = hosts.expect(1, "cluster status --full", 1, "need consent: ").stdout;
+        let remedy = status.split_once("need consent: ").and_then(|it| it.1.lines().next());
+        hosts.ok(0, remedy.expect("it has a command"));
+        assert_eq!(hosts.contents("many/1"), [""; 3]);
+    }
+
+    #[test]
+    fn an_unmounted_directory_holds_up_no_automatic_push_of_other_files() {
+        let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
+        hosts.change(0, "mkdir disk && echo 1 >disk/data");
+        hosts.beside(1, &format!("mount -t tmpfs test {}", hosts.path(1, "disk")));
+        ["disk/data", "other"].iter().for_each(|name| hosts.write(0, name, "2\n"));
+        hosts.until(0, "true", |_| hosts.contents("other") == ["2\n"; 3]);
+        assert_eq!(hosts.contents("disk/data"), ["2\n", "1\n", "1\n"]);
+    }
 }

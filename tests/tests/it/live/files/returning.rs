@@ -98,31 +98,6 @@ fn diverged_versions_are_merged_and_a_file_of_both_is_a_conflict() {
     hosts.has_everywhere(&[("a", "1\n"), ("b", "two\n"), ("old", "1\n"), ("both", "")]);
 }
 
-#[test]
-fn a_push_of_a_directory_does_not_change_its_other_files_for_a_merge() {
-    let Some(mut hosts) = Hosts::with_version() else { return };
-    let programs = programs().expect("they are there");
-    hosts.start_alone(0, &programs);
-    hosts.change(0, "echo one >a");
-    hosts.start_alone(1, &programs);
-    for content in ["2\n", "3\n"] {
-        hosts.write(1, "b", content);
-        hosts.ok(1, &format!("cluster-files push {}", hosts.path(1, "")));
-    }
-    [0, 2].into_iter().for_each(|host| hosts.restart(host));
-    hosts.has_everywhere(&[("a", "one\n"), ("b", "3\n")]);
-}
-
-#[test]
-fn a_first_push_needs_no_other_daemon() {
-    let Some(mut hosts) = Hosts::start() else { return };
-    hosts.start_alone(0, &programs().expect("they are there"));
-    hosts.push_first();
-    (1..3).for_each(|host| hosts.restart(host));
-    hosts.has_everywhere(&[("a", "1\n")]);
-    hosts.ok(0, "cluster-files status");
-}
-
 /// Two wiped nodes make this many versions while the third one is away with version 2.
 fn wiped_nodes_distribute_nothing(versions: u8) {
     let policy = "name=\"web\" conflicts=\"bigger\"";
@@ -156,11 +131,6 @@ fn wiped_nodes_distribute_nothing(versions: u8) {
 }
 
 #[test]
-fn wiped_nodes_with_a_lower_version_distribute_nothing() {
-    wiped_nodes_distribute_nothing(1);
-}
-
-#[test]
 fn wiped_nodes_with_a_higher_version_distribute_nothing() {
     wiped_nodes_distribute_nothing(3);
 }
@@ -181,14 +151,6 @@ fn the_old_files_of_a_refilled_disk_are_no_edits() {
     }
     hosts.expect(2, "cluster-files push -n --force", 0, "stray, which is a leftover");
     assert_eq!(hosts.contents("disk/a")[..2], ["1\n"; 2]);
-}
-
-#[test]
-fn a_node_that_can_read_no_file_is_not_called_identical() {
-    let Some(hosts) = Hosts::with_version() else { return };
-    hosts.beside(2, &format!("mount -t tmpfs test {}", hosts.path(2, "")));
-    let status = hosts.expect(0, "cluster-files status", 1, "iscsi3: can read none").stdout;
-    assert!(!status.contains("identical"), "{status}");
 }
 
 #[test]
@@ -219,61 +181,6 @@ fn accepting_a_directory_of_a_new_machine_leaves_its_leftovers_out() {
 }
 
 #[test]
-fn the_files_of_a_new_machine_win_by_no_rule_for_conflicts() {
-    let policy = "name=\"web\" conflicts=\"bigger\"";
-    let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else {
-        return;
-    };
-    hosts.push_first();
-    hosts.wipe(2);
-    ["a", "stray"].iter().for_each(|name| hosts.write(2, name, "package\n"));
-    hosts.restart(2);
-    hosts.converge();
-    hosts.expect(2, "cluster-files push", 3, "a was changed on other nodes");
-    drop(hosts.daemons[2].take());
-    hosts.change(0, "echo 2 | tee a stray");
-    hosts.restart(2);
-    hosts.converge();
-    for name in ["a", "stray"] {
-        let line = format!("cluster-files push {}", hosts.path(2, name));
-        hosts.expect(2, &line, 3, "was changed on other nodes");
-        hosts.write(2, name, "an edit\n");
-        hosts.ok(2, &line);
-        assert_eq!(hosts.contents(name), ["an edit\n"; 3]);
-    }
-}
-
-#[test]
-fn a_restored_host_that_pushes_alone_undoes_nothing() {
-    let Some(mut hosts) = Hosts::with_version() else { return };
-    drop(hosts.daemons[2].take());
-    let (state, etc) = (hosts.state(2).display().to_string(), hosts.path(2, ""));
-    hosts.ok(2, &format!("cp -a {state} {state}.copy && cp -a {etc} {etc}.copy"));
-    hosts.restart(2);
-    hosts.change(2, "echo 2 >a && rm old");
-    hosts.stop_all();
-    hosts.ok(2, &format!("for it in {state} {etc}; do rm -r $it && mv $it.copy $it; done"));
-    hosts.restart(2);
-    (2..4).for_each(|content| hosts.change(2, &format!("echo {content} >b")));
-    (0..2).for_each(|host| hosts.restart(host));
-    hosts.until(0, "true", |_| hosts.contents("b") == ["3\n"; 3]);
-    hosts.has_everywhere(&[("a", "2\n"), ("old", "")]);
-    hosts.ok(0, "cluster-files status");
-}
-
-#[test]
-fn a_version_that_no_node_has_any_more_does_not_block_the_group() {
-    let Some(mut hosts) = Hosts::with_version() else { return };
-    hosts.stop_all();
-    (0..3).for_each(|host| drop(fs::remove_dir_all(hosts.state(host).join("groups/web"))));
-    (0..3).for_each(|host| hosts.restart(host));
-    hosts.converge();
-    hosts.write(0, "new", "2\n");
-    hosts.ok(0, &format!("cluster-files push {}", hosts.path(0, "new")));
-    hosts.has_everywhere(&[("a", "1\n"), ("new", "2\n")]);
-}
-
-#[test]
 fn a_new_machine_pushes_nothing_that_it_had_and_adopt_removes_the_removed_files() {
     let policy = "name=\"web\" auto_push=\"yes\"";
     let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else {
@@ -301,4 +208,101 @@ fn a_new_machine_pushes_nothing_that_it_had_and_adopt_removes_the_removed_files(
     assert_eq!(hosts.contents("stray"), ["", "", "package\n"]);
     hosts.ok(2, printed.split_once("To distribute it: ").expect("it has a command").1);
     assert_eq!(hosts.contents("stray"), ["package\n"; 3]);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_push_of_a_directory_does_not_change_its_other_files_for_a_merge() {
+        let Some(mut hosts) = Hosts::with_version() else { return };
+        let programs = programs().expect("they are there");
+        hosts.start_alone(0, &programs);
+        hosts.change(0, "echo one >a");
+        hosts.start_alone(1, &programs);
+        for content in ["2\n", "3\n"] {
+            hosts.write(1, "b", content);
+            hosts.ok(1, &format!("cluster-files push {}", hosts.path(1, "")));
+        }
+        [0, 2].into_iter().for_each(|host| hosts.restart(host));
+        hosts.has_everywhere(&[("a", "one\n"), ("b", "3\n")]);
+    }
+
+    #[test]
+    fn a_first_push_needs_no_other_daemon() {
+        let Some(mut hosts) = Hosts::start() else { return };
+        hosts.start_alone(0, &programs().expect("they are there"));
+        hosts.push_first();
+        (1..3).for_each(|host| hosts.restart(host));
+        hosts.has_everywhere(&[("a", "1\n")]);
+        hosts.ok(0, "cluster-files status");
+    }
+
+    #[test]
+    fn wiped_nodes_with_a_lower_version_distribute_nothing() {
+        wiped_nodes_distribute_nothing(1);
+    }
+
+    #[test]
+    fn a_node_that_can_read_no_file_is_not_called_identical() {
+        let Some(hosts) = Hosts::with_version() else { return };
+        hosts.beside(2, &format!("mount -t tmpfs test {}", hosts.path(2, "")));
+        let status = hosts.expect(0, "cluster-files status", 1, "iscsi3: can read none").stdout;
+        assert!(!status.contains("identical"), "{status}");
+    }
+
+    #[test]
+    fn the_files_of_a_new_machine_win_by_no_rule_for_conflicts() {
+        let policy = "name=\"web\" conflicts=\"bigger\"";
+        let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else {
+            return;
+        };
+        hosts.push_first();
+        hosts.wipe(2);
+        ["a", "stray"].iter().for_each(|name| hosts.write(2, name, "package\n"));
+        hosts.restart(2);
+        hosts.converge();
+        hosts.expect(2, "cluster-files push", 3, "a was changed on other nodes");
+        drop(hosts.daemons[2].take());
+        hosts.change(0, "echo 2 | tee a stray");
+        hosts.restart(2);
+        hosts.converge();
+        for name in ["a", "stray"] {
+            let line = format!("cluster-files push {}", hosts.path(2, name));
+            hosts.expect(2, &line, 3, "was changed on other nodes");
+            hosts.write(2, name, "an edit\n");
+            hosts.ok(2, &line);
+            assert_eq!(hosts.contents(name), ["an edit\n"; 3]);
+        }
+    }
+
+    #[test]
+    fn a_restored_host_that_pushes_alone_undoes_nothing() {
+        let Some(mut hosts) = Hosts::with_version() else { return };
+        drop(hosts.daemons[2].take());
+        let (state, etc) = (hosts.state(2).display().to_string(), hosts.path(2, ""));
+        hosts.ok(2, &format!("cp -a {state} {state}.copy && cp -a {etc} {etc}.copy"));
+        hosts.restart(2);
+        hosts.change(2, "echo 2 >a && rm old");
+        hosts.stop_all();
+        hosts.ok(2, &format!("for it in {state} {etc}; do rm -r $it && mv $it.copy $it; done"));
+        hosts.restart(2);
+        (2..4).for_each(|content| hosts.change(2, &format!("echo {content} >b")));
+        (0..2).for_each(|host| hosts.restart(host));
+        hosts.until(0, "true", |_| hosts.contents("b") == ["3\n"; 3]);
+        hosts.has_everywhere(&[("a", "2\n"), ("old", "")]);
+        hosts.ok(0, "cluster-files status");
+    }
+
+    #[test]
+    fn a_version_that_no_node_has_any_more_does_not_block_the_group() {
+        let Some(mut hosts) = Hosts::with_version() else { return };
+        hosts.stop_all();
+        (0..3).for_each(|host| drop(fs::remove_dir_all(hosts.state(host).join("groups/web"))));
+        (0..3).for_each(|host| hosts.restart(host));
+        hosts.converge();
+        hosts.write(0, "new", "2\n");
+        hosts.ok(0, &format!("cluster-files push {}", hosts.path(0, "new")));
+        hosts.has_everywhere(&[("a", "1\n"), ("new", "2\n")]);
+    }
 }
