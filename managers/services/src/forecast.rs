@@ -112,9 +112,9 @@ pub fn forecast(view: &ServiceView, changes: &[Change]) -> Forecast {
     complete_jobs(&mut services, &hanging);
     let before = services.clone();
     let mut refusal = None;
-    for (change, number) in changes.iter().zip(0..) {
-        // No node has the id 0, so no real request has this ticket.
-        let ticket = Ticket { node: 0, number };
+    // No node has the id 0, but the view may be the result of another forecast.
+    let tickets = (0..).map(|number| Ticket { node: 0, number }).filter(|it| !before.knows(*it));
+    for (change, ticket) in changes.iter().zip(tickets) {
         apply(&mut services, view.me, change, ticket);
         complete_jobs(&mut services, &hanging);
         if let (Change::Operate(service, _), Some(reply)) = (change, services.reply(ticket))

@@ -9,6 +9,8 @@ impl Site<'_> {
         // The vote goes first, so that the last node has no quorum for a failover.
         for host in [2, 1, 0] {
             self.rack.off(host);
+            // The network of a lab host outlasts a power cut.
+            self.ok(host, "ip address flush to 192.168.10.101/32");
         }
         self.actions();
     }
@@ -24,6 +26,10 @@ impl Site<'_> {
         let status = self.ok(host, "! cluster status");
         let (_, command) = status.split_once("newer writes are lost: ").expect(&status);
         command.lines().next().unwrap_or_default().to_owned()
+    }
+
+    fn home(&self, host: usize) -> String {
+        self.lab.home(host).dir().display().to_string()
     }
 
     /// The directory with the persistent state of a host.
@@ -117,7 +123,7 @@ fn the_rule_holds_beside_a_manager_of_release_0_4() {
     let Some(former) = lab::programs().and_then(|_| built("0.4.0")) else { return };
     with_site(false, |site| {
         let old = former.programs.join("rgmanager").display().to_string();
-        site.ok(0, &format!("sed -i 's|^rgmanager|{old}|' {}/../also", site.disk(0)));
+        site.ok(0, &format!("sed -i 's|^rgmanager|{old}|' {}/also", site.home(0)));
         site.boot_old_standby();
         site.until_held_back(1, "it may have missed writes of iscsi1");
         site.boot_first();
