@@ -93,8 +93,10 @@ impl<'s> Layout<'s> {
     pub fn stops(&self, which: &BTreeSet<usize>) -> Vec<usize> {
         let mut order = Vec::new();
         self.stop(0, which, &mut order);
-        if order.iter().any(|place| self.resource(*place).role == Role::Primary) {
-            order.sort_by_key(|place| self.resource(*place).is_address());
+        let is_primary = |place: &usize| self.resource(*place).role == Role::Primary;
+        if let Some(primary) = order.iter().copied().find(is_primary) {
+            let is_its = |place: &usize| self.nodes[*place].parent == Some(primary);
+            order.sort_by_key(|place| is_its(place) && self.resource(*place).is_address());
         }
         order
     }

@@ -260,6 +260,9 @@ impl Job {
             (Ended::Exited(0 | 190), JobAction::Status { .. }) if self.role == Role::Primary => {
                 Answer::Stopped
             }
+            (Ended::Exited(8 | 191), _) if self.watches() && self.must_be_secondary() => {
+                Answer::Failed("it was promoted outside of the cluster".to_owned())
+            }
             // OCF exit statuses: running, promoted, or running in a degraded state.
             (Ended::Exited(0 | 8 | 190 | 191), JobAction::Status { .. }) => Answer::Done,
             (Ended::Exited(7), JobAction::Status { .. }) => Answer::Stopped,
@@ -270,6 +273,11 @@ impl Job {
             (Ended::Exited(3), JobAction::Validate { .. }) | (Ended::Exited(0), _) => Answer::Done,
             _ => self.failed(outcome),
         }
+    }
+
+    fn must_be_secondary(&self) -> bool {
+        let is_elsewhere = |clone: &String| self.shared.primary(clone).is_elsewhere;
+        self.role == Role::Instance && self.clone.as_ref().is_some_and(is_elsewhere)
     }
 
     /// Whether it is enough that the agent exists.

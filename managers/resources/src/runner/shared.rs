@@ -13,6 +13,8 @@ pub struct Primary {
     pub node: String,
     /// Whether an operator has consented to the promotion of the instance on this node.
     pub is_forced: bool,
+    /// Whether the primary is on another node or on none, so that this instance is a secondary.
+    pub is_elsewhere: bool,
 }
 
 /// The clones whose instance on this node must not be promoted, with the reasons of their agents.

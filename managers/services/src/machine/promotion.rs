@@ -49,7 +49,11 @@ impl Services {
         match message {
             Message::Command(command) => self.on_command(from, command),
             Message::Report(name, report) => {
-                self.evidence.entry(name.clone()).or_default().reports.insert(from, report);
+                let evidence = self.evidence.entry(name.clone()).or_default();
+                let had_veto = evidence.reports.get(&from).is_some_and(|it| it.veto.is_some());
+                // A consent overrules only a veto that the operator could see.
+                evidence.consent.take_if(|id| *id == from && report.veto.is_some() && !had_veto);
+                evidence.reports.insert(from, report);
                 self.reconsider(&name);
             }
         }
@@ -74,6 +78,15 @@ impl Services {
         {
             service.target = target;
             self.touch(name);
+        }
+    }
+
+    /// Withdraws a consent that has led to no start, after a request that starts none either.
+    pub(super) fn expire_consent(&mut self, name: &str) {
+        if self.services.get(name).is_some_and(|it| it.owner.is_none())
+            && let Some(evidence) = self.evidence.get_mut(name)
+        {
+            evidence.consent = None;
         }
     }
 
@@ -121,6 +134,17 @@ impl Services {
         let is_here = self.nodes.get(&node).is_some_and(|it| it.here);
         let runs = service.local_states.get(&node) == Some(&LocalState::Runs) && !service.stopped;
         is_here && runs && service.phase == Phase::Started && service.looked.contains(&node)
+    }
+
+    /// Whether it is certain that no manager has promoted the instance on this node, or would adopt
+    /// it as the primary.
+    pub(crate) fn must_be_secondary(&self, name: &str, node: u32) -> bool {
+        let is_clean = |it: &Service| {
+            it.owner != Some(node)
+                && it.looked.contains(&node)
+                && it.local_states.get(&node) == Some(&LocalState::Clean)
+        };
+        self.services.get(name).is_some_and(is_clean) && !self.is_held(name)
     }
 
     /// Whether the primary runs, and so does the instance on this node.

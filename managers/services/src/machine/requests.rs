@@ -40,6 +40,9 @@ impl Services {
                 .relocate(name, target)
                 .map(|()| waits(true, owner.filter(|_| target.is_none()))),
         };
+        if !decided.as_ref().is_ok_and(|waiter| waiter.runs) {
+            self.expire_consent(name);
+        }
         match decided {
             Ok(waiter) => self.services.entry(name.clone()).or_default().waiters.push(waiter),
             Err(code) => {

@@ -51,9 +51,11 @@ impl Manager {
     pub(super) fn prepare_promotions(&mut self) {
         let services = &self.state.shared;
         let primary = |(clone, name): (&String, &String)| {
-            let owner = services.services().get(name)?.owner?;
+            let owner = services.services().get(name)?.owner;
+            let node = owner.map(|id| services.policies().name(id)).unwrap_or_default();
             let is_forced = services.evidence(name).is_some_and(|it| it.consent == Some(self.me));
-            Some((clone.clone(), Primary { node: services.policies().name(owner), is_forced }))
+            let is_elsewhere = services.must_be_secondary(name, self.me);
+            Some((clone.clone(), Primary { node, is_forced, is_elsewhere }))
         };
         self.jobs.shared().set_primaries(services.primaries().filter_map(primary).collect());
         if let Some(promotions) = Promotions::of(&mut self.node_agent) {

@@ -137,12 +137,13 @@ async fn invalid_clones_do_not_start() {
 async fn a_primary_is_demoted_after_its_other_resources_and_before_its_addresses() {
     let lab = Lab::new("address-last");
     let clone = "<clone name=\"db\" promotable=\"1\"><ocf type=\"test:roles\" dir=\"DIR\"/><ip \
-                 address=\"10.0.0.1\"><script name=\"s\" file=\"/bin/true\"/></ip></clone>";
+                 address=\"10.0.0.1\"><script name=\"s\" file=\"/bin/true\"><ip \
+                 address=\"10.0.0.2\"/></script></ip></clone>";
     let all = services(&lab, clone).await;
     let layout = Layout::new(&all[1].root);
     let stops = layout.stops(&layout.subtree(1));
     let stops: Vec<String> = stops.into_iter().map(|it| layout.resource(it).id()).collect();
-    assert_eq!(stops, ["script:s", "ocf:roles", "ip:10.0.0.1"]);
+    assert_eq!(stops, ["ip:10.0.0.2", "script:s", "ocf:roles", "ip:10.0.0.1"]);
 }
 
 #[tokio::test]
@@ -169,7 +170,7 @@ async fn an_agent_learns_the_primary_and_can_forbid_its_promotion() {
     let [instance, primary] = running(&lab).await;
     let shared = &lab.runner.shared;
     let set = |is_forced| {
-        let primary = Primary { node: "node2".to_owned(), is_forced };
+        let primary = Primary { node: "node2".to_owned(), is_forced, ..Primary::default() };
         shared.set_primaries([("clone:db".to_owned(), primary)].into());
     };
     set(false);

@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::clones::ClonePolicy;
+use crate::forecast::{Change, forecast};
 use crate::machine::promotion::{CONSENT, Message};
 use crate::machine::{
     Command, Done, Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Task, Ticket,
 };
 use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
 use crate::promotion::Report;
+use crate::shell::control::View;
 
 const CLONE: &str = "clone:db";
 const PRIMARY: &str = "service:db";
@@ -246,6 +248,39 @@ fn all_replicas_drop_clones_while_an_older_manager_is_a_member() {
     cluster.configure(|_| {});
     cluster.work();
     assert_eq!(cluster.placed(), (vec![1, 2, 3], vec![3]));
+}
+
+#[test]
+fn a_consent_that_leads_to_no_start_expires() {
+    let mut cluster = Cluster::started();
+    cluster.ask(PRIMARY, Operation::Disable);
+    cluster.work();
+    let start = |node| Operation::Enable { target: Some(node), only: true };
+    let veto = Report { veto: Some("late".to_owned()), ..Report::default() };
+    let ends: [&dyn Fn(&mut Cluster); 3] =
+        [&|it| it.ask(PRIMARY, Operation::Disable), &|it| it.ask(PRIMARY, start(9)), &|it| {
+            it.services.on_message(2, Message::Report(PRIMARY.to_owned(), veto.clone()));
+        }];
+    for end in ends {
+        cluster.ask(&format!("{CONSENT}{PRIMARY}"), start(2));
+        assert_eq!(cluster.services.evidence[PRIMARY].consent, Some(2));
+        end(&mut cluster);
+        assert_eq!(cluster.services.evidence[PRIMARY].consent, None);
+    }
+}
+
+/// `cluster service promote` predicts the start on the result of the consent.
+#[test]
+fn a_forecast_of_a_forecast_does_not_repeat_its_reply() {
+    let mut cluster = Cluster::started();
+    cluster.ask(PRIMARY, Operation::Disable);
+    cluster.work();
+    let view = View { services: cluster.services, me: 1, members: vec![1, 2, 3], acting: true };
+    let start = |name| [Change::Operate(name, Operation::Enable { target: Some(2), only: true })];
+    let consented = forecast(&view, &start(format!("{CONSENT}{PRIMARY}"))).after;
+    let started = forecast(&consented, &start(PRIMARY.to_owned()));
+    assert_eq!(started.refusal, None);
+    assert_eq!(started.after.services.services()[PRIMARY].owner, Some(2));
 }
 
 /// A manager of release 0.4 cannot decode a report, and has no field for it.

@@ -111,3 +111,19 @@ fn a_move_demotes_first_and_respects_the_veto_of_an_agent() {
         assert_eq!(site.actions(), [""; 0]);
     });
 }
+
+#[test]
+fn a_secondary_that_something_else_has_promoted_is_restarted() {
+    with_site(true, |site| {
+        site.rack.on(&[0, 1, 2]);
+        site.until_healthy(0);
+        site.actions();
+        let boot = site.lab.home(1).dir().join("boot-id");
+        site.ok(1, &format!("echo 8 >{}/role.$(cat {})", site.dir, boot.display()));
+        site.until(1, &format!("grep -x 'start iscsi2' {}/log", site.dir));
+        site.until_healthy(0);
+        let actions =
+            ["demote without the address", "demote iscsi2", "stop iscsi2", "start iscsi2"];
+        assert_eq!(site.actions(), actions);
+    });
+}
