@@ -27,6 +27,7 @@ use confdb::load::configuration;
 use confdb::{Configuration, Handle};
 use serde::{Deserialize, Serialize};
 
+use self::ssh::Survey;
 use super::backend::{Backend, Inspect, RealCluster, Source};
 use super::draft::written_file;
 use super::edit::{Editor, find, find_named, value};
@@ -51,6 +52,8 @@ pub(super) struct AccessList {
     cluster: String,
     /// Version of the configuration.
     version: u64,
+    /// Version of the configuration in which a command has last rewritten the list.
+    serial: u64,
     /// All configured nodes.
     nodes: BTreeMap<String, Entry>,
     /// Former hosts, by the name of their node.
@@ -87,28 +90,33 @@ struct Dropped {
 }
 
 impl AccessList {
-    /// The list of a configuration. If another tool has activated a text without the keys, or with
-    /// that of a dropped host, the list that this host has applied last stays in force.
+    /// The list of a configuration, after the one that this host has applied last.
     pub(super) fn of(conf: &Configuration) -> Self {
         let list = Self::written_in(conf);
-        if conf.tree.original().is_some() {
-            return list;
-        }
-        let applied = Self::applied();
-        let is_lost = find(&conf.tree, ENTRIES).is_empty() || list.is_older_than(&applied);
-        if is_lost { list.inheriting(applied) } else { list }
+        if conf.tree.original().is_some() { list } else { list.following([&Self::applied()]) }
     }
 
-    /// Whether this list has a key that the other one has revoked. A host that becomes a node again
-    /// gets a new key.
+    /// If another tool has activated a text without the keys, or with an old list, the lists that
+    /// hosts have `applied` stay in force.
+    fn following<'l>(self, applied: impl IntoIterator<Item = &'l Self>) -> Self {
+        applied.into_iter().fold(self, |list, applied| {
+            let is_blank = list.nodes.values().all(|it| *it == Entry::default());
+            let is_lost = is_blank || list.is_older_than(applied);
+            if is_lost { list.inheriting(applied.clone()) } else { list }
+        })
+    }
+
+    /// Whether this list was written before the other one, or has a key that the other one has
+    /// revoked. A host that becomes a node again gets a new key.
     fn is_older_than(&self, other: &Self) -> bool {
-        self.nodes.values().any(|it| other.has_revoked(&it.identity))
+        self.serial < other.serial || self.nodes.values().any(|it| other.has_revoked(&it.identity))
     }
 
     fn has_revoked(&self, key: &str) -> bool {
         !key.is_empty() && self.dropped.values().any(|it| it.marks.contains(&ssh::mark(key)))
     }
 
+    /// Empty if the file is missing or damaged: see [`Survey::has_lost_list`].
     fn applied() -> Self {
         let json = read_file(Path::new(ssh::APPLIED)).unwrap_or_default();
         serde_json::from_slice(&json).unwrap_or_default()
@@ -127,10 +135,15 @@ impl AccessList {
             dropped.marks.extend(old.marks);
             dropped.is_pending |= old.is_pending;
         }
-        earlier.nodes.into_iter().for_each(|(name, entry)| self.enter(&name, entry));
+        for (name, entry) in earlier.nodes {
+            if !self.has_revoked(&entry.identity) {
+                self.enter(&name, entry);
+            }
+        }
         if self.witness == earlier.witness {
             self.witness_server = earlier.witness_server;
         }
+        self.serial = self.serial.max(earlier.serial);
         self
     }
 
@@ -148,7 +161,9 @@ impl AccessList {
         let marks = |object| get(object, "marks").split_whitespace().map(str::to_owned).collect();
         let witness = key_and_witness(conf).1;
         let servers = find(tree, LIST).into_iter().filter(|_| witness.is_some());
+        let serials = find(tree, LIST).into_iter().filter_map(|it| get(it, "serial").parse().ok());
         let mut list = Self {
+            serial: serials.max().unwrap_or(0),
             cluster: conf.cluster.name.clone(),
             version: conf.cluster.config_version.into(),
             nodes: node_names(conf).into_iter().map(|name| (name, Entry::default())).collect(),
@@ -218,7 +233,8 @@ impl AccessList {
         if find(document.tree(), QUORUM).is_empty() {
             document.append_line(root, &Element::new("quorum"))?;
         }
-        let list = (QUORUM, element("access", &[("witness", &self.witness_server)]));
+        let attributes = [("serial", &*self.serial.to_string()), ("witness", &self.witness_server)];
+        let list = (QUORUM, element("access", &attributes));
         for (path, element) in [list].into_iter().chain(elements.into_iter().map(|it| (LIST, it))) {
             let parent = find(document.tree(), path).first().copied().unwrap_or(root);
             document.append_line(parent, &element)?;
@@ -293,7 +309,8 @@ pub(super) fn with_list_of(running: &[u8], text: &[u8]) -> Vec<u8> {
         let mut document = Document::parse(CONF, text).ok()?;
         let own = configuration(CONF, text).map(|it| AccessList::written_in(&it));
         if own.is_ok_and(|own| {
-            own.elements() == list.elements() && own.witness_server == list.witness_server
+            own.elements() == list.elements()
+                && (own.serial, &own.witness_server) == (list.serial, &list.witness_server)
         }) {
             return Some(text.to_vec());
         }
@@ -350,6 +367,15 @@ impl State {
         Some(state)
     }
 
+    /// Adds what other hosts have applied, because the copy of one host may be lost.
+    fn completed_by(mut self, found: &BTreeMap<String, Survey>) -> Self {
+        if !self.is_local {
+            let members = found.iter().filter(|(node, _)| self.members.contains(*node));
+            self.list = self.list.following(members.map(|(_, it)| &it.applied));
+        }
+        self
+    }
+
     fn of(remote: &Remote, node: &str) -> Result<Self, Finding> {
         ask(remote, node, &Question::Access, "cannot read the access list")
     }
@@ -359,6 +385,7 @@ impl State {
         if new == self.list || self.is_local {
             return Ok(new);
         }
+        let new = AccessList { serial: new.version + 1, ..new };
         let question = Question::SetAccess(new.clone());
         let _: bool = ask(remote, node, &question, "cannot change the access list")?;
         Ok(AccessList { version: new.version + 1, ..new })

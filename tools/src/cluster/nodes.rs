@@ -89,6 +89,7 @@ impl Session<'_, '_, '_> {
         let nodes = [&node_names(conf), new].concat();
         plan.steps.push(self.exchange_keys(remote, &nodes, conf).into());
         plan.steps.push(self.lock_out(remote, &here, conf, replaced));
+        plan.steps.extend(hosts.iter().filter_map(|it| lock_out::assumption(remote, &here, it)));
         Ok(change)
     }
 
@@ -233,7 +234,7 @@ impl Session<'_, '_, '_> {
 }
 
 /// Adds the steps that record the removal of a node, and erase its `host` if that has replied.
-/// Returns the node if the host must be locked out instead.
+/// Returns the node if its old host must be locked out, because it is not the erased one.
 fn drop_host(
     steps: &mut Vec<Step>,
     remote: &Remote,
@@ -259,6 +260,9 @@ fn drop_host(
         return Ok(Vec::from_iter(is_dropped.then(|| node.clone())));
     };
     steps.extend(Step::stages(inventory::erase(host, &conf.cluster, true)));
+    if is_dropped && !lock_out::is_same_host(remote, here, host) {
+        return Ok(vec![node.clone()]);
+    }
     // A record that is pending already may be that of an earlier host.
     if is_dropped && !AccessList::of(&conf).pending().contains(node) {
         steps.push(lock_out::complete(&here.name, vec![node.clone()]));

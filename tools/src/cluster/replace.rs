@@ -55,6 +55,8 @@ impl ReplaceOptions {
             plan::change::replace(here, &self.node, new, self.change_options.overwrite)?;
         if new.name != self.node || !lock_out::is_same_host(remote, here, new) {
             lock_out::record(&mut steps, here, &self.node, BTreeSet::new())?;
+        } else {
+            steps.extend(lock_out::assumption(remote, here, new));
         }
         Ok(steps)
     }

@@ -174,6 +174,19 @@ fn a_rotation_that_is_overtaken_leaves_the_key_in_use() {
 }
 
 #[test]
+fn a_lock_out_without_a_key_warns_and_a_revocation_creates_one() {
+    let Some(mut lab) = start(3) else { return };
+    lab.kill(2);
+    fs::write(lab.home(2).dir().join("down"), "").unwrap();
+    lab.agree(&[0, 1]);
+    let output = cluster(&lab, "remove iscsi3", u32::MAX).stdout;
+    assert!(output.contains("the cluster has no key\n        cluster key revoke"), "{output}");
+    succeed(&lab, "key revoke");
+    lab.start(2, &[]);
+    lab.logged(0, "packets with another key come from 192.168.10.13");
+}
+
+#[test]
 fn a_removed_node_is_erased_or_locked_out() {
     let Some(mut lab) = start(4) else { return };
     succeed(&lab, "key rotate");

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use confdb::Configuration;
 use text::quote;
 
-use super::ssh::{Output, Survey};
+use super::ssh::{APPLIED, Output, Survey};
 use super::witness::{Witness, clients};
 use super::{AccessList, State};
 use crate::cluster::finding::{Finding, list};
@@ -33,11 +33,10 @@ pub(in crate::cluster) fn findings(
         hosts.iter().filter_map(|it| Some(State::new(&it.conf()?, it.report.daemon.as_ref())));
     let states = states.filter(|it| it.list.cluster == conf.cluster.name);
     let state = states.max_by_key(|it| (it.is_quorate, it.list.version));
-    let state = state.unwrap_or_else(|| State::new(conf, None));
-    let access = &state.list;
     let names: Vec<String> = hosts.iter().map(|it| it.name.clone()).collect();
     let found = Survey::all(remote, &names, &[]);
-    let mut findings = Vec::new();
+    let state = state.unwrap_or_else(|| State::new(conf, None)).completed_by(&found);
+    let (access, mut findings) = (&state.list, Vec::new());
     let pending = access.pending();
     if !pending.is_empty() {
         let what =
@@ -51,6 +50,10 @@ pub(in crate::cluster) fn findings(
         findings.push(Finding::problem(unknown, what, "check again when ssh reaches it"));
     }
     for (host, survey) in &found {
+        if survey.has_lost_list() {
+            let what = format!("{APPLIED} is missing or damaged, so old keys could return");
+            findings.push(Finding::problem([host], what, EXCHANGE));
+        }
         findings.extend(stale_lines(host, survey, access));
         findings.extend(own_lines(host, &survey.output, access));
     }

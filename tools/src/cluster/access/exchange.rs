@@ -71,7 +71,7 @@ impl Exchange {
             return Ok(Vec::new());
         }
         // In a dry run, the cluster may not exist yet.
-        let state = State::of(&self.remote, self.leader()).unwrap_or_default();
+        let state = State::of(&self.remote, self.leader()).unwrap_or_default().completed_by(&found);
         let witness = Witness::of(&self.remote, &state.list);
         let is_done = self.nodes.iter().all(|it| state.list.nodes.contains_key(it))
             && lacking_keys(&state, &found).is_empty()
@@ -92,7 +92,7 @@ impl Exchange {
 
     fn run(self, mut found: Surveys) -> Checked<Vec<Step>> {
         let (remote, mut steps) = (&self.remote, Vec::new());
-        let mut state = State::of(remote, self.leader())?;
+        let mut state = State::of(remote, self.leader())?.completed_by(&found);
         let is_newer =
             |it: &AccessList| it.cluster == state.list.cluster && it.version > state.list.version;
         if !state.is_quorate && found.values().any(|it| is_newer(&it.applied)) {

@@ -97,21 +97,60 @@ fn change(remote: &Remote, here: &str, edit: impl FnOnce(&mut AccessList)) -> Ch
     Ok(Vec::new())
 }
 
-/// Whether a host is the one that the cluster has had under its name: it has a configuration of
-/// this cluster, and the key that the list or a line of release 0.4 has, if there is such a key.
+/// Whether a host is the one that the cluster has had under its name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::cluster) enum Identity {
+    /// It has a configuration of this cluster, and a key that the cluster has stored for the node.
+    Same,
+    /// It has such a configuration, and the cluster has stored no key.
+    Assumed,
+    Other,
+}
+
+impl Identity {
+    pub(in crate::cluster) fn of(remote: &Remote, here: &Host, host: &Host) -> Self {
+        let is_ours =
+            |it: &Configuration| host.conf().is_some_and(|its| its.cluster.name == it.cluster.name);
+        let Some(conf) = here.conf().filter(is_ours) else { return Self::Other };
+        let Ok(own) = Survey::of(&Remote::local(&here.name), &here.name, &[]) else {
+            return Self::Other;
+        };
+        let survey = || Survey::of(remote, &host.name, &[]).ok();
+        Self::by_keys(&AccessList::of(&conf), &own, &host.name, survey)
+    }
+
+    /// Compares a host with the key in the list, or else with a line of release 0.4 on `own`.
+    pub(super) fn by_keys(
+        list: &AccessList,
+        own: &Survey,
+        node: &str,
+        host: impl FnOnce() -> Option<Survey>,
+    ) -> Self {
+        let listed = list.nodes.get(node).map(|it| &it.identity).filter(|it| !it.is_empty());
+        let is_same = match (listed, own.authorized.get(node)) {
+            (Some(key), _) => host().is_some_and(|it| it.output.key("identity") == *key),
+            (None, Some(line)) => {
+                host().is_some_and(|it| it.marks().contains(&ssh::mark(&line.key)))
+            }
+            (None, None) => return Self::Assumed,
+        };
+        if is_same { Self::Same } else { Self::Other }
+    }
+}
+
+/// Whether nothing shows that a host is another one than the cluster has had under its name.
 pub(in crate::cluster) fn is_same_host(remote: &Remote, here: &Host, host: &Host) -> bool {
-    let Some((conf, its)) = here.conf().zip(host.conf()) else { return false };
-    if its.cluster.name != conf.cluster.name {
-        return false;
-    }
-    let listed = AccessList::of(&conf).nodes.remove(&host.name).unwrap_or_default().identity;
-    let found = || Survey::of(remote, &host.name, &[]);
-    if !listed.is_empty() {
-        return found().is_ok_and(|it| it.output.key("identity") == listed);
-    }
-    let own = Survey::of(&Remote::local(&here.name), &here.name, &[]).ok();
-    let line = own.and_then(|mut it| it.authorized.remove(&host.name));
-    line.is_none_or(|line| found().is_ok_and(|it| it.marks().contains(&ssh::mark(&line.key))))
+    Identity::of(remote, here, host) != Identity::Other
+}
+
+/// The warning that a host which is no member counts as the old one without a proof.
+pub(in crate::cluster) fn assumption(remote: &Remote, here: &Host, host: &Host) -> Option<Step> {
+    let is_assumed = !here.members().contains(&host.name)
+        && here.conf().is_some_and(|it| it.cluster.node(&host.name).is_some())
+        && Identity::of(remote, here, host) == Identity::Assumed;
+    let what = "it counts as the old host, because no ssh key of that one is known";
+    let remedy = "if it is another machine, lock the old one out: cluster key revoke";
+    is_assumed.then(|| Step::Warn(Finding::warning([&host.name], what, remedy)))
 }
 
 /// Whether a new host that joins as a configured node takes the place of another host. Otherwise
@@ -153,7 +192,8 @@ struct LockOut {
     here: String,
     /// The command that changes the key of the ring, if the cluster has one.
     rotation: Option<String>,
-    passwords: Vec<String>,
+    /// Names of the passwords of fence devices, and of the other ones in the configuration.
+    passwords: [Vec<String>; 2],
 }
 
 impl LockOut {
@@ -166,12 +206,18 @@ impl LockOut {
             let is_away = |it: &&String| !state.members.contains(*it) && !nodes.contains(it);
             let away = state.list.nodes.keys().filter(is_away);
             steps.extend(away.map(|it| Step::Warn(locked_out(it, true))));
+        } else {
+            let what = "its old host can still join the ring, because the cluster has no key";
+            steps.push(Step::Warn(Finding::warning(&nodes, what, "cluster key revoke")));
         }
-        if !passwords.is_empty() && !nodes.is_empty() {
-            let what =
-                format!("its old host still knows these fence passwords: {}", passwords.join(", "));
-            let remedy = "erase its disk, or change them in the devices and in cluster.conf";
-            steps.push(Step::Warn(Finding::warning(&nodes, what, remedy)));
+        let kinds = [("fence passwords", "devices"), ("passwords", "servers")];
+        for ((kind, place), names) in kinds.into_iter().zip(passwords) {
+            if !names.is_empty() && !nodes.is_empty() {
+                let what = format!("its old host still knows these {kind}: {}", names.join(", "));
+                let remedy =
+                    format!("erase its disk, or change them in the {place} and in cluster.conf");
+                steps.push(Step::Warn(Finding::warning(&nodes, what, remedy)));
+            }
         }
         if !nodes.is_empty() {
             steps.extend(inventory::unchanged(&remote, &here, &nodes).into_iter().map(Step::Warn));
@@ -196,7 +242,7 @@ impl Session<'_, '_, '_> {
             remote: remote.clone(),
             here: here.name.clone(),
             rotation: (!matches!(conf.cluster.ring.key, Key::Name(_))).then(|| self.rotation()),
-            passwords: fence_passwords(conf),
+            passwords: [true, false].map(|of_fencing| passwords(conf, of_fencing)),
         }
     }
 
@@ -250,15 +296,20 @@ impl Session<'_, '_, '_> {
     }
 }
 
-/// Names the passwords of the fence devices.
-fn fence_passwords(conf: &Configuration) -> Vec<String> {
+/// Names the passwords of the fence devices, or those of resources and alerts.
+pub(super) fn passwords(conf: &Configuration, of_fencing: bool) -> Vec<String> {
     let tree = &conf.tree;
+    let is_device = |object: &Handle| ["fencedevice", "device"].contains(&tree.name(*object));
     let mut passwords: Vec<String> = descendants(tree, Handle::ROOT)
         .into_iter()
-        .filter(|object| ["fencedevice", "device"].contains(&tree.name(*object)))
-        .flat_map(|device| {
-            let keys = tree.keys(device).iter().filter(|key| is_secret(&key.name));
-            keys.map(move |key| format!("{} of {}", key.name, value(tree, device, "name")))
+        .filter(|object| is_device(object) == of_fencing)
+        .flat_map(|object| {
+            let name = Some(value(tree, object, "name")).filter(|it| !it.is_empty());
+            let name = name.unwrap_or_else(|| format!("<{}>", tree.name(object)));
+            // The key of the ring changes.
+            let is_kept = move |key: &str| is_secret(key) && (of_fencing || key != "key");
+            let keys = tree.keys(object).iter().filter(move |key| is_kept(&key.name));
+            keys.map(move |key| format!("{} of {name}", key.name))
         })
         .collect();
     passwords.sort();

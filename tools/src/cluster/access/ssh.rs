@@ -138,6 +138,12 @@ impl Survey {
         !self.authorized.is_empty() || !self.known.is_empty()
     }
 
+    /// Whether the host has lines that were written from a list, and cannot read that list.
+    pub(super) fn has_lost_list(&self) -> bool {
+        let is_limited = |line: &Line| line.prefix.split(',').any(|it| it == "restrict");
+        self.applied.cluster.is_empty() && self.authorized.values().any(is_limited)
+    }
+
     pub(super) fn addresses(&self) -> Vec<IpAddr> {
         self.output.all("from").filter_map(|it| it.parse().ok()).collect()
     }

@@ -1,7 +1,9 @@
 use std::fs;
 use std::process::Command;
 
-use super::ssh::{Survey, mark, script};
+use super::lock_out::Identity;
+use super::ssh::{mark, script};
+use super::watch::newest;
 use super::*;
 use crate::cluster::plan::Action;
 
@@ -178,4 +180,64 @@ fn values_of_the_configuration_cannot_add_lines_or_options() {
     list.nodes.insert("b".into(), entry("b\nt AAAAevil", "192.0.2.2"));
     let lines = Host::new("").apply(&list);
     assert!(lines.lines().count() == 2 && !lines.contains("evil"), "{lines}");
+}
+
+#[test]
+fn an_old_text_ends_no_suspension_and_brings_no_earlier_key_back() {
+    let mut suspended = AccessList { serial: 3, ..list() };
+    suspended.nodes.values_mut().for_each(|it| it.is_suspended = true);
+    let mut renewed = AccessList { serial: 3, ..list() };
+    renewed.nodes.insert("b".into(), entry("new", "2001:db8::2"));
+    for applied in [suspended, renewed] {
+        assert_eq!(list().following([&applied]), applied);
+        assert_eq!(applied.clone().following([&list()]), applied);
+        let mut document = Document::parse(CONF, CONF_TEXT.as_bytes()).unwrap();
+        applied.write(&mut document).unwrap();
+        assert_eq!(parse(&document.text()), applied);
+    }
+}
+
+#[test]
+fn a_host_with_a_damaged_list_accepts_no_other_key_until_it_has_a_copy() {
+    let mut replaced = list();
+    replaced.drop_host("b", BTreeSet::new());
+    replaced.nodes.insert("b".into(), entry("new", "2001:db8::2"));
+    for damage in ["rm ssh_list", "truncate -s 40 ssh_list", ": >ssh_list"] {
+        let host = Host::new("");
+        host.apply(&replaced);
+        assert!(!host.survey().has_lost_list());
+        host.run(damage);
+        let survey = host.survey();
+        for text in [list(), parse(CONF_TEXT)] {
+            assert_eq!(newest(text.clone(), &survey, Vec::new()), None, "{damage}");
+            assert_eq!(newest(text, &survey, vec![replaced.clone()]).as_ref(), Some(&replaced));
+        }
+        assert_eq!(newest(replaced.clone(), &survey, Vec::new()).as_ref(), Some(&replaced));
+    }
+}
+
+#[test]
+fn a_host_is_recognised_by_its_listed_key_or_else_by_a_line_of_release_0_4() {
+    let identify = |list: &AccessList, own: &str, host: Option<&str>| {
+        let host = || host.map(|it| Survey::parse(it.to_owned()));
+        Identity::by_keys(list, &Survey::parse(own.to_owned()), "b", host)
+    };
+    let (line, blank) = ("authorized t AAAAroot clusterd:b", parse(CONF_TEXT));
+    let old_host = Some("personal t AAAAother\npersonal t AAAAroot root@b");
+    assert_eq!(identify(&blank, line, old_host), Identity::Same);
+    assert_eq!(identify(&blank, line, Some("personal t AAAAother")), Identity::Other);
+    assert_eq!(identify(&blank, line, None), Identity::Other);
+    assert_eq!(identify(&blank, "", old_host), Identity::Assumed);
+    assert_eq!(identify(&list(), line, old_host), Identity::Other);
+    assert_eq!(identify(&list(), line, Some("identity t AAAAb")), Identity::Same);
+}
+
+#[test]
+fn the_passwords_of_resources_are_named_apart_from_those_of_fence_devices() {
+    let more = r#"<fencedevices><fencedevice name="apc" agent="fence_apc" passwd="x"/>
+        </fencedevices>
+        <rm><service name="s"><ocf type="heartbeat:mysql" password="y"/></service></rm></cluster>"#;
+    let conf = configuration(CONF, CONF_TEXT.replace("</cluster>", more).as_bytes()).unwrap();
+    assert_eq!(lock_out::passwords(&conf, true), ["passwd of apc"]);
+    assert_eq!(lock_out::passwords(&conf, false), ["password of <ocf>"]);
 }

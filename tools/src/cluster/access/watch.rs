@@ -3,7 +3,8 @@
 //!
 //! A member of the quorate cluster has the list in its configuration. A node that has missed a
 //! change of the key cannot join, so a node without quorum reads the lists of the others over
-//! `ssh`, and uses the newest one.
+//! `ssh`, and uses the newest one. So does a node that has lost its own copy: without that, it
+//! cannot tell whether its configuration has an old list.
 
 use std::fs;
 use std::io::{self, Write};
@@ -49,17 +50,21 @@ fn round(remote: &Remote, log: &mut dyn Write) -> io::Result<bool> {
     let (here, remote) = (hostname(), remote.clone().with_own(&hostname()));
     let Ok(survey) = Survey::of(&remote, &here, &[]) else { return Ok(false) };
     let state = State::local().filter(|it| !it.is_local);
-    let Some(State { mut list, is_quorate, .. }) = state else { return Ok(false) };
-    if !is_quorate && survey.is_used() {
-        let nodes = Vec::from_iter(list.nodes.keys().cloned());
+    let Some(State { mut list, is_quorate, members, .. }) = state else { return Ok(false) };
+    if !is_quorate && survey.is_used() || survey.has_lost_list() {
+        let trusted = list.nodes.keys().filter(|it| !is_quorate || members.contains(*it));
+        let nodes = Vec::from_iter(trusted.cloned());
         let read = |node: &String| remote.run(node, &format!("cat {APPLIED}"), &[], TIMEOUT).ok();
         let others = in_parallel(&nodes, read).into_iter().flatten();
         let others = others.filter_map(|json| serde_json::from_slice::<AccessList>(&json).ok());
-        for other in others.chain([survey.applied.clone()]) {
-            if other.cluster == list.cluster && other.version > list.version {
-                list = other;
-            }
-        }
+        let Some(newest) = newest(list, &survey, others.collect()) else {
+            writeln!(
+                log,
+                "<4>{APPLIED} is missing or damaged, and no other node has sent its copy"
+            )?;
+            return Ok(false);
+        };
+        list = newest;
     }
     // `known_hosts` alone is no reason: the administrator may be removing a changed host key.
     let Some(task) = survey.correction(&here, &list).filter(|_| !survey.has_applied(&list)) else {
@@ -71,6 +76,24 @@ fn round(remote: &Remote, log: &mut dyn Write) -> io::Result<bool> {
     }
     // The next round finds out whether the list has changed in the meantime.
     Ok(false)
+}
+
+/// The list to apply, given that of the configuration and the copies of other nodes. `None` if
+/// the host would accept another key, and no copy shows that this key was never revoked.
+pub(super) fn newest(
+    list: AccessList,
+    host: &Survey,
+    mut copies: Vec<AccessList>,
+) -> Option<AccessList> {
+    copies.push(host.applied.clone());
+    copies.retain(|it| it.cluster == list.cluster);
+    let is_accepted = |(node, line)| host.authorized.get(&node) == Some(&line);
+    let is_harmless = || list.has_keys() && host.wanted_keys(&list).into_iter().all(is_accepted);
+    if host.has_lost_list() && copies.is_empty() && !is_harmless() {
+        return None;
+    }
+    let later = copies.iter().filter(|it| it.version > list.version).max_by_key(|it| it.version);
+    Some(later.cloned().unwrap_or(list).following(&copies))
 }
 
 /// The source addresses of connections from this host to `peers`. Nothing is sent.

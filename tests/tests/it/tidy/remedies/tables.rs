@@ -27,6 +27,14 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         "no_edit_drops_the_witness_and_a_stolen_node_loses_its_shell",
         &[("gate/config.rs", "cluster witness remove")],
     ),
+    (
+        "a_host_without_a_known_key_counts_as_the_old_one_with_a_warning",
+        &[("access/lock_out.rs", "lock the old one out")],
+    ),
+    (
+        "a_lock_out_without_a_key_warns_and_a_revocation_creates_one",
+        &[("access/lock_out.rs", "cluster key revoke")],
+    ),
     ("lines_of_release_0_4_are_revoked_and_replaced", &[("access/check.rs", "cluster key ssh")]),
     (
         "a_node_that_another_tool_has_dropped_is_reported_and_locked_out",
