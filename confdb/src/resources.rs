@@ -8,6 +8,7 @@
 //! The attributes and their order are those of rgmanager's agents. Each one has an [`Effect`]. If
 //! an attribute is ignored, a warning explains the alternative.
 
+pub(crate) mod checks;
 pub mod clones;
 mod databases;
 pub mod debian;
@@ -149,6 +150,7 @@ pub fn types() -> impl Iterator<Item = &'static ResourceType> {
         groups::TYPES,
         storage::TYPES,
         network::TYPES,
+        checks::TYPES,
         servers::TYPES,
         databases::TYPES,
         enterprise::TYPES,

@@ -17,7 +17,7 @@ use health::{
 use services::machine::LocalState;
 use text::{printable, quote};
 
-use crate::{FenceRecord, FenceView, Managers, ServiceView, Unknown};
+use crate::{FenceRecord, FenceView, Managers, ServiceView, Unknown, failures};
 
 /// Longest time from a fencing by hand until the ring notices the loss, seconds.
 const FENCING_TO_LOSS: i64 = 60;
@@ -198,6 +198,8 @@ impl Assessment {
             problems.extend(sources.services.ok().and_then(|view| locks(view, picture)));
             problems.extend(sources.services.into_iter().flat_map(unresponsive));
             problems.extend(sources.services.into_iter().flat_map(vetoes));
+            problems
+                .extend(sources.services.into_iter().flat_map(|it| failures::problems(it, now)));
             problems.extend_from_slice(sources.files);
             problems.sort_by_key(|problem| (problem.severity, problem.kind));
         }
@@ -229,7 +231,7 @@ pub fn services_of(view: &ServiceView) -> Vec<Service> {
     services
 }
 
-fn problem(kind: Kind, names: Vec<String>, [what, why, remedy]: [String; 3]) -> Problem {
+pub(crate) fn problem(kind: Kind, names: Vec<String>, [what, why, remedy]: [String; 3]) -> Problem {
     let [what, why] = [what, why].map(|text| printable(&text).into_owned());
     Problem { kind, severity: kind.severity(), names, what, why, remedy, since: None }
 }

@@ -12,6 +12,7 @@
 //! its replicated state machine, so that callers apply the same rules as the manager itself.
 
 pub mod facts;
+mod failures;
 pub mod files;
 #[doc(hidden)]
 pub mod internal;

@@ -1,6 +1,7 @@
 //! Items for the other crates of this project, and for its programs. They may change in every
 //! release.
 
+pub use crate::event_log::{EventLog, FENCING_LOG, LogEntry, SERVICE_LOG, added, read_events};
 pub use crate::power::trust::Trust;
 pub use crate::tools::lock::program::cluster_lock;
 pub use crate::tools::node::verdict::Verdict;

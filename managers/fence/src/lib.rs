@@ -19,6 +19,7 @@
 
 pub mod dlm;
 pub mod domain;
+mod event_log;
 pub mod fencing_sequence;
 #[doc(hidden)]
 pub mod internal;

@@ -42,6 +42,7 @@ pub(crate) use self::serve::RESERVE;
 pub use self::serve::serve;
 pub use self::settings::{Options, Settings};
 use crate::domain::{Command, Domain, FenceAttempt, Report, Seen};
+use crate::event_log::{EventLog, FENCING_LOG, LogEntry, added};
 use crate::locks::Locks;
 use crate::node_agent::{Action, Input, NodeAgent};
 use crate::plan::Agents;
@@ -70,6 +71,7 @@ pub struct Fenced {
     me: u32,
     name: String,
     journal: Journal,
+    events: EventLog,
     /// Participation in the domain, while this node is in it.
     part: Option<Part>,
     /// Running fence agents.
@@ -192,6 +194,7 @@ impl Fenced {
         watchdog.configure(watchdog::Settings::read(&settings.plan, &running.text, me), me)?;
         Ok(Self {
             daemon,
+            events: EventLog::open(paths.lib_dir.join(FENCING_LOG)),
             paths,
             options,
             settings,
@@ -377,6 +380,8 @@ impl Fenced {
         let before = std::mem::replace(&mut part.state, state);
         let view = !before.shared.present().eq(part.state.shared.present());
         self.journal.compare(&before.shared, &part.state.shared, self.me);
+        let (domain, old) = (&part.state.shared, before.shared.history());
+        self.events.append(added(old, domain.history()).map(|it| LogEntry::of_fencing(domain, it)));
         part.node_agent.replaced(&before.shared, &part.state.shared);
         self.adopt_checks(&before.shared);
         self.adopt_manual(&before.shared);

@@ -23,6 +23,19 @@ groups:
     annotations:
       summary: '{{ $labels.service }} could not be stopped, and stays down until an operator acts'
       description: 'Remedy: clustat -l -s {{ $labels.service }}'
+  - alert: ClusterServiceCheckFails
+    expr: max by (job, service) (clusterd_service_check_failed) == 1
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: '{{ $labels.service }} runs, but its health check fails'
+      description: 'Reason and remedy: cluster status'
+  - alert: ClusterServiceCrashLoop
+    expr: max by (job, service) (clusterd_service_crash_loop) == 1
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $labels.service }} fails and restarts again and again'
+      description: 'Reason and remedy: cluster status'
   - alert: ClusterNotQuorate
     expr: ha_cluster_corosync_quorate == 0
     for: 30s

@@ -32,7 +32,7 @@ const fn counter(name: &'static str, labels: &'static str, help: &'static str) -
     Metric { name, kind: Kind::Counter, labels, help }
 }
 
-/// All metrics except the counters of the ring.
+/// The metrics of release 0.4, except the counters of the ring.
 pub const METRICS: [Metric; 50] = [
     gauge("ha_cluster_corosync_quorate", "", "Whether the cluster is quorate on this node"),
     gauge(
@@ -210,6 +210,26 @@ pub const METRICS: [Metric; 50] = [
     ),
 ];
 
+/// Further metrics. The length of [`METRICS`] is part of its public type.
+const LATER_METRICS: &[Metric] = &[
+    gauge(
+        "clusterd_service_recent_restarts",
+        "service",
+        "Restarts after failures in the last 24 hours, on any node; at most 100",
+    ),
+    gauge(
+        "clusterd_service_crash_loop",
+        "service",
+        "1 for a service with 3 such restarts in the last 15 minutes",
+    ),
+    gauge("clusterd_service_check_failed", "service", "1 for a service whose health check fails"),
+];
+
+/// All metrics except the counters of the ring.
+pub(crate) fn all() -> impl Iterator<Item = Metric> {
+    METRICS.into_iter().chain(LATER_METRICS.iter().copied())
+}
+
 /// Name, type and divisor of the metric for a counter of the ring. Gauges end with their unit, such
 /// as seconds or bytes.
 #[must_use]
@@ -232,7 +252,7 @@ pub fn document() -> String {
         let labels = labels.join(" ");
         writeln!(text, "| `{name}` | {labels} | {help} |").expect("a string takes all");
     };
-    METRICS.iter().for_each(|metric| row(metric.name, metric.labels, metric.help));
+    all().for_each(|metric| row(metric.name, metric.labels, metric.help));
     text
 }
 

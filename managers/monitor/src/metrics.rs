@@ -8,6 +8,7 @@ mod exporter;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use api::internal::{Verdict, check_verdict, recent_restarts};
 use client::picture::{Picture, is_there};
 use client::{Node, NodeState};
 use fence::domain::Proof;
@@ -17,7 +18,7 @@ use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricT
 use services::machine::{Goal, Phase};
 use services::shell::control::View as ServiceView;
 
-use crate::metric_table::{self, Kind, METRICS};
+use crate::metric_table::{self, Kind};
 use crate::state::ClusterState;
 
 /// Content-Type of the response.
@@ -143,6 +144,7 @@ fn fence_values(values: &mut Values, view: &View) {
 
 fn service_values(values: &mut Values, view: &ServiceView) {
     values.flag("clusterd_maintenance", &[], view.services.policies().maintenance);
+    let now = jiff::Timestamp::now().as_second();
     for (name, service) in view.services.services() {
         let shown = view.condition(name);
         let owner = shown.owner.map(|owner| view.services.policies().name(owner));
@@ -153,6 +155,11 @@ fn service_values(values: &mut Values, view: &ServiceView) {
         values.flag("clusterd_service_started", &[name, &node], started);
         values.flag("clusterd_service_failed", &[name], service.phase == Phase::Failed);
         values.flag("clusterd_service_frozen", &[name], service.frozen);
+        let restarts = recent_restarts(&view.services, name, now).unwrap_or_default();
+        values.add("clusterd_service_recent_restarts", &[name], size(restarts.count));
+        values.flag("clusterd_service_crash_loop", &[name], restarts.crash_loop.is_some());
+        let fails = matches!(check_verdict(&view.services, name), Some(Verdict::Fails(_)));
+        values.flag("clusterd_service_check_failed", &[name], fails);
         let since = float(service.since);
         values.add("clusterd_service_since_timestamp_seconds", &[name], since);
     }
@@ -161,7 +168,7 @@ fn service_values(values: &mut Values, view: &ServiceView) {
 /// The metric families in the order of the metric table.
 fn families(mut values: Values) -> Vec<MetricFamily> {
     let mut families = Vec::new();
-    for metric in METRICS {
+    for metric in metric_table::all() {
         let Some(found) = values.0.remove(metric.name) else { continue };
         let sample = |(labels, value): (Vec<String>, f64)| {
             let pairs = metric.labels.split_whitespace().zip(labels);

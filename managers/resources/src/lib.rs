@@ -16,9 +16,11 @@
 //! | [`runner`] | runs the agents |
 //! | [`rg_test`] | the command `rg_test` |
 //!
-//! Only [`runner`], [`rg_test`] and the query for agent metadata do I/O.
+//! Only [`runner`], [`rg_test`], the health checks in `check` and the query for agent metadata do
+//! I/O.
 
 pub mod backend;
+mod check;
 pub mod delta;
 #[doc(hidden)]
 pub mod internal;

@@ -31,6 +31,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 pub use self::host::Host;
+pub(crate) use self::host::is_installed;
 use self::job::{Answer, JobAction};
 pub use self::outcome::{Applied, Checked, Failure, Found, Outcome};
 pub use self::preview::Preview;
@@ -63,7 +64,9 @@ struct Memory {
     users: BTreeMap<String, BTreeSet<String>>,
     /// Pairs of service and resource that may be running.
     ran: StartedResources,
-    /// Resources whose status has once reported "stopped", which shows that it is meaningful.
+    /// Resources whose status has once reported "stopped".
+    seen_stopped: BTreeSet<String>,
+    /// Scripts whose start has changed their status from "stopped" to "running".
     truthful: BTreeSet<String>,
     /// Time of the last truncation of the output files.
     tidied: Duration,
@@ -331,7 +334,7 @@ impl Runner {
         answers.sort_by_key(|(place, _)| *place);
         let stopped = answers.iter().filter(|(_, answer)| *answer == Answer::Stopped);
         let stopped = stopped.map(|(place, _)| layout.resource(*place).id());
-        self.memory().truthful.extend(stopped);
+        self.memory().seen_stopped.extend(stopped);
         answers
     }
 

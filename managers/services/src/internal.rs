@@ -1,10 +1,12 @@
 //! Items for the other crates of this project. They may change in any release.
 
 pub use crate::machine::promotion::{CONSENT, Message};
+pub use crate::machine::recovery::{CheckStatus, HealthReport, Restarts, Verdict};
 use crate::machine::{Phase, Services};
 pub use crate::node_agent::fencing::set_fenced_in_vain;
 pub use crate::node_agent::promotion::{Promotions, Records};
 use crate::promotion::{Obstacle, Presence};
+pub use crate::shell::events::log_entry;
 pub use crate::shell::replicated::Replicated;
 
 /// Whether a service is the primary of a promotable clone.
@@ -37,4 +39,24 @@ pub fn vetoed_instances(services: &Services) -> Vec<(&String, String)> {
         services.present().filter_map(|node| vetoed(name, node)).collect::<Vec<_>>()
     };
     services.primaries().flat_map(of_clone).collect()
+}
+
+/// The restarts of a service in the 24 hours before the Unix time `now`; `None` without any.
+#[must_use]
+pub fn recent_restarts(services: &Services, name: &str, now: i64) -> Option<Restarts> {
+    services.recent_restarts(name, u64::try_from(now).unwrap_or_default())
+}
+
+/// The result of the health checks of a running service; `None` if none is made.
+#[must_use]
+pub fn check_verdict(services: &Services, name: &str) -> Option<Verdict> {
+    let service = services.services().get(name).filter(|it| it.phase == Phase::Started)?;
+    services.present().find(|id| service.owner == Some(*id))?;
+    services.check_verdict(name)
+}
+
+/// Why the check of a gateway of the service fails on this node.
+#[must_use]
+pub fn lost_gateway<'s>(services: &'s Services, name: &str, node: u32) -> Option<&'s str> {
+    services.lost_gateway(name, node)
 }

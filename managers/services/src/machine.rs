@@ -16,6 +16,7 @@ mod index;
 mod modes;
 pub(crate) mod promotion;
 mod record;
+pub(crate) mod recovery;
 mod requests;
 mod tasks;
 mod transitions;
@@ -27,6 +28,7 @@ use common::planted;
 use serde::{Deserialize, Serialize};
 
 use self::index::LazyIndex;
+use self::recovery::Health;
 use self::worklist::Worklist;
 use crate::policy::{ClusterPolicy, Recovery};
 use crate::promotion::Evidence;
@@ -77,6 +79,9 @@ pub struct Services {
     /// Which instances may be promoted, by the name of the primary.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     evidence: BTreeMap<String, Evidence>,
+    /// Results of health checks and recent restarts, by service.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    health: BTreeMap<String, Health>,
     /// See [`Services::unresponsive`]. Always empty in the replicas themselves.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) unresponsive: Vec<u32>,
@@ -98,7 +103,8 @@ const RULES_2: u32 = 2;
 /// start with the reason of its last stop if that is false by then.
 pub(crate) const RULES_3: u32 = 3;
 
-/// Since this version of the rules, a primary is placed only where it may be promoted.
+/// Since this version of the rules, a primary is placed only where it may be promoted, there are
+/// health checks, and restarts are counted.
 const RULES_4: u32 = 4;
 
 /// Newest version of the rules that this release supports.
@@ -159,6 +165,7 @@ impl Services {
         let before = std::mem::replace(&mut self.rules, rules);
         if rules.min(before) < RULES_4 {
             self.evidence.clear();
+            self.health.clear();
         }
         if rules < RULES_3 {
             self.outages.clear();
@@ -196,6 +203,7 @@ impl Services {
         }
         let present = self.present.clone();
         self.expire_evidence(|id| before.get(&id) == present.get(&id));
+        self.expire_checks(|id| before.get(&id) == present.get(&id));
         if !before.keys().eq(self.present.keys()) {
             for service in self.services.values_mut().filter(|it| !it.frozen) {
                 service.tried.clear();
@@ -447,6 +455,9 @@ impl Services {
             Recovery::Relocate => service.avoid = owner,
         }
         service.recovers = true;
+        if service.goal == Goal::Run {
+            self.count_restart(name, words);
+        }
         self.enter(name, Phase::Stopping, &why);
     }
 

@@ -4,12 +4,15 @@
 //! manager stops all services on this node and exits. After a crash of the daemon, it first waits
 //! for the restart ([`outage`]).
 
+mod checks;
 pub mod control;
+pub(crate) mod events;
 mod fence_client;
 mod host_name;
 mod jobs;
 pub(crate) mod journal;
 mod old_configurations;
+mod old_managers;
 mod outage;
 mod promotable;
 mod records;
@@ -27,6 +30,7 @@ use common::now::Now;
 use common::replica::Shared;
 use common::runtime::{Event, Sources, boot_id};
 use common::service_marker;
+use fence::internal::{EventLog, SERVICE_LOG};
 use fence::tools::HostPaths;
 use resources::Runner;
 use resources::internal::Vetoes;
@@ -34,6 +38,7 @@ use resources::runner::Host;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
+use self::checks::Checks;
 use self::control::{Answer, ControlRequest, View};
 use self::jobs::{Jobs, News};
 use self::journal::Journal;
@@ -43,6 +48,7 @@ pub use self::serve::{ClusterDown, serve};
 pub use self::settings::cluster_policy;
 use self::settings::{Settings, Text};
 use crate::machine::promotion::Message;
+use crate::machine::recovery::HealthReport;
 use crate::machine::{Code, Operation, Request, Ticket};
 use crate::node_agent::promotion::Records;
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};
@@ -82,6 +88,8 @@ pub struct Manager {
     node_agent: NodeAgent,
     version: u64,
     jobs: Jobs,
+    checks: Checks,
+    events: EventLog,
     chores: JoinSet<Chore>,
     /// Whether a chore is writing the records of the primaries.
     is_storing: bool,
@@ -145,7 +153,7 @@ enum Chore {
 enum Own {
     Job(News),
     Chore(Chore),
-    /// The fence domain or a veto of an agent has changed.
+    /// The fence domain, a veto of an agent or the result of a health check has changed.
     Changed,
 }
 
@@ -175,10 +183,8 @@ impl Manager {
         }
         let arrival = unix_millis();
         let mut jobs = Jobs::new(runner, journal.clone());
-        if !first {
-            for text in old_configurations::load(&paths.run_dir) {
-                jobs.remember(Settings::read(Text::former(text, &status.me)).await.services);
-            }
+        for text in if first { Vec::new() } else { old_configurations::load(&paths.run_dir) } {
+            jobs.remember(Settings::read(Text::former(text, &status.me)).await.services);
         }
         let mut manager = Self {
             replica: Replica::join(&paths.socket, GROUP, "rgmanager")?,
@@ -187,6 +193,8 @@ impl Manager {
             is_storing: false,
             vetoes: jobs.shared().vetoes(),
             jobs,
+            checks: Checks::default(),
+            events: EventLog::open(paths.lib_dir.join(SERVICE_LOG)),
             daemon,
             paths,
             me: status.me.id,
@@ -229,12 +237,7 @@ impl Manager {
                 Event::Disconnected(why) => self.lost(&why),
                 Event::Change(change) => self.on_change(&change),
                 Event::State(state) => self.on_state(state),
-                Event::Own(Own::Job(News::Ended(service, outcome))) => {
-                    self.defer(Input::Ended { service, outcome });
-                }
-                Event::Own(Own::Job(News::Unanswered(service, report))) => {
-                    self.defer(Input::Unanswered { service, report });
-                }
+                Event::Own(Own::Job(news)) => self.on_news(news),
                 Event::Own(Own::Chore(Chore::Returned(true))) if self.awaits_restart => {
                     self.journal.log("the cluster daemon has returned, services keep running");
                     return End::DaemonRestarted;
@@ -287,7 +290,8 @@ impl Manager {
         self.step_at.unwrap_or_else(|| {
             let now = Instant::now();
             let settled = Some(self.changed + SETTLED).filter(|at| *at > now);
-            let agent = self.node_agent.deadline().map(|at| self.began + at);
+            let agent = self.checks.deadlines().chain(self.node_agent.deadline()).min();
+            let agent = agent.map(|at| self.began + at);
             let times = [agent, settled, self.guard_at, self.requests.deadline()];
             times.into_iter().flatten().fold(now + Duration::from_secs(3600), Instant::min)
         })
@@ -306,6 +310,7 @@ impl Manager {
                 Some(Ok(chore)) = self.chores.join_next() => Own::Chore(chore),
                 Ok(()) = self.fences.changed() => Own::Changed,
                 Ok(()) = self.vetoes.changed() => Own::Changed,
+                () = self.checks.changed() => Own::Changed,
             }
         };
         let (replica, daemon) =
@@ -320,6 +325,17 @@ impl Manager {
             None => self.state.standing,
             Some(_) if self.awaits_restart => Standing::Outside,
             Some(_) => Standing::Lost,
+        }
+    }
+
+    fn on_news(&mut self, news: News) {
+        match news {
+            News::Ended(service, outcome) => self.defer(Input::Ended { service, outcome }),
+            News::Unanswered(service, report) => self.defer(Input::Unanswered { service, report }),
+            News::Repaired(service, words) => {
+                let report = HealthReport::Repaired(words);
+                self.replica.send(Message::Health(service, report, unix_millis() / 1000));
+            }
         }
     }
 
@@ -382,25 +398,10 @@ impl Manager {
         }
         let before = self.node_agent.policies();
         self.node_agent.set_redefined(settings.redefined(before, self.jobs.definitions()));
+        self.checks.configure(self.version, &settings.services, &self.state.shared);
         self.jobs.configure(settings.services);
         self.step(Input::Configured(Box::new(settings.policies)));
         self.warn_of_old_managers();
-    }
-
-    /// Warns once about settings that have no effect, because a node runs an old manager.
-    fn warn_of_old_managers(&mut self) {
-        let is_member = self.state.shared.present().any(|node| node == self.me);
-        let (policies, services) = (self.node_agent.policies(), &self.state.shared);
-        let colocation = (policies.has_colocation() && !services.supports_colocation()).then_some(
-            "\"with\" and \"apart_from\" have no effect until all nodes run release 0.3 or later",
-        );
-        let clones = (!policies.clones.is_empty() && !services.supports_clones())
-            .then_some("clones do not run until rgmanager is upgraded on all nodes");
-        let ignored: Vec<&str> =
-            colocation.into_iter().chain(clones).filter(|_| is_member).collect();
-        let new = ignored.iter().filter(|warning| !self.ignored.contains(warning));
-        new.for_each(|warning| self.journal.log(warning));
-        self.ignored = ignored;
     }
 
     fn on_state(&mut self, state: State) {
@@ -411,6 +412,8 @@ impl Manager {
         self.jobs.know(self.state.shared.services().keys());
         self.jobs.maintain(self.state.shared.policies().maintenance);
         self.logged = self.journal.log_events(&before, &self.state.shared, self.logged, self.since);
+        let entries = events::entries(&before, &self.state.shared, unix_millis() / 1000);
+        self.events.append(entries.into_iter());
         self.warn_of_old_managers();
         self.step(Input::Nothing);
         self.answer();
@@ -430,6 +433,9 @@ impl Manager {
         (self.stepped, self.step_at) = (Instant::now(), None);
         let now = Now::since(self.began);
         let (services, standing) = (std::sync::Arc::clone(&self.state.shared), self.standing());
+        // The reports precede a new configuration, so that commands wait for its checks.
+        let acting = (standing == Standing::Acting).then_some(&**services);
+        self.checks.step(now, self.me, acting).into_iter().for_each(|it| self.replica.send(it));
         self.prepare_promotions();
         let actions = self.node_agent.step(now, &services, standing, input);
         self.flush_promotions();
@@ -443,7 +449,8 @@ impl Manager {
                 Action::Abort(service) => self.jobs.abort(&service),
                 Action::Fence(node) => {
                     let name = services.policies().name(node);
-                    let text = format!("{name} is fenced: a service did not stop there");
+                    let cause = events::fencing_cause(&services, node).unwrap_or_default();
+                    let text = format!("{name} is fenced: a service did not stop there: {cause}");
                     self.journal.log_node(node, &text);
                     self.chores
                         .spawn(async move { Chore::Fenced(node, fence_client::fence(name).await) });

@@ -27,7 +27,7 @@ const NEW_FIELDS: [&str; 12] = [
 ];
 
 /// Fields that managers of release 0.4 drop as well.
-const FIELDS_AFTER_0_4: [&str; 1] = ["evidence"];
+const FIELDS_AFTER_0_4: [&str; 2] = ["evidence", "health"];
 
 /// Identifies the last view that used a state. The default value means "no state".
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]

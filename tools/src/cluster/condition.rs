@@ -4,6 +4,7 @@
 
 use std::fmt;
 
+use api::internal::{Verdict, check_verdict};
 use api::{Facts, Goal, Phase, ServiceRecord, ServiceView, Unknown};
 use client::NodeState;
 
@@ -154,6 +155,8 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
             let node = view.services.policies().name(id);
             return Err(Unmet::Pending(format!("rgmanager does not answer on {node}")));
         }
+        let mut all = names.iter().flat_map(|name| parts(view, name));
+        all.try_for_each(|(name, it)| passes_checks(view, name, it))?;
         // Other instances of a clone may still stop.
         let instances = names.iter().flat_map(|name| view.services.instances(name));
         let instances: Vec<String> = instances.map(|(name, _)| name.clone()).collect();
@@ -171,6 +174,17 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     }
     let lines = down.iter().map(|(name, _)| format!("{name} does not run: {}", reason(view, name)));
     Err(Unmet::Failed(lines.collect::<Vec<_>>().join("; ")))
+}
+
+/// A service with a failed check that is still running will not be recovered.
+fn passes_checks(view: &ServiceView, name: &str, record: &ServiceRecord) -> Result<(), Unmet> {
+    match check_verdict(&view.services, name).filter(|_| is_due(view, name, record)) {
+        None | Some(Verdict::Passes) => Ok(()),
+        Some(Verdict::Pending) => Err(Unmet::Pending(format!("the checks of {name}"))),
+        Some(Verdict::Unknown(why) | Verdict::Fails(why)) => {
+            Err(Unmet::Failed(format!("{name} runs, but does not pass {why}")))
+        }
+    }
 }
 
 /// Whether the managers work on something that services may wait for.

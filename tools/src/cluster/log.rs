@@ -1,7 +1,10 @@
 //! `cluster log`: one history of membership, fencing, services and versions of the configuration,
 //! as far as this node has stored them.
 
-use api::{FenceRecord, FenceView, Proof, ServiceView, Unknown};
+use std::collections::BTreeSet;
+
+use api::internal::{FENCING_LOG, HostPaths, LogEntry, SERVICE_LOG, log_entry, read_events};
+use api::{Facts, FenceView, Unknown};
 use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde_json::json;
@@ -24,27 +27,36 @@ fn entry(at: impl TryInto<i64>, kind: &'static str, text: &str) -> Entry {
     Entry { at: at.try_into().unwrap_or(i64::MAX), kind, text: text.replace('\n', "; ") }
 }
 
-pub(super) fn fencings(view: &FenceView) -> Vec<Entry> {
-    let one = |record: FenceRecord| {
-        let FenceRecord { name, method, words, stopped, at, .. } = &record;
-        let by = view.domain.nodes().get(&record.by).map_or("?", |node| &node.name);
-        let result = match stopped {
-            true if method == Proof::Acknowledged.name() => format!("confirmed to be off on {by}"),
-            true => format!("fenced by {by}, method {method}"),
-            false => format!("{by} FAILED to fence it: {words}"),
-        };
-        entry(*at, "fencing", &format!("{name} {}: {result}", record.why.text()))
-    };
-    view.domain.history().iter().map(FenceRecord::with_reason).map(one).collect()
+fn of_manager(it: &LogEntry) -> Entry {
+    entry(it.at, if it.is_fencing { "fencing" } else { "service" }, &it.text)
 }
 
-fn services(view: &ServiceView) -> impl Iterator<Item = Entry> {
-    view.services.events().iter().map(|event| {
-        let node = event.node.map(|id| format!(" ({})", view.services.policies().name(id)));
-        let why = if api::is_start(event) { String::new() } else { format!(": {}", event.why) };
-        let text = format!("{} {}{}{why}", event.service, event.state, node.unwrap_or_default());
-        entry(event.at, "service", &text)
-    })
+fn fencing_events(view: &FenceView) -> impl Iterator<Item = LogEntry> {
+    view.domain.history().iter().map(|record| LogEntry::of_fencing(&view.domain, record))
+}
+
+pub(super) fn fencings(view: &FenceView) -> Vec<Entry> {
+    fencing_events(view).map(|it| of_manager(&it)).collect()
+}
+
+/// The events that the managers of this node have stored, and those that they have in memory.
+fn manager_events(facts: &Facts, findings: &mut Vec<Finding>) -> Vec<Entry> {
+    let mut events = Vec::new();
+    for file in [SERVICE_LOG, FENCING_LOG].map(|it| HostPaths::of_process().lib_dir.join(it)) {
+        match read_events(&file) {
+            Ok(stored) => events.extend(stored),
+            Err(why) => {
+                let what = format!("older events are missing: {}: {why}", file.display());
+                findings.push(Finding::warning([facts.here()], what, ""));
+            }
+        }
+    }
+    events.extend(facts.fencing.iter().flat_map(fencing_events));
+    if let Ok(view) = &facts.services {
+        events.extend(view.services.events().iter().map(|it| log_entry(&view.services, it)));
+    }
+    let mut seen = BTreeSet::new();
+    events.iter().filter(|it| seen.insert(*it)).map(of_manager).collect()
 }
 
 /// One line for each entry, or else the line `none`.
@@ -67,8 +79,8 @@ impl Session<'_, '_, '_> {
         for (at, text) in config::activations() {
             entries.push(entry(at, "configuration", &text));
         }
-        entries.extend(facts.fencing.iter().flat_map(fencings));
-        entries.extend(facts.services.iter().flat_map(services));
+        let mut findings = Vec::new();
+        entries.extend(manager_events(&facts, &mut findings));
         entries.sort_by_key(|entry| entry.at);
         entries.drain(..entries.len().saturating_sub(count));
         let managers = [
@@ -80,7 +92,7 @@ impl Session<'_, '_, '_> {
                 format!("the events of {name} are missing: it {}", why.filter(|_| is_required)?);
             Some(Finding::warning([facts.here()], what, "run this on another node"))
         };
-        let findings: Vec<Finding> = managers.into_iter().filter_map(gap).collect();
+        findings.extend(managers.into_iter().filter_map(gap));
         finding::print(&findings, self.streams.err)?;
         let lines = lines(&entries, "no events are stored");
         self.show(&json!({ "events": entries, "findings": findings }), lines)

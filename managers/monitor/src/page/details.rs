@@ -1,6 +1,7 @@
 //! The page of one service or clone: its state, resources, rules, possible nodes and events.
 
 use api::ServiceView;
+use api::internal::{checks_text, restarts_text};
 use form_urlencoded::Serializer;
 use health::services::split_instance;
 use health::{Service, duration};
@@ -45,6 +46,10 @@ pub(crate) fn render(
         @for service in &parts {
             @if clone.is_some() { h2 { bdi { (service.name) } } }
             (condition(service, &duration(now - service.since(&judgement.times))))
+            @if let Some(text) = checks_text(view, &service.name) { p { "Checks: " (text) } }
+            @if let Some(text) = restarts_text(view, &service.name, now) {
+                p { "Restarts: " (text) }
+            }
             @if permission.is_operator() { (operator::buttons(&Task::for_service(view, service))) }
         }
         h2 { "Resources" }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use api::internal::{Verdict, check_verdict, recent_restarts, restarts_text};
 use health::{Service, Severity, duration};
 use maud::{Markup, html};
 use services::shell::control::View;
@@ -37,13 +38,15 @@ pub(super) fn section(
         let lasts = html! { time title=(clock.text(since)) { (duration(now - since)) } };
         let (reason, tasks) =
             (reason(service, explained, now - since), Task::for_service(view, service));
-        tiles.push((service.severity(), tile(service, &lasts, reason, &offered(tasks))));
+        let failures = failures(view, service, now);
+        tiles.push((failures.0, tile(service, &lasts, reason, failures, &offered(tasks))));
     }
     for (name, instances) in &clones {
         tiles.extend(clone_tile(
             view,
             name,
             instances,
+            now,
             &offered(Task::for_clone(view, name, instances)),
         ));
     }
@@ -63,24 +66,45 @@ fn clone_tile(
     view: &View,
     name: &str,
     instances: &[&Service],
+    now: i64,
     tasks: &[Task],
 ) -> Option<(Severity, Markup)> {
     let running = instances.iter().filter(|it| it.is_running());
     let nodes: Vec<&str> = running.filter_map(|it| it.owner.as_deref()).collect();
     // An instance on a node that is down or in standby is no problem of the clone.
-    let due = instances.iter().find(|it| !view.services.is_due_later(&it.name));
-    let worst = due.or(instances.first())?;
-    let severity = worst.severity();
+    let due = instances.iter().filter(|it| !view.services.is_due_later(&it.name));
+    let worst = due.min_by_key(|it| failures(view, it, now).0).or(instances.first())?;
+    let (severity, failures) = failures(view, worst, now);
     let tile = html! {
         li.tile.(severity.class()) {
             h3 { (details::link(name)) }
             p.state { (labelled(severity, &format!("{} of {} run", nodes.len(), instances.len()))) }
             p { @if nodes.is_empty() { "on no node" } @else { "on " bdi { (nodes.join(", ")) } } }
             @if severity != Severity::Good { p.why { bdi { (worst.name) } ": " (worst.summary) } }
+            (failures)
             (operator::buttons(tasks))
         }
     };
     Some((severity, tile))
+}
+
+/// The severity of a service including its health checks and restarts, and the lines about these.
+fn failures(view: &View, service: &Service, now: i64) -> (Severity, Markup) {
+    let restarts = recent_restarts(&view.services, &service.name, now).unwrap_or_default();
+    let loops = service.wanted && restarts.crash_loop.is_some();
+    let (severity, why) = match check_verdict(&view.services, &service.name) {
+        Some(Verdict::Fails(why)) => (Severity::Critical, Some(why)),
+        Some(Verdict::Unknown(why)) => (Severity::Warning, Some(why)),
+        Some(Verdict::Passes | Verdict::Pending) | None if loops => (Severity::Warning, None),
+        Some(Verdict::Passes | Verdict::Pending) | None => (Severity::Good, None),
+    };
+    let lines = html! {
+        @if let Some(why) = why { p.why { "Check: " (why) } }
+        @if let Some(text) = restarts_text(view, &service.name, now) {
+            p.why { "Restarts: " (text) }
+        }
+    };
+    (severity.min(service.severity()), lines)
 }
 
 /// Why the service is in its state, unless the headline explains it, or it has worked for long.
@@ -93,8 +117,14 @@ fn reason<'s>(service: &'s Service, explained: &[String], lasts: i64) -> Option<
     }
 }
 
-fn tile(service: &Service, lasts: &Markup, reason: Option<&str>, tasks: &[Task]) -> Markup {
-    let severity = service.severity();
+fn tile(
+    service: &Service,
+    lasts: &Markup,
+    reason: Option<&str>,
+    failures: (Severity, Markup),
+    tasks: &[Task],
+) -> Markup {
+    let (severity, failures) = failures;
     html! {
         li.tile.(severity.class()) {
             h3 { (details::link(&service.name)) }
@@ -115,6 +145,7 @@ fn tile(service: &Service, lasts: &Markup, reason: Option<&str>, tasks: &[Task])
                     (reason)
                 }
             }
+            (failures)
             (operator::buttons(tasks))
         }
     }

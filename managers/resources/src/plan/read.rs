@@ -189,7 +189,9 @@ impl<'t> Builder<'t> {
         let lacks = |it: &&crate::types::Attribute| {
             (it.required || it.primary) && attributes.get(&it.name).is_none()
         };
-        let means = match found.attributes.iter().find(lacks) {
+        // An invalid check has no result, and does not keep its service from starting.
+        let is_check = found.program.is_none() && confdb::internal::is_check(kind);
+        let means = match found.attributes.iter().find(lacks).filter(|_| !is_check) {
             Some(lacking) => {
                 if found.program.is_some() {
                     self.warn(element, None, &format!("there is no {}", lacking.name), "");

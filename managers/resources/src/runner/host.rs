@@ -76,6 +76,6 @@ pub(super) fn plain_name(name: &str) -> String {
 }
 
 /// Whether a program is in the search path.
-pub(super) fn is_installed(program: &str) -> bool {
+pub(crate) fn is_installed(program: &str) -> bool {
     PROGRAMS.iter().any(|folder| Path::new(folder).join(program).is_file())
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::job::{Answer, JobAction};
 use super::{Failure, Runner};
+use crate::check::Check;
 use crate::order::Layout;
 use crate::plan::{Resource, Service};
 
@@ -48,6 +49,8 @@ impl Runner {
                 Answer::Absent(reason) | Answer::Failed(reason) => Some(reason),
                 Answer::Done | Answer::Stopped | Answer::Unknown(_) => None,
             };
+            let unusable = || Check::of(resource)?.map_or_else(Some, |it| it.obstacle(thorough));
+            let reason = reason.or_else(unusable);
             let Some(reason) = reason.or_else(|| lost(resource).filter(|_| thorough)) else {
                 continue;
             };

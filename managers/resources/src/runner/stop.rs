@@ -20,6 +20,9 @@ pub(super) const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Interval of the status checks while a process is exiting.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// Time for the status of a script to report "running" after its start.
+const START_DELAY: Duration = Duration::from_secs(5);
+
 /// Error for a stop that succeeded without effect.
 pub(super) const STILL_RUNNING: &str = "its agent said that it stopped, and it still runs";
 
@@ -60,16 +63,41 @@ impl Runner {
     /// counts as success.
     pub(super) async fn raise(&self, resource: &Resource) -> Answer {
         let until = Instant::now() + resource.limit("start");
+        let is_script = matches!(resource.means, ResourceBackend::Script(_));
+        let was_stopped = is_script
+            && !self.has_reliable_status(resource)
+            && self.observe(resource).await == Answer::Stopped;
         let answer = self.job(resource, JobAction::Start).run().await;
+        if was_stopped && answer == Answer::Done && self.comes_up(resource).await {
+            self.memory().truthful.insert(resource.id());
+        }
         let Answer::Failed(reason) = &answer else { return answer };
+        let can_be_stopped = was_stopped
+            || self.has_reliable_status(resource)
+            || is_script && self.memory().seen_stopped.contains(&resource.id());
         let runs = Instant::now() < until
-            && self.has_reliable_status(resource)
+            && can_be_stopped
             && self.observe(resource).await == Answer::Done;
         if runs {
             (self.log)(&format!("{} runs, although its start failed: {reason}", resource.id()));
             return Answer::Done;
         }
         answer
+    }
+
+    /// Whether the status reports a resource as running soon after its start.
+    async fn comes_up(&self, resource: &Resource) -> bool {
+        let until = Instant::now() + START_DELAY;
+        loop {
+            match self.observe(resource).await {
+                Answer::Stopped if Instant::now() < until => sleep(POLL_INTERVAL).await,
+                answer @ (Answer::Done
+                | Answer::Stopped
+                | Answer::Absent(_)
+                | Answer::Failed(_)
+                | Answer::Unknown(_)) => return answer == Answer::Done,
+            }
+        }
     }
 
     pub(super) fn job(&self, resource: &Resource, does: JobAction) -> Job {
@@ -110,8 +138,9 @@ impl Runner {
         true
     }
 
-    /// Whether the status of an init script is meaningful, because it has once reported "stopped".
-    /// Many scripts always report a running service.
+    /// Whether the status of an init script shows the effect of its start and stop. Many scripts
+    /// always report a running service. Others only check something, and their alarm looks like
+    /// "stopped": that alone proves nothing.
     pub(super) fn has_reliable_status(&self, resource: &Resource) -> bool {
         matches!(resource.means, ResourceBackend::Script(_))
             && self.memory().truthful.contains(&resource.id())

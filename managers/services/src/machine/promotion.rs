@@ -10,6 +10,7 @@ use health::internal::ACCEPT_LOSS;
 use serde::{Deserialize, Deserializer, Serialize};
 use text::quote;
 
+use super::recovery::HealthReport;
 use super::{Command, Goal, LocalState, Operation, Phase, RULES_4, Request, Service, Services};
 use crate::placement::Refusal;
 use crate::promotion::{Evidence, Obstacle, Presence, Report};
@@ -24,6 +25,8 @@ pub const CONSENT: &str = "promotion of ";
 pub enum Message {
     /// The evidence of the sender about the clone of this primary.
     Report(String, Report),
+    /// The health of this service on the sender, and the Unix time.
+    Health(String, HealthReport, u64),
     #[serde(untagged)]
     Command(Command),
 }
@@ -33,11 +36,14 @@ pub enum Message {
 impl<'de> Deserialize<'de> for Message {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let value = serde_json::Value::deserialize(from)?;
-        let message = match value.get("report") {
-            Some(fields) => {
+        let message = match (value.get("report"), value.get("health")) {
+            (Some(fields), _) => {
                 Deserialize::deserialize(fields).map(|(name, it)| Self::Report(name, it))
             }
-            None => Command::deserialize(&value).map(Self::Command),
+            (None, Some(fields)) => {
+                Deserialize::deserialize(fields).map(|(name, it, at)| Self::Health(name, it, at))
+            }
+            (None, None) => Command::deserialize(&value).map(Self::Command),
         };
         message.map_err(serde::de::Error::custom)
     }
@@ -48,6 +54,7 @@ impl Services {
     pub(crate) fn on_message(&mut self, from: u32, message: Message) {
         match message {
             Message::Command(command) => self.on_command(from, command),
+            Message::Health(name, report, at) => self.on_health(from, &name, report, at),
             Message::Report(name, report) => {
                 let evidence = self.evidence.entry(name.clone()).or_default();
                 let had_veto = evidence.reports.get(&from).is_some_and(|it| it.veto.is_some());
@@ -243,6 +250,7 @@ fn messages_with_node_ids_as_keys_are_decoded() {
     record.promote(1);
     for message in [
         Message::Command(Command::Configure(Box::new(policy), 7)),
+        Message::Health("service:db".to_owned(), HealthReport::Checks(None), 7),
         Message::Report("service:db".to_owned(), Report { record, is_current: true, veto: None }),
     ] {
         let json = serde_json::to_vec(&message).expect("it can be serialised");

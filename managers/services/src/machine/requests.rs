@@ -43,6 +43,10 @@ impl Services {
         if !decided.as_ref().is_ok_and(|waiter| waiter.runs) {
             self.expire_consent(name);
         }
+        if decided.is_ok() && matches!(request.wish, Operation::Enable { .. } | Operation::Restart)
+        {
+            self.forget_failures(name);
+        }
         match decided {
             Ok(waiter) => self.services.entry(name.clone()).or_default().waiters.push(waiter),
             Err(code) => {

@@ -5,6 +5,7 @@ mod forbidden;
 mod modes;
 mod names;
 mod reasons;
+mod recovery;
 mod release_0_3;
 
 use std::collections::BTreeMap;

@@ -94,6 +94,7 @@ impl Services {
             Some(_) => false,
             None => {
                 self.outages.remove(name);
+                self.health.remove(name);
                 self.start_reasons.remove(name);
                 self.services.remove(name).is_some()
             }
@@ -258,7 +259,9 @@ impl Services {
             let later = format!("it had waited for {needed}");
             (Goal::Run, format!("{needed} does not run, which it needs"), Some(later))
         } else {
-            return !starts && self.leaves_forbidden(name, owner) || self.goes_back(name, owner);
+            return !starts && self.leaves_forbidden(name, owner)
+                || self.recovers_from_check(name, owner)
+                || self.goes_back(name, owner);
         };
         self.services.entry(name.to_owned()).or_default().goal = goal;
         self.enter(name, Phase::Stopping, &why);
@@ -382,7 +385,7 @@ impl Services {
                 services: self.load(name, id),
                 conflict: rivals.iter().find(is_there).map(|(_, _, refusal)| refusal.clone()),
                 excluded: self.index().constraints.excluded(&self.policies, name, id),
-                avoided: service.avoid == Some(id),
+                avoided: service.avoid == Some(id) || self.lost_gateway(name, id).is_some(),
             }
         };
         let hosts: Vec<Host> = self.policies.nodes.keys().map(host).collect();

@@ -104,7 +104,9 @@ impl Services {
                 is_found || !maintenance && !self.cannot_start(name, service)
             }
             Phase::Starting | Phase::Started if !maintenance => {
-                service.returns && self.is_probed(service) || self.forbidden(name).is_some()
+                service.returns && self.is_probed(service)
+                    || self.forbidden(name).is_some()
+                    || self.fails_check(name)
             }
             Phase::Idle | Phase::Starting | Phase::Started => false,
             Phase::New | Phase::Stopping | Phase::Failed => false,

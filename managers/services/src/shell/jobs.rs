@@ -48,20 +48,19 @@ pub(super) struct Jobs {
     begun: u64,
     /// Names of all services in the replicated state, configured or not.
     known: BTreeSet<String>,
-    reports: (mpsc::Sender<Report>, mpsc::Receiver<Report>),
+    reports: (mpsc::Sender<News>, mpsc::Receiver<News>),
     /// Whether the cluster is in maintenance mode: running services are only checked.
     maintenance: Arc<AtomicBool>,
     clone_locks: CloneLocks,
 }
-
-/// Name of a service, and the result of a check that does not change its state.
-type Report = (String, CheckReport);
 
 /// Notifications for the manager.
 pub(super) enum News {
     Ended(String, Outcome),
     /// The service is left as it is after this result of a check.
     Unanswered(String, CheckReport),
+    /// A part of the service has failed for this reason, and the rest keeps running.
+    Repaired(String, String),
 }
 
 struct Work {
@@ -205,9 +204,7 @@ impl Jobs {
     pub(super) async fn next(&mut self) -> News {
         loop {
             let ended = tokio::select! {
-                Some((name, report)) = self.reports.1.recv() => {
-                    return News::Unanswered(name, report);
-                }
+                Some(news) = self.reports.1.recv() => return news,
                 Some(ended) = self.ends.join_next() => ended,
             };
             // An aborted job has no result.
@@ -344,7 +341,7 @@ async fn look(
     runner: &Runner,
     service: &Service,
     journal: &Journal,
-    reports: &mpsc::Sender<Report>,
+    reports: &mpsc::Sender<News>,
 ) -> Outcome {
     let mut reason = String::new();
     let found = loop {
@@ -355,7 +352,7 @@ async fn look(
             journal.log_service(&service.name, &format!("unknown whether it runs here: {now}"));
             // If the queue is full, the reason is still in the log.
             let report = CheckReport { words: now.clone(), stopped: false };
-            let _ = reports.try_send((service.name.clone(), report));
+            let _ = reports.try_send(News::Unanswered(service.name.clone(), report));
             reason = now;
         }
         tokio::time::sleep(RETRY_DELAY).await;
@@ -406,7 +403,7 @@ async fn watch(
     service: &Service,
     maintenance: &AtomicBool,
     journal: &Journal,
-    reports: &mpsc::Sender<Report>,
+    reports: &mpsc::Sender<News>,
 ) -> Outcome {
     // The first result is always reported, because reports of earlier probes are out of date.
     let mut reported = None;
@@ -431,12 +428,17 @@ async fn watch(
                 journal.log_service(&service.name, "all checks have answers again");
             }
             // If the queue is full, the next check repeats the report.
-            let sent = reports.try_send((service.name.clone(), report.clone()));
+            let sent = reports.try_send(News::Unanswered(service.name.clone(), report.clone()));
             reported = sent.is_ok().then_some(report);
         }
         for repaired in &checked.repaired {
             let (resource, reason) = (&repaired.resource, &repaired.reason);
             journal.log_service(&service.name, &format!("{resource} failed: {reason}"));
+            if checked.outcome.is_good() {
+                // If the queue is full, the failure is only in the log.
+                let words = format!("{resource}: {reason}");
+                let _ = reports.try_send(News::Repaired(service.name.clone(), words));
+            }
         }
         if let Some(words) = broken(&checked.outcome) {
             return Outcome::Broken(words);

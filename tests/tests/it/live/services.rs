@@ -8,6 +8,7 @@ mod absence;
 mod actions;
 mod advice;
 mod alerts;
+mod checks;
 mod clones;
 mod forbidden;
 mod gaps;

@@ -10,6 +10,7 @@ use api::forecast::{Change, Effect, policy};
 use api::{Facts, Goal, Operation};
 use client::{Connection, NodeState};
 use confdb::diff::restart_needed;
+use confdb::internal::is_check;
 use confdb::load::normalize::normalize;
 use confdb::load::{Configuration, configuration};
 use confdb::{Handle, Problem, Tree};
@@ -22,12 +23,16 @@ use crate::cluster::draft::Draft;
 use crate::cluster::edit::{descendants, finding_of, findings, value};
 use crate::cluster::finding::{Finding, Level, any_problem};
 use crate::cluster::flags::EditOptions;
+use crate::cluster::modes::managers_before;
 use crate::cluster::plan::join::key_and_witness;
 use crate::cluster::question::Question;
 use crate::cluster::report::secrets::HIDDEN;
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::service::promote::announce_new_clones;
 use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, live, node_names};
+
+/// Version of the rules of `rgmanager` that introduced health checks.
+const CHECK_RULES: u32 = 4;
 
 impl Session<'_, '_, '_> {
     /// Runs a command that edits a draft.
@@ -130,6 +135,19 @@ impl Proposal {
         Self { text, change: Change::Configure(Box::new(next)), before, after, affects_services }
     }
 
+    /// Refuses new health checks while an older manager runs. It would take one for a resource
+    /// without an agent, and stop the service.
+    fn unsupported_checks(&self, cluster: &RealCluster) -> Option<Finding> {
+        let count = |it: &Definition| it.resources.iter().filter(|it| is_check(&it.0)).count();
+        let mut after = self.after.iter();
+        after.find(|(id, it)| count(it) > self.before.get(*id).map_or(0, count))?;
+        let what = "its rgmanager does not support health checks, and would stop the service";
+        let problem = |old: Vec<String>| {
+            (!old.is_empty()).then(|| Finding::problem(&old, what, "upgrade it: cluster upgrade"))
+        };
+        managers_before(cluster, CHECK_RULES).map_or_else(Some, problem)
+    }
+
     /// Lets the `testers` check new and changed services. Returns the effects and the objections.
     fn predict(
         &self,
@@ -140,6 +158,7 @@ impl Proposal {
     ) -> (Vec<Effect>, Vec<Finding>) {
         let unable = hosts::check(&cluster.remote, testers, &self.before, &self.text).into_iter();
         let unable = unable.map(|it| if force { it.into_warning() } else { it });
+        let unable = unable.chain(self.unsupported_checks(cluster));
         match super::check(cluster, facts, std::slice::from_ref(&self.change), force) {
             Ok(effects) => (effects, unable.collect()),
             Err(objections) => (Vec::new(), unable.chain(objections).collect()),

@@ -12,7 +12,7 @@ pub(in crate::cluster) enum ServiceCommand {
         /// Name of the service.
         name: String,
         #[command(flatten)]
-        parts: Parts,
+        parts: Box<Parts>,
         /// Run an instance on every node, or on those of --only.
         #[arg(long)]
         clone: bool,
@@ -30,7 +30,7 @@ pub(in crate::cluster) enum ServiceCommand {
         /// Name of the service.
         name: String,
         #[command(flatten)]
-        parts: Parts,
+        parts: Box<Parts>,
         /// Add the resources, even if the service has others of the same type.
         #[arg(long)]
         also: bool,
@@ -114,6 +114,21 @@ pub(in crate::cluster) struct Parts {
     /// Program with the actions start, stop and status.
     #[arg(long, value_name = "FILE")]
     pub(super) script: Vec<String>,
+    /// Health check: the response must have a status below 400.
+    ///
+    /// Each check takes further attributes after commas: interval=1, timeout=2, failures=3 and
+    /// grace=30, and this one status=200-399 and text=TEXT. A backslash escapes a comma.
+    #[arg(long, value_name = "URL[,ATTRIBUTE=VALUE...]")]
+    pub(super) check_http: Vec<String>,
+    /// Health check: the server must accept a connection, and with text=TEXT send that.
+    #[arg(long, value_name = "HOST:PORT[,...]")]
+    pub(super) check_tcp: Vec<String>,
+    /// Health check: the service moves to a node whose pings this address answers.
+    #[arg(long, value_name = "ADDRESS[,...]")]
+    pub(super) check_gateway: Vec<String>,
+    /// Health check: this shell command must exit with 0.
+    #[arg(long, value_name = "COMMAND[,...]")]
+    pub(super) check_command: Vec<String>,
     /// Resource of any type: ccs_tool explain rm lists the types and their attributes.
     #[arg(long, value_name = "TYPE:ATTRIBUTE=VALUE,...")]
     pub(super) resource: Vec<String>,

@@ -116,7 +116,7 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
             let remedy = "add them to a service of their own";
             return Err(Finding::new("a vm has no other resources", remedy));
         }
-    } else if resources.is_empty() {
+    } else if resources.iter().all(|it| confdb::internal::is_check(&it.kind)) {
         let remedy = "name at least one: --ip, --fs, --systemd, --script or --resource";
         return Err(Finding::new(format!("{name} has no resources"), remedy));
     }

@@ -51,6 +51,16 @@ pub(super) fn read(parts: &Parts) -> Result<Vec<Resource>, Finding> {
     for text in &parts.resource {
         all.push(any(text)?);
     }
+    for (start, texts) in [
+        ("check_http:url", &parts.check_http),
+        ("check_tcp:address", &parts.check_tcp),
+        ("check_gateway:address", &parts.check_gateway),
+        ("check_command:command", &parts.check_command),
+    ] {
+        for text in texts {
+            all.push(any(&format!("{start}={text}"))?);
+        }
+    }
     Ok(all)
 }
 

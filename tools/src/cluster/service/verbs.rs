@@ -4,6 +4,7 @@
 //! service, and all others that the request has affected.
 
 use api::forecast::Change;
+use api::internal::{checks_text, recent_restarts, restarts_text};
 use api::{Facts, Goal, Operation, Phase, ServiceRecord};
 use health::duration;
 use jiff::Timestamp;
@@ -160,11 +161,16 @@ impl Session<'_, '_, '_> {
             let (nodes, mut object) = (view.explain(&service.name).nodes, json!(service));
             object["nodes"] =
                 nodes.iter().map(|(node, why)| json!({ "name": node, "refuses": why })).collect();
+            let (checks, restarts) =
+                (checks_text(view, &service.name), restarts_text(view, &service.name, now));
+            object["checks"] = json!(checks);
+            object["recent_restarts"] = json!(recent_restarts(&view.services, &service.name, now));
             objects.push(object);
             lines.extend(describe(
                 service,
                 &duration(now - service.since(&assessment.times)),
                 &nodes,
+                [checks, restarts].map(Option::unwrap_or_default),
             ));
         }
         lines.extend(services.is_empty().then(|| "no service is configured".to_owned()));
@@ -172,7 +178,12 @@ impl Session<'_, '_, '_> {
     }
 }
 
-fn describe(service: &health::Service, lasts: &str, nodes: &[(String, String)]) -> Vec<String> {
+fn describe(
+    service: &health::Service,
+    lasts: &str,
+    nodes: &[(String, String)],
+    [checks, restarts]: [String; 2],
+) -> Vec<String> {
     let place = service.owner.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
     let frozen = if service.frozen { ", frozen" } else { "" };
     let head = format!("{}: {}{place}{frozen}, for {lasts}", service.name, service.state);
@@ -181,6 +192,8 @@ fn describe(service: &health::Service, lasts: &str, nodes: &[(String, String)]) 
     let mut rows = vec![
         ("reason", reason),
         ("last check", service.unanswered.clone()),
+        ("checks", checks),
+        ("restarts", restarts),
         ("waits for", service.waits_for.clone()),
         ("may run on", able.collect::<Vec<_>>().join(", ")),
     ];

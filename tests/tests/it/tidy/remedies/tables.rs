@@ -196,6 +196,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[
             ("cluster/modes.rs", "upgrade it first: cluster upgrade"),
             ("service.rs", "upgrade it: cluster upgrade"),
+            ("gate/config.rs", "upgrade it: cluster upgrade"),
         ],
     ),
     (

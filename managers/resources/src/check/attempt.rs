@@ -1,0 +1,151 @@
+//! One attempt of a health check. HTTP uses `curl`, and a gateway `ping`.
+
+use std::ffi::OsString;
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+use std::path::Path;
+use std::time::Duration;
+
+use agents::{Call, Ended, Outcome, run};
+use nix::errno::Errno;
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::{Check, CheckResult, Target};
+use crate::runner::is_installed;
+
+/// Maximum number of bytes of a response in which the text is searched.
+const MAX_RESPONSE: usize = 1 << 20;
+
+/// Time for the start of a program that enforces the timeout itself.
+const START_TIME: Duration = Duration::from_secs(5);
+
+/// Exit status of `curl` after its timeout.
+const CURL_TIMEOUT: i32 = 28;
+
+impl Check {
+    /// Why this host cannot make the check. With `has_data`, the disks of the service are mounted
+    /// or not needed.
+    pub(crate) fn obstacle(&self, has_data: bool) -> Option<String> {
+        let lacks = |program: &str, package: &str| {
+            (!is_installed(program)).then(|| format!("there is no {program}: install {package}"))
+        };
+        match &self.target {
+            Target::Http { .. } => lacks("curl", "curl"),
+            Target::Gateway(_) => lacks("ping", "iputils-ping"),
+            Target::Tcp { .. } => None,
+            Target::Command(line) => {
+                let is_plain = |letter: char| letter.is_alphanumeric() || "/._-".contains(letter);
+                let program = line.split_whitespace().next()?;
+                let is_path = program.starts_with('/') && program.chars().all(is_plain);
+                let is_missing = has_data && is_path && !Path::new(program).exists();
+                is_missing.then(|| format!("there is no {program}"))
+            }
+        }
+    }
+
+    pub(super) async fn attempt(&self) -> CheckResult {
+        if let Some(why) = self.obstacle(false) {
+            return CheckResult::Unknown(why);
+        }
+        match &self.target {
+            Target::Http { url, statuses, text } => self.request(url, statuses, text).await,
+            Target::Tcp { address, text } => {
+                match timeout(self.timeout, greet(address, text)).await {
+                    Ok(result) => result,
+                    Err(_elapsed) => self.overdue(),
+                }
+            }
+            Target::Gateway(address) => self.ping(*address).await,
+            Target::Command(line) => {
+                let outcome = run(&call("/bin/sh", &["-c", line], self.timeout)).await;
+                self.result_of(&outcome)
+            }
+        }
+    }
+
+    fn overdue(&self) -> CheckResult {
+        CheckResult::Failed(format!("no answer within {} s", self.timeout.as_secs_f64()))
+    }
+
+    fn result_of(&self, outcome: &Outcome) -> CheckResult {
+        match outcome.ended {
+            Ended::Exited(0) => CheckResult::Passed,
+            Ended::Overdue => self.overdue(),
+            // The program is missing or not executable, perhaps during an upgrade.
+            Ended::Exited(126 | 127) | Ended::Impossible(_) => {
+                CheckResult::Unknown(outcome.reason())
+            }
+            Ended::Exited(_) | Ended::Killed(_) => CheckResult::Failed(outcome.reason()),
+        }
+    }
+
+    async fn request(&self, url: &str, good: &[RangeInclusive<u16>], text: &str) -> CheckResult {
+        let seconds = self.timeout.as_secs_f64().to_string();
+        let arguments = ["-q", "-sSgk", "--noproxy", "*", "-w", "\n%{http_code}", "-K", "-", "-m"];
+        let mut call = call("curl", &arguments, self.timeout + START_TIME);
+        call.arguments.push(seconds.into());
+        // The address may contain a password, and every user can read a command line.
+        let quoted = url.replace('\\', "\\\\").replace('"', "\\\"");
+        (call.input, call.keep) = (format!("url \"{quoted}\"\n").into_bytes(), MAX_RESPONSE);
+        let outcome = run(&call).await;
+        match outcome.ended {
+            Ended::Exited(0) => {}
+            Ended::Exited(CURL_TIMEOUT) | Ended::Overdue => return self.overdue(),
+            Ended::Exited(_) => {
+                return CheckResult::Failed(text::printable(outcome.stderr.text().trim()).into());
+            }
+            Ended::Killed(signal) => {
+                return CheckResult::Unknown(format!("curl was ended by signal {signal}"));
+            }
+            Ended::Impossible(why) => return CheckResult::Unknown(why),
+        }
+        let output = outcome.stdout.text();
+        let (body, status) = output.rsplit_once('\n').unwrap_or_default();
+        let status: u16 = status.parse().unwrap_or_default();
+        if !good.iter().any(|range| range.contains(&status)) {
+            CheckResult::Failed(format!("the response has status {status}"))
+        } else if body.contains(text) {
+            CheckResult::Passed
+        } else {
+            CheckResult::Failed(format!("the response does not contain {text:?}"))
+        }
+    }
+
+    async fn ping(&self, address: IpAddr) -> CheckResult {
+        let (seconds, address) = (self.timeout.as_secs_f64().to_string(), address.to_string());
+        let arguments = ["-n", "-q", "-c", "1", "-W", &seconds, &address];
+        let outcome = run(&call("ping", &arguments, self.timeout + START_TIME)).await;
+        if outcome.ended == Ended::Exited(1) {
+            return CheckResult::Failed(format!("{address} does not answer"));
+        }
+        self.result_of(&outcome)
+    }
+}
+
+fn call(program: &str, arguments: &[&str], limit: Duration) -> Call {
+    Call { arguments: arguments.iter().map(OsString::from).collect(), limit, ..Call::new(program) }
+}
+
+/// Connects to a server, and reads until it has sent `text`.
+async fn greet(address: &str, text: &str) -> CheckResult {
+    let mut stream = match TcpStream::connect(address).await {
+        Ok(stream) => stream,
+        Err(why) => {
+            let errno = why.raw_os_error().map(Errno::from_raw);
+            let is_local = matches!(errno, Some(Errno::EMFILE | Errno::ENFILE | Errno::ENOMEM));
+            let why = format!("{address}: {why}");
+            return if is_local { CheckResult::Unknown(why) } else { CheckResult::Failed(why) };
+        }
+    };
+    let (mut received, mut searched, wanted) = (Vec::new(), 0, text.as_bytes());
+    while !wanted.is_empty() && !received[searched..].windows(wanted.len()).any(|it| it == wanted) {
+        searched = received.len().saturating_sub(wanted.len());
+        let is_full = received.len() >= MAX_RESPONSE;
+        if is_full || !matches!(stream.read_buf(&mut received).await, Ok(1..)) {
+            return CheckResult::Failed(format!("the greeting does not contain {text:?}"));
+        }
+    }
+    CheckResult::Passed
+}

@@ -1,0 +1,127 @@
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
+
+use super::*;
+use crate::{Plan, Types};
+
+fn parse(element: &str) -> Result<Check, String> {
+    let element = element.replacen(' ', " name=\"c\" ", 1);
+    let text = format!("<cluster><rm><service name=\"s\"><{element}/></service></rm></cluster>");
+    let tree = confdb::load::xml::load("cluster.conf", text.as_bytes()).tree;
+    checks_of(&Plan::read(&tree, &Types::new()).services[0]).remove(0).1
+}
+
+async fn attempt(element: &str) -> CheckResult {
+    parse(element).expect("it is valid").attempt().await
+}
+
+fn failed(why: &str) -> CheckResult {
+    CheckResult::Failed(why.to_owned())
+}
+
+/// A server that sends this to every client at once. Returns its address.
+async fn serve(response: &'static str) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let _ = stream.write_all(response.as_bytes()).await;
+            let _ = stream.shutdown().await;
+            let _ = stream.read_to_end(&mut Vec::new()).await;
+        }
+    });
+    address
+}
+
+#[test]
+fn invalid_checks_name_the_attribute() {
+    for (element, error) in [
+        ("check_http text=\"x\"", "its url is not given"),
+        ("check_http url=\"file:///x\"", "its url is not of the form"),
+        ("check_http url=\"http://a/&#10;-o\"", "its url is not of the form"),
+        ("check_http url=\"http://a\" status=\"300-200\"", "status \"300-200\" is not a list"),
+        ("check_tcp address=\"a\"", "address \"a\" is not HOST:PORT"),
+        ("check_gateway address=\"-f\"", "address \"-f\" is not an IP address"),
+        ("check_command command=\"true\" interval=\"0\"", "interval \"0\" is not a time"),
+        ("check_command command=\"true\" timeout=\"2d\"", "timeout \"2d\" is not a time"),
+        ("check_command command=\"true\" failures=\"0\"", "failures \"0\" is not a number"),
+    ] {
+        let found = parse(element).expect_err(element);
+        assert!(found.starts_with(error), "{element}: {found}");
+    }
+}
+
+#[test]
+fn only_failures_in_a_row_count_and_none_while_the_server_starts() {
+    let results = |element: &str, attempts: &[(u64, bool)]| {
+        let check = parse(element).unwrap();
+        let mut counter = Counter::default();
+        let count = |(age, passes): &(u64, bool)| {
+            let attempt = if *passes { CheckResult::Passed } else { failed("") };
+            let result = counter.count(&check, Duration::from_secs(*age), attempt);
+            result.map_or('.', |it| if it == CheckResult::Passed { '+' } else { '-' })
+        };
+        attempts.iter().map(count).collect::<String>()
+    };
+    let command = "check_command command=\"true\"";
+    assert_eq!(
+        results(command, &[0, 1, 2, 29, 30, 31, 32, 33].map(|age| (age, false))),
+        "......--"
+    );
+    let attempts = [true, false, false, true, false, false, false, true];
+    assert_eq!(results(command, &attempts.map(|passes| (1, passes))), "+..+..-+");
+    let attempts = [0, 2, 4, 6, 9, 10].map(|age| (age, age > 4));
+    assert_eq!(results("check_gateway address=\"127.0.0.1\"", &attempts), "..-..+");
+}
+
+#[test]
+fn the_defaults_detect_a_frozen_server_within_seven_seconds() {
+    let check = parse("check_http url=\"http://a/\"").unwrap();
+    assert!(check.interval + check.timeout * check.failures <= Duration::from_secs(7));
+}
+
+#[tokio::test]
+async fn http_compares_the_status_and_the_text() {
+    let address = serve("HTTP/1.0 503 Busy\r\n\r\nno backend\n200").await;
+    let http = format!("check_http timeout=\"30\" url=\"http://{address}/[1]\"");
+    assert_eq!(attempt(&http).await, failed("the response has status 503"));
+    let http = format!("{http} status=\"200, 500-503\"");
+    assert_eq!(attempt(&format!("{http} text=\"backend\"")).await, CheckResult::Passed);
+    let missing = failed("the response does not contain \"503\"");
+    assert_eq!(attempt(&format!("{http} text=\"503\"")).await, missing);
+}
+
+#[tokio::test]
+async fn tcp_compares_the_greeting() {
+    let tcp = format!("check_tcp timeout=\"30\" address=\"{}\"", serve("220 ready\r\n").await);
+    assert_eq!(attempt(&tcp).await, CheckResult::Passed);
+    assert_eq!(attempt(&format!("{tcp} text=\"ready\"")).await, CheckResult::Passed);
+    let missing = failed("the greeting does not contain \"SSH\"");
+    assert_eq!(attempt(&format!("{tcp} text=\"SSH\"")).await, missing);
+}
+
+#[tokio::test]
+async fn a_check_without_an_answer_has_failed() {
+    // The kernel accepts connections for a frozen server.
+    let frozen = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = frozen.local_addr().unwrap();
+    for element in [
+        format!("check_http url=\"http://{address}/\""),
+        format!("check_tcp address=\"{address}\" text=\"220\""),
+        "check_command command=\"sleep 100\"".to_owned(),
+    ] {
+        let result = attempt(&format!("{element} timeout=\"200ms\"")).await;
+        assert_eq!(result, failed("no answer within 0.2 s"), "{element}");
+    }
+}
+
+#[tokio::test]
+async fn a_command_that_cannot_run_has_no_result() {
+    let command = |line: &str| format!("check_command timeout=\"30\" command=\"{line}\"");
+    assert_eq!(attempt(&command("true")).await, CheckResult::Passed);
+    assert_eq!(attempt(&command("echo too slow; false")).await, failed("too slow"));
+    assert!(matches!(attempt(&command("/no/such")).await, CheckResult::Unknown(_)));
+    let check = parse(&command("/no/such -v")).unwrap();
+    assert_eq!(check.obstacle(true).as_deref(), Some("there is no /no/such"));
+    assert_eq!(check.obstacle(false), None, "it may be on a shared disk");
+}

@@ -1,0 +1,241 @@
+//! Recovery after a failed health check, and the count of recent restarts.
+//!
+//! A failed check stops a service only if it can start at once on a node that has not been tried
+//! since the checks last passed. So a check that fails everywhere leaves the service running. Every
+//! node checks the gateways, and the service moves only to a node that reaches them.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Goal, Phase, RULES_4, Services, shorten};
+use crate::policy::Recovery;
+
+/// Seconds for which a restart is counted, and the maximum number for one service.
+const RESTART_WINDOW: u64 = 86_400;
+const MAX_RESTARTS: usize = 100;
+
+/// A service is in a crash loop with this many restarts within this many seconds.
+const LOOP_RESTARTS: usize = 3;
+const LOOP_WINDOW: u64 = 900;
+
+/// Result of the checks of a service on one node. That of several checks is the maximum.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Verdict {
+    Passes,
+    /// There were too few attempts for a result.
+    Pending,
+    /// A check cannot be made, or is new and has never passed. This causes no recovery.
+    Unknown(String),
+    Fails(String),
+}
+
+/// The checks of a service, as one node reports them.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct CheckStatus {
+    /// Version of the configuration.
+    pub version: u64,
+    pub gateway: Verdict,
+    /// The other checks with the generation of the service, while it runs on that node.
+    pub server: Option<(u64, Verdict)>,
+}
+
+/// A report of a node about the health of a service.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HealthReport {
+    /// `None` if the service has no checks any more.
+    Checks(Option<CheckStatus>),
+    /// An independent subtree has failed for this reason, and was recovered on its own.
+    Repaired(String),
+}
+
+/// Replicated health of one service.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Health {
+    checks: BTreeMap<u32, CheckStatus>,
+    /// Nodes on which a recovery was tried since the checks last passed.
+    tried: BTreeSet<u32>,
+    /// Unix times of the recent restarts after failures, on any node.
+    restarts: VecDeque<u64>,
+    /// Node and reason of the last one.
+    last_failure: String,
+}
+
+/// Recent restarts of a service after failures.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+pub struct Restarts {
+    /// Number in the last 24 hours, at most 100.
+    pub count: usize,
+    /// Unix time, node and reason of the last one.
+    pub last_at: u64,
+    pub last_failure: String,
+    /// Number in the last 15 minutes and the Unix time of the first, if that is a crash loop.
+    #[serde(skip)]
+    pub crash_loop: Option<(usize, u64)>,
+}
+
+impl Services {
+    /// Whether all managers run health checks and count restarts.
+    pub(crate) const fn supports_checks(&self) -> bool {
+        self.rules >= RULES_4
+    }
+
+    pub(super) fn on_health(&mut self, from: u32, name: &str, report: HealthReport, at: u64) {
+        if !self.supports_checks() || !self.services.contains_key(name) {
+            return;
+        }
+        self.clock = at;
+        let health = self.health.entry(name.to_owned()).or_default();
+        match report {
+            HealthReport::Checks(None) => drop(health.checks.remove(&from)),
+            HealthReport::Checks(Some(status)) => {
+                health.checks.insert(from, status);
+            }
+            HealthReport::Repaired(words) => {
+                let words = shorten(words);
+                self.count_restart(name, &words);
+                self.log_event(name, &format!("a part of it failed: {words}"));
+            }
+        }
+        let all_pass = self.check_verdict(name).is_none_or(|it| it == Verdict::Passes);
+        // Without a gateway on any node, a server may still need another restart.
+        let serves = self.owner_checks(name).is_some_and(|(_, it)| *it == Verdict::Passes);
+        let healthy = self.services[name].owner.filter(|_| serves);
+        let tried = &mut self.health.entry(name.to_owned()).or_default().tried;
+        tried.retain(|id| !all_pass && Some(*id) != healthy);
+        self.touch(name);
+        self.settle();
+    }
+
+    /// Drops the reports of managers that have left.
+    pub(super) fn expire_checks(&mut self, stays: impl Fn(u32) -> bool) {
+        for health in self.health.values_mut() {
+            health.checks.retain(|id, _| stays(*id));
+            health.tried.retain(|id| stays(*id));
+        }
+    }
+
+    /// Records that a service has failed on its owner, and restarts.
+    pub(super) fn count_restart(&mut self, name: &str, words: &str) {
+        let owner = self.services.get(name).and_then(|it| it.owner);
+        let Some(owner) = owner.filter(|_| self.supports_checks()) else { return };
+        let (health, now) = (self.health.entry(name.to_owned()).or_default(), self.clock);
+        health.restarts.retain(|at| now.saturating_sub(*at) < RESTART_WINDOW);
+        if health.restarts.len() >= MAX_RESTARTS {
+            health.restarts.pop_front();
+        }
+        health.restarts.push_back(now);
+        health.last_failure = format!("on {}: {words}", self.policies.name(owner));
+    }
+
+    /// Forgets the failures of a service, which an operator has restarted or enabled.
+    pub(super) fn forget_failures(&mut self, name: &str) {
+        if let Some(health) = self.health.get_mut(name) {
+            *health = Health { checks: std::mem::take(&mut health.checks), ..Health::default() };
+        }
+    }
+
+    /// The recent restarts of a service at the Unix time `now`.
+    pub(crate) fn recent_restarts(&self, name: &str, now: u64) -> Option<Restarts> {
+        let health = self.health.get(name)?;
+        let within = |window: u64| {
+            health.restarts.iter().copied().filter(move |at| now.saturating_sub(*at) < window)
+        };
+        let count = within(LOOP_WINDOW).count();
+        let first = within(LOOP_WINDOW).min().filter(|_| count >= LOOP_RESTARTS);
+        Some(Restarts {
+            count: within(RESTART_WINDOW).count(),
+            last_at: within(RESTART_WINDOW).next_back()?,
+            last_failure: health.last_failure.clone(),
+            crash_loop: first.map(|first| (count, first)),
+        })
+    }
+
+    /// The reports of a node, by service.
+    pub(crate) fn checks_on(&self, node: u32) -> impl Iterator<Item = (&String, &CheckStatus)> {
+        self.health.iter().filter_map(move |(name, it)| Some((name, it.checks.get(&node)?)))
+    }
+
+    /// The result of all checks of a service. `None` if it has none, or is frozen.
+    pub(crate) fn check_verdict(&self, name: &str) -> Option<Verdict> {
+        self.health.get(name).filter(|it| !it.checks.is_empty())?;
+        self.services.get(name).filter(|it| !it.frozen)?;
+        Some(
+            self.owner_checks(name).map_or(Verdict::Pending, |(one, other)| one.max(other).clone()),
+        )
+    }
+
+    /// The results for the gateways and the server of a running service, unless they are outdated.
+    fn owner_checks(&self, name: &str) -> Option<(&Verdict, &Verdict)> {
+        let service = self.services.get(name).filter(|it| it.phase == Phase::Started)?;
+        let status = self.health.get(name)?.checks.get(&service.owner?)?;
+        let (generation, server) = status.server.as_ref()?;
+        let is_current =
+            *generation == service.generation && status.version >= self.policies.version;
+        is_current.then_some((&status.gateway, server))
+    }
+
+    fn gateway(&self, name: &str, node: u32) -> Option<&Verdict> {
+        Some(&self.health.get(name)?.checks.get(&node)?.gateway)
+    }
+
+    /// Why the check of a gateway of the service fails on this node.
+    pub(crate) fn lost_gateway(&self, name: &str, node: u32) -> Option<&str> {
+        if let Verdict::Fails(words) = self.gateway(name, node)? { Some(words) } else { None }
+    }
+
+    pub(super) fn fails_check(&self, name: &str) -> bool {
+        matches!(self.check_verdict(name), Some(Verdict::Fails(_)))
+    }
+
+    /// Restarts or moves a running service whose check fails, if that may help.
+    pub(super) fn recovers_from_check(&mut self, name: &str, owner: u32) -> bool {
+        let Some((node, words, is_server)) = self.recovery_target(name, owner) else {
+            return false;
+        };
+        self.count_restart(name, &words);
+        let tried = &mut self.health.entry(name.to_owned()).or_default().tried;
+        tried.insert(node);
+        tried.extend(is_server.then_some(owner));
+        let is_limited = self.policies.services.get(name).is_some_and(|it| it.max_restarts > 0);
+        let service = self.services.entry(name.to_owned()).or_default();
+        if node == owner {
+            service.count += 1;
+            service.restarts.extend(is_limited.then_some(self.clock));
+        }
+        (service.goal, service.target, service.recovers) = (Goal::Run, Some(node), true);
+        self.enter(name, Phase::Stopping, &format!("it failed: {words}"));
+        true
+    }
+
+    /// The node for the next start, the reason, and whether that concerns the server.
+    fn recovery_target(&self, name: &str, owner: u32) -> Option<(u32, String, bool)> {
+        let (gateway, server) = self.owner_checks(name).filter(|_| self.fails_check(name))?;
+        let (policy, tried) = (self.policies.services.get(name)?, &self.health.get(name)?.tried);
+        let judged = self.judge(name);
+        let able = judged.iter().filter_map(|(id, verdict)| Some((verdict.as_ref().ok()?, *id)));
+        let able = able.filter(|(_, id)| !tried.contains(id) && self.lacks(name).is_none());
+        let moves = matches!(policy.recovery, Recovery::Restart | Recovery::Relocate);
+        let is_ready =
+            |id: u32| self.gateway(name, id) == Some(&Verdict::Passes) && self.is_free(name, id);
+        let other = able.clone().filter(|(_, id)| moves && *id != owner && is_ready(*id)).min();
+        let other = other.map(|(_, id)| id);
+        if let (Verdict::Fails(words), Some(node)) = (gateway, other) {
+            return Some((node, shorten(words.clone()), false));
+        }
+        let Verdict::Fails(words) = server else { return None };
+        let counts =
+            |at: &&u64| policy.restart_expire == 0 || **at + policy.restart_expire > self.clock;
+        let count = self.services[name].restarts.iter().filter(counts).count();
+        let limit = usize::try_from(policy.max_restarts).unwrap_or(usize::MAX);
+        let restarts = matches!(policy.recovery, Recovery::Restart | Recovery::RestartDisable)
+            && (limit == 0 || count < limit);
+        let here = able.map(|(_, id)| id).find(|id| *id == owner && self.is_free(name, owner));
+        // A restart is better than nothing if the service should move, and cannot.
+        let node = here.filter(|_| restarts).or(other).or(here.filter(|_| moves))?;
+        Some((node, shorten(words.clone()), true))
+    }
+}

@@ -1,0 +1,121 @@
+//! Failed health checks, and the count of restarts.
+
+use super::modes::{configure, maintain, new};
+use super::{WWW, ask, done, job};
+use crate::machine::promotion::Message;
+use crate::machine::recovery::{CheckStatus, HealthReport, Verdict};
+use crate::machine::{Job, Operation, Outcome, Phase, RULES, RULES_3, Services};
+use crate::policy::Recovery;
+
+fn with_recovery(recovery: Recovery) -> Services {
+    let mut services = new();
+    services.on_rules(RULES);
+    configure(&mut services, |it| it.services.get_mut(WWW).unwrap().recovery = recovery);
+    services
+}
+
+/// Runs two nodes until nothing changes. `gateways` and `servers` are the nodes on which these
+/// checks pass, and `starts` those that can start the service. Returns the node of each start.
+fn run(services: &mut Services, gateways: &[u32], servers: &[u32], starts: &[u32]) -> Vec<u32> {
+    let mut started = Vec::new();
+    for _ in 0..20 {
+        for id in [2, 1] {
+            match job(services, id) {
+                Some(Job::Stop) => done(services, id, Outcome::Stopped),
+                Some(Job::Start) => {
+                    started.push(id);
+                    let failure = Outcome::NotStarted("no disk".to_owned());
+                    done(
+                        services,
+                        id,
+                        if starts.contains(&id) { Outcome::Started } else { failure },
+                    );
+                }
+                Some(Job::Look | Job::Watch) | None => {}
+            }
+            let verdict = |good: &[u32]| {
+                if good.contains(&id) { Verdict::Passes } else { Verdict::Fails("no".to_owned()) }
+            };
+            let it = &services.services()[WWW];
+            let runs = it.phase == Phase::Started && it.owner == Some(id);
+            let status = CheckStatus {
+                version: services.policies().version,
+                gateway: verdict(gateways),
+                server: runs.then(|| (it.generation, verdict(servers))),
+            };
+            let report = HealthReport::Checks(Some(status));
+            services.on_message(id, Message::Health(WWW.to_owned(), report, 2));
+        }
+    }
+    assert_eq!(services.services()[WWW].phase, Phase::Started, "a check never leaves it stopped");
+    started
+}
+
+const BOTH: &[u32] = &[1, 2];
+
+#[test]
+fn a_check_that_fails_everywhere_leaves_the_service_running() {
+    for (recovery, starts) in [
+        (Recovery::Restart, &[1, 2][..]),
+        (Recovery::Relocate, &[2]),
+        (Recovery::RestartDisable, &[1]),
+        (Recovery::Disable, &[]),
+    ] {
+        let mut services = with_recovery(recovery);
+        assert_eq!(run(&mut services, BOTH, &[], BOTH), starts, "{recovery:?}");
+        assert!(services.fails_check(WWW));
+    }
+}
+
+#[test]
+fn a_check_that_has_passed_again_causes_another_recovery() {
+    let mut services = with_recovery(Recovery::Restart);
+    assert_eq!(run(&mut services, BOTH, &[2], BOTH), [1, 2]);
+    assert_eq!(run(&mut services, BOTH, &[1], BOTH), [2, 1]);
+}
+
+#[test]
+fn a_service_moves_only_to_a_node_with_its_gateway() {
+    let mut services = with_recovery(Recovery::Restart);
+    assert_eq!(run(&mut services, &[], BOTH, BOTH), [0; 0]);
+    assert_eq!(run(&mut services, &[2], BOTH, BOTH), [2]);
+    ask(&mut services, 1, Operation::Disable);
+    done(&mut services, 2, Outcome::Stopped);
+    ask(&mut services, 1, Operation::Enable { target: None, only: false });
+    assert_eq!(run(&mut services, &[2], BOTH, BOTH), [2], "the first node would be chosen");
+}
+
+#[test]
+fn a_node_that_cannot_start_the_service_is_tried_once() {
+    assert_eq!(run(&mut with_recovery(Recovery::Restart), &[2], BOTH, &[1]), [2, 1]);
+}
+
+#[test]
+fn checks_cause_nothing_in_maintenance_or_beside_an_old_manager() {
+    let mut services = with_recovery(Recovery::Restart);
+    maintain(&mut services, true);
+    assert_eq!(run(&mut services, &[2], &[], BOTH), [0; 0]);
+    assert!(services.fails_check(WWW));
+    services.on_rules(RULES_3);
+    maintain(&mut services, false);
+    assert_eq!(run(&mut services, &[2], &[], BOTH), [0; 0]);
+    assert!(services.health.is_empty());
+}
+
+#[test]
+fn three_restarts_are_a_crash_loop_until_they_are_old_or_reset() {
+    let mut services = with_recovery(Recovery::Restart);
+    let seen = |services: &Services, now| {
+        services.recent_restarts(WWW, now).map(|it| (it.count, it.crash_loop.is_some()))
+    };
+    for count in 1..=101 {
+        for result in [Outcome::Broken("it ended".to_owned()), Outcome::Stopped, Outcome::Started] {
+            done(&mut services, 1, result);
+        }
+        assert_eq!(seen(&services, 2), Some((count.min(100), count >= 3)));
+    }
+    assert_eq!(services.recent_restarts(WWW, 2).unwrap().last_failure, "on iscsi1: it ended");
+    assert_eq!((seen(&services, 902), seen(&services, 86_402)), (Some((100, false)), None));
+    ask(&mut services, 1, Operation::Restart);
+    assert_eq!(seen(&services, 3), None);
+}

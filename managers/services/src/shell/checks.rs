@@ -1,0 +1,197 @@
+//! Runs the health checks of the services, and reports their results to all managers.
+//!
+//! Gateways are checked on every node, and everything else only while the service runs here. Each
+//! check has a task of its own, so that neither an agent nor another check delays it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use common::now::Now;
+use common::outbox::Outbox;
+use resources::Service;
+use resources::internal::{Check, CheckResult, checks_of};
+use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
+
+use crate::machine::promotion::Message;
+use crate::machine::recovery::{CheckStatus, HealthReport, Verdict};
+use crate::machine::{Phase, Services, shorten};
+
+/// The checks of all services on this node.
+#[derive(Default)]
+pub(super) struct Checks {
+    services: BTreeMap<String, Checked>,
+    /// Version of the configuration.
+    version: u64,
+    changed: Arc<Notify>,
+    outbox: Outbox<(String, Option<CheckStatus>)>,
+}
+
+/// A service that has checks.
+struct Checked {
+    definition: Arc<Service>,
+    /// The checks that are not those of gateways.
+    others: Vec<Definition>,
+    gateway: Running,
+    /// The `others` while the service runs here, with its generation.
+    server: Option<(u64, Running)>,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+struct Definition {
+    id: String,
+    check: Result<Check, String>,
+    /// Generation of the running service to which this check was added. A typing error must not
+    /// interrupt that service, so the check has to pass once before it can fail.
+    added_in: Option<u64>,
+}
+
+/// Checks that run until this is dropped.
+struct Running {
+    verdicts: Vec<watch::Receiver<Verdict>>,
+    _tasks: JoinSet<()>,
+}
+
+impl Running {
+    fn start(checks: &[Definition], generation: u64, changed: &Arc<Notify>) -> Self {
+        let (mut tasks, mut verdicts) = (JoinSet::new(), Vec::new());
+        for it in checks.iter().cloned() {
+            let (sender, receiver) = watch::channel(Verdict::Pending);
+            verdicts.push(receiver);
+            tasks.spawn(run(it, generation, sender, Arc::clone(changed)));
+        }
+        Self { verdicts, _tasks: tasks }
+    }
+
+    fn verdict(&self) -> Verdict {
+        self.verdicts.iter().map(|it| it.borrow().clone()).max().unwrap_or(Verdict::Passes)
+    }
+}
+
+async fn run(it: Definition, generation: u64, to: watch::Sender<Verdict>, changed: Arc<Notify>) {
+    let mut is_new = it.added_in == Some(generation);
+    let text = |why: String| format!("{}: {}", it.id, shorten(why).replace('\n', "; "));
+    let mut report = |result: Option<CheckResult>| {
+        is_new &= result != Some(CheckResult::Passed);
+        let verdict = match result {
+            None => Verdict::Pending,
+            Some(CheckResult::Passed) => Verdict::Passes,
+            Some(CheckResult::Failed(why)) if is_new => {
+                Verdict::Unknown(format!("{}; it is new, and has never passed", text(why)))
+            }
+            Some(CheckResult::Failed(why)) => Verdict::Fails(text(why)),
+            Some(CheckResult::Unknown(why)) => Verdict::Unknown(text(why)),
+        };
+        // The first reason stays: the output of a command may differ each time.
+        if std::mem::discriminant(&*to.borrow()) != std::mem::discriminant(&verdict) {
+            to.send_replace(verdict);
+            changed.notify_one();
+        }
+    };
+    match &it.check {
+        Ok(check) => check.watch(report).await,
+        Err(why) => report(Some(CheckResult::Unknown(why.clone()))),
+    }
+}
+
+impl Checks {
+    /// Whether the configuration has no checks.
+    pub(super) fn is_empty(&self) -> bool {
+        self.services.is_empty()
+    }
+
+    /// Waits until the result of a check changes.
+    pub(super) async fn changed(&self) {
+        self.changed.notified().await;
+    }
+
+    /// Times at which reports are sent again.
+    pub(super) fn deadlines(&self) -> impl Iterator<Item = Duration> {
+        self.outbox.deadlines()
+    }
+
+    /// Applies a new configuration. The checks of a changed service begin again, because its
+    /// resources may restart.
+    pub(super) fn configure(
+        &mut self,
+        version: u64,
+        definitions: &BTreeMap<String, Arc<Service>>,
+        state: &Services,
+    ) {
+        self.version = version;
+        let mut before = std::mem::take(&mut self.services);
+        for (name, definition) in definitions {
+            let checked = match before.remove(name) {
+                Some(old) if old.definition.root == definition.root => Some(old),
+                old => {
+                    let runs = state.services().get(name).filter(|it| it.phase == Phase::Started);
+                    self.define(definition, old, runs.map(|it| it.generation))
+                }
+            };
+            self.services.extend(checked.map(|it| (name.clone(), it)));
+        }
+    }
+
+    /// Returns `None` for a service without checks. `generation` is that of a running service.
+    fn define(
+        &self,
+        definition: &Arc<Service>,
+        old: Option<Checked>,
+        generation: Option<u64>,
+    ) -> Option<Checked> {
+        let known = old.map(|it| it.others).unwrap_or_default();
+        let (mut gateways, mut others) = (Vec::new(), Vec::new());
+        for (id, check) in checks_of(definition) {
+            if check.as_ref().is_ok_and(Check::is_gateway) {
+                gateways.push(Definition { id, check, added_in: None });
+            } else {
+                let same = known.iter().find(|it| it.check == check);
+                others.push(Definition {
+                    id,
+                    check,
+                    added_in: same.map_or(generation, |it| it.added_in),
+                });
+            }
+        }
+        if gateways.is_empty() && others.is_empty() {
+            return None;
+        }
+        let gateway = Running::start(&gateways, 0, &self.changed);
+        Some(Checked { definition: Arc::clone(definition), others, gateway, server: None })
+    }
+
+    /// Starts and ends checks, and returns the reports that the state lacks. `state` is `None`
+    /// while this node may not act.
+    pub(super) fn step(&mut self, now: Now, me: u32, state: Option<&Services>) -> Vec<Message> {
+        let Some(state) = state.filter(|it| it.supports_checks()) else {
+            self.services.values_mut().for_each(|it| it.server = None);
+            self.outbox.clear();
+            return Vec::new();
+        };
+        let mut reported: BTreeMap<&String, &CheckStatus> = state.checks_on(me).collect();
+        let mut needed = Vec::new();
+        for (name, it) in &mut self.services {
+            let record = state.services().get(name);
+            let runs = record
+                .filter(|it| it.phase == Phase::Started && it.owner == Some(me) && !it.frozen);
+            let generation = runs.map(|it| it.generation);
+            if it.server.as_ref().map(|(generation, _)| *generation) != generation {
+                it.server =
+                    generation.map(|at| (at, Running::start(&it.others, at, &self.changed)));
+            }
+            let server = it.server.as_ref().map(|(at, running)| (*at, running.verdict()));
+            let status =
+                CheckStatus { version: self.version, gateway: it.gateway.verdict(), server };
+            if reported.remove(name) != Some(&status) && record.is_some() {
+                needed.push((name.clone(), Some(status)));
+            }
+        }
+        needed.extend(reported.into_keys().map(|name| (name.clone(), None)));
+        self.outbox.on_view(state.present());
+        let due = self.outbox.due_by_key(now.elapsed, needed, |it| it.0.clone(), PartialEq::eq);
+        let message =
+            |(name, status)| Message::Health(name, HealthReport::Checks(status), now.unix);
+        due.into_iter().map(message).collect()
+    }
+}

@@ -1,0 +1,134 @@
+//! Several failures in a row, a lost gateway, and a restart of all nodes.
+
+use std::path::Path;
+use std::process::Command;
+use std::time::Instant;
+
+use lab::power::has;
+use lab::systemd::Machines;
+
+use super::super::figure;
+use super::super::units::managed;
+use super::{CLIENT, URL, with_site};
+
+const BLOCK: &str = "nft 'add table ip gw; add chain ip gw in { type filter hook input priority 0; \
+                     }; add rule ip gw in icmp type echo-reply drop'";
+const UNBLOCK: &str = "nft delete table ip gw";
+
+#[test]
+fn haproxy_returns_from_a_freeze_a_crash_and_a_lost_gateway() {
+    with_site(|site| {
+        site.add(&format!("--check-http {URL} --check-gateway {}", site.rack.address()));
+        site.ok(CLIENT, &format!("curl -s -m 5 {URL} | grep -x iscsi1"));
+        for (signal, count) in [("STOP", 1), ("KILL", 2)] {
+            let before = Instant::now();
+            site.interrupt(0, signal, count);
+            figure(&format!("from SIG{signal} to the next answer"), &[before.elapsed()]);
+            site.ok(0, "cluster wait --services");
+        }
+
+        // Without a better node, the service stays.
+        site.ok(1, BLOCK);
+        site.until(0, "cluster status | grep 'service:www would lack its gateway on iscsi2'");
+        site.ok(0, BLOCK);
+        site.until(0, "cluster status | grep 'PROBLEM service:www runs, but its check fails'");
+        site.until_served_by(0);
+        site.ok(0, "cluster service show www | grep 'restarts *2 in 24 h'");
+        site.ok(1, UNBLOCK);
+        site.until_served_by(1);
+        site.ok(0, UNBLOCK);
+
+        site.until(1, "cluster status | grep 'WARNING service:www was restarted 3 times in'");
+        site.ok(1, "! cluster status");
+        let monitor = "timeout 50 cluster-monitor >/dev/null 2>&1 & until curl -s -m 5 \
+                       http://127.0.0.1:9664/metrics | grep 'recent_restarts.*www.* 3$'; do sleep \
+                       0.2; done; curl -s http://127.0.0.1:9664/; kill $!";
+        assert!(site.ok(1, monitor).contains("Restarts: 3 in 24 h"));
+        site.ok(1, "cluster status --full | grep ': cluster service restart service:www$'");
+        site.ok(1, "cluster service restart service:www");
+        site.until(1, "! cluster status --full | grep service:www | grep -v ' started '");
+        assert_eq!(site.ok(1, "fence_tool history"), "");
+    });
+}
+
+#[test]
+fn a_wrong_check_never_stops_a_service() {
+    with_site(|site| {
+        let wrong = "--check-command false,grace=0,failures=1";
+        site.add("");
+        let failed = site.ok(0, &format!("! cluster service change www {wrong} 2>&1"));
+        assert!(failed.contains("it is new, and has never passed"), "{failed}");
+        site.ok(0, "! cluster service show www | grep restarts");
+
+        site.ok(0, "! cluster service restart www || ! cluster wait --services");
+        site.until(0, "cluster status | grep 'PROBLEM service:www runs, but its check fails'");
+        site.until_served_by(1);
+        site.ok(0, "cluster service show www | grep 'restarts *2 in 24 h'");
+        site.ok(0, "cluster service change www --without check_command");
+        site.ok(0, "! cluster service show www | grep checks");
+    });
+}
+
+#[test]
+fn the_log_names_the_resource_behind_a_fencing_after_all_nodes_were_off() {
+    with_site(|site| {
+        site.add("");
+        let stuck = site.script.replace("/haproxy", "/iscsi1.stuck");
+        site.ok(1, &format!("touch {stuck}; cluster service move www; rm {stuck}"));
+        site.until_served_by(1);
+        let lines = [
+            "fencing  *iscsi1 must be fenced, .*: service:www: script:haproxy: ",
+            "fencing  *iscsi1 .* fenced by iscsi2",
+            "service  *service:www started (iscsi2)",
+        ];
+        let lib = "${CLUSTER_LIB_DIR:?}";
+        site.until(1, &format!("grep 'started (iscsi2)' {lib}/service-events.jsonl"));
+        site.until(1, &format!("grep 'fenced by' {lib}/fencing-events.jsonl"));
+        site.ok(1, "cluster service disable www");
+        for host in 0..2 {
+            site.rack.off(host);
+        }
+        site.rack.on(&[0, 1]);
+        site.until(1, "clustat | grep 'service:www.*disabled'");
+        for line in lines {
+            site.ok(1, &format!("cluster log | grep '{line}'"));
+        }
+        site.ok(1, &format!("test $(cluster log | grep -c '{}') = 1", lines[2]));
+    });
+}
+
+/// The unit is that of Debian's package.
+#[test]
+fn systemd_replaces_a_frozen_haproxy() {
+    let Some(mut image) = managed("<rm/>").filter(|_| has(&["haproxy"])) else { return };
+    (image.managers, image.tutorial) = (true, true);
+    for file in ["/usr/sbin/haproxy", "/usr/lib/systemd/system/haproxy.service"] {
+        image = image.copy(Path::new(file), file);
+    }
+    let needed = Command::new("ldd").arg("/usr/sbin/haproxy").output().expect("it is installed");
+    for library in String::from_utf8_lossy(&needed.stdout).split_whitespace() {
+        if library.starts_with("/lib/") && ["lua", "tracing"].iter().any(|it| library.contains(it))
+        {
+            let file = std::fs::canonicalize(library).expect("it is installed");
+            image = image.copy(&file, &format!("/usr{library}"));
+        }
+    }
+    let conf = "defaults\n mode http\n timeout client 10s\nfrontend www\n bind :80\n http-request \
+                return status 200 content-type text/plain string ready\n";
+    let image = image.with("/etc/haproxy/haproxy.cfg", conf, 0o644);
+    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    (0..2).for_each(|host| hosts.boot(host, &[]));
+    hosts.until(0, "test $(clustat | grep -c ', rgmanager') = 2");
+    let parts = format!("--ip 192.168.10.101/24 --systemd haproxy --check-http {URL},text=ready");
+    let _ = hosts.run_ok(0, &format!("cluster service add lb --prefer iscsi1 {parts}"));
+    let request = format!("curl -s -m 0.5 {URL} | grep ready");
+    for (signal, count) in [("STOP", 1), ("KILL", 2)] {
+        let before = Instant::now();
+        let _ = hosts.run_ok(0, &format!("systemctl kill --signal={signal} haproxy"));
+        hosts.until(1, &format!("cluster service show lb | grep 'restarts *{count} in 24 h'"));
+        hosts.until(1, &request);
+        figure(&format!("from SIG{signal} to the next answer"), &[before.elapsed()]);
+        let _ = hosts.run_ok(0, "cluster wait --services && systemctl is-active haproxy");
+    }
+    let _ = hosts.run_ok(1, "cluster status | grep 'service:lb was restarted 2 times'");
+}
