@@ -103,6 +103,7 @@ impl Session<'_, '_, '_> {
 
     fn plan_update(&self, draft: &mut Draft, description: Document) -> Checked<Plan> {
         let old = configuration(CONF, draft.editor.original()).map_err(refusals)?;
+        let lacks_rm = find(description.tree(), "cluster.rm").is_empty();
         let text = with_state(description, &old).map_err(|why| invalid(&why))?;
         let text = access::with_list_of(draft.editor.original(), text.as_bytes());
         let text = String::from_utf8_lossy(&text);
@@ -116,6 +117,12 @@ impl Session<'_, '_, '_> {
             let remedy = format!("remove it first: cluster remove {}", quote(node));
             let what = "it is a member, and not in the description";
             return Err(Finding::problem([node], what, remedy).into());
+        }
+        let has_services = !definitions(&old.tree).is_empty();
+        if has_services && lacks_rm && !draft.force {
+            let what = "the description has no element rm, so all services would stop";
+            let remedy = "add them; to remove all services, write <rm/>";
+            return Err(Finding::problem([&draft.here.name], what, remedy).into());
         }
         // Layout and comments make no new version.
         if !between(&old, &new).is_empty() {
@@ -179,10 +186,11 @@ fn invalid(why: &dyn std::fmt::Display) -> Finding {
     Finding::new(why.to_string(), "correct the description")
 }
 
-/// Validates a text. Misspelled attributes are errors, because they would have no effect.
+/// Validates a text. Misspelled attributes and services are errors: they would have no effect.
 fn parse(text: &str) -> Checked<Configuration> {
     let conf = configuration(CONF, text.as_bytes()).map_err(refusals)?;
-    let typos = refusals(conf.warnings.iter().filter(|it| it.misspelled).cloned().collect());
+    let mut typos = refusals(conf.warnings.iter().filter(|it| it.misspelled).cloned().collect());
+    typos.extend(gate::config::ignored_elements(&conf.tree));
     if typos.is_empty() { Ok(conf) } else { Err(typos) }
 }
 
@@ -195,6 +203,18 @@ fn read(file: &Path) -> Checked<Document> {
         Document::parse(&file.display().to_string(), &load(file)?).map_err(refusals)?;
     for object in descendants(document.tree(), Handle::ROOT) {
         let name = value(document.tree(), object, PASSWORD_FILE);
+        let is_unusable = |key: &str| {
+            let letters = key.to_ascii_lowercase().replace(['-', '_'], "");
+            let is_meant = ["passwordfile", "passwdfile"].contains(&letters.as_str());
+            is_meant && (key != PASSWORD_FILE || name.is_empty())
+        };
+        // The parameters of a resource agent may have any name.
+        let keys = document.tree().keys(object).iter();
+        let mut keys = keys.filter(|_| document.tree().name(object).ends_with("device"));
+        if let Some(key) = keys.find(|key| is_unusable(&key.name)).map(|key| key.name.clone()) {
+            let what = format!("{key} would leave a fence device without its password");
+            return Err(Finding::new(what, "write password_file=\"FILE\"").into());
+        }
         if !name.is_empty() {
             let text = load(&file.with_file_name("").join(&name))?;
             let text =
@@ -277,6 +297,24 @@ mod tests {
         <clusternode name="b" nodeid="2" standby="1"/></clusternodes><fencedevices>
         <fencedevice name="f" agent="fence_apc" password_file="secret"/></fencedevices>
         <rm><service name="x"/><service name="y" autostart="1"/></rm></cluster>"#;
+
+    #[test]
+    fn words_that_would_drop_a_service_or_a_password_are_errors() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("cluster.xml");
+        std::fs::write(dir.path().join("secret"), "a").unwrap();
+        for (right, wrong, error) in [
+            ("<service name=\"x", "<Service name=\"x", "rm has no element Service"),
+            ("<rm>", "<rm><services/>", "rm has no element services"),
+            ("password_file", "password-file", "password-file would leave"),
+            ("password_file", "Passwd_file", "Passwd_file would leave"),
+            ("\"secret\"", "\"\"", "password_file would leave"),
+        ] {
+            std::fs::write(&file, DESCRIPTION.replace(right, wrong)).unwrap();
+            let found = read(&file).and_then(|it| parse(&first_version(it).unwrap()).map(drop));
+            assert!(found.unwrap_err().iter().any(|it| it.what.starts_with(error)), "{wrong}");
+        }
+    }
 
     #[test]
     fn the_state_comes_from_the_cluster_and_the_password_from_its_file() {

@@ -46,10 +46,7 @@ pub(crate) fn render(
         @for service in &parts {
             @if clone.is_some() { h2 { bdi { (service.name) } } }
             (condition(service, &duration(now - service.since(&judgement.times))))
-            @if let Some(text) = checks_text(view, &service.name) { p { "Checks: " (text) } }
-            @if let Some(text) = restarts_text(view, &service.name, now) {
-                p { "Restarts: " (text) }
-            }
+            (failures(view, &service.name, now))
             @if permission.is_operator() { (operator::buttons(&Task::for_service(view, service))) }
         }
         h2 { "Resources" }
@@ -90,6 +87,13 @@ pub(crate) fn render(
         p { a.button href="./" { "Back to the cluster" } }
     };
     Some(form_page(name, &content))
+}
+
+fn failures(view: &ServiceView, name: &str, now: i64) -> Markup {
+    html! {
+        @if let Some(text) = checks_text(view, name) { p { "Checks: " (text) } }
+        @if let Some(text) = restarts_text(view, name, now) { p { "Restarts: " (text) } }
+    }
 }
 
 fn condition(service: &Service, lasts: &str) -> Markup {

@@ -38,8 +38,9 @@ pub(super) fn section(
         let lasts = html! { time title=(clock.text(since)) { (duration(now - since)) } };
         let (reason, tasks) =
             (reason(service, explained, now - since), Task::for_service(view, service));
-        let failures = failures(view, service, now);
-        tiles.push((failures.0, tile(service, &lasts, reason, failures, &offered(tasks))));
+        let (severity, failures) = failures(view, service, now);
+        let footer = html! { (failures) (operator::buttons(&offered(tasks))) };
+        tiles.push((severity, tile(service, severity, &lasts, reason, &footer)));
     }
     for (name, instances) in &clones {
         tiles.extend(clone_tile(
@@ -119,12 +120,11 @@ fn reason<'s>(service: &'s Service, explained: &[String], lasts: i64) -> Option<
 
 fn tile(
     service: &Service,
+    severity: Severity,
     lasts: &Markup,
     reason: Option<&str>,
-    failures: (Severity, Markup),
-    tasks: &[Task],
+    footer: &Markup,
 ) -> Markup {
-    let (severity, failures) = failures;
     html! {
         li.tile.(severity.class()) {
             h3 { (details::link(&service.name)) }
@@ -145,8 +145,7 @@ fn tile(
                     (reason)
                 }
             }
-            (failures)
-            (operator::buttons(tasks))
+            (footer)
         }
     }
 }

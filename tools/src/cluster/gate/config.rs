@@ -13,6 +13,7 @@ use confdb::diff::restart_needed;
 use confdb::internal::is_check;
 use confdb::load::normalize::normalize;
 use confdb::load::{Configuration, configuration};
+use confdb::resources::TOP_LEVEL;
 use confdb::{Handle, Problem, Tree};
 
 use crate::cluster::backend::{Inspect, RealCluster};
@@ -20,8 +21,8 @@ use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
 use crate::cluster::diagnosis::safety::unfenced;
 use crate::cluster::draft::Draft;
-use crate::cluster::edit::{descendants, finding_of, findings, value};
-use crate::cluster::finding::{Finding, Level, any_problem};
+use crate::cluster::edit::{descendants, find, finding_of, findings, value};
+use crate::cluster::finding::{Finding, Level, any_problem, suggest};
 use crate::cluster::flags::EditOptions;
 use crate::cluster::modes::managers_before;
 use crate::cluster::plan::join::key_and_witness;
@@ -187,8 +188,12 @@ fn await_services(
         Step::Wait(Condition::Applied),
         Step::Attempt(paused, Operation::Enable { target: None, only: false }),
     ];
+    // A health check has no start to wait for.
+    let started = |it: &Definition| {
+        it.resources.iter().filter(|it| !is_check(&it.0)).cloned().collect::<Vec<_>>()
+    };
     let is_edited = |id: &&String| {
-        before.get(*id).zip(after.get(*id)).is_some_and(|(old, new)| old.resources != new.resources)
+        before.get(*id).zip(after.get(*id)).is_some_and(|(old, new)| started(old) != started(new))
     };
     let parts = awaited.iter().filter(is_edited).flat_map(|id| live::parts(view, id));
     // The agent of a promotable clone must not be called while it changes its role.
@@ -238,8 +243,26 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
         found.push(Finding::problem([here], what, "insert them, or use another copy"));
     }
     let witness = dropped_witness(old, new);
-    found.extend(witness.map(|it| if draft.force { it.into_warning() } else { it }));
+    let after = definitions(tree);
+    let drops_service = definitions(&old.tree).keys().any(|id| !after.contains_key(id));
+    let known = ignored_elements(&old.tree);
+    let mut typos = ignored_elements(tree);
+    typos.retain(|it| drops_service && !known.contains(it));
+    let objections = witness.into_iter().chain(typos.into_iter().map(|it| it.at(here)));
+    found.extend(objections.map(|it| if draft.force { it.into_warning() } else { it }));
     found
+}
+
+/// The elements of `<rm>` that have no effect. One may be a misspelled service, which would stop.
+pub(in crate::cluster) fn ignored_elements(tree: &Tree) -> Vec<Finding> {
+    let known = || TOP_LEVEL.into_iter().chain(["resources", "failoverdomains", "events"]);
+    let children = find(tree, "cluster.rm").into_iter().flat_map(|rm| tree.children(rm));
+    let ignored = children.map(|it| tree.name(*it)).filter(|name| known().all(|it| it != *name));
+    let finding = |name: &str| {
+        let what = format!("rm has no element {name}, so no service in it would run");
+        Finding::new(what, suggest(name, known(), "correct or remove it".to_owned()))
+    };
+    ignored.map(finding).collect()
 }
 
 /// A witness that the new text lacks. Later lock-outs would not revoke the certificate there.

@@ -132,3 +132,24 @@ fn systemd_replaces_a_frozen_haproxy() {
     }
     let _ = hosts.run_ok(1, "cluster status | grep 'service:lb was restarted 2 times'");
 }
+
+#[test]
+fn a_typing_error_in_a_new_version_stops_no_service() {
+    with_site(|site| {
+        site.add("");
+        let file = format!("{}.xml", site.script);
+        let typo = "s/<service /<Service /; s|</service>|</Service>|";
+        for (edit, error) in [
+            (typo, "rm has no element Service"),
+            ("s/<rm>/<RM>/; s|</rm>|</RM>|", "the description has no element rm"),
+        ] {
+            site.ok(0, &format!("cluster config show | sed '{edit}' >{file}"));
+            let refused = site.ok(0, &format!("! cluster apply {file} 2>&1"));
+            assert!(refused.contains(error), "{refused}");
+        }
+        site.ok(0, &format!("cluster config show | sed '{typo}' >{file}"));
+        let refused = site.ok(0, &format!("! EDITOR='cp {file}' cluster config edit 2>&1"));
+        assert!(refused.contains("rm has no element Service, so no service"), "{refused}");
+        site.ok(CLIENT, &format!("curl -s -m 5 {URL} | grep -x iscsi1"));
+    });
+}
