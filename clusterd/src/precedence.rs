@@ -31,6 +31,9 @@ pub(crate) struct Claim {
     /// The nodes with a seat, ascending. An empty table has none.
     #[prost(uint32, repeated, tag = "3")]
     pub(crate) seats: Vec<u32>,
+    /// Unix time in microseconds of the last consent to a loss, or 0.
+    #[prost(uint64, tag = "4")]
+    pub(crate) consented_at: u64,
 }
 
 impl Claim {
@@ -62,14 +65,25 @@ impl Side<'_> {
     fn has_taken(&self, node: u32, family: &[&Self]) -> bool {
         let is_replaced = |seats| is_majority(seats, |it| self.nodes.contains(it));
         let rivals = family.iter().filter(|it| it.claim.history != self.claim.history);
-        rivals.map(|it| &it.claim.seats).any(|seats| seats.contains(&node) && !is_replaced(seats))
+        let mut seats = rivals.filter(|it| !self.has_given_up(it)).map(|it| &it.claim.seats);
+        seats.any(|seats| seats.contains(&node) && !is_replaced(seats))
     }
 
-    /// Prefers a majority without taken nodes, then no taken node, then the earlier first start.
+    /// Whether a consent covers the other history. It never covers one whose majority is present:
+    /// somebody may have consented on a node that was cut off.
+    fn has_given_up(&self, other: &Self) -> bool {
+        let at = self.claim.consented_at;
+        at != 0
+            && other.claim.founded_at <= at
+            && !is_majority(&other.claim.seats, |it| other.nodes.contains(it))
+    }
+
+    /// Prefers a majority without taken nodes, then the earlier first start. A taken node proves
+    /// nothing more: it may have returned from the second cluster to the first.
     fn rank(&self, family: &[&Self]) -> impl Ord + use<> {
         let is_own = |node: &u32| self.nodes.contains(node) && !self.has_taken(*node, family);
-        let Claim { history, founded_at, ref seats } = self.claim;
-        (is_majority(seats, is_own), self.nodes.iter().all(is_own), Reverse(founded_at), history)
+        let Claim { history, founded_at, ref seats, .. } = self.claim;
+        (is_majority(seats, is_own), Reverse(founded_at), history)
     }
 }
 
@@ -147,7 +161,9 @@ fn judge(me: u32, ring: &Ring) -> Option<Verdict> {
         None => cluster.contains(&node) && includes(&it.configured, &winner.claim.seats),
     });
     let eligible = select(ring, |node, _| {
-        let fits = |side: &&Side<'_>| includes(&winner.claim.seats, &side.claim.seats);
+        let fits = |side: &&Side<'_>| {
+            includes(&winner.claim.seats, &side.claim.seats) || winner.has_given_up(side)
+        };
         counting.contains(&node) || (cluster.contains(&node) && side_of(node).is_none_or(fits))
     });
     Some(Verdict { cluster, eligible, sources: newest(ring, &counting, &winner.nodes) })

@@ -98,7 +98,10 @@ impl<S: State> Core<S> {
         let voters = self.latest_voters();
         let seats: BTreeSet<_> = voters.current.keys().chain(voters.next.keys()).copied().collect();
         let Ballot { number, nonce } = voters.first_epoch();
-        Claim { history: nonce, founded_at: number, seats: seats.into_iter().collect() }
+        // The lease tables of one cluster of release 0.4 can differ in the nonce.
+        let history = if voters.origin == 0 && number == 0 { 0 } else { nonce };
+        let (seats, consented_at) = (seats.into_iter().collect(), voters.consented_at);
+        Claim { history, founded_at: number, seats, consented_at }
     }
 
     /// The change that makes the vote of this replica agree with the configuration of its node.

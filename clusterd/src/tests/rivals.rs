@@ -65,6 +65,28 @@ fn a_second_cluster_with_more_changes_does_not_shut_out_the_majority() {
 }
 
 #[test]
+fn the_rest_of_a_second_cluster_does_not_win_after_its_founder_has_returned() {
+    for second in [&[1, 4][..], &[1, 4, 5]] {
+        Simulation::new(3).durable().run(async |cluster| {
+            let [_a, _b, c] = open_all(cluster).await;
+            c.put(1, 10).await.unwrap();
+            let _others = secede(cluster, second).await;
+            cluster.heal();
+            sleep(2 * SECOND).await;
+            cluster.wipe(1);
+            cluster.set_voters(1, &[1, 2, 3]);
+            let a = restart(cluster, 1).await;
+            assert_eq!(value(&a, 1).await, Some(10));
+            sleep(SECOND).await;
+            cluster.crash(2);
+            let _b = restart(cluster, 2).await;
+            sleep(2 * SECOND).await;
+            assert_eq!([value(&a, 1).await, value(&c, 1).await], [Some(10); 2]);
+        });
+    }
+}
+
+#[test]
 fn the_majority_that_starts_after_a_second_cluster_continues() {
     for second in [&[1, 4][..], &[1, 4, 5]] {
         Simulation::new(3).durable().run(async |cluster| {
