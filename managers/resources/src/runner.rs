@@ -66,8 +66,8 @@ struct Memory {
     ran: StartedResources,
     /// Resources whose status has once reported "stopped".
     seen_stopped: BTreeSet<String>,
-    /// Scripts whose start has changed their status from "stopped" to "running".
-    truthful: BTreeSet<String>,
+    /// Scripts that reported "running" before their last start. They only check something.
+    check_scripts: BTreeSet<String>,
     /// Time of the last truncation of the output files.
     tidied: Duration,
 }
@@ -278,7 +278,11 @@ impl Runner {
                 (self.log)(&format!("[{}] {id}", resource.step(does == JobAction::Start)));
             }
             let ran = self.has_run(service, &id);
-            if does == JobAction::Start {
+            if does == JobAction::Start && !ran {
+                self.classify_script(resource).await;
+            }
+            // Release 0.4 would load the record of a health check, and could not stop it.
+            if does == JobAction::Start && crate::check::Check::of(resource).is_none() {
                 // Set before the start, because the future may be dropped in the middle of it.
                 self.set_ran(service, &id, true);
             }

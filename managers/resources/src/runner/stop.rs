@@ -20,9 +20,6 @@ pub(super) const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Interval of the status checks while a process is exiting.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Time for the status of a script to report "running" after its start.
-const START_DELAY: Duration = Duration::from_secs(5);
-
 /// Error for a stop that succeeded without effect.
 pub(super) const STILL_RUNNING: &str = "its agent said that it stopped, and it still runs";
 
@@ -63,41 +60,16 @@ impl Runner {
     /// counts as success.
     pub(super) async fn raise(&self, resource: &Resource) -> Answer {
         let until = Instant::now() + resource.limit("start");
-        let is_script = matches!(resource.means, ResourceBackend::Script(_));
-        let was_stopped = is_script
-            && !self.has_reliable_status(resource)
-            && self.observe(resource).await == Answer::Stopped;
         let answer = self.job(resource, JobAction::Start).run().await;
-        if was_stopped && answer == Answer::Done && self.comes_up(resource).await {
-            self.memory().truthful.insert(resource.id());
-        }
         let Answer::Failed(reason) = &answer else { return answer };
-        let can_be_stopped = was_stopped
-            || self.has_reliable_status(resource)
-            || is_script && self.memory().seen_stopped.contains(&resource.id());
         let runs = Instant::now() < until
-            && can_be_stopped
+            && self.has_reliable_status(resource)
             && self.observe(resource).await == Answer::Done;
         if runs {
             (self.log)(&format!("{} runs, although its start failed: {reason}", resource.id()));
             return Answer::Done;
         }
         answer
-    }
-
-    /// Whether the status reports a resource as running soon after its start.
-    async fn comes_up(&self, resource: &Resource) -> bool {
-        let until = Instant::now() + START_DELAY;
-        loop {
-            match self.observe(resource).await {
-                Answer::Stopped if Instant::now() < until => sleep(POLL_INTERVAL).await,
-                answer @ (Answer::Done
-                | Answer::Stopped
-                | Answer::Absent(_)
-                | Answer::Failed(_)
-                | Answer::Unknown(_)) => return answer == Answer::Done,
-            }
-        }
     }
 
     pub(super) fn job(&self, resource: &Resource, does: JobAction) -> Job {
@@ -138,11 +110,26 @@ impl Runner {
         true
     }
 
-    /// Whether the status of an init script shows the effect of its start and stop. Many scripts
-    /// always report a running service. Others only check something, and their alarm looks like
-    /// "stopped": that alone proves nothing.
+    /// Notes whether a script that is about to start only checks something. Each start decides
+    /// again: a daemon that somebody once started by hand must not stay unverified.
+    pub(super) async fn classify_script(&self, resource: &Resource) {
+        if !matches!(resource.means, ResourceBackend::Script(_)) {
+            return;
+        }
+        if self.observe(resource).await == Answer::Done {
+            self.memory().check_scripts.insert(resource.id());
+        } else {
+            self.memory().check_scripts.remove(&resource.id());
+        }
+    }
+
+    /// Whether the status of an init script is meaningful, because it has once reported "stopped".
+    /// Many scripts always report a running service. Others only check something, and their alarm
+    /// looks like "stopped".
     pub(super) fn has_reliable_status(&self, resource: &Resource) -> bool {
+        let (memory, id) = (self.memory(), resource.id());
         matches!(resource.means, ResourceBackend::Script(_))
-            && self.memory().truthful.contains(&resource.id())
+            && memory.seen_stopped.contains(&id)
+            && !memory.check_scripts.contains(&id)
     }
 }

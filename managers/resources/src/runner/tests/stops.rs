@@ -88,6 +88,20 @@ async fn a_script_that_only_checks_still_stops_after_an_alarm() {
 }
 
 #[tokio::test]
+async fn the_stop_of_a_daemon_is_verified_although_its_status_came_late() {
+    let lab = Lab::new("late");
+    let dir = lab.dir.display().to_string();
+    lab.program("late", &format!("#!/bin/sh\ncase $1 in status) test -e {dir}/runs;; esac\n"));
+    let action = "<action name=\"stop\" timeout=\"1\"/>";
+    let service =
+        lab.service(&format!("<script name=\"d\" file=\"{dir}/late\">{action}</script>")).await;
+    assert!(lab.runner.probe(&service).await.is_stopped());
+    assert_eq!(lab.runner.start(&service).await, Outcome::Done);
+    lab.mark("runs");
+    assert_eq!(failed(&lab.runner.stop(&service).await).0, "script:d");
+}
+
+#[tokio::test]
 async fn a_health_check_neither_starts_nor_stops() {
     let lab = Lab::new("check");
     let checks = "<check_command name=\"a\" command=\"false\"/><check_tcp name=\"b\"/>";
