@@ -332,6 +332,8 @@ impl Manager {
         match news {
             News::Ended(service, outcome) => self.defer(Input::Ended { service, outcome }),
             News::Unanswered(service, report) => self.defer(Input::Unanswered { service, report }),
+            // The next step resumes the health checks.
+            News::Applied => {}
             News::Repaired(service, words) => {
                 let report = HealthReport::Repaired(words);
                 self.replica.send(Message::Health(service, report, unix_millis() / 1000));
@@ -435,7 +437,8 @@ impl Manager {
         let (services, standing) = (std::sync::Arc::clone(&self.state.shared), self.standing());
         // The reports precede a new configuration, so that commands wait for its checks.
         let acting = (standing == Standing::Acting).then_some(&**services);
-        self.checks.step(now, self.me, acting).into_iter().for_each(|it| self.replica.send(it));
+        let reports = self.checks.step(now, self.me, acting, |name| self.jobs.is_changing(name));
+        reports.into_iter().for_each(|it| self.replica.send(it));
         self.prepare_promotions();
         let actions = self.node_agent.step(now, &services, standing, input);
         self.flush_promotions();
@@ -532,7 +535,9 @@ impl Manager {
         let fences = self.fences.borrow();
         let nodes = fences.domain.nodes().iter();
         let members = nodes.filter(|(_, node)| node.member).map(|(id, _)| *id).collect();
-        View { me: self.me, members, acting, services: (**self.state.shared).clone() }
+        let mut services = (**self.state.shared).clone();
+        services.show_suspended_checks(self.checks.names());
+        View { me: self.me, members, acting, services }
     }
 
     fn handle(&mut self, request: control::PendingRequest) {

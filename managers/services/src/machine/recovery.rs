@@ -110,6 +110,25 @@ impl Services {
         self.settle();
     }
 
+    /// Marks the checks of these services as without a result while an older manager suspends
+    /// them. Only for the copy of the state that clients get.
+    pub(crate) fn show_suspended_checks<'n>(&mut self, names: impl Iterator<Item = &'n String>) {
+        if self.supports_checks() {
+            return;
+        }
+        let verdict = Verdict::Unknown("a node runs an older rgmanager".to_owned());
+        for name in names {
+            let Some(service) = self.services.get(name) else { continue };
+            let Some(owner) = service.owner else { continue };
+            let status = CheckStatus {
+                version: self.policies.version,
+                gateway: verdict.clone(),
+                server: Some((service.generation, verdict.clone())),
+            };
+            self.health.entry(name.clone()).or_default().checks.insert(owner, status);
+        }
+    }
+
     /// Drops the reports of managers that have left.
     pub(super) fn expire_checks(&mut self, stays: impl Fn(u32) -> bool) {
         for health in self.health.values_mut() {

@@ -101,6 +101,11 @@ impl Checks {
         self.services.is_empty()
     }
 
+    /// The services that have checks.
+    pub(super) fn names(&self) -> impl Iterator<Item = &String> {
+        self.services.keys()
+    }
+
     /// Waits until the result of a check changes.
     pub(super) async fn changed(&self) {
         self.changed.notified().await;
@@ -162,8 +167,14 @@ impl Checks {
     }
 
     /// Starts and ends checks, and returns the reports that the state lacks. `state` is `None`
-    /// while this node may not act.
-    pub(super) fn step(&mut self, now: Now, me: u32, state: Option<&Services>) -> Vec<Message> {
+    /// while this node may not act. A server is not checked while its service `is_changing`.
+    pub(super) fn step(
+        &mut self,
+        now: Now,
+        me: u32,
+        state: Option<&Services>,
+        is_changing: impl Fn(&str) -> bool,
+    ) -> Vec<Message> {
         let Some(state) = state.filter(|it| it.supports_checks()) else {
             self.services.values_mut().for_each(|it| it.server = None);
             self.outbox.clear();
@@ -175,12 +186,15 @@ impl Checks {
             let record = state.services().get(name);
             let runs = record
                 .filter(|it| it.phase == Phase::Started && it.owner == Some(me) && !it.frozen);
-            let generation = runs.map(|it| it.generation);
+            let generation = runs.filter(|_| !is_changing(name)).map(|it| it.generation);
             if it.server.as_ref().map(|(generation, _)| *generation) != generation {
                 it.server =
                     generation.map(|at| (at, Running::start(&it.others, at, &self.changed)));
             }
             let server = it.server.as_ref().map(|(at, running)| (*at, running.verdict()));
+            if matches!(server, Some((_, Verdict::Passes))) {
+                it.others.iter_mut().for_each(|check| check.added_in = None);
+            }
             let status =
                 CheckStatus { version: self.version, gateway: it.gateway.verdict(), server };
             if reported.remove(name) != Some(&status) && record.is_some() {

@@ -5,8 +5,8 @@
 //! lists the resources to probe.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use resources::delta::Delta;
@@ -52,6 +52,8 @@ pub(super) struct Jobs {
     /// Whether the cluster is in maintenance mode: running services are only checked.
     maintenance: Arc<AtomicBool>,
     clone_locks: CloneLocks,
+    /// Services with a job that applies a new definition. The job holds the value until it has.
+    changes: BTreeMap<String, Weak<()>>,
 }
 
 /// Notifications for the manager.
@@ -61,6 +63,8 @@ pub(super) enum News {
     Unanswered(String, CheckReport),
     /// A part of the service has failed for this reason, and the rest keeps running.
     Repaired(String, String),
+    /// A new definition was applied to a running service.
+    Applied,
 }
 
 struct Work {
@@ -86,12 +90,18 @@ impl Jobs {
             reports: mpsc::channel(MAX_REPORTS),
             maintenance: Arc::default(),
             clone_locks: CloneLocks::default(),
+            changes: BTreeMap::new(),
         }
     }
 
     /// Definitions from the current configuration.
     pub(super) const fn definitions(&self) -> &BTreeMap<String, Arc<Service>> {
         &self.services
+    }
+
+    /// Whether resources of a running service may restart, because its definition has changed.
+    pub(super) fn is_changing(&self, name: &str) -> bool {
+        self.changes.get(name).is_some_and(|it| it.strong_count() > 0)
     }
 
     pub(super) fn shared(&self) -> &Shared {
@@ -301,13 +311,18 @@ impl Jobs {
         let locked = self.clone_locks.queue(&new);
         let stops = !Delta::between(&Layout::new(&old.root), &Layout::new(&new.root)).is_quiet();
         let primaries = if stops { self.primaries(&old) } else { Vec::new() };
+        let changing = Arc::new(());
+        self.changes.retain(|_, it| it.strong_count() > 0);
+        self.changes.insert(name.to_owned(), Arc::downgrade(&changing));
         self.spawn(name, Job::Watch, async move {
             let alone = locked.await;
             if let Some(words) = demote(&runner, &primaries).await {
                 return Outcome::Broken(words);
             }
             let applied = runner.apply(&old, &new).await;
-            drop(alone);
+            drop((alone, changing));
+            // A full queue wakes the manager too.
+            let _ = reports.try_send(News::Applied);
             journal.log_service(&new.name, &applied.delta.to_string());
             runner.hold_triggers(&new, true).await;
             match broken(&applied.outcome) {
