@@ -284,5 +284,6 @@ fn units_of_debian_packages_run_with_clusterd() {
     // It must not start a daemon that has left the cluster.
     let _ = hosts.run_ok(0, "cman_tool leave");
     hosts.until(0, "! systemctl is-active corosync-qdevice clusterd");
+    hosts.until(0, "test $(systemctl is-active clusterd) != deactivating");
     assert_eq!(states(&hosts, 0, "clusterd"), "inactive");
 }
