@@ -229,11 +229,14 @@ impl Lineage {
 
     /// Selects among the lineages that the logs of several nodes give for one version. A node of
     /// release 0.4 keeps its own logs when it follows a diverged version, so they may lead to
-    /// versions that never existed. Logs that lead to a version of this lineage are right.
+    /// versions that never existed. Logs that lead to a version of this lineage are right. Logs do
+    /// not show that a history is provisional, so a lineage that says so knows more.
     pub(crate) fn closest(&self, traced: impl Iterator<Item = Self>) -> Self {
         let shared = |other: &Self| other.versions.intersection(&self.versions).last().copied();
         traced
-            .max_by_key(|it| (shared(it), it.is_complete(), Reverse(it.horizon)))
+            .max_by_key(|it| {
+                (shared(it), it.provisional_since, it.is_complete(), Reverse(it.horizon))
+            })
             .unwrap_or_default()
     }
 

@@ -289,7 +289,12 @@ impl Member {
         self.save_edits(change, &entries, network)?;
         let contest = self.roles.contest(&details, change.source, network.me);
         let record = Record { id: change.id.clone(), number: result.number, ..details.record };
-        let is_present = |id: u32| network.table.members(network.group).any(|it| it == id);
+        // A node with another version may leave again before it has merged its history.
+        let installed = self.store.installed();
+        let is_present = |id: u32| {
+            let version = network.table.report(id).and_then(|it| it.installed.get(network.group));
+            version.is_some_and(|it| it.has_same_files(&installed))
+        };
         let has_all_nodes = self.roles.nodes.iter().all(|(id, _)| is_present(*id));
         let facts = self.store.lineage().attendance(record.time, has_all_nodes);
         let mode = if replace { Mode::Replace } else { Mode::Refuse };

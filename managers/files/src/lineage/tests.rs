@@ -150,6 +150,15 @@ fn a_provisional_history_adds_nothing_to_an_older_one_whichever_is_higher() {
 }
 
 #[test]
+fn the_logs_of_an_older_release_do_not_hide_that_a_history_is_provisional() {
+    let mut wiped = Line::default().push("/junk=9");
+    let traced = wiped.traced(0).lineage;
+    wiped.lineage.extend([&Fact::provisional(9)]);
+    let both = [wiped.lineage.clone(), traced];
+    assert_eq!(base().lineage.closest(both.into_iter()), wiped.lineage);
+}
+
+#[test]
 fn a_push_with_all_nodes_ends_a_provisional_history() {
     assert_eq!(Lineage::default().attendance(7, true), None);
     let mut first = base();

@@ -108,12 +108,15 @@ impl Member {
     ) -> Result<Lineage, String> {
         let (own, mut failure) = (self.store.lineage(), None);
         let (mut closest, mut doubtful) = (None, None);
+        // Every lineage lists the head of a node without a version.
+        let has_version = self.store.base().number > 0;
+        let is_certain = |it: &Lineage| it.lists(own.head()) && (has_version || it.is_complete());
         for peer in peers {
             // Release 0.4 logs a catch-up as a step from its own version, even from a diverged one,
             // until it has copied the real logs.
             let mut has_catch_up = false;
             let lineage = match peer.lineage(Stamp::of(number, manifest)) {
-                Ok(Some(it)) if it.is_complete() && it.lists(own.head()) => return Ok(it),
+                Ok(Some(it)) if is_certain(&it) => return Ok(it),
                 Ok(Some(lineage)) => lineage,
                 Ok(None) => own.trace(number, manifest, |it| {
                     let log = peer.log(it).map_err(|why| failure = Some(why)).ok()??;
