@@ -64,10 +64,8 @@ struct Memory {
     users: BTreeMap<String, BTreeSet<String>>,
     /// Pairs of service and resource that may be running.
     ran: StartedResources,
-    /// Resources whose status has once reported "stopped".
-    seen_stopped: BTreeSet<String>,
-    /// Scripts that reported "running" before their last start. They only check something.
-    check_scripts: BTreeSet<String>,
+    /// Resources whose status has once reported "stopped", which shows that it is meaningful.
+    truthful: BTreeSet<String>,
     /// Time of the last truncation of the output files.
     tidied: Duration,
 }
@@ -278,9 +276,6 @@ impl Runner {
                 (self.log)(&format!("[{}] {id}", resource.step(does == JobAction::Start)));
             }
             let ran = self.has_run(service, &id);
-            if does == JobAction::Start && !ran {
-                self.classify_script(resource).await;
-            }
             // Release 0.4 would load the record of a health check, and could not stop it.
             if does == JobAction::Start && crate::check::Check::of(resource).is_none() {
                 // Set before the start, because the future may be dropped in the middle of it.
@@ -338,7 +333,7 @@ impl Runner {
         answers.sort_by_key(|(place, _)| *place);
         let stopped = answers.iter().filter(|(_, answer)| *answer == Answer::Stopped);
         let stopped = stopped.map(|(place, _)| layout.resource(*place).id());
-        self.memory().seen_stopped.extend(stopped);
+        self.memory().truthful.extend(stopped);
         answers
     }
 

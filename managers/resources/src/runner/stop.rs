@@ -110,26 +110,10 @@ impl Runner {
         true
     }
 
-    /// Notes whether a script that is about to start only checks something. Each start decides
-    /// again: a daemon that somebody once started by hand must not stay unverified.
-    pub(super) async fn classify_script(&self, resource: &Resource) {
-        if !matches!(resource.means, ResourceBackend::Script(_)) {
-            return;
-        }
-        if self.observe(resource).await == Answer::Done {
-            self.memory().check_scripts.insert(resource.id());
-        } else {
-            self.memory().check_scripts.remove(&resource.id());
-        }
-    }
-
     /// Whether the status of an init script is meaningful, because it has once reported "stopped".
-    /// Many scripts always report a running service. Others only check something, and their alarm
-    /// looks like "stopped".
+    /// Many scripts always report a running service.
     pub(super) fn has_reliable_status(&self, resource: &Resource) -> bool {
-        let (memory, id) = (self.memory(), resource.id());
         matches!(resource.means, ResourceBackend::Script(_))
-            && memory.seen_stopped.contains(&id)
-            && !memory.check_scripts.contains(&id)
+            && self.memory().truthful.contains(&resource.id())
     }
 }

@@ -67,26 +67,6 @@ async fn a_stop_fails_without_a_working_status_action() {
     assert_eq!(failed(&lab.runner.stop(&service).await), ("script:httpd", "Usage: httpd start"));
 }
 
-/// Like a `track_script` of keepalived, it has nothing to stop.
-#[tokio::test]
-async fn a_script_that_only_checks_still_stops_after_an_alarm() {
-    let lab = Lab::new("track");
-    let dir = lab.dir.display().to_string();
-    let text = format!("#!/bin/sh\ncase $1 in start|status) test ! -e {dir}/down;; esac\n");
-    lab.program("track", &text);
-    let action = "<action name=\"stop\" timeout=\"2\"/>";
-    let service =
-        lab.service(&format!("<script name=\"t\" file=\"{dir}/track\">{action}</script>")).await;
-    assert_eq!(lab.runner.start(&service).await, Outcome::Done);
-    let down = lab.mark("down");
-    assert!(lab.runner.probe(&service).await.is_stopped());
-    assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
-    assert!(!lab.runner.start(&service).await.is_good());
-    fs::remove_file(down).unwrap();
-    assert_eq!(lab.runner.start(&service).await, Outcome::Done);
-    assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
-}
-
 #[tokio::test]
 async fn the_stop_of_a_daemon_is_verified_although_its_status_came_late() {
     let lab = Lab::new("late");
