@@ -76,6 +76,10 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
         let request = Request { dry_run: false, is_scanned: true, ..request.clone() };
         match push_group(context, &group, request, &mut pushed).await {
             Ok(plan) => {
+                // A file may have been readable for the first plan only.
+                if push.base.from.is_none() {
+                    pushed.unreadable.extend(plan.unreadable.clone());
+                }
                 let before = pushed.replaced.len();
                 listing.add(context, &plan, &mut pushed);
                 for (node, file) in &pushed.replaced[before..] {

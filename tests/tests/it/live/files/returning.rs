@@ -202,7 +202,8 @@ fn a_new_machine_pushes_nothing_that_it_had_and_adopt_removes_the_removed_files(
     hosts.expect(2, "cluster-files push", 3, "old was changed on other nodes");
     hosts.write(2, "../own/network", "3\n");
     hosts.until(2, "cluster-files adopt -n", |ran| ran.code == Some(0));
-    hosts.ok(2, "cluster-files adopt");
+    // It is refused while the automatic push is being installed.
+    hosts.until(2, "cluster-files adopt", |ran| ran.code == Some(0));
     assert_eq!(hosts.contents("old"), [""; 3]);
     let printed = hosts.expect(2, "cluster-files push", 0, "stray, which is a leftover").stdout;
     assert_eq!(hosts.contents("stray"), ["", "", "package\n"]);
