@@ -102,6 +102,8 @@ fn the_log_names_the_resource_behind_a_fencing_after_all_nodes_were_off() {
 fn systemd_replaces_a_frozen_haproxy() {
     let Some(mut image) = managed("<rm/>").filter(|_| has(&["haproxy"])) else { return };
     (image.managers, image.tutorial) = (true, true);
+    let programs = lab::programs().expect("live tests are enabled");
+    image = image.copy(&programs.join("rg_test"), "/usr/sbin/rg_test");
     for file in ["/usr/sbin/haproxy", "/usr/lib/systemd/system/haproxy.service"] {
         image = image.copy(Path::new(file), file);
     }
@@ -113,15 +115,17 @@ fn systemd_replaces_a_frozen_haproxy() {
             image = image.copy(&file, &format!("/usr{library}"));
         }
     }
-    let conf = "defaults\n mode http\n timeout client 10s\nfrontend www\n bind :80\n http-request \
+    // The web server of the tutorial has port 80.
+    let url = "http://192.168.10.101:81/";
+    let conf = "defaults\n mode http\n timeout client 10s\nfrontend www\n bind :81\n http-request \
                 return status 200 content-type text/plain string ready\n";
     let image = image.with("/etc/haproxy/haproxy.cfg", conf, 0o644);
     let Some(mut hosts) = Machines::new(&image, 2) else { return };
     (0..2).for_each(|host| hosts.boot(host, &[]));
     hosts.until(0, "test $(clustat | grep -c ', rgmanager') = 2");
-    let parts = format!("--ip 192.168.10.101/24 --systemd haproxy --check-http {URL},text=ready");
+    let parts = format!("--ip 192.168.10.101/24 --systemd haproxy --check-http {url},text=ready");
     let _ = hosts.run_ok(0, &format!("cluster service add lb --prefer iscsi1 {parts}"));
-    let request = format!("curl -s -m 0.5 {URL} | grep ready");
+    let request = format!("curl -s -m 0.5 {url} | grep ready");
     for (signal, count) in [("STOP", 1), ("KILL", 2)] {
         let before = Instant::now();
         let _ = hosts.run_ok(0, &format!("systemctl kill --signal={signal} haproxy"));
