@@ -103,7 +103,8 @@ impl Builder {
     }
 
     /// Starts the voter with this id, as tasks of the current runtime. Waits until its own name
-    /// resolves, and not for other nodes. Cancel safe: the node stops again.
+    /// resolves, and not for other nodes. Cancel safe: the node stops again. Waits for up to 5
+    /// seconds for a port or directory that is in use, so it can be repeated at once.
     ///
     /// # Errors
     /// [`Error::Invalid`] for a setting, and [`Error::Io`] if a port or directory cannot be used.

@@ -7,6 +7,7 @@ mod courier;
 pub(crate) mod database;
 mod files;
 mod journal;
+mod opening;
 pub(crate) mod socket;
 pub(crate) mod system;
 mod voters;

@@ -4,6 +4,7 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Stdio;
+use std::task::Poll;
 use std::time::Duration;
 
 use clusterd::{Builder, Error, Map, Node, Views, Wait};
@@ -249,6 +250,30 @@ fn the_readme_shows_the_example() {
 }
 
 #[tokio::test]
+async fn a_start_succeeds_after_a_cancelled_one_and_after_a_dropped_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let start = || builder(11, 1).state_dir(dir.path()).run_dir(dir.path()).start(1);
+    // Each round is cancelled one step later, and the last one drops a node that has started.
+    for steps in 1.. {
+        let (mut cancelled, mut left) = (Box::pin(start()), steps);
+        let has_started = std::future::poll_fn(|context| {
+            left -= 1;
+            match cancelled.as_mut().poll(context) {
+                Poll::Pending if left > 0 => Poll::Pending,
+                Poll::Pending => Poll::Ready(false),
+                Poll::Ready(node) => Poll::Ready(node.map(|_| true).unwrap()),
+            }
+        });
+        let has_started = has_started.await;
+        drop(cancelled);
+        limited(start()).await.unwrap().leave().await;
+        if has_started {
+            break;
+        }
+    }
+}
+
+#[tokio::test]
 async fn mistakes_in_the_settings_are_named() {
     let dir = tempfile::tempdir().unwrap();
     let error = async |builder: Builder, id| {
@@ -259,8 +284,9 @@ async fn mistakes_in_the_settings_are_named() {
     assert!(error(with(&host(10, 1)), 1).await.starts_with("voters 1 and 2 are both"));
     assert!(error(builder(10, 2), 4).await.ends_with("the ids are [1, 2]"));
     let node = builder(10, 2).state_dir(dir.path()).start(1).await.unwrap();
-    assert!(error(builder(10, 2), 2).await.contains("another node uses this state_dir"));
-    let taken = builder(10, 2).start(1).await.unwrap_err().to_string();
+    let (shared, taken) = tokio::join!(error(builder(10, 2), 2), builder(10, 2).start(1));
+    assert!(shared.contains("another node uses this state_dir"));
+    let taken = taken.unwrap_err().to_string();
     assert!(taken.contains("Builder::port"), "{taken}");
     assert!(matches!(node.add_voter(3, &host(10, 3)).await, Err(Error::Unavailable(_))));
     node.leave().await;

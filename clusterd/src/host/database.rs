@@ -30,6 +30,7 @@ use redb::{ReadableTable, TableDefinition, TableHandle, WriteTransaction};
 use self::recovery::Opened;
 use super::files::{Directory, StateDir};
 use super::journal::{CAPACITY, Journal, NO_GENERATION};
+use super::opening::Unopened;
 use super::system::random;
 use crate::replication::wire::{Entry, Meta, Snapshot};
 use crate::replication::{Stored, Write};
@@ -116,7 +117,7 @@ pub(super) struct Database<D = StateDir> {
 
 impl Database {
     /// Opens or creates the files, and locks them. Blocks.
-    pub(super) fn open(path: &Path) -> Result<Self, Error> {
+    pub(super) fn open(path: &Path) -> Result<Self, Unopened> {
         let open = || -> Result<_, Failure> {
             let dir = StateDir(path.to_owned());
             dir.prepare()?;
@@ -130,8 +131,9 @@ impl Database {
         open().map_err(|why| {
             let is_used = why.is::<std::fs::TryLockError>()
                 || matches!(why.downcast_ref(), Some(redb::DatabaseError::DatabaseAlreadyOpen));
-            let used = "another node uses this state_dir: give each one its own".into();
-            failed("open", &path.join(FILE), if is_used { &used } else { &why })
+            let error = |why: Failure| failed("open", &path.join(FILE), &why);
+            let used = "another node uses this state_dir: give each one its own";
+            if is_used { Unopened::InUse(error(used.into())) } else { Unopened::Failed(error(why)) }
         })
     }
 }

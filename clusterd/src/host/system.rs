@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::proto::{self, reply, request};
+use daemon::net::errors::NetError;
 use daemon::settings::KeySource;
 use daemon::shell::Shell;
 use daemon::shell::clock::{self, Clock};
@@ -23,6 +24,7 @@ use tracing::{info, warn};
 
 use super::courier::Courier;
 use super::database::Database;
+use super::opening::{Unopened, when_free};
 use super::socket::{Connection, Failure};
 use super::voters::VotersFile;
 use super::{Event, Host, LINK_QUEUE, Link, Storage, Task};
@@ -124,19 +126,7 @@ impl System {
         claim(database.clone(), "cluster", configuration.cluster).await?;
         claim(database.clone(), "node", id.to_string()).await?;
         let setup = embedded::Setup { text, name, key, state_dir, run_dir };
-        let (stop, stopped) = oneshot::channel();
-        let (shell, handle) = embedded::start(setup, stopped).await.map_err(|why| {
-            let is_invalid = matches!(
-                why,
-                StartError::Configuration(_) | StartError::Local(_) | StartError::Settings(_)
-            );
-            let hint = if matches!(why, StartError::Net(_)) { PORT_HINT } else { "" };
-            if is_invalid {
-                Error::Invalid(why.to_string())
-            } else {
-                Error::Io(format!("{why}{hint}"))
-            }
-        })?;
+        let (shell, handle, stop) = when_free(|| open_shell(setup.clone())).await?;
         let mut system = Self::new(Endpoint::Embedded(handle), id, database, transfer_port);
         system.voters = voters;
         let shell = system.spawn_shell(shell);
@@ -245,7 +235,33 @@ async fn store_voters(endpoint: &Endpoint, file: Arc<VotersFile>) -> Result<(), 
 
 async fn open(dir: Option<PathBuf>) -> Result<Option<Arc<Database>>, Error> {
     let Some(dir) = dir else { return Ok(None) };
-    blocking(move || Database::open(&dir)).await.map(|database| Some(Arc::new(database)))
+    let attempt = || {
+        let dir = dir.clone();
+        async { blocking(move || Ok(Database::open(&dir))).await.map_err(Unopened::Failed)? }
+    };
+    Ok(Some(Arc::new(when_free(attempt).await?)))
+}
+
+/// Opens the sockets of an embedded node. It leaves the cluster when the sender is dropped.
+async fn open_shell(
+    setup: embedded::Setup,
+) -> Result<(Shell, embedded::Handle, oneshot::Sender<()>), Unopened> {
+    let (stop, stopped) = oneshot::channel();
+    let (shell, handle) = embedded::start(setup, stopped).await.map_err(|why| {
+        let is_invalid = matches!(
+            why,
+            StartError::Configuration(_) | StartError::Local(_) | StartError::Settings(_)
+        );
+        let hint = if matches!(why, StartError::Net(_)) { PORT_HINT } else { "" };
+        if is_invalid {
+            Unopened::Failed(Error::Invalid(why.to_string()))
+        } else if matches!(why, StartError::Running(_) | StartError::Net(NetError::InUse { .. })) {
+            Unopened::InUse(Error::Io(format!("{why}{hint}")))
+        } else {
+            Unopened::Failed(Error::Io(format!("{why}{hint}")))
+        }
+    })?;
+    Ok((shell, handle, stop))
 }
 
 async fn claim(file: Option<Arc<Database>>, kind: &'static str, name: String) -> Result<(), Error> {

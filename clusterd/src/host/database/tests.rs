@@ -276,5 +276,5 @@ fn real_files_are_private_and_locked_and_survive_a_restart() {
     assert_eq!([mode(""), mode(FILE), mode(JOURNAL_FILE)], [0o700, 0o600, 0o600]);
     let database = Database::open(&dir).unwrap();
     assert!(database.load("a").unwrap() == model);
-    assert!(matches!(Database::open(&dir), Err(Error::Io(why)) if why.contains("another node")));
+    assert!(matches!(Database::open(&dir), Err(Unopened::InUse(_))));
 }
