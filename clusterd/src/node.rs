@@ -333,7 +333,7 @@ impl Node {
     /// Whether the voters may have changed without this node.
     fn may_be_outdated(&self) -> bool {
         let table = self.0.registry.overview.get(&self.0.lease_group);
-        table.is_none_or(|table| table.claim.seats != [self.id()])
+        table.is_none_or(|table| !table.is_only_voter)
     }
 
     async fn view(&self) -> View {
@@ -352,7 +352,7 @@ impl Node {
     /// Waits until this node may continue without the only other voter. There is no majority for
     /// that, and node `id` could decide the same, so it needs consent unless that node has no seat.
     async fn wait_until_sufficient(&self, id: u32) -> Result<(), Error> {
-        let suffices = |table: &Summary| table.accepts_loss || table.claim.seats == [self.id()];
+        let suffices = |table: &Summary| table.accepts_loss || table.is_only_voter;
         let until = self.0.registry.overview.until(&self.0.lease_group, suffices);
         if timeout(REQUEST_TIMEOUT, until).await.is_ok() {
             return Ok(());

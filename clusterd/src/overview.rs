@@ -7,7 +7,6 @@ use std::sync::{Mutex, Weak};
 use tokio::sync::watch;
 
 use crate::founding::Founding;
-use crate::precedence::Claim;
 use crate::replication::Seating;
 use crate::{Error, Status, lock};
 
@@ -18,7 +17,7 @@ pub(crate) struct Summary {
     pub(crate) has_had_loss: bool,
     pub(crate) accepts_loss: bool,
     pub(crate) seating: Seating,
-    pub(crate) claim: Claim,
+    pub(crate) is_only_voter: bool,
 }
 
 #[derive(Debug)]

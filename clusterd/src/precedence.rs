@@ -23,7 +23,8 @@ use crate::replication::is_majority;
 /// The history of a lease table.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Claim {
-    /// The nonce of the first epoch, and its Unix time in microseconds.
+    /// The nonce of the first epoch, and its Unix time in microseconds. Both are 0 for a cluster
+    /// that release 0.4 has founded.
     #[prost(fixed64, tag = "1")]
     pub(crate) history: u64,
     #[prost(uint64, tag = "2")]
@@ -34,11 +35,20 @@ pub(crate) struct Claim {
     /// Unix time in microseconds of the last consent to a loss, or 0.
     #[prost(uint64, tag = "4")]
     pub(crate) consented_at: u64,
+    /// The ids of the replicas with a seat, if `history` is 0.
+    #[prost(fixed64, repeated, tag = "5")]
+    pub(crate) replicas: Vec<u64>,
 }
 
 impl Claim {
     pub(crate) fn arbiter(&self) -> Arbiter {
         Arbiter { claim: self.encode_to_vec().into(), judge }
+    }
+
+    /// The ids of replicas are random, so two histories never share one.
+    fn has_same_history(&self, other: &Self) -> bool {
+        let shares_replica = || self.replicas.iter().any(|id| other.replicas.contains(id));
+        self.history == other.history && (self.history != 0 || shares_replica())
     }
 }
 
@@ -64,7 +74,7 @@ impl Side<'_> {
     /// this one. That does not hold if this side has replaced a majority of those seats.
     fn has_taken(&self, node: u32, family: &[&Self]) -> bool {
         let is_replaced = |seats| is_majority(seats, |it| self.nodes.contains(it));
-        let rivals = family.iter().filter(|it| it.claim.history != self.claim.history);
+        let rivals = family.iter().filter(|it| it.claim != self.claim);
         let mut seats = rivals.filter(|it| !self.has_given_up(it)).map(|it| &it.claim.seats);
         seats.any(|seats| seats.contains(&node) && !is_replaced(seats))
     }
@@ -78,27 +88,38 @@ impl Side<'_> {
             && !is_majority(&other.claim.seats, |it| other.nodes.contains(it))
     }
 
-    /// Prefers a majority without taken nodes, then the earlier first start. A taken node proves
-    /// nothing more: it may have returned from the second cluster to the first.
+    /// Prefers a majority, then a seat that is not taken, then the earlier first start.
+    ///
+    /// A taken node may also have returned from the second cluster to the first. So it counts for
+    /// the majority of the earliest history, if most seats of that one are not taken. That
+    /// condition keeps a founder whose clock is behind from winning.
     fn rank(&self, family: &[&Self]) -> impl Ord + use<> {
-        let is_own = |node: &u32| self.nodes.contains(node) && !self.has_taken(*node, family);
         let Claim { history, founded_at, ref seats, .. } = self.claim;
-        (is_majority(seats, is_own), Reverse(founded_at), history)
+        let is_present = |node: &u32| self.nodes.contains(node);
+        let is_free = |node: &u32| !self.has_taken(*node, family);
+        let is_earliest = family.iter().all(|it| founded_at <= it.claim.founded_at);
+        let has_majority = if is_earliest && is_majority(seats, is_free) {
+            is_majority(seats, is_present)
+        } else {
+            is_majority(seats, |it| is_present(it) && is_free(it))
+        };
+        (has_majority, seats.iter().any(is_free), Reverse(founded_at), history, self.nodes[0])
     }
 }
 
 fn sides(ring: &Ring) -> Option<Vec<Side<'_>>> {
     let mut newest_first: Vec<_> = ring.iter().collect();
     newest_first.sort_by_key(|(_, it)| Reverse((it.state.edition.version, it.state.quorate)));
-    let mut sides = BTreeMap::new();
+    let mut sides: Vec<Side<'_>> = Vec::new();
     for (&node, candidate) in newest_first {
         let (claim, voters) = (Claim::decode(&*candidate.claim).ok()?, &*candidate.configured);
-        if !claim.seats.is_empty() {
-            let side = sides.entry(claim.history);
-            side.or_insert(Side { nodes: Vec::new(), claim, voters }).nodes.push(node);
+        match sides.iter_mut().find(|side| side.claim.has_same_history(&claim)) {
+            _ if claim.seats.is_empty() => {}
+            Some(side) => side.nodes.push(node),
+            None => sides.push(Side { nodes: vec![node], claim, voters }),
         }
     }
-    Some(sides.into_values().collect())
+    Some(sides)
 }
 
 /// The side of a node, or for an empty node the one that it wants to join.
@@ -167,4 +188,38 @@ fn judge(me: u32, ring: &Ring) -> Option<Verdict> {
         counting.contains(&node) || (cluster.contains(&node) && side_of(node).is_none_or(fits))
     });
     Some(Verdict { cluster, eligible, sources: newest(ring, &counting, &winner.nodes) })
+}
+
+#[cfg(test)]
+mod tests {
+    use confdb::replica::{Digest, Edition, ReplicaState};
+
+    use super::*;
+
+    /// The nodes of a cluster that release 0.4 has founded. Its replica ids begin at `first_id`.
+    fn upgraded(nodes: &[u32], seats: &[u32], first_id: u64, version: u64) -> Ring {
+        let replicas = seats.iter().map(|node| first_id + u64::from(*node)).collect();
+        let claim = Claim { seats: seats.to_vec(), replicas, ..Claim::default() }.arbiter().claim;
+        let edition = Edition { version, digest: Digest::of(b"") };
+        let (accepted, quorate) = (Vec::new(), true);
+        let state = ReplicaState { edition, quorate, accepted, key_fingerprint: 0, defers: true };
+        let candidate = Candidate { state, configured: seats.to_vec(), claim };
+        nodes.iter().map(|node| (*node, candidate.clone())).collect()
+    }
+
+    fn sources(me: u32, sides: [Ring; 2]) -> Vec<u32> {
+        judge(me, &sides.into_iter().flatten().collect()).unwrap().sources.into_iter().collect()
+    }
+
+    #[test]
+    fn clusters_of_release_0_4_differ_by_their_replicas() {
+        let own = || upgraded(&[2, 3], &[1, 2, 3], 100, 1);
+        let foreign = || upgraded(&[4, 5, 6], &[4, 5, 6], 200, 2);
+        assert_eq!(sources(2, [own(), foreign()]), [2, 3]);
+        assert_eq!(sources(4, [own(), foreign()]), [4, 5, 6]);
+        let second = upgraded(&[1, 4], &[1, 4], 200, 2);
+        assert_eq!(sources(2, [own(), second]), [2, 3]);
+        let grown = upgraded(&[1, 4], &[1, 2, 3, 4], 100, 2);
+        assert_eq!(sources(2, [own(), grown]), [1, 4]);
+    }
 }

@@ -304,12 +304,13 @@ impl<M: Machine> Driver<M> {
     /// Passes the condition of this replica to its node.
     fn summarize(&mut self, is_ready: bool) {
         let Self { core, place, .. } = self;
-        let (seating, claim) = (core.seating(), core.claim());
-        if self.shared.hooks.is_some() && self.claim.as_ref() != Some(&claim) {
-            place.host.claim(self.claim.insert(claim.clone()).clone());
+        let claim = self.shared.hooks.is_some().then(|| core.claim());
+        if let Some(claim) = claim.filter(|claim| self.claim.as_ref() != Some(claim)) {
+            place.host.claim(self.claim.insert(claim).clone());
         }
+        let (seating, is_only_voter) = (core.seating(), core.is_only_voter());
         let (has_had_loss, accepts_loss) = (core.has_had_loss(), core.accepts_loss());
-        let summary = Summary { is_ready, has_had_loss, accepts_loss, seating, claim };
+        let summary = Summary { is_ready, has_had_loss, accepts_loss, seating, is_only_voter };
         place.overview.publish(&place.group, summary);
     }
 

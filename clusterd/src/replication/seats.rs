@@ -101,7 +101,16 @@ impl<S: State> Core<S> {
         // The lease tables of one cluster of release 0.4 can differ in the nonce.
         let history = if voters.origin == 0 && number == 0 { 0 } else { nonce };
         let (seats, consented_at) = (seats.into_iter().collect(), voters.consented_at);
-        Claim { history, founded_at: number, seats, consented_at }
+        let ids = voters.current.values().chain(voters.next.values()).copied();
+        let replicas = ids.filter(|id| history == 0 && *id != 0).collect();
+        Claim { history, founded_at: number, seats, consented_at, replicas }
+    }
+
+    /// Whether this replica has the only seat. After damage it has another id, and may have
+    /// forgotten a second seat.
+    pub(crate) fn is_only_voter(&self) -> bool {
+        let Voters { current, next, .. } = self.latest_voters();
+        next.is_empty() && current.iter().eq([(&self.node, &self.meta.id)])
     }
 
     /// The change that makes the vote of this replica agree with the configuration of its node.
@@ -122,8 +131,8 @@ impl<S: State> Core<S> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Limits;
-    use super::super::wire::{Position, Promise};
+    use super::super::wire::{Entry, Meta, Position, Promise};
+    use super::super::{Limits, Stored};
     use super::*;
     use crate::Error;
 
@@ -149,6 +158,18 @@ mod tests {
         let log =
             Promise { last, voters: Voters { current, ..Voters::default() }, ..Promise::default() };
         Report { log, voters: voters.to_vec(), ..Report::default() }
+    }
+
+    #[test]
+    fn a_damaged_replica_does_not_trust_that_it_is_the_only_voter() {
+        for (id, is_only) in [(1, true), (2, false)] {
+            let voters = Some(Box::new(report(&[1], &[1]).log.voters));
+            let entries = vec![Entry { voters, ..Entry::default() }];
+            let meta = Some(Meta { id, ..Meta::default() });
+            let mut core = Core::new(1, Nothing, 0, Limits::default());
+            core.load(Stored { meta, entries, ..Stored::default() }).unwrap();
+            assert_eq!((core.claim().seats, core.is_only_voter()), (vec![1], is_only));
+        }
     }
 
     #[test]

@@ -79,9 +79,29 @@ fn the_rest_of_a_second_cluster_does_not_win_after_its_founder_has_returned() {
             assert_eq!(value(&a, 1).await, Some(10));
             sleep(SECOND).await;
             cluster.crash(2);
+            sleep(2 * SECOND).await;
+            assert_eq!([value(&a, 1).await, value(&c, 1).await], [Some(10); 2]);
             let _b = restart(cluster, 2).await;
             sleep(2 * SECOND).await;
             assert_eq!([value(&a, 1).await, value(&c, 1).await], [Some(10); 2]);
+        });
+    }
+}
+
+#[test]
+fn a_founder_whose_clock_is_behind_does_not_win() {
+    for (second, running) in [(&[1][..], &[2][..]), (&[1, 4], &[2, 3])] {
+        Simulation::new(3).durable().run(async |cluster| {
+            let real = open_all(cluster).await;
+            real[1].put(1, 10).await.unwrap();
+            (2..=3).filter(|id| !running.contains(id)).for_each(|id| cluster.crash(id));
+            let past = cluster.wall_clock(1) - 3600 * SECOND;
+            second.iter().for_each(|id| cluster.set_wall_clock(*id, past));
+            let others = secede(cluster, second).await;
+            cluster.heal();
+            sleep(3 * SECOND).await;
+            assert!(others[0].put(1, 12).await.is_err());
+            assert_eq!(real[1].get(&1).await.is_ok(), running.len() == 2);
         });
     }
 }
