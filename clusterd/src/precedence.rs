@@ -35,9 +35,9 @@ pub(crate) struct Claim {
     /// Unix time in microseconds of the last consent to a loss, or 0.
     #[prost(uint64, tag = "4")]
     pub(crate) consented_at: u64,
-    /// The ids of the replicas with a seat, if `history` is 0.
+    /// If `history` is 0: the ids of the replicas with a seat, and that of the last loss.
     #[prost(fixed64, repeated, tag = "5")]
-    pub(crate) replicas: Vec<u64>,
+    pub(crate) ids: Vec<u64>,
 }
 
 impl Claim {
@@ -45,10 +45,10 @@ impl Claim {
         Arbiter { claim: self.encode_to_vec().into(), judge }
     }
 
-    /// The ids of replicas are random, so two histories never share one.
+    /// The ids are random, so two histories never share one.
     fn has_same_history(&self, other: &Self) -> bool {
-        let shares_replica = || self.replicas.iter().any(|id| other.replicas.contains(id));
-        self.history == other.history && (self.history != 0 || shares_replica())
+        let shares_id = || self.ids.iter().any(|id| other.ids.contains(id));
+        self.history == other.history && (self.history != 0 || shares_id())
     }
 }
 
@@ -103,7 +103,9 @@ impl Side<'_> {
         } else {
             is_majority(seats, |it| is_present(it) && is_free(it))
         };
-        (has_majority, seats.iter().any(is_free), Reverse(founded_at), history, self.nodes[0])
+        // Only the histories of release 0.4 have equal times.
+        let tie = (is_majority(seats, is_present), Reverse(seats.clone()), history, self.nodes[0]);
+        (has_majority, seats.iter().any(is_free), Reverse(founded_at), tie)
     }
 }
 
@@ -172,7 +174,7 @@ fn judge(me: u32, ring: &Ring) -> Option<Verdict> {
         let nodes: Vec<_> = all.difference(&cluster).collect();
         warn!(
             "nodes {nodes:?} are another cluster with the same name and key, and are ignored. A \
-             new voter must start with an empty state_dir"
+             new voter must start with a new state_dir"
         );
     }
     let side_of = |node: u32| family.iter().find(|side| side.nodes.contains(&node));
@@ -191,35 +193,4 @@ fn judge(me: u32, ring: &Ring) -> Option<Verdict> {
 }
 
 #[cfg(test)]
-mod tests {
-    use confdb::replica::{Digest, Edition, ReplicaState};
-
-    use super::*;
-
-    /// The nodes of a cluster that release 0.4 has founded. Its replica ids begin at `first_id`.
-    fn upgraded(nodes: &[u32], seats: &[u32], first_id: u64, version: u64) -> Ring {
-        let replicas = seats.iter().map(|node| first_id + u64::from(*node)).collect();
-        let claim = Claim { seats: seats.to_vec(), replicas, ..Claim::default() }.arbiter().claim;
-        let edition = Edition { version, digest: Digest::of(b"") };
-        let (accepted, quorate) = (Vec::new(), true);
-        let state = ReplicaState { edition, quorate, accepted, key_fingerprint: 0, defers: true };
-        let candidate = Candidate { state, configured: seats.to_vec(), claim };
-        nodes.iter().map(|node| (*node, candidate.clone())).collect()
-    }
-
-    fn sources(me: u32, sides: [Ring; 2]) -> Vec<u32> {
-        judge(me, &sides.into_iter().flatten().collect()).unwrap().sources.into_iter().collect()
-    }
-
-    #[test]
-    fn clusters_of_release_0_4_differ_by_their_replicas() {
-        let own = || upgraded(&[2, 3], &[1, 2, 3], 100, 1);
-        let foreign = || upgraded(&[4, 5, 6], &[4, 5, 6], 200, 2);
-        assert_eq!(sources(2, [own(), foreign()]), [2, 3]);
-        assert_eq!(sources(4, [own(), foreign()]), [4, 5, 6]);
-        let second = upgraded(&[1, 4], &[1, 4], 200, 2);
-        assert_eq!(sources(2, [own(), second]), [2, 3]);
-        let grown = upgraded(&[1, 4], &[1, 2, 3, 4], 100, 2);
-        assert_eq!(sources(2, [own(), grown]), [1, 4]);
-    }
-}
+mod tests;

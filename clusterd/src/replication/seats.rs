@@ -101,9 +101,9 @@ impl<S: State> Core<S> {
         // The lease tables of one cluster of release 0.4 can differ in the nonce.
         let history = if voters.origin == 0 && number == 0 { 0 } else { nonce };
         let (seats, consented_at) = (seats.into_iter().collect(), voters.consented_at);
-        let ids = voters.current.values().chain(voters.next.values()).copied();
-        let replicas = ids.filter(|id| history == 0 && *id != 0).collect();
-        Claim { history, founded_at: number, seats, consented_at, replicas }
+        let ids = voters.current.values().chain(voters.next.values()).chain([&voters.lineage]);
+        let ids = ids.copied().filter(|id| history == 0 && *id != 0).collect();
+        Claim { history, founded_at: number, seats, consented_at, ids }
     }
 
     /// Whether this replica has the only seat. After damage it has another id, and may have

@@ -1,0 +1,81 @@
+use confdb::replica::{Digest, Edition, ReplicaState};
+
+use super::*;
+
+fn side(nodes: &[u32], claim: &Claim, version: u64) -> Ring {
+    let edition = Edition { version, digest: Digest::from_bytes([0; 32]) };
+    let (accepted, quorate) = (Vec::new(), true);
+    let state = ReplicaState { edition, quorate, accepted, key_fingerprint: 0, defers: true };
+    let (configured, claim) = (claim.seats.clone(), claim.arbiter().claim);
+    let candidate = Candidate { state, configured, claim };
+    nodes.iter().map(|node| (*node, candidate.clone())).collect()
+}
+
+/// The nodes of a cluster that release 0.4 has founded. Its ids begin at `first_id`.
+fn upgraded(nodes: &[u32], seats: &[u32], first_id: u64, version: u64) -> Ring {
+    let ids = seats.iter().map(|node| first_id + u64::from(*node)).collect();
+    side(nodes, &Claim { seats: seats.to_vec(), ids, ..Claim::default() }, version)
+}
+
+fn sources(me: u32, sides: [Ring; 2]) -> Vec<u32> {
+    judge(me, &sides.into_iter().flatten().collect()).unwrap().sources.into_iter().collect()
+}
+
+fn subsets(nodes: &[u32]) -> impl Iterator<Item = Vec<u32>> {
+    let subset = move |bits: u32| (0..).zip(nodes).filter(move |(at, _)| bits >> at & 1 == 1);
+    (1..1 << nodes.len()).map(move |bits| subset(bits).map(|(_, node)| *node).collect())
+}
+
+#[test]
+fn clusters_of_release_0_4_differ_by_their_ids() {
+    let own = || upgraded(&[2, 3], &[1, 2, 3], 100, 1);
+    let foreign = || upgraded(&[4, 5, 6], &[4, 5, 6], 200, 2);
+    assert_eq!(sources(2, [own(), foreign()]), [2, 3]);
+    assert_eq!(sources(4, [own(), foreign()]), [4, 5, 6]);
+    assert_eq!(sources(2, [own(), upgraded(&[1, 4], &[1, 4], 200, 2)]), [2, 3]);
+    assert_eq!(sources(2, [own(), upgraded(&[4, 5], &[1, 4, 5], 200, 3)]), [2, 3]);
+    assert_eq!(sources(2, [own(), upgraded(&[1, 4], &[1, 2, 3, 4], 100, 2)]), [1, 4]);
+}
+
+#[test]
+fn a_removed_voter_of_release_0_4_without_a_common_id_stops_no_majority() {
+    let sides = [upgraded(&[1, 4], &[1, 2, 4], 100, 3), upgraded(&[3], &[1, 2, 3], 200, 1)];
+    assert_eq!(sources(1, sides), [1, 4]);
+}
+
+/// Checks the promise of the guide for one meeting. The second cluster has more changes.
+fn meet(first: &Claim, ones: &[u32], second: &Claim, twos: &[u32]) {
+    let ring: Ring = side(ones, first, 1).into_iter().chain(side(twos, second, 2)).collect();
+    let case = || format!("{ones:?} of {first:?} meet {twos:?} of {second:?}");
+    let verdict = judge(ones[0], &ring).unwrap();
+    if common(&first.seats, &second.seats) == 0 {
+        return assert!(verdict.cluster.iter().eq(ones), "{}", case());
+    }
+    assert_eq!(judge(twos[0], &ring).as_ref(), Some(&verdict), "{}", case());
+    let has_own_majority = |claim: &Claim, nodes: &[u32], other: &Claim| {
+        is_majority(&claim.seats, |it| nodes.contains(it) && !other.seats.contains(it))
+    };
+    let is_earlier = first.founded_at < second.founded_at;
+    let is_mostly_own = |claim: &Claim, other| has_own_majority(claim, &claim.seats, other);
+    let must_win = if is_earlier {
+        is_mostly_own(first, second) && is_majority(&first.seats, |it| ones.contains(it))
+    } else {
+        has_own_majority(first, ones, second) && !is_mostly_own(second, first)
+    };
+    assert!(!must_win || verdict.sources.iter().eq(ones), "{}", case());
+}
+
+#[test]
+fn a_second_cluster_never_shuts_out_the_majority_of_the_first() {
+    const NODES: [u32; 5] = [1, 2, 3, 4, 5];
+    let claim =
+        |history, founded_at, seats| Claim { history, founded_at, seats, ..Claim::default() };
+    for first in (1..=5).map(|count| claim(1, 10, NODES[..count].to_vec())) {
+        for second in subsets(&NODES).flat_map(|it| [claim(2, 9, it.clone()), claim(2, 11, it)]) {
+            for ones in subsets(&first.seats) {
+                let apart = subsets(&second.seats).filter(|twos| common(&ones, twos) == 0);
+                apart.for_each(|twos| meet(&first, &ones, &second, &twos));
+            }
+        }
+    }
+}
