@@ -103,7 +103,7 @@ impl Builder {
     }
 
     /// Starts the voter with this id, as tasks of the current runtime. Waits until its own name
-    /// resolves, and not for other nodes. Cancel safe: the node stops again. Waits for up to 5
+    /// resolves, and not for other nodes. Cancel safe: the node stops again. Waits for up to 15
     /// seconds for a port or directory that is in use, so it can be repeated at once.
     ///
     /// # Errors

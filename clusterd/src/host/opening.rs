@@ -6,13 +6,18 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
+use tracing::warn;
 
 use crate::Error;
+use crate::replication::REQUEST_TIMEOUT;
 
-/// Time after which a file or port that is in use is an error.
-const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time after which a file or port that is in use is an error. A dropped node that is cut off needs
+/// up to two timeouts to end its last lease.
+const RELEASE_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_mul(3);
 
-const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// The delay between two attempts doubles from the first value to the second.
+const MIN_DELAY: Duration = Duration::from_millis(20);
+const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// Why an attempt has failed.
 #[derive(Debug)]
@@ -26,13 +31,18 @@ pub(super) async fn when_free<T, F>(attempt: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Unopened>>,
 {
-    let deadline = Instant::now() + RELEASE_TIMEOUT;
+    let (deadline, mut delay) = (Instant::now() + RELEASE_TIMEOUT, MIN_DELAY);
     loop {
         match attempt().await {
             Ok(opened) => return Ok(opened),
-            Err(Unopened::InUse(_)) if Instant::now() < deadline => {}
+            Err(Unopened::InUse(why)) if Instant::now() < deadline => {
+                if delay == MIN_DELAY {
+                    warn!("waiting for up to {RELEASE_TIMEOUT:?}: {why}");
+                }
+            }
             Err(Unopened::InUse(why) | Unopened::Failed(why)) => return Err(why),
         }
-        sleep(RETRY_DELAY).await;
+        sleep(delay).await;
+        delay = MAX_DELAY.min(2 * delay);
     }
 }

@@ -40,7 +40,7 @@ pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Fail
     };
     let transaction = begin(&file)?;
     let (mut generation, is_0_4) = stored_generation(&transaction)?;
-    let content = read_journal(dir)?;
+    let content = read_journal(dir).map_err(|why| format!("{JOURNAL_FILE}: {why}"))?;
     let (payloads, damage) = match &content {
         None => (Vec::new(), (generation != NO_GENERATION).then(|| "it is missing".to_owned())),
         Some(content) if is_0_4 => {
