@@ -92,7 +92,7 @@ impl<K: Clone + Ord, V: Clone> Entries<K, V> {
     }
 
     fn hash(&self) -> Option<(StateHash, usize)> {
-        Some((self.hash.finish(), 0))
+        Some((self.hash.finish()?, 0))
     }
 }
 
@@ -152,7 +152,8 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Machine for Entries<K, V> {
 /// A replica keeps the fields of a value that its release of the program does not know. A write
 /// replaces the whole value, also those fields.
 ///
-/// Writes have the errors of [`Replica::submit`], and reads those of [`Replica::read`].
+/// Writes have the errors of [`Replica::submit`], and reads those of [`Replica::read`]. All calls
+/// are cancel safe: a cancelled write is withdrawn, or has an unknown outcome.
 #[derive(Clone)]
 pub struct Map<K: Data + Clone + Ord, V: Data + Clone>(Replica<Entries<K, V>>);
 

@@ -181,7 +181,8 @@ impl Node {
     /// particular order.
     ///
     /// Cancel safe, so `tokio::time::timeout` can limit the wait. A cancelled call leaves the name
-    /// free, and repeated short calls get it as soon as one long call would.
+    /// free. Repeated short calls get it as soon as one long call would, if they follow each other
+    /// at once or last longer than one write.
     ///
     /// # Errors
     /// [`Error::Invalid`] for an argument, also for a lease within [`Builder::failure_timeout`].

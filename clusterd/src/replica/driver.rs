@@ -327,7 +327,8 @@ impl<M: Machine> Driver<M> {
                 group,
                 node,
                 "the state on node {node} differs from that of other replicas: correct the \
-                 program, then restart that node with an empty state_dir"
+                 program. Then keep a node whose state is right, stop all other named ones, and \
+                 move their state_dir aside"
             );
         }
         let Some(wait) = new.waiting else {

@@ -19,6 +19,9 @@ const VALUE_COST: usize = 32;
 /// More layouts under one field name are merged. Those of a flattened map depend on its keys.
 const MAX_LAYOUTS: usize = 16;
 
+/// All layouts travel in one message. Each key of a flattened map can have its own.
+const MAX_FIELDS: usize = 4096;
+
 /// The hash of an unordered collection of values.
 #[derive(Debug, Default)]
 pub(crate) struct Sum {
@@ -44,9 +47,9 @@ impl Sum {
         Some(walk.cost)
     }
 
-    pub(crate) fn finish(&self) -> StateHash {
-        let used = self.layouts.iter().filter(|(_, count)| **count > 0);
-        let used: Vec<(u64, u64)> = used.map(|(it, _)| *it).collect();
+    /// Returns `None` if the values have too many different fields.
+    pub(crate) fn finish(&self) -> Option<StateHash> {
+        let used: Vec<(u64, u64)> = self.layouts.keys().copied().collect();
         let mut layouts = BTreeMap::new();
         for of_field in used.chunk_by(|one, other| one.0 == other.0) {
             let size = if of_field.len() > MAX_LAYOUTS { of_field.len() } else { 1 };
@@ -55,14 +58,15 @@ impl Sum {
                 layouts.insert(part.iter().fold(field, |all, (_, it)| mix(all, *it)), field);
             }
         }
-        StateHash { hash: self.hash, layouts }
+        (layouts.len() <= MAX_FIELDS).then_some(StateHash { hash: self.hash, layouts })
     }
 }
 
 /// The hash of a whole state, and its cost.
 pub(crate) fn of<T: Serialize>(state: &T) -> Option<(StateHash, usize)> {
     let mut sum = Sum::default();
-    sum.update(state, 1, MAX_COST).map(|cost| (sum.finish(), cost))
+    let cost = sum.update(state, 1, MAX_COST)?;
+    Some((sum.finish()?, cost))
 }
 
 /// Appends a number to a hash, with the finalizer of SplitMix64.
@@ -151,7 +155,11 @@ impl Compound<'_, '_> {
     fn finish(self) -> Result<u64, Error> {
         let layout = self.layout ^ u64::from(self.kind == Kind::Unordered);
         let Hasher { walk, field } = self.hasher;
-        *walk.layouts.entry((field, layout)).or_default() += walk.sign;
+        let count = walk.layouts.entry((field, layout)).or_default();
+        *count += walk.sign;
+        if *count == 0 {
+            walk.layouts.remove(&(field, layout));
+        }
         Hasher { walk, field }.leaf(mix(self.hash, 0), 0)
     }
 }
@@ -355,5 +363,30 @@ impl ser::SerializeMap for Compound<'_, '_> {
 
     fn end(self) -> Result<u64, Error> {
         self.finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Serialize)]
+    struct Flat {
+        #[serde(flatten)]
+        lists: BTreeMap<String, [u8; 1]>,
+    }
+
+    fn flat(keys: usize) -> Flat {
+        Flat { lists: (0..keys).map(|key| (key.to_string(), [0])).collect() }
+    }
+
+    #[test]
+    fn a_state_with_too_many_fields_has_no_hash_until_they_are_removed() {
+        assert!(of(&flat(MAX_FIELDS - 1)).is_some() && of(&flat(MAX_FIELDS)).is_none());
+        let mut sum = Sum::default();
+        sum.add(&flat(MAX_FIELDS));
+        assert!(sum.finish().is_none());
+        sum.remove(&flat(MAX_FIELDS));
+        assert_eq!(sum.finish(), Some(StateHash::default()));
     }
 }

@@ -180,6 +180,20 @@ fn replicas_that_differ_are_named_and_a_hash_map_alone_is_no_difference() {
         c.ready().await.unwrap();
         assert_eq!((differing_after(Step::Count).await, c.status().differing), (vec![3], vec![3]));
         assert_eq!(differing_after(Step::List).await, [1, 2, 3]);
+        // The remedy in the log.
+        let kept = a.read_local(|it| it.order.clone());
+        (2..=3).for_each(|id| cluster.crash(id));
+        let mut rebuilt = Vec::new();
+        for id in 2..=3 {
+            cluster.start(id).await;
+            rebuilt.push(queue(cluster, id).await);
+        }
+        sleep(SETTLE).await;
+        assert_eq!(a.status().waiting, Some(Wait::StateLost));
+        a.accept_loss().await;
+        assert_eq!(rebuilt[1].read(|it| it.order.clone()).await, Ok(kept));
+        sleep(SETTLE).await;
+        assert_eq!(a.status().differing, [0; 0]);
     });
 }
 
