@@ -62,6 +62,11 @@ impl Founding {
         is_allowed.then_some(self.listens_until)
     }
 
+    /// The maps and machines that have had a first start.
+    pub(crate) fn recorded_groups(&self) -> Vec<String> {
+        lock(&self.facts).recorded.iter().filter(|it| *it != CONSENT).cloned().collect()
+    }
+
     pub(crate) fn on_ready(&self, group: &str) {
         lock(&self.facts).started.insert(group.to_owned());
     }

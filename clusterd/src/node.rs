@@ -304,6 +304,7 @@ impl Node {
         } else {
             self.wait_for_seats(&proposal.before, id).await?;
         }
+        self.warn_of_closed_groups();
         let needs_quorum = !proposal.force;
         let change = self.detach(async move {
             let _changing = changing;
@@ -328,6 +329,15 @@ impl Node {
             )))
         } else {
             result
+        }
+    }
+
+    /// A closed name does not delay a change, because the program may never use it again.
+    fn warn_of_closed_groups(&self) {
+        let mut groups = self.0.registry.overview.founding.recorded_groups();
+        groups.retain(|group| self.0.registry.overview.get(group).is_none());
+        if !groups.is_empty() {
+            warn!(?groups, "changing the voters without these groups, which are not open here");
         }
     }
 

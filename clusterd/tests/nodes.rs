@@ -250,6 +250,24 @@ fn the_readme_shows_the_example() {
 }
 
 #[tokio::test]
+async fn a_new_voter_stores_the_version_of_a_list_that_its_program_has_already() {
+    let dir = tempfile::tempdir().unwrap();
+    let start = |id: u32| builder(12, id).state_dir(dir.path().join(id.to_string())).start(id);
+    let first = start(1).await.unwrap();
+    limited(first.ready()).await.unwrap();
+    limited(async { while first.add_voter(2, &host(12, 2)).await.is_err() {} }).await;
+    first.leave().await;
+    // Its first view has the same voters as all later ones.
+    let second = start(2).await.unwrap();
+    until_members(&mut second.views(), 1).await;
+    let _first = start(1).await.unwrap();
+    limited(second.ready()).await.unwrap();
+    second.leave().await;
+    let stored = |id| std::fs::read(dir.path().join(id).join("voters.json")).unwrap();
+    assert_eq!(stored("2"), stored("1"));
+}
+
+#[tokio::test]
 async fn a_start_succeeds_after_a_cancelled_one_and_after_a_dropped_node() {
     let dir = tempfile::tempdir().unwrap();
     let start = || builder(11, 1).state_dir(dir.path()).run_dir(dir.path()).start(1);

@@ -33,7 +33,7 @@ use crate::precedence::Claim;
 use crate::replication::wire::Ticket;
 use crate::replication::{Stored, Write};
 use crate::view::Publisher;
-use crate::{Error, Views, Wait, lock};
+use crate::{Error, Wait, lock};
 
 /// Delay before the next attempt to connect to the daemon.
 const RECONNECT_DELAY: Duration = Duration::from_millis(200);
@@ -88,6 +88,8 @@ pub(crate) struct System {
     endpoint: Arc<Endpoint>,
     views: Arc<Publisher>,
     follower: JoinHandle<()>,
+    /// Changes with each view and each version of the configuration, until the follower ends.
+    notices: watch::Receiver<()>,
     courier: Arc<Courier>,
     voters: Option<Arc<VotersFile>>,
     /// Has a value after the lease table is loaded.
@@ -137,7 +139,8 @@ impl System {
     /// Runs an embedded node as soon as it has its first claim.
     fn spawn_shell(&self, mut shell: Shell) -> JoinHandle<()> {
         let (views, endpoint) = (Arc::clone(&self.views), Arc::clone(&self.endpoint));
-        let (voters, mut arbiter) = (self.voters.clone(), self.arbiter.subscribe());
+        let (voters, notices) = (self.voters.clone(), self.notices.clone());
+        let mut arbiter = self.arbiter.subscribe();
         tokio::spawn(async move {
             // Fails if the start has failed. The shell then ends by itself.
             let _ = arbiter.wait_for(Option::is_some).await;
@@ -146,7 +149,7 @@ impl System {
             let (end, _) = tokio::select! {
                 biased;
                 result = &mut run => result,
-                () = follow_voters(&endpoint, views.subscribe(), voters) => run.await,
+                () = follow_voters(&endpoint, notices, voters) => run.await,
             };
             if end != daemon::shell::End::Left {
                 warn!("the node has ended: {end:?}");
@@ -172,9 +175,12 @@ impl System {
     fn new(endpoint: Endpoint, id: u32, database: Option<Arc<Database>>, port: u16) -> Self {
         let courier = Arc::new(Courier::new(port));
         let (endpoint, views) = (Arc::new(endpoint), Arc::new(Publisher::new()));
+        let (noticed, notices) = watch::channel(());
+        let follower = follow(id, endpoint.clone(), views.clone(), courier.clone(), noticed);
         Self {
             runtime: Handle::current(),
-            follower: tokio::spawn(follow(id, endpoint.clone(), views.clone(), courier.clone())),
+            follower: tokio::spawn(follower),
+            notices,
             courier,
             voters: None,
             arbiter: watch::Sender::default(),
@@ -195,10 +201,17 @@ impl Drop for System {
 }
 
 /// Publishes the views, and connects again when the daemon restarts.
-async fn follow(id: u32, endpoint: Arc<Endpoint>, views: Arc<Publisher>, courier: Arc<Courier>) {
+async fn follow(
+    id: u32,
+    endpoint: Arc<Endpoint>,
+    views: Arc<Publisher>,
+    courier: Arc<Courier>,
+    noticed: watch::Sender<()>,
+) {
     let on_view = |view, nodes: &[proto::Node]| {
         let me = nodes.iter().find(|node| node.id == id);
         courier.set_address(me.and_then(|me| me.addresses.first()?.parse().ok()));
+        noticed.send_replace(());
         views.publish(view);
     };
     loop {
@@ -211,16 +224,17 @@ async fn follow(id: u32, endpoint: Arc<Endpoint>, views: Arc<Publisher>, courier
     }
 }
 
-/// Stores the voters after each change, until the node leaves. A failure is repeated with the next
-/// view.
-async fn follow_voters(endpoint: &Endpoint, mut views: Views, file: Option<Arc<VotersFile>>) {
-    let (Some(file), mut stored) = (file, Vec::new()) else { return };
-    while let Some(view) = views.next().await {
-        if view.voters != stored {
-            match store_voters(endpoint, Arc::clone(&file)).await {
-                Ok(()) => stored = view.voters,
-                Err(why) => warn!("the voters are not stored: {why}"),
-            }
+/// Stores each later version, until the node leaves. It may have the same voters as the program, so
+/// the view does not show it. A failure is repeated with the next notice.
+async fn follow_voters(
+    endpoint: &Endpoint,
+    mut notices: watch::Receiver<()>,
+    file: Option<Arc<VotersFile>>,
+) {
+    let Some(file) = file else { return };
+    while notices.changed().await.is_ok() {
+        if let Err(why) = store_voters(endpoint, Arc::clone(&file)).await {
+            warn!("the voters are not stored: {why}");
         }
     }
 }

@@ -10,6 +10,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
@@ -52,6 +53,8 @@ pub(super) struct VotersFile {
     version: Mutex<u32>,
     /// The voters of the program, if there was no file at the start.
     fallback: Option<Vec<u32>>,
+    /// The setting of the program.
+    failure_timeout: Duration,
 }
 
 impl VotersFile {
@@ -76,9 +79,9 @@ impl VotersFile {
                 )));
             }
         }
-        let Configuration { version, ref voters, .. } = *configuration;
+        let Configuration { version, ref voters, failure_timeout, .. } = *configuration;
         let fallback = (version == 1).then(|| voters.keys().copied().collect());
-        Ok(Self { dir: dir.to_owned(), version: Mutex::new(version), fallback })
+        Ok(Self { dir: dir.to_owned(), version: Mutex::new(version), fallback, failure_timeout })
     }
 
     /// Logs that the file is missing if the stored state has other `seats` than the program has
@@ -98,10 +101,16 @@ impl VotersFile {
 
     /// Stores the voters of a configuration that is newer than the file. Blocks.
     pub(super) fn store(&self, configuration: Configuration) -> Result<(), Error> {
-        let Configuration { version, voters, .. } = configuration;
+        let Configuration { version, voters, failure_timeout, .. } = configuration;
         let mut stored = lock(&self.version);
         if version <= *stored {
             return Ok(());
+        }
+        if failure_timeout.as_millis() != self.failure_timeout.as_millis() {
+            warn!(
+                "using the failure_timeout of the cluster, {failure_timeout:?}. Set it in the \
+                 program, or this node is refused at its next start"
+            );
         }
         let (path, new) = (self.dir.join(FILE), self.dir.join(FILE).with_extension("new"));
         let replace = || {

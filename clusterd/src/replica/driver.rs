@@ -339,7 +339,9 @@ impl<M: Machine> Driver<M> {
         };
         let now = self.place.host.now();
         if old.waiting != new.waiting {
-            self.waiting_since = now;
+            // The wait for a running cluster is normal.
+            let listens_until = self.first_start().filter(|_| wait == Wait::FirstStart);
+            self.waiting_since = now.max(listens_until.unwrap_or_default());
         }
         if now >= self.waiting_since + LOG_DELAY && self.logged.replace(wait) != Some(wait) {
             let missing = || missing(self.view.as_ref()?, &self.members);
