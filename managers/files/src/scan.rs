@@ -3,6 +3,7 @@
 //! Unreadable files are [unknown](Scan::unknown), which is not the same as missing: a file system
 //! that is not mounted, or a disk with errors, must not look like deleted files.
 
+mod mappings;
 mod reader;
 
 use std::collections::{BTreeMap, BTreeSet};

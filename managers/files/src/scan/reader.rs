@@ -1,11 +1,12 @@
 //! Finds the version of one file, without reading it if the [`Index`] has its fingerprint.
 
-use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
-use std::{fs, io};
 
 use prost::Message;
 
+use super::mappings::Mappings;
 use crate::accounts::{Accounts, Class};
 use crate::entry::{Entry, Kind};
 use crate::index::{Index, TIME_STEP, fingerprint};
@@ -27,34 +28,15 @@ pub(crate) struct Reader<'a> {
     /// A file that has changed before this Unix time in nanoseconds gets a new time stamp with its
     /// next change.
     settled: i64,
-    /// See [`mapped_inodes`]. Listed before the first read that may store a fingerprint.
-    mapped: Option<BTreeSet<u64>>,
-}
-
-/// Inode numbers of the files that processes have mapped for writing. Only the first write to a
-/// mapped page changes the times of a file, so a fingerprint would hide the later ones. Devices
-/// are ignored, because `maps` and `stat` disagree about them on Btrfs.
-fn mapped_inodes() -> BTreeSet<u64> {
-    let inode = |line: &str| {
-        let (_addresses, fields) = line.split_once(' ')?;
-        let is_writable = matches!(fields.as_bytes(), [_, b'w', _, b's', ..]);
-        is_writable.then(|| fields.split(' ').nth(3)?.parse::<u64>().ok())?
-    };
-    let mut inodes = BTreeSet::new();
-    for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let maps = fs::read(process.path().join("maps")).unwrap_or_default();
-        let maps = String::from_utf8(maps)
-            .unwrap_or_else(|it| String::from_utf8_lossy(it.as_bytes()).into_owned());
-        inodes.extend(maps.lines().filter_map(inode));
-    }
-    inodes
+    /// Listed before the first read that may store a fingerprint.
+    mappings: Option<Mappings>,
 }
 
 impl<'a> Reader<'a> {
     pub(crate) fn new(index: &'a mut Index, accounts: Accounts) -> Self {
         let now = i64::try_from(jiff::Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX);
         let settled = now - TIME_STEP;
-        Self { index, accounts, used: Vec::new(), has_inherited: false, settled, mapped: None }
+        Self { index, accounts, used: Vec::new(), has_inherited: false, settled, mappings: None }
     }
 
     /// The version of the file with this common path: the first of `likely` that it has, or a new
@@ -73,9 +55,7 @@ impl<'a> Reader<'a> {
                 return Ok(Some(Arc::clone(entry)));
             }
         }
-        if stat.is_file() && stat.changed < self.settled {
-            self.mapped.get_or_insert_with(mapped_inodes);
-        }
+        let stable = self.shows_next_change(place, &stat).then_some(stat);
         let Some((mut entry, stat)) = metadata::read(place, stat)? else { return Ok(None) };
         entry.path = path.to_vec();
         self.accounts.add_names(&mut entry, likely[0].map(|it| &**it));
@@ -88,11 +68,20 @@ impl<'a> Reader<'a> {
                 .filter(|it| self.accounts.is_same(it, &entry))
         });
         let entry = same.next().cloned().unwrap_or_else(|| Arc::new(entry));
-        let is_mapped = self.mapped.as_ref().is_some_and(|it| it.contains(&stat.inode));
-        if stat.changed < self.settled && !is_mapped {
+        if stable == Some(stat) {
             self.remember(&stat, &entry);
         }
         Ok(Some(entry))
+    }
+
+    /// Whether every change after this call gives the file another fingerprint.
+    fn shows_next_change(&mut self, place: &Place, stat: &Stat) -> bool {
+        let is_settled = stat.changed < self.settled;
+        if !is_settled || !stat.is_file() {
+            return is_settled;
+        }
+        let mappings = self.mappings.get_or_insert_with(|| Mappings::read(Path::new("/proc")));
+        mappings.shows_writes(stat.inode, || place.open())
     }
 
     /// Gives an owner without a name on this host the name that it has in the agreed version.
