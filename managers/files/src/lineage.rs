@@ -66,6 +66,7 @@ enum Field {
     Contested = 4,
     Excluded = 5,
     Provisional = 6,
+    Gap = 7,
 }
 
 impl Fact {
@@ -100,6 +101,8 @@ pub(crate) struct Lineage {
     horizon: u64,
     /// The first version. Existing files that are not in `changes` come from it.
     origin: Stamp,
+    /// The highest version whose log an older release has lost. It may have changed any path.
+    gap: Stamp,
     /// Unix time of the first version if nodes were absent then and at every push since, or 0.
     provisional_since: u64,
     /// The version that has last written or removed each path.
@@ -123,7 +126,7 @@ impl Lineage {
 
     /// Whether all ancestors are listed.
     pub(crate) const fn is_complete(&self) -> bool {
-        self.horizon == 0 && self.origin.number <= 1
+        self.horizon == 0 && self.origin.number <= 1 && self.gap.number == 0
     }
 
     /// Whether this history is provisional, and `other` is an unrelated one that is older or is
@@ -131,7 +134,7 @@ impl Lineage {
     fn yields_to(&self, other: &Self) -> bool {
         self.provisional_since > other.provisional_since
             && self.origin != other.origin
-            && !self.lists(other.origin)
+            && !self.versions.contains(&other.origin)
     }
 
     /// Whether the facts of a [`Successor`] begin or replace the history of this node.
@@ -152,10 +155,11 @@ impl Lineage {
         self.versions.last().copied().unwrap_or_default()
     }
 
-    /// The version that has last changed a path of the installed `manifest`.
+    /// The last version that may have changed a path of the installed `manifest`.
     fn last_change(&self, manifest: &Manifest, path: &[u8]) -> Stamp {
         let origin = || manifest.get(path).map(|_| self.origin);
-        self.changes.get(path).copied().or_else(origin).unwrap_or_default()
+        let known = self.changes.get(path).copied().or_else(origin);
+        known.filter(|it| it.number > self.gap.number).unwrap_or(self.gap)
     }
 
     fn was_excluded(&self, path: &[u8]) -> bool {
@@ -176,7 +180,12 @@ impl Lineage {
         let excluded = self.excluded.iter().map(|(path, it)| Fact::excluded(*it, path));
         let start = [Fact::horizon(self.horizon), Fact::new(Field::Origin, self.origin, b"")];
         let start = start.into_iter().chain([Fact::provisional(self.provisional_since)]);
+        let start = start.chain(self.gap_fact());
         start.chain(versions).chain(changes).chain(contested).chain(excluded)
+    }
+
+    fn gap_fact(&self) -> Option<Fact> {
+        (self.gap.number > 0).then(|| Fact::new(Field::Gap, self.gap, b""))
     }
 
     /// The facts of a `version` that follows the number `previous`, and changes these paths.
@@ -211,9 +220,8 @@ impl Lineage {
             if found.is_none() && lower.any(|it| log(it).is_some()) {
                 // Trimming removes the oldest logs, and a rollback in release 0.4 leaves a gap.
                 // After a rollback, a lower number is no sign of an ancestor.
-                steps.push(
-                    [Field::Version, Field::Origin].map(|it| Fact::new(it, stamp, b"")).into(),
-                );
+                let fields = [Field::Version, Field::Origin, Field::Gap];
+                steps.push(fields.map(|it| Fact::new(it, stamp, b"")).into());
                 number = 0;
                 break;
             }
@@ -259,6 +267,7 @@ impl<'f> Extend<&'f Fact> for Lineage {
                 Ok(Field::Version) => drop(self.versions.insert(*stamp)),
                 Ok(Field::Horizon) => self.horizon = self.horizon.max(stamp.number),
                 Ok(Field::Origin) => self.origin = *stamp,
+                Ok(Field::Gap) => self.gap = self.gap.max(*stamp),
                 Ok(Field::Change) => drop(self.changes.insert(path[..].into(), *stamp)),
                 Ok(Field::Contested) => drop(self.contested.insert((path.clone(), *stamp))),
                 Ok(Field::Excluded) => drop(self.excluded.insert((path.clone(), *stamp))),

@@ -454,3 +454,6 @@ impl From<Refusal> for table::Refusal {
         Self { why: refusal.why, conflicts, unavailable }
     }
 }
+
+#[cfg(test)]
+mod tests;

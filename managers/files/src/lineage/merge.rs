@@ -79,8 +79,12 @@ impl Side<'_> {
             let (before, mut after) = (self.last_change(path), agreed.last_change(path));
             let was_left_out = before != Stamp::default()
                 && agreed.lineage.contested.contains(&(path.to_vec(), before));
-            let is_left_out = is_merge
-                && if yields { before != Stamp::default() } else { !agreed.is_ahead(self, path) };
+            let is_left_out = match (is_merge, yields) {
+                (true, true) => before != Stamp::default(),
+                (true, false) => !agreed.is_ahead(self, path),
+                // A node with a gap in its logs has made the merge, and has missed this change.
+                (false, _) => is_ancestor && self.is_ahead(agreed, path),
+            };
             if differing.contains(path) && (was_left_out || is_left_out) {
                 contested.insert(path.to_vec());
                 facts.push(Fact::new(Field::Contested, before, path));
@@ -112,6 +116,7 @@ impl Side<'_> {
         let contested = other.contested.difference(&own.contested);
         let excluded = other.excluded.difference(&own.excluded);
         let mut facts = vec![Fact::horizon(other.horizon)];
+        facts.extend(other.gap_fact());
         if self.number == 0 || own.yields_to(other) {
             facts.push(Fact::new(Field::Origin, other.origin, b""));
         }

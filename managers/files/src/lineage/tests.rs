@@ -118,8 +118,67 @@ fn a_lower_number_is_no_ancestor_of_a_node_that_was_rolled_back() {
     let (wrong, mut node) = (rolled_back.traced(0), base().push("/a=1 /n=1"));
     let both = [right.lineage.clone(), wrong.lineage.clone()];
     assert_eq!(node.lineage.closest(both.into_iter()), right.lineage);
-    assert_eq!(node.follow(&wrong), "/a /b");
-    assert!(node.manifest.get(b"/n").is_some());
+    // The missing log could have removed `/n`.
+    assert_eq!(node.follow(&wrong), "/a /b /n");
+}
+
+/// A node whose version 3 has removed `/r`, and the same node without the log of that version.
+fn with_gap(start: &Line) -> [Line; 2] {
+    let complete = start.clone().push("/r").push("/b=4");
+    let mut damaged = complete.clone();
+    damaged.logs.remove(&3);
+    [complete, damaged.traced(0)]
+}
+
+#[test]
+fn a_file_that_was_removed_in_a_gap_of_the_logs_is_a_conflict() {
+    let start = base().push("/r=2");
+    let [mut complete, damaged] = with_gap(&start);
+    let (mut away, mut twin) = (start.clone(), start);
+    assert_eq!([away.follow(&damaged), twin.follow(&away)], ["/b /r"; 2]);
+    assert_eq!(away.manifest, damaged.manifest);
+    assert_eq!([complete.follow(&away), damaged.clone().follow(&away)], [""; 2]);
+}
+
+#[test]
+fn all_nodes_keep_a_removal_if_the_node_with_the_gap_makes_the_merge() {
+    let start = base().push("/r=2");
+    let [mut complete, mut damaged] = with_gap(&start);
+    let (mut twin, agreed) = (damaged.clone(), start.push("/b=4").push("/a=4").push("/a=5"));
+    let contested = [damaged.follow(&agreed), twin.follow(&damaged), complete.follow(&damaged)];
+    assert!(contested.iter().all(|it| it.contains("/r")), "{contested:?}");
+}
+
+#[test]
+fn a_merge_does_not_forget_a_gap() {
+    let inside = base().push("/b=2").push("/a=3 /r=3");
+    let mut damaged = inside.clone().push("/a=0 /r").push("/b=5");
+    damaged.logs.remove(&4);
+    let (mut merger, mut node) = (base(), inside);
+    merger.follow(&damaged.traced(0));
+    assert_eq!(node.follow(&merger), "/a /b /r");
+}
+
+#[test]
+fn a_provisional_history_yields_to_one_that_began_with_a_lost_version() {
+    let mut real = Line::default();
+    let Successor { number, facts, .. } = real.side().replace(1);
+    real.number = number;
+    real.lineage.extend(&facts);
+    let (mut real, mut wiped) = (real.push("/a=1"), Line::default().push("/junk=9"));
+    wiped.lineage.extend([&Fact::provisional(9)]);
+    assert_eq!(wiped.follow(&real), "/junk");
+    real.follow(&wiped);
+    assert!(real.manifest.get(b"/junk").is_none());
+}
+
+/// Such a version could as well be the real one of nodes that were away.
+#[test]
+fn a_provisional_node_keeps_its_files_as_conflicts_if_its_successor_has_no_logs() {
+    let mut node = base();
+    node.lineage.extend([&Fact::provisional(9)]);
+    let successor = node.clone().push("/a=1").traced(9);
+    assert_eq!((node.follow(&successor), node.manifest), ("/a".to_owned(), successor.manifest));
 }
 
 #[test]

@@ -1,0 +1,161 @@
+//! Returning nodes with real stores, beside nodes of release 0.4.
+
+use std::fs;
+
+use common::replica::Shared;
+use confdb::cluster::files::{Group, Pattern, Prefix};
+
+use super::*;
+use crate::backup::Backups;
+use crate::history::{History, Item};
+use crate::rules::Rules;
+use crate::store::Options;
+use crate::table::{Command, Report};
+use crate::transfer::export::direct;
+
+const GROUP: &str = "etc";
+
+/// A node of a group with the nodes 0, 1 and 2.
+struct Node {
+    id: u32,
+    root: tempfile::TempDir,
+    member: Member,
+}
+
+impl Node {
+    fn new(id: u32) -> Self {
+        let root = tempfile::tempdir_in("/dev/shm").unwrap();
+        let [state, backups, files] = ["state", "backups", GROUP].map(|it| root.path().join(it));
+        fs::create_dir(files).unwrap();
+        let path = root.path().to_str().unwrap().to_owned();
+        let prefix = Prefix { name: "root".to_owned(), host: "*".to_owned(), path };
+        let pattern = Pattern { path: format!("%root%/{GROUP}"), include: true };
+        let group = Group { patterns: vec![pattern], ..Group::default() };
+        let rules = Rules::new(&group, &[prefix], "node");
+        let backups = Backups { directory: backups, generations: 2 };
+        let options = Options { history_size: 1 << 20, ..Options::default() };
+        let mut store = Store::open_with(&state, rules, backups, options).unwrap();
+        store.rescan();
+        let nodes = (0..3).map(|id| (id, id.to_string())).collect();
+        Self { id, root, member: Member::new(store, Roles { nodes, ..Roles::default() }, &state) }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.root.path().join(GROUP).join(name)
+    }
+
+    fn content(&self, name: &str) -> Option<String> {
+        fs::read_to_string(self.path(name)).ok()
+    }
+
+    /// What the node would offer with release 0.4.
+    fn old_export(&self) -> Export {
+        Export { lineage: None, ..self.member.export() }
+    }
+
+    /// Calls `work` in a cluster whose members have these versions and exports.
+    fn with<T>(
+        &mut self,
+        versions: &[(u32, Version)],
+        exports: &[Export],
+        work: impl FnOnce(&mut Member, &Network<'_>) -> T,
+    ) -> T {
+        let mut table = Table::default();
+        Shared::on_view(&mut table, versions.iter().map(|(id, _)| (*id, 1)));
+        for (id, version) in versions {
+            let installed = [(GROUP.to_owned(), version.clone())].into();
+            table.on_command(*id, Command::Report(Report { installed, ..Report::default() }));
+        }
+        let connect = |id| Ok(direct::connect(exports[usize::try_from(id).unwrap()].clone()));
+        let (me, table, connect) = (self.id, &table, &connect);
+        work(&mut self.member, &Network { me, group: GROUP, table, connect, has_ended: &|_| false })
+    }
+
+    /// Writes a file and pushes it, while the nodes with these `versions` are members.
+    fn push_among(&mut self, name: &str, content: &str, mut versions: Vec<(u32, Version)>) {
+        fs::write(self.path(name), content).unwrap();
+        versions.push((self.id, self.member.store.installed()));
+        let mut request = Request { source: self.id, ..Request::default() };
+        request.details.record.id = format!("{name}{content}");
+        self.with(&versions, &[], |member, network| {
+            let plan = member.propose(&request, network).unwrap();
+            let Command::Propose { change, .. } = plan.command(GROUP, network.me, &request) else {
+                panic!("it is no proposal");
+            };
+            member.prepare(&change, false, network).unwrap();
+            member.commit().unwrap();
+        });
+    }
+
+    fn push_alone(&mut self, name: &str, content: &str) {
+        self.push_among(name, content, Vec::new());
+    }
+
+    /// Pushes while all nodes have the version of this one.
+    fn push(&mut self, name: &str, content: &str) {
+        let others = (0..3).filter(|it| *it != self.id);
+        let versions = others.map(|id| (id, self.member.store.installed())).collect();
+        self.push_among(name, content, versions);
+    }
+
+    /// Catches up with the version of `agreed`, from nodes with these exports.
+    fn follow(&mut self, agreed: &Self, exports: &[Export]) {
+        let sources = Vec::from_iter((0..).take(exports.len()));
+        let version = agreed.member.store.installed();
+        self.with(&[], exports, |member, network| member.update(&version, &sources, network))
+            .unwrap();
+    }
+}
+
+/// A wiped node that has made three versions while the others were away.
+fn wiped() -> Node {
+    let mut node = Node::new(2);
+    ["1", "2", "3"].into_iter().for_each(|it| node.push_alone("junk", it));
+    node
+}
+
+#[test]
+fn a_history_stays_provisional_while_a_member_has_not_merged_its_own() {
+    let (mut older, mut wiped) = (Node::new(0), wiped());
+    older.push("a", "real");
+    let versions = vec![(0, older.member.store.installed()), (1, wiped.member.store.installed())];
+    wiped.push_among("junk", "4", versions);
+    older.follow(&wiped, &[wiped.member.export()]);
+    assert_eq!([older.content("a"), older.content("junk")], [Some("real".to_owned()), None]);
+}
+
+#[test]
+fn complete_logs_do_not_hide_the_conflicts_that_an_incomplete_lineage_records() {
+    let (mut first, mut older, mut wiped) = (Node::new(1), Node::new(0), wiped());
+    ["1", "real"].into_iter().for_each(|it| first.push("a", it));
+    older.follow(&first, &[Export { history: None, ..first.old_export() }]);
+    older.follow(&wiped, &[wiped.member.export()]);
+    assert!(!older.member.store.lineage().is_complete());
+    wiped.follow(&older, &[older.old_export(), older.member.export()]);
+    let contents = ["a", "junk"].map(|it| wiped.content(it).unwrap_or_default());
+    assert_eq!(contents, ["real", "3"]);
+}
+
+#[test]
+fn the_log_of_a_catch_up_of_release_0_4_does_not_make_a_dropped_version_an_ancestor() {
+    let (mut node, mut agreed) = (Node::new(0), Node::new(1));
+    node.push("a", "0");
+    agreed.follow(&node, &[node.member.export()]);
+    node.push_alone("a", "dropped");
+    ["1", "2"].into_iter().for_each(|it| agreed.push_alone("b", it));
+
+    // The logs of a third node, which has had the version of `node` and has followed `agreed`.
+    let history = History::open(node.root.path().join("third"), 1 << 20);
+    for number in 1..3 {
+        let (record, items) = node.member.store.history().log(number).unwrap();
+        history.import(&record, items).unwrap();
+    }
+    let [before, after] = [&node, &agreed].map(|it| &it.member.store.base().manifest);
+    let item = |it: Arc<Entry>| Item { before: before.version(&it.path), is_removed: false };
+    let record = Record { id: "update3".to_owned(), number: 3, previous: 2, ..Record::default() };
+    history.import(&record, before.differences(after).into_iter().map(item).collect()).unwrap();
+    let third = Export { history: Some(Arc::new(history)), ..agreed.old_export() };
+
+    node.follow(&agreed, &[agreed.old_export(), third]);
+    assert_eq!(["a", "b"].map(|it| node.content(it).unwrap()), ["dropped", "2"]);
+}
