@@ -59,8 +59,9 @@ impl Services {
                 let evidence = self.evidence.entry(name.clone()).or_default();
                 let had_veto = evidence.reports.get(&from).is_some_and(|it| it.veto.is_some());
                 // A consent overrules only a veto that the operator could see.
-                evidence.consent.take_if(|id| *id == from && report.veto.is_some() && !had_veto);
+                let is_new_veto = report.veto.is_some() && !had_veto;
                 evidence.reports.insert(from, report);
+                self.withdraw_consent(&name, |id| id == from && is_new_veto);
                 self.reconsider(&name);
             }
         }
@@ -88,12 +89,21 @@ impl Services {
         }
     }
 
-    /// Withdraws a consent that has led to no start, after a request that starts none either.
-    pub(super) fn expire_consent(&mut self, name: &str) {
-        if self.services.get(name).is_some_and(|it| it.owner.is_none())
-            && let Some(evidence) = self.evidence.get_mut(name)
+    /// Withdraws a consent that has led to no start yet, unless it is for the node `except`.
+    pub(super) fn expire_consent(&mut self, name: &str, except: Option<u32>) {
+        if self.services.get(name).is_some_and(|it| it.owner.is_none()) {
+            self.withdraw_consent(name, |id| Some(id) != except);
+        }
+    }
+
+    fn withdraw_consent(&mut self, name: &str, applies: impl FnOnce(u32) -> bool) {
+        let evidence = self.evidence.get_mut(name);
+        if let Some(node) = evidence.and_then(|it| it.consent.take_if(|id| applies(*id)))
+            && self.rules >= RULES_4
+            && let Some(service) = self.services.get_mut(name).filter(|it| it.owner.is_none())
         {
-            evidence.consent = None;
+            service.target.take_if(|id| *id == node);
+            self.touch(name);
         }
     }
 

@@ -17,6 +17,10 @@ impl Services {
         let owner = self.services.get(name).and_then(|service| service.owner);
         let waits = |runs, leaves| Waiter { ticket: request.ticket, runs, leaves };
         self.consent(request);
+        // A consent covers only the start on its node. Its command may have been killed before.
+        let start =
+            if let Operation::Enable { target, only: true } = request.wish { target } else { None };
+        self.expire_consent(name, start);
         let decided = match request.wish {
             Operation::Lock | Operation::Unlock => {
                 let node = self.nodes.entry(from).or_default();
@@ -41,7 +45,7 @@ impl Services {
                 .map(|()| waits(true, owner.filter(|_| target.is_none()))),
         };
         if !decided.as_ref().is_ok_and(|waiter| waiter.runs) {
-            self.expire_consent(name);
+            self.expire_consent(name, None);
         }
         if decided.is_ok() && matches!(request.wish, Operation::Enable { .. } | Operation::Restart)
         {

@@ -266,6 +266,26 @@ fn a_consent_that_leads_to_no_start_expires() {
         assert_eq!(cluster.services.evidence[PRIMARY].consent, Some(2));
         end(&mut cluster);
         assert_eq!(cluster.services.evidence[PRIMARY].consent, None);
+        assert_eq!(cluster.services.services()[PRIMARY].target, None);
+    }
+}
+
+/// `cluster service promote` is killed between its two requests.
+#[test]
+fn a_consent_covers_no_other_start_than_the_one_that_follows_it() {
+    let enable = |target, only| Operation::Enable { target, only };
+    for (start, consent) in [
+        (enable(None, false), None),
+        (enable(Some(2), false), None),
+        (Operation::Restart, None),
+        (enable(Some(2), true), Some(2)),
+    ] {
+        let mut cluster = Cluster::started();
+        cluster.ask(PRIMARY, Operation::Disable);
+        cluster.work();
+        cluster.ask(&format!("{CONSENT}{PRIMARY}"), enable(Some(2), true));
+        cluster.ask(PRIMARY, start);
+        assert_eq!(cluster.services.evidence[PRIMARY].consent, consent, "{start:?}");
     }
 }
 
