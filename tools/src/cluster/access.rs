@@ -52,8 +52,10 @@ pub(super) struct AccessList {
     cluster: String,
     /// Version of the configuration.
     version: u64,
-    /// Version of the configuration in which a command has last rewritten the list.
+    /// Increases whenever a command rewrites the list: see [`AccessList::next_serial`].
     serial: u64,
+    /// The key of the ring is not part of the configuration.
+    has_key_file: bool,
     /// All configured nodes.
     nodes: BTreeMap<String, Entry>,
     /// Former hosts, by the name of their node.
@@ -96,8 +98,8 @@ impl AccessList {
         if conf.tree.original().is_some() { list } else { list.following([&Self::applied()]) }
     }
 
-    /// If another tool has activated a text without the keys, or with an old list, the lists that
-    /// hosts have `applied` stay in force.
+    /// If a text has no keys or an old list, the lists that hosts have `applied` stay in force,
+    /// whatever its version is.
     fn following<'l>(self, applied: impl IntoIterator<Item = &'l Self>) -> Self {
         applied.into_iter().fold(self, |list, applied| {
             let is_blank = list.nodes.values().all(|it| *it == Entry::default());
@@ -112,6 +114,12 @@ impl AccessList {
         self.serial < other.serial || self.nodes.values().any(|it| other.has_revoked(&it.identity))
     }
 
+    /// The serial of a change at this Unix time. Versions cannot order lists, because they repeat
+    /// after a restore, and in a new cluster with the name of a former one.
+    fn next_serial(&self, time: u64) -> u64 {
+        time.max(self.serial.saturating_add(1))
+    }
+
     fn has_revoked(&self, key: &str) -> bool {
         !key.is_empty() && self.dropped.values().any(|it| it.marks.contains(&ssh::mark(key)))
     }
@@ -123,17 +131,22 @@ impl AccessList {
     }
 
     fn inheriting(mut self, earlier: Self) -> Self {
-        if earlier.cluster != self.cluster || earlier.version > self.version || !earlier.has_keys()
-        {
+        if earlier.cluster != self.cluster || !earlier.has_keys() {
             return self;
         }
+        let is_superseded = earlier.serial < self.serial && self.has_keys();
+        // The dropped hosts know a key that is part of an old text.
+        let has_old_ring_key = earlier.has_key_file && !self.has_key_file;
         for entry in self.nodes.values_mut().filter(|it| earlier.has_revoked(&it.identity)) {
             *entry = Entry::default();
         }
         for (name, old) in earlier.dropped {
             let dropped = self.dropped.entry(name).or_default();
             dropped.marks.extend(old.marks);
-            dropped.is_pending |= old.is_pending;
+            dropped.is_pending |= old.is_pending || has_old_ring_key;
+        }
+        if is_superseded {
+            return self;
         }
         for (name, entry) in earlier.nodes {
             if !self.has_revoked(&entry.identity) {
@@ -159,11 +172,12 @@ impl AccessList {
         let tree = &conf.tree;
         let get = |object: Handle, key: &str| value(tree, object, key);
         let marks = |object| get(object, "marks").split_whitespace().map(str::to_owned).collect();
-        let witness = key_and_witness(conf).1;
+        let (key_file, witness) = key_and_witness(conf);
         let servers = find(tree, LIST).into_iter().filter(|_| witness.is_some());
         let serials = find(tree, LIST).into_iter().filter_map(|it| get(it, "serial").parse().ok());
         let mut list = Self {
             serial: serials.max().unwrap_or(0),
+            has_key_file: key_file.is_some(),
             cluster: conf.cluster.name.clone(),
             version: conf.cluster.config_version.into(),
             nodes: node_names(conf).into_iter().map(|name| (name, Entry::default())).collect(),
@@ -385,7 +399,8 @@ impl State {
         if new == self.list || self.is_local {
             return Ok(new);
         }
-        let new = AccessList { serial: new.version + 1, ..new };
+        let time = inspect::daemon::now().unsigned_abs() / 1000;
+        let new = AccessList { serial: new.next_serial(time), ..new };
         let question = Question::SetAccess(new.clone());
         let _: bool = ask(remote, node, &question, "cannot change the access list")?;
         Ok(AccessList { version: new.version + 1, ..new })

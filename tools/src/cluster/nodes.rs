@@ -66,6 +66,8 @@ impl Session<'_, '_, '_> {
         findings.extend(check::ready(&remote, &hosts, nodes, &conf));
         let result = format!("cluster {name} runs on {}", list(nodes));
         let mut plan = plan_of(plan::setup::setup(new_cluster, &hosts), findings, result);
+        let new = diagnosis::names_of(&hosts, |it| !plan::setup::is_set_up(it, new_cluster));
+        plan.steps.push(lock_out::forget_former(&remote, name, new));
         plan.steps.push(self.exchange_keys(&remote, nodes, &conf).into());
         Ok(NodeChange { plan, remote, conf, hosts })
     }
@@ -261,8 +263,10 @@ fn drop_host(
     };
     steps.extend(Step::stages(inventory::erase(host, &conf.cluster, true)));
     if is_dropped && !lock_out::is_same_host(remote, here, host) {
+        steps.insert(0, lock_out::evict(remote, here, node));
         return Ok(vec![node.clone()]);
     }
+    steps.extend(lock_out::assumption(remote, here, host));
     // A record that is pending already may be that of an earlier host.
     if is_dropped && !AccessList::of(&conf).pending().contains(node) {
         steps.push(lock_out::complete(&here.name, vec![node.clone()]));

@@ -186,6 +186,18 @@ pub(in crate::cluster) fn catch_up(remote: &Remote, here: &Host, hosts: &[Host])
     })
 }
 
+/// The step for the `hosts` of a new cluster. They would inherit the access list of a former one
+/// with the same name, because its text has none yet.
+pub(in crate::cluster) fn forget_former(remote: &Remote, name: &str, hosts: Vec<String>) -> Step {
+    let (remote, name) = (remote.clone(), name.to_owned());
+    Step::later(move |_| {
+        let mut found = Survey::all(&remote, &hosts, &[]);
+        found.retain(|_, it| it.applied.cluster == name);
+        let line = format!("rm -f {}", ssh::APPLIED);
+        Ok(vec![Step::run(&Vec::from_iter(found.into_keys()), &line)])
+    })
+}
+
 /// A lock-out by this host, which is a member.
 struct LockOut {
     remote: Remote,

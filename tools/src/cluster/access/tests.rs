@@ -135,8 +135,59 @@ fn a_text_without_the_list_keeps_suspensions_and_pending_hosts() {
     assert_eq!(parse(CONF_TEXT).inheriting(applied.clone()), applied);
     let without = parse(&CONF_TEXT.replace(r#"<clusternode name="b" nodeid="2"/>"#, ""));
     assert_eq!(without.inheriting(applied.clone()).pending(), ["b", "gone"]);
-    let of_former_cluster = AccessList { version: 4, ..applied };
-    assert!(!parse(CONF_TEXT).inheriting(of_former_cluster).has_keys());
+}
+
+/// The list of a later version, in which `b` has another host.
+fn later() -> AccessList {
+    let mut later = AccessList { version: 12, serial: 12, ..list() };
+    later.drop_host("b", BTreeSet::new());
+    later.dropped.values_mut().for_each(|it| it.is_pending = false);
+    later.nodes.insert("b".into(), entry("new", "2001:db8::2"));
+    later
+}
+
+#[test]
+fn a_restored_text_with_a_lower_version_brings_no_revoked_key_back() {
+    let host = Host::new("");
+    let lines = host.apply(&later());
+    for text in [list(), parse(CONF_TEXT)] {
+        let restored = text.following([&host.survey().applied]);
+        assert_eq!(restored, AccessList { version: 3, ..later() });
+        assert_eq!(host.apply(&restored), lines);
+        assert!(restored.next_serial(0) > later().serial, "a wrong clock does not matter");
+    }
+}
+
+#[test]
+fn a_text_that_is_behind_does_not_make_a_host_revoke_a_newer_node() {
+    let (host, mut applied) = (Host::new(""), later());
+    applied.nodes.insert("c".into(), entry("c", "192.0.2.3"));
+    host.apply(&applied);
+    let text = list().following([&applied]);
+    assert_eq!(newest(text.clone(), &host.survey(), Vec::new()), Some(applied));
+    // A command has changed the restored text since.
+    let changed = AccessList { serial: 13, ..text };
+    assert_eq!(newest(changed.clone(), &host.survey(), Vec::new()), Some(changed));
+}
+
+#[test]
+fn the_list_of_a_former_cluster_with_the_same_name_replaces_no_key() {
+    let mut former = AccessList { version: 2, ..later() };
+    former.nodes.insert("a".into(), entry("former", "192.0.2.1"));
+    let present = AccessList { serial: list().next_serial(1_800_000_000), ..list() };
+    let joined = present.following([&former]);
+    assert_eq!([&joined.nodes["a"], &joined.nodes["b"]], [&list().nodes["a"], &Entry::default()]);
+}
+
+#[test]
+fn a_lock_out_is_pending_again_if_an_old_text_brings_its_key_of_the_ring_back() {
+    let with = |key: &str| parse(&CONF_TEXT.replace("</cluster>", &format!("{key}</cluster>")));
+    let (file, inline) = (r#"<cman keyfile="/k"/>"#, r#"<totem key="0123456789abcdef"/>"#);
+    for (old, new, pending) in [("", file, 1), (inline, file, 1), (file, file, 0), ("", "", 0)] {
+        let AccessList { nodes, dropped, serial, .. } = later();
+        let applied = AccessList { nodes, dropped, serial, ..with(new) };
+        assert_eq!(with(old).following([&applied]).pending().len(), pending, "{old} {new}");
+    }
 }
 
 #[test]

@@ -50,22 +50,17 @@ fn round(remote: &Remote, log: &mut dyn Write) -> io::Result<bool> {
     let (here, remote) = (hostname(), remote.clone().with_own(&hostname()));
     let Ok(survey) = Survey::of(&remote, &here, &[]) else { return Ok(false) };
     let state = State::local().filter(|it| !it.is_local);
-    let Some(State { mut list, is_quorate, members, .. }) = state else { return Ok(false) };
-    if !is_quorate && survey.is_used() || survey.has_lost_list() {
-        let trusted = list.nodes.keys().filter(|it| !is_quorate || members.contains(*it));
-        let nodes = Vec::from_iter(trusted.cloned());
-        let read = |node: &String| remote.run(node, &format!("cat {APPLIED}"), &[], TIMEOUT).ok();
-        let others = in_parallel(&nodes, read).into_iter().flatten();
-        let others = others.filter_map(|json| serde_json::from_slice::<AccessList>(&json).ok());
-        let Some(newest) = newest(list, &survey, others.collect()) else {
-            writeln!(
-                log,
-                "<4>{APPLIED} is missing or damaged, and no other node has sent its copy"
-            )?;
-            return Ok(false);
-        };
-        list = newest;
-    }
+    let Some(State { list, is_quorate, members, .. }) = state else { return Ok(false) };
+    let needs_copies = !is_quorate && survey.is_used() || survey.has_lost_list();
+    let is_source = |node: &&String| needs_copies && (!is_quorate || members.contains(*node));
+    let nodes = Vec::from_iter(list.nodes.keys().filter(is_source).cloned());
+    let read = |node: &String| remote.run(node, &format!("cat {APPLIED}"), &[], TIMEOUT).ok();
+    let copies = in_parallel(&nodes, read).into_iter().flatten();
+    let copies = copies.filter_map(|json| serde_json::from_slice::<AccessList>(&json).ok());
+    let Some(list) = newest(list, &survey, copies.collect()) else {
+        writeln!(log, "<4>{APPLIED} is missing or damaged, and no other node has sent its copy")?;
+        return Ok(false);
+    };
     // `known_hosts` alone is no reason: the administrator may be removing a changed host key.
     let Some(task) = survey.correction(&here, &list).filter(|_| !survey.has_applied(&list)) else {
         return Ok(is_quorate);
@@ -92,7 +87,9 @@ pub(super) fn newest(
     if host.has_lost_list() && copies.is_empty() && !is_harmless() {
         return None;
     }
-    let later = copies.iter().filter(|it| it.version > list.version).max_by_key(|it| it.version);
+    // A text that is behind lacks the nodes that were added since, and must not drop them.
+    let later = copies.iter().filter(|it| it.version > list.version && it.serial >= list.serial);
+    let later = later.max_by_key(|it| (it.serial, it.version));
     Some(later.cloned().unwrap_or(list).following(&copies))
 }
 

@@ -94,7 +94,7 @@ pub(in crate::cluster) fn make(
 
 /// Whether a host has been set up for this cluster. Later changes of the configuration do not
 /// matter.
-fn is_set_up(host: &Host, new_cluster: &NewCluster) -> bool {
+pub(in crate::cluster) fn is_set_up(host: &Host, new_cluster: &NewCluster) -> bool {
     let Some(read) = host.conf() else { return false };
     let nodes: BTreeSet<&String> = read.cluster.nodes.iter().map(|node| &node.name).collect();
     let (key, witness) = key_and_witness(&read);

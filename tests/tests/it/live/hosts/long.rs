@@ -1,6 +1,8 @@
 //! Hosts that were dropped get no key, log-in or vote. The hosts use the plain `ssh`, and each has
 //! its own host key and home directory of root.
 
+mod old_texts;
+
 use super::Hosts;
 
 /// Prepares a host once.
@@ -308,34 +310,11 @@ fn a_host_without_a_known_key_counts_as_the_old_one_with_a_warning() {
     assert!(replaced.contains("lock the old one out: cluster key revoke"), "{replaced}");
     site.ok(1, "cluster key revoke --ssh 'ssh -q'");
     site.ok(3, "! cmp /run/key /etc/cluster/key");
-}
 
-/// The manual's way to change the key of a member.
-#[test]
-fn an_old_text_and_a_damaged_list_bring_no_revoked_key_back() {
-    let _alone = lab::alone();
-    let Some(mut site) = Site::new(3) else { return };
-    site.authorize(1, &[2, 3]);
-    site.ok(1, "cluster setup web node1 node2 node3");
-    site.ok(1, "cp /etc/cluster/cluster.conf /run/old");
-    site.ok(3, "mv /etc/cluster/ssh_key /run");
-    site.ok(1, "cluster key revoke");
-    let is_refused = "! ssh -o BatchMode=yes -i /run/ssh_key node2 true";
-    site.ok(3, is_refused);
-
-    site.ok(2, "truncate -s 50 /etc/cluster/ssh_list");
-    let found = site.exits(1, 1, "cluster check");
-    assert!(found.contains("node2: /etc/cluster/ssh_list is missing or damaged"), "{found}");
-    site.ok(1, "cluster key ssh && cluster check");
-
-    site.ok(2, "truncate -s 50 /etc/cluster/ssh_list");
-    let old = r#"sed 's/config_version="[0-9]*"/config_version="99"/' /run/old"#;
-    site.ok(1, &format!("{old} >/etc/cluster/cluster.conf && cman_tool version -r"));
-    site.until(2, "grep 'config_version=.99' /etc/cluster/cluster.conf");
-    site.start(2, "access", "exec cluster key watch");
-    site.until(2, "grep '\"version\":99' /etc/cluster/ssh_list");
-    site.ok(3, is_refused);
-    assert!(site.has_shell(3, 2));
+    site.ok(3, "cman_tool -w leave");
+    site.await_members(1, 2);
+    let removed = site.ok(1, "cluster remove node3 --ssh 'ssh -q'");
+    assert!(removed.contains("lock the old one out: cluster key revoke"), "{removed}");
 }
 
 #[test]
