@@ -127,10 +127,11 @@ impl Managers {
         for (&to, parts) in &self.tracking {
             if !early.contains_key(&to) {
                 let mut parts = parts.of(before.as_ref(), &view, is_new);
-                let known = self.foretold.as_ref();
-                if known.is_some_and(|(it, ring, members)| {
-                    (*it, *ring, members) == (to, view.ring, &view.members)
-                }) {
+                // Only the next list can repeat the early one. A node that is admitted later
+                // restores that list after a shorter one.
+                let has_list = parts.contains(&ViewPart::Members);
+                let early_list = self.foretold.take_if(|(it, ..)| has_list && *it == to);
+                if early_list.is_some_and(|(_, ring, it)| ring == view.ring && it == view.members) {
                     parts.retain(|part| *part != ViewPart::Members);
                 }
                 send_view(outbox, to, &view, &parts);

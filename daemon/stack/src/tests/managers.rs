@@ -138,3 +138,22 @@ fn views_are_split_into_the_requested_parts() {
     let last = views(&world, 1).pop().expect("a notification");
     assert_eq!(shown(&last), (vec![1, 2], vec![], vec![3], true));
 }
+
+#[test]
+fn the_device_learns_of_a_node_that_is_admitted_later_on_the_same_ring() {
+    let mut world = World::new();
+    world.start(&[1, 2], THREE);
+    world.wait_for_ring(&[1, 2]);
+    let register = DeviceCommand::Register { name: "device".to_owned(), votes: Votes::new(1) };
+    world.ask(1, Command::Vote(VoteCommand::Device(register)));
+    let parts = ViewParts::Votes;
+    world.ask(1, Command::Manage(ManageCommand::Track { on: true, current: false, parts }));
+
+    world.start(&[3], File { version: 4, ..THREE });
+    world.wait_for_ring(&[1, 2, 3]);
+    world.until("a third member", |world| world.status(1).members == 3);
+
+    let lists = views(&world, 1).into_iter().filter(|view| view.part == ViewPart::Members);
+    let lists: Vec<Vec<u32>> = lists.map(|view| shown(&view).0).collect();
+    assert!(lists.ends_with(&[vec![1, 2], vec![1, 2, 3]]), "{lists:?}");
+}
