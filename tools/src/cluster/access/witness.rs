@@ -16,7 +16,7 @@ use super::ssh::{Output, Survey, TIMEOUT};
 use crate::cluster::command::Step;
 use crate::cluster::finding::Finding;
 use crate::cluster::plan::witness::{PAIR, QDEVICE, SECRET};
-use crate::cluster::plan::{HostTask, shell_quote};
+use crate::cluster::plan::{HostTask, STEP_TIMEOUT, shell_quote};
 use crate::cluster::remote::{Remote, RemoteError, in_parallel};
 
 /// The witness of a cluster, as this host reaches it.
@@ -61,7 +61,9 @@ impl Witness {
         let [script, name] = [include_str!("witness.sh"), &self.cluster].map(shell_quote);
         let line = format!("export script={script}; sh -c \"$script\" sh {name}");
         let input = format!("{action}\n{data}");
-        let output = self.remote.run(&self.host, &line, input.as_bytes(), TIMEOUT)?;
+        // A new key and its export take seconds of processor time, and a witness is often small.
+        let timeout = if action == "issue" { STEP_TIMEOUT } else { TIMEOUT };
+        let output = self.remote.run(&self.host, &line, input.as_bytes(), timeout)?;
         Ok(Output(String::from_utf8_lossy(&output).into_owned()))
     }
 
@@ -113,7 +115,8 @@ impl Witness {
         let line =
             format!("umask 077; base64 -d >{PAIR}.new && mv {PAIR}.new {PAIR} && {}", import());
         let install = |node: &String| {
-            self.remote.run(node, &line, pair.as_bytes(), TIMEOUT).map_err(|why| failed(node, why))
+            let imported = self.remote.run(node, &line, pair.as_bytes(), STEP_TIMEOUT);
+            imported.map_err(|why| failed(node, why))
         };
         in_parallel(members, install).into_iter().try_for_each(|it| it.map(drop))?;
         // No host can connect between the list of the clients and the revocation.

@@ -96,7 +96,8 @@ issue)
         certutil -R -d "$work" -s "CN=$name" -z "$work/noise" -o "$work/request"
         corosync-qnetd-certutil -s -c "$work/request" -n "$name"
         certutil -A -d "$work" -n 'Cluster Cert' -t u,u,u -i "$current"
-        pk12util -d "$work" -n 'Cluster Cert' -W '' -o "$work/pair"
+        # Encrypting the public certificate too would double the seconds that export and import take.
+        pk12util -d "$work" -n 'Cluster Cert' -W '' -C NONE -o "$work/pair"
     } >&2 </dev/null
     retire "$current"
     base64 "$work/pair"

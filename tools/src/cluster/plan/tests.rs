@@ -147,7 +147,7 @@ fn two_nodes_get_wait_for_all_or_a_witness() {
         "net-certutil -i",
         "net-certutil -r",
         "qnetd-certutil -s",
-        "-M -c",
+        "-C NONE -o",
         "iscsi2: corosync-qdevice-net-certutil -m",
         "join",
         "corosync-qdevice\n",

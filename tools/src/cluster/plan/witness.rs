@@ -98,6 +98,13 @@ fn certify(node: &str, witness: &str, cluster: &str) -> Stages {
         "f={}; test ! -e \"$f\" || cp \"$f\" \"$f.retired-$(date +%s)\"",
         shell_quote(&there)
     );
+    // The option -M of `NODE_CERTUTIL` would also encrypt the public certificate. That doubles the
+    // seconds that the export and each import take.
+    let entry = format!("-d {QDEVICE}/nssdb -n 'Cluster Cert'");
+    let export = format!(
+        "certutil -A {entry} -t u,u,u -i {} && pk12util {entry} -W '' -C NONE -o {PAIR}",
+        shell_quote(&here)
+    );
     vec![
         vec![
             HostTask::run(node, format!("{NODE_CERTUTIL} -r -n {name}")),
@@ -109,7 +116,7 @@ fn certify(node: &str, witness: &str, cluster: &str) -> Stages {
             format!("{QNETD_CERTUTIL} -s -c {} -n {name}", shell_quote(&asked)),
         )],
         vec![HostTask::copy(node, witness, &there, &here, PUBLIC)],
-        vec![HostTask::run(node, format!("{NODE_CERTUTIL} -M -c {}", shell_quote(&here)))],
+        vec![HostTask::run(node, export)],
     ]
 }
 
