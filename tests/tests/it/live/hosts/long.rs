@@ -439,7 +439,7 @@ fn the_lines_of_the_administrator_stay_and_destroy_leaves_no_secret() {
     site.shows(1, "cluster key ssh --json", "\"changed\":false");
     assert_eq!(lines(3), hardened);
     site.ok(3, "sed -i '/clusterd:node2/s/from=\"[^\"]*/from=\"10.1.1.1/' ~/.ssh/authorized_keys");
-    let failed = site.exits(1, 1, "cluster key ssh");
+    let failed = site.exits(3, 1, "cluster key ssh");
     assert!(failed.contains("node2 cannot log in there with /etc/cluster/ssh_key"), "{failed}");
 
     let secrets = "cd /etc/cluster; d=/var/lib/cluster/files/hosts/node3; mkdir -p description $d
