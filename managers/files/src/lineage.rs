@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use prost::{Enumeration, Message};
 
+use crate::entry::Entry;
 use crate::history::{Item, Record};
 use crate::manifest::Manifest;
 
@@ -78,6 +79,15 @@ impl Fact {
         Self::new(Field::Excluded, version, path)
     }
 
+    /// See [`Lineage::contested`].
+    fn contested(merge: u64, entry: &Entry) -> Self {
+        Self::new(
+            Field::Contested,
+            Stamp { number: merge, checksum: entry.checksum() },
+            &entry.path,
+        )
+    }
+
     /// See [`Lineage::provisional_since`].
     pub(crate) fn provisional(since: u64) -> Self {
         Self::new(Field::Provisional, Stamp { number: since, checksum: 0 }, b"")
@@ -101,13 +111,16 @@ pub(crate) struct Lineage {
     horizon: u64,
     /// The first version. Existing files that are not in `changes` come from it.
     origin: Stamp,
-    /// The highest version whose log an older release has lost. It may have changed any path.
-    gap: Stamp,
+    /// Versions whose log an older release has lost. Their ancestors are unknown, and may have
+    /// changed any path.
+    gaps: BTreeSet<Stamp>,
     /// Unix time of the first version if nodes were absent then and at every push since, or 0.
     provisional_since: u64,
     /// The version that has last written or removed each path.
     changes: BTreeMap<Arc<[u8]>, Stamp>,
-    /// Changes that a merge has left out. No user has replaced them, so their nodes keep them.
+    /// Files that a merge has left out, with the number of the merge and the checksum of the entry.
+    /// No user has replaced them, so their nodes keep them. The version of the change would not
+    /// identify them, because nodes with different logs date it differently.
     contested: BTreeSet<(Vec<u8>, Stamp)>,
     /// Changes that have taken an excluded path out of the version. They have removed no file.
     excluded: BTreeSet<(Vec<u8>, Stamp)>,
@@ -125,8 +138,8 @@ impl Lineage {
     }
 
     /// Whether all ancestors are listed.
-    pub(crate) const fn is_complete(&self) -> bool {
-        self.horizon == 0 && self.origin.number <= 1 && self.gap.number == 0
+    pub(crate) fn is_complete(&self) -> bool {
+        self.horizon == 0 && self.origin.number <= 1 && self.gaps.is_empty()
     }
 
     /// Whether this history is provisional, and `other` is an unrelated one that is older or is
@@ -155,11 +168,12 @@ impl Lineage {
         self.versions.last().copied().unwrap_or_default()
     }
 
-    /// The last version that may have changed a path of the installed `manifest`.
+    /// The last version that is known to have changed a path of the installed `manifest`. A missing
+    /// file without a record may have been removed in a gap.
     fn last_change(&self, manifest: &Manifest, path: &[u8]) -> Stamp {
         let origin = || manifest.get(path).map(|_| self.origin);
         let known = self.changes.get(path).copied().or_else(origin);
-        known.filter(|it| it.number > self.gap.number).unwrap_or(self.gap)
+        known.or_else(|| self.gaps.last().copied()).unwrap_or_default()
     }
 
     fn was_excluded(&self, path: &[u8]) -> bool {
@@ -180,12 +194,8 @@ impl Lineage {
         let excluded = self.excluded.iter().map(|(path, it)| Fact::excluded(*it, path));
         let start = [Fact::horizon(self.horizon), Fact::new(Field::Origin, self.origin, b"")];
         let start = start.into_iter().chain([Fact::provisional(self.provisional_since)]);
-        let start = start.chain(self.gap_fact());
-        start.chain(versions).chain(changes).chain(contested).chain(excluded)
-    }
-
-    fn gap_fact(&self) -> Option<Fact> {
-        (self.gap.number > 0).then(|| Fact::new(Field::Gap, self.gap, b""))
+        let gaps = self.gaps.iter().map(|it| Fact::new(Field::Gap, *it, b""));
+        start.chain(gaps).chain(versions).chain(changes).chain(contested).chain(excluded)
     }
 
     /// The facts of a `version` that follows the number `previous`, and changes these paths.
@@ -253,6 +263,7 @@ impl Lineage {
         let Some(newest) = self.versions.iter().nth_back(MAX_VERSIONS) else { return };
         let horizon = self.horizon.max(newest.number);
         self.versions.retain(|it| it.number > horizon);
+        self.gaps.retain(|it| it.number > horizon);
         self.changes.retain(|path, it| it.number > horizon || manifest.get(path).is_some());
         self.contested.retain(|(_, it)| it.number > horizon);
         self.excluded.retain(|(_, it)| it.number > horizon);
@@ -267,7 +278,7 @@ impl<'f> Extend<&'f Fact> for Lineage {
                 Ok(Field::Version) => drop(self.versions.insert(*stamp)),
                 Ok(Field::Horizon) => self.horizon = self.horizon.max(stamp.number),
                 Ok(Field::Origin) => self.origin = *stamp,
-                Ok(Field::Gap) => self.gap = self.gap.max(*stamp),
+                Ok(Field::Gap) => drop(self.gaps.insert(*stamp)),
                 Ok(Field::Change) => drop(self.changes.insert(path[..].into(), *stamp)),
                 Ok(Field::Contested) => drop(self.contested.insert((path.clone(), *stamp))),
                 Ok(Field::Excluded) => drop(self.excluded.insert((path.clone(), *stamp))),

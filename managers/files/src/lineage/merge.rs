@@ -45,8 +45,25 @@ impl Side<'_> {
         self.lineage.last_change(self.manifest, path)
     }
 
+    /// Whether this side descends from every version that may have made the file of `other`.
     fn has_seen(&self, other: &Self, path: &[u8]) -> bool {
         self.lineage.has(other.last_change(path))
+            && other.lineage.gaps.iter().all(|it| self.lineage.has(*it))
+    }
+
+    /// Whether a merge of `agreed` has left out the file of this side. It has not if a user has
+    /// pushed the same file again after that merge.
+    fn was_left_out(&self, agreed: &Self, path: &[u8]) -> bool {
+        let (change, checksum) =
+            (self.last_change(path), || self.manifest.version(path).checksum());
+        let records = agreed.lineage.contested.range((path.to_vec(), Stamp::default())..);
+        let mut records = records.take_while(|it| it.0 == path);
+        change != Stamp::default()
+            && records.any(|record| {
+                let is_older = change.number < record.1.number;
+                (is_older || !self.lineage.contested.contains(record))
+                    && record.1.checksum == checksum()
+            })
     }
 
     fn is_ahead(&self, other: &Self, path: &[u8]) -> bool {
@@ -70,24 +87,20 @@ impl Side<'_> {
         let mut facts = self.news(agreed);
         facts.push(Fact::new(Field::Version, stamp, b""));
         let overruled = own.iter().filter(|it| prevails && agreed.last_change(it).number > 0);
-        facts.extend(overruled.map(|it| Fact::new(Field::Contested, agreed.last_change(it), it)));
+        facts.extend(overruled.map(|it| Fact::contested(number, &agreed.manifest.version(it))));
         let (mut entries, mut contested) = (Vec::new(), BTreeSet::new());
         let unseen = agreed.lineage.changes.iter().filter(|(_, it)| !self.lineage.has(**it));
         let paths: BTreeSet<&[u8]> =
             unseen.map(|(path, _)| &path[..]).chain(differing.iter().copied()).collect();
         for path in paths.difference(&own) {
             let (before, mut after) = (self.last_change(path), agreed.last_change(path));
-            let was_left_out = before != Stamp::default()
-                && agreed.lineage.contested.contains(&(path.to_vec(), before));
-            let is_left_out = match (is_merge, yields) {
-                (true, true) => before != Stamp::default(),
-                (true, false) => !agreed.is_ahead(self, path),
-                // A node with a gap in its logs has made the merge, and has missed this change.
-                (false, _) => is_ancestor && self.is_ahead(agreed, path),
-            };
-            if differing.contains(path) && (was_left_out || is_left_out) {
+            let is_left_out = is_merge
+                && if yields { before != Stamp::default() } else { !agreed.is_ahead(self, path) };
+            if differing.contains(path) && (is_left_out || self.was_left_out(agreed, path)) {
                 contested.insert(path.to_vec());
-                facts.push(Fact::new(Field::Contested, before, path));
+                facts.extend(
+                    is_merge.then(|| Fact::contested(number, &self.manifest.version(path))),
+                );
             } else if after == Stamp::default() {
                 // The logs of an older release do not reach back to this removal.
                 after = stamp;
@@ -116,7 +129,7 @@ impl Side<'_> {
         let contested = other.contested.difference(&own.contested);
         let excluded = other.excluded.difference(&own.excluded);
         let mut facts = vec![Fact::horizon(other.horizon)];
-        facts.extend(other.gap_fact());
+        facts.extend(other.gaps.difference(&own.gaps).map(|it| Fact::new(Field::Gap, *it, b"")));
         if self.number == 0 || own.yields_to(other) {
             facts.push(Fact::new(Field::Origin, other.origin, b""));
         }

@@ -1,3 +1,5 @@
+mod random;
+
 use fastrand::Rng;
 
 use super::*;
@@ -157,6 +159,37 @@ fn a_merge_does_not_forget_a_gap() {
     let (mut merger, mut node) = (base(), inside);
     merger.follow(&damaged.traced(0));
     assert_eq!(node.follow(&merger), "/a /b /r");
+}
+
+#[test]
+fn a_gap_does_not_hide_a_change_that_a_merge_has_brought_in() {
+    let [mut complete, mut damaged] = with_gap(&base().push("/r=2"));
+    let mut merger = base().push("/a=2");
+    assert_eq!([merger.follow(&complete), damaged.follow(&merger)], [""; 2]);
+    complete = complete.push("/a=5");
+    assert_eq!(complete.follow(&damaged.push("/b=6")), "/a");
+}
+
+#[test]
+fn nodes_with_different_logs_of_one_version_keep_the_same_conflict() {
+    let complete = base().push("/a=2").push("/b=3").push("/b=4");
+    let agreed = base().push("/b=4").push("/a=3").push("/a=4").push("/a=5");
+    let mut damaged = complete.clone();
+    damaged.logs.remove(&3);
+    let nodes = [damaged.traced(0), complete.traced(4), complete];
+    for (merger, twin) in [(0, 2), (2, 0), (2, 1)] {
+        let [mut merger, mut twin] = [merger, twin].map(|it| nodes[it].clone());
+        assert_eq!([merger.follow(&agreed), twin.follow(&merger)], ["/a"; 2]);
+    }
+}
+
+#[test]
+fn a_content_that_was_pushed_after_its_conflict_is_no_conflict_again() {
+    let (mut node, mut late) = (base().push("/a=1"), base().push("/a=1"));
+    assert_eq!(node.follow(&base().push("/a=2")), "/a");
+    let mut node = node.push("/a=1");
+    assert_eq!(late.follow(&node.clone().push("/a=5")), "/a");
+    assert_eq!(node.follow(&late), "");
 }
 
 #[test]
