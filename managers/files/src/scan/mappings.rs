@@ -6,19 +6,22 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
 
 /// `f_type` of ext4, XFS and Btrfs. They protect a page from writes when they write it back.
 const WRITE_PROTECTING: [u32; 3] = [0xef53, 0x5846_5342, 0x9123_683e];
 
+/// The only PID namespace that has all processes. Its number is `PROC_PID_INIT_INO` of the kernel.
+const INITIAL_PID_NAMESPACE: &str = "pid:[4026531836]";
+
 /// The shared, writable mappings of all processes.
 pub(super) struct Mappings {
     /// Devices are ignored, because `maps` and `stat` disagree about them on Btrfs.
     inodes: BTreeSet<u64>,
-    /// Whether the mappings of all processes could be read. In a container, even root may lack
-    /// the right to do that.
+    /// Whether the mappings of all processes could be read. A container may have a PID namespace
+    /// of its own, and even root may lack the right to read them there.
     is_complete: bool,
 }
 
@@ -26,18 +29,18 @@ impl Mappings {
     /// `proc` is the mount point of procfs.
     pub(super) fn read(proc: &Path) -> Self {
         // The mount option `hidepid` hides processes, the first one among them.
-        let mut found = Self { inodes: BTreeSet::new(), is_complete: proc.join("1").exists() };
-        let listed = fs::read_dir(proc).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-        found.is_complete &= listed.is_ok();
-        for process in listed.unwrap_or_default() {
-            if process.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit) {
-                match fs::read(process.path().join("maps")) {
-                    Ok(maps) => {
-                        let maps = String::from_utf8_lossy(&maps);
-                        found.inodes.extend(maps.lines().filter_map(writable_inode));
-                    }
-                    Err(why) => found.is_complete &= has_exited(&why),
+        let namespace = fs::read_link(proc.join("1/ns/pid"));
+        let is_complete = namespace.is_ok_and(|it| it == Path::new(INITIAL_PID_NAMESPACE));
+        let mut found = Self { inodes: BTreeSet::new(), is_complete };
+        let processes = tasks(proc);
+        found.is_complete &= processes.is_ok();
+        for process in processes.unwrap_or_default() {
+            match maps(&process) {
+                Ok(maps) => {
+                    let maps = String::from_utf8_lossy(&maps);
+                    found.inodes.extend(maps.lines().filter_map(writable_inode));
                 }
+                Err(why) => found.is_complete &= has_exited(&why),
             }
         }
         found
@@ -54,6 +57,24 @@ impl Mappings {
     }
 }
 
+/// The directories of the processes or threads in a directory of procfs.
+fn tasks(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut entries: Vec<_> = fs::read_dir(directory)?.collect::<io::Result<_>>()?;
+    entries.retain(|it| it.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit));
+    Ok(entries.iter().map(fs::DirEntry::path).collect())
+}
+
+/// The mappings of a process. After its main thread has exited, only the other threads show them.
+fn maps(process: &Path) -> io::Result<Vec<u8>> {
+    let own = fs::read(process.join("maps"))?;
+    if !own.is_empty() {
+        return Ok(own);
+    }
+    let threads = tasks(&process.join("task"))?.into_iter().map(|it| fs::read(it.join("maps")));
+    let mut found = threads.filter(|it| !it.as_ref().map_or_else(has_exited, Vec::is_empty));
+    found.next().unwrap_or(Ok(own))
+}
+
 fn writable_inode(line: &str) -> Option<u64> {
     let (_addresses, fields) = line.split_once(' ')?;
     let is_writable = matches!(fields.as_bytes(), [_, b'w', _, b's', ..]);
@@ -68,19 +89,37 @@ fn has_exited(why: &io::Error) -> bool {
 mod tests {
     use std::io::{Read, Write};
     use std::os::unix::fs::MetadataExt;
-    use std::process::{Command, Stdio};
+    use std::process::{Child, Command, Stdio};
 
     use super::*;
 
-    /// Reads a procfs with these files. A name that ends with a slash is a directory.
     fn mappings(files: &[&str]) -> Mappings {
+        mappings_in("pid:[4026531836]", files)
+    }
+
+    /// Reads the procfs of a PID namespace with these files. A name that ends with a slash is a
+    /// directory.
+    fn mappings_in(namespace: &str, files: &[&str]) -> Mappings {
         let proc = tempfile::tempdir().unwrap();
+        if files.iter().any(|it| it.starts_with("1/")) {
+            fs::create_dir_all(proc.path().join("1/ns")).unwrap();
+            std::os::unix::fs::symlink(namespace, proc.path().join("1/ns/pid")).unwrap();
+        }
         for (directory, name) in files.iter().filter_map(|it| it.rsplit_once('/')) {
             fs::create_dir_all(proc.path().join(directory)).unwrap();
             let maps = "0-1 rw-s 0 fe:00 7 /a\n1-2 rw-p 0 fe:00 8 /b\n2-3 r--s 0 fe:00 9 /c\n";
             let _ = fs::write(proc.path().join(directory).join(name), maps);
         }
         Mappings::read(proc.path())
+    }
+
+    /// Writes one byte to a file, and starts a program with its path.
+    fn python(program: &str, file: &Path) -> Option<Child> {
+        fs::write(file, "0").unwrap();
+        let mut python = Command::new("python3");
+        python.args(["-c", program]).arg(file);
+        let started = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        kit::need_ok(started.map_err(|why| format!("install python3: {why}")))
     }
 
     #[test]
@@ -96,18 +135,35 @@ mod tests {
     }
 
     #[test]
+    fn a_pid_namespace_hides_the_mappings_of_other_processes() {
+        let found = mappings_in("pid:[4026532201]", &["1/maps"]);
+        assert!(!found.shows_writes(8, || Err(Errno::IO.into())));
+    }
+
+    #[test]
+    fn the_mappings_of_a_process_are_found_after_its_main_thread_has_exited() {
+        let program = "import ctypes, mmap, os, sys, threading\n\
+                       file = open(sys.argv[1], 'r+b'); page = mmap.mmap(file.fileno(), 0)\n\
+                       def wait():\n\
+                       \x20while open('/proc/self/maps').read(): os.sched_yield()\n\
+                       \x20os.write(1, b'1'); os.read(0, 1); os._exit(0)\n\
+                       threading.Thread(target=wait).start(); ctypes.CDLL(None).pthread_exit(0)";
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let Some(mut process) = python(program, file.path()) else { return };
+        process.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        let found = Mappings::read(Path::new("/proc"));
+        process.wait().unwrap();
+        assert!(found.inodes.contains(&file.as_file().metadata().unwrap().ino()));
+    }
+
+    #[test]
     fn the_second_write_of_an_unknown_process_to_a_page_is_not_hidden() {
         let program = "import mmap, os, sys\n\
                        file = open(sys.argv[1], 'r+b'); page = mmap.mmap(file.fileno(), 0)\n\
                        while byte := os.read(0, 1): page[:1] = byte; os.write(1, byte)";
         for directory in [std::env::temp_dir(), "/dev/shm".into()] {
             let file = tempfile::NamedTempFile::new_in(directory).unwrap();
-            fs::write(&file, "0").unwrap();
-            let mut python = Command::new("python3");
-            python.args(["-c", program]).arg(file.path());
-            let started = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
-            let started = started.map_err(|why| format!("install python3: {why}"));
-            let Some(mut writer) = kit::need_ok(started) else { return };
+            let Some(mut writer) = python(program, file.path()) else { return };
             let mut write = |byte| {
                 writer.stdin.as_mut().unwrap().write_all(&[byte]).unwrap();
                 writer.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
