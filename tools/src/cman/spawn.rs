@@ -49,6 +49,8 @@ pub(super) fn start(
     let child = Command::new(&program)
         .args(["--ready-fd", "1"])
         .env("CLUSTER_RUN_DIR", run_dir)
+        // The daemon reads neither `COROSYNC_CLUSTER_CONFIG_FILE` nor the files with the defaults.
+        .envs(context.environment.config.iter().map(|path| ("CLUSTER_CONF", path)))
         .envs(variables)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())

@@ -8,6 +8,7 @@ use confdb::Cluster;
 use confdb::edit::own_file;
 
 use super::ssh;
+use crate::cluster::KEY;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
 use crate::cluster::key::usual_file;
@@ -93,7 +94,7 @@ impl Location {
                 let clusters =
                     host.conf().map(|it| it.cluster).into_iter().chain([cluster.clone()]);
                 let keys = clusters.flat_map(|it| [Some(usual_file(&it, conf)), it.ring.next_key]);
-                keys.flatten().chain([beside("key")]).collect()
+                keys.flatten().chain([beside("key"), KEY.to_owned()]).collect()
             }
             Self::FilesElement => {
                 let text = host.report.conf.as_deref().unwrap_or_default();

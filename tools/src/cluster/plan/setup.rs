@@ -60,7 +60,7 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
         stages.push(vec![HostTask::run(&first.name, "cman_keygen")]);
     }
     if configured.is_none() {
-        let action = Action::Write { path: CONF.to_owned(), mode: CONF_MODE, text };
+        let action = Action::Write { path: first.conf_path().to_owned(), mode: CONF_MODE, text };
         stages.push(vec![HostTask { host: first.name.clone(), action }]);
     }
     stages.extend(join::stages(&hosts, &admission, &new_cluster.nodes));
