@@ -14,6 +14,7 @@ pub(super) mod check;
 pub(super) mod exchange;
 pub(crate) mod inventory;
 pub(super) mod lock_out;
+pub(super) mod ring;
 pub(super) mod ssh;
 pub(super) mod watch;
 pub(super) mod witness;
@@ -44,6 +45,7 @@ const QUORUM: &str = "cluster.quorum";
 const LIST: &str = "cluster.quorum.access";
 const ENTRIES: &str = "cluster.quorum.access.node";
 const DROPPED: &str = "cluster.quorum.access.dropped";
+const REVOKED: &str = "cluster.quorum.access.revoked";
 
 /// The access list. Nodes exchange it as JSON, so the names must not change.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -54,8 +56,8 @@ pub(super) struct AccessList {
     version: u64,
     /// Increases whenever a command rewrites the list: see [`AccessList::next_serial`].
     serial: u64,
-    /// The key of the ring is not part of the configuration.
-    has_key_file: bool,
+    /// Fingerprints of the keys of the ring that former hosts may have: see [`ring`].
+    revoked_keys: BTreeSet<String>,
     /// All configured nodes.
     nodes: BTreeMap<String, Entry>,
     /// Former hosts, by the name of their node.
@@ -101,7 +103,10 @@ impl AccessList {
     /// If a text has no keys or an old list, the lists that hosts have `applied` stay in force,
     /// whatever its version is.
     fn following<'l>(self, applied: impl IntoIterator<Item = &'l Self>) -> Self {
-        applied.into_iter().fold(self, |list, applied| {
+        applied.into_iter().fold(self, |mut list, applied| {
+            if applied.cluster == list.cluster {
+                list.revoked_keys.extend(applied.revoked_keys.iter().cloned());
+            }
             let is_blank = list.nodes.values().all(|it| *it == Entry::default());
             let is_lost = is_blank || list.is_older_than(applied);
             if is_lost { list.inheriting(applied.clone()) } else { list }
@@ -135,15 +140,13 @@ impl AccessList {
             return self;
         }
         let is_superseded = earlier.serial < self.serial && self.has_keys();
-        // The dropped hosts know a key that is part of an old text.
-        let has_old_ring_key = earlier.has_key_file && !self.has_key_file;
         for entry in self.nodes.values_mut().filter(|it| earlier.has_revoked(&it.identity)) {
             *entry = Entry::default();
         }
         for (name, old) in earlier.dropped {
             let dropped = self.dropped.entry(name).or_default();
             dropped.marks.extend(old.marks);
-            dropped.is_pending |= old.is_pending || has_old_ring_key;
+            dropped.is_pending |= old.is_pending;
         }
         if is_superseded {
             return self;
@@ -172,12 +175,12 @@ impl AccessList {
         let tree = &conf.tree;
         let get = |object: Handle, key: &str| value(tree, object, key);
         let marks = |object| get(object, "marks").split_whitespace().map(str::to_owned).collect();
-        let (key_file, witness) = key_and_witness(conf);
+        let witness = key_and_witness(conf).1;
         let servers = find(tree, LIST).into_iter().filter(|_| witness.is_some());
         let serials = find(tree, LIST).into_iter().filter_map(|it| get(it, "serial").parse().ok());
         let mut list = Self {
             serial: serials.max().unwrap_or(0),
-            has_key_file: key_file.is_some(),
+            revoked_keys: find(tree, REVOKED).into_iter().map(|it| get(it, "mark")).collect(),
             cluster: conf.cluster.name.clone(),
             version: conf.cluster.config_version.into(),
             nodes: node_names(conf).into_iter().map(|name| (name, Entry::default())).collect(),
@@ -275,7 +278,8 @@ impl AccessList {
             let (marks, pending) = (words(&it.marks), flag(it.is_pending));
             element("dropped", &[("name", name), ("marks", &marks), ("pending", pending)])
         });
-        nodes.chain(dropped).collect()
+        let revoked = self.revoked_keys.iter().map(|it| element("revoked", &[("mark", it)]));
+        nodes.chain(dropped).chain(revoked).collect()
     }
 
     /// Activates this list on all nodes, unless the configuration has changed since it was read.

@@ -188,7 +188,8 @@ fn start_probe(remote: &Remote, plan: &ProbePlan) -> Option<Conversation> {
 pub(super) fn request(conf: &Configuration) -> ReportRequest {
     let names = conf.cluster.nodes.iter().map(|node| node.host().to_owned()).collect();
     let next_key = conf.cluster.ring.next_key.clone();
-    ReportRequest { names, engine: conf.tree.original().is_some(), keeps_engine: true, next_key }
+    let engine = conf.tree.original().is_some();
+    ReportRequest { names, engine, keeps_engine: true, next_key, stored_keys: false }
 }
 
 /// Prepares reports of a cluster with a `corosync.conf`. Its node names need not resolve: the

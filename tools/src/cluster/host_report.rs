@@ -25,6 +25,8 @@ pub(super) struct ReportRequest {
     pub(super) keeps_engine: bool,
     /// Path of the next key that the cluster is about to use.
     pub(super) next_key: Option<String>,
+    /// Whether to report the keys of earlier versions, too.
+    pub(super) stored_keys: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -60,6 +62,8 @@ pub(super) struct HostReport {
     /// The requested next key, without a fingerprint if the file is missing. `None` in reports of
     /// older releases.
     pub(super) next_key: Option<KeyFile>,
+    /// Fingerprints of the key files of all stored versions, if requested.
+    pub(super) stored_keys: BTreeSet<String>,
     /// State of the daemon; `None` if it does not run.
     pub(super) daemon: Option<Daemon>,
     /// Last log lines of a daemon that has failed.

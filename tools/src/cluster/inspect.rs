@@ -15,6 +15,7 @@ use confdb::cluster::ring::Key;
 use confdb::edit::Document;
 use confdb::load::corosync;
 
+use super::access::ring::stored_keys;
 use super::host_report::{
     HostReport, KeyFile, QdeviceState, ReportRequest, Unwritable, fingerprint,
 };
@@ -40,6 +41,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
     let systemd = Path::new("/run/systemd/system").is_dir();
     let complaints = if daemon.is_some() { Vec::new() } else { last_warnings() };
     let managers = Managers::beside(&environment.socket);
+    let stored_keys = request.stored_keys.then(|| stored_keys(environment.file()));
     HostReport {
         release: env!("CARGO_PKG_VERSION").to_owned(),
         root: rustix::process::geteuid().is_root(),
@@ -57,6 +59,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
             has_readable_secrets(&confdb::load::parse("", text.as_bytes()).tree, environment.file())
         }),
         next_key: request.next_key.as_deref().map(|path| key_file(path).unwrap_or_default()),
+        stored_keys: stored_keys.unwrap_or_default(),
         conf,
         conf_in_use,
         corosync_conf,

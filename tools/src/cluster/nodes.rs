@@ -8,7 +8,7 @@ use confdb::load::Configuration;
 use text::quote;
 
 use super::access::ssh::Survey;
-use super::access::{AccessList, inventory, lock_out};
+use super::access::{AccessList, inventory, lock_out, ring};
 use super::backend::RealCluster;
 use super::command::{Checked, Plan, Status, Step};
 use super::draft::Draft;
@@ -69,6 +69,7 @@ impl Session<'_, '_, '_> {
         let new = diagnosis::names_of(&hosts, |it| !plan::setup::is_set_up(it, new_cluster));
         plan.steps.push(lock_out::forget_former(&remote, name, new));
         plan.steps.push(self.exchange_keys(&remote, nodes, &conf).into());
+        plan.steps.extend(lock_out::left_behind(&hosts, nodes));
         Ok(NodeChange { plan, remote, conf, hosts })
     }
 
@@ -194,6 +195,7 @@ impl Session<'_, '_, '_> {
             plan.steps.push(self.lock_out(remote, here, &conf, pending));
             plan.recovery = "to lock the old hosts out: cluster key revoke".to_owned();
         } else if !pending.is_empty() {
+            plan.steps.push(ring::revoke(remote, &here.name, vec![here.name.clone()]));
             let what = "its old host is not locked out, because ssh does not reach all members";
             let remedy = "see \"Without ssh\" in /usr/share/doc/clusterd/docs/security.md";
             plan.findings.push(Finding::warning(pending, what, remedy));
@@ -249,7 +251,7 @@ fn drop_host(
     let erasable = host.filter(|it| it.report.conf.is_some()).filter(is_ours);
     // Another tool or an older release may have removed the node without a record.
     let is_unrecorded = || !AccessList::of(&conf).has_dropped(node) && key::was_node(node);
-    let is_dropped = conf.cluster.node(node).is_some() || host.is_none() && is_unrecorded();
+    let is_dropped = conf.cluster.node(node).is_some() || is_unrecorded();
     if is_dropped {
         let survey = host.and_then(|_| Survey::of(remote, node, &[]).ok());
         lock_out::record(steps, here, node, survey.map(|it| it.marks()).unwrap_or_default())?;

@@ -186,6 +186,59 @@ fn a_lock_out_without_a_key_warns_and_a_revocation_creates_one() {
     lab.logged(0, "packets with another key come from 192.168.10.13");
 }
 
+/// Runs a shell command on the first host, with its files at `$SHARED`.
+#[track_caller]
+fn shell(lab: &Lab, line: &str) {
+    let ran = lab.run(0, &format!("{}/enter sh -ec '{line}'", lab.scratch().display()));
+    assert_eq!(ran.code, Some(0), "{line}: {ran:?}");
+}
+
+/// Activates a version that `sed` makes with this script, as the tools of CMAN do.
+#[track_caller]
+fn activate(lab: &Lab, script: &str) {
+    let next = r#"v=$(cman_tool version | sed "s/.* //"); old="config_version=\"$v\""
+        new="config_version=\"$((v + 1))\""
+        until grep -q "$old" $CLUSTER_CONF; do cman_tool status >/dev/null; done"#;
+    let edit = format!(r#"sed -i -e "s/$old/$new/" -e "{script}" $CLUSTER_CONF"#);
+    shell(lab, &format!("{next}; {edit}; cman_tool version -r"));
+}
+
+#[test]
+fn an_earlier_key_file_is_refused_or_reported_after_a_lock_out() {
+    let Some(lab) = start(2) else { return };
+    succeed(&lab, "key rotate");
+    let announce = |file| format!(r#"s, keyfile=, next_keyfile=\"$SHARED/{file}\"&,"#);
+    shell(&lab, "cman_keygen $SHARED/key2");
+    fs::copy(etc(&lab, 0).join("key2"), etc(&lab, 1).join("key2")).unwrap();
+    activate(&lab, &announce("key2"));
+    activate(&lab, r#"s/ keyfile=\"[^\"]*\"//; s/next_keyfile/keyfile/"#);
+    succeed(&lab, "key revoke");
+    let is_reported = || cluster(&lab, "check", u32::MAX).stdout.contains("accepts a revoked key");
+    assert!(!is_reported());
+
+    shell(&lab, &format!(r#"sed "{}" $CLUSTER_CONF >$SHARED/../old"#, announce("key")));
+    let refused =
+        cluster(&lab, &format!("config restore {}/old", lab.scratch().display()), u32::MAX);
+    assert!(refused.code == Some(3) && refused.stdout.contains("key is revoked"), "{refused:?}");
+    activate(&lab, &announce("key"));
+    assert!(is_reported());
+    succeed(&lab, "key revoke");
+    assert!(!is_reported());
+}
+
+#[test]
+fn remove_locks_out_a_former_node_whose_name_a_blank_machine_has() {
+    let Some(mut lab) = start(3) else { return };
+    succeed(&lab, "key rotate");
+    let first = common_key(&lab, &[0, 1, 2]);
+    lab.kill(2);
+    lab.agree(&[0, 1]);
+    activate(&lab, "s,<clusternode name=.iscsi3[^>]*>,,");
+    fs::remove_file(etc(&lab, 2).join("cluster.conf")).unwrap();
+    let output = cluster(&lab, "remove iscsi3", u32::MAX).stdout;
+    assert_ne!(common_key(&lab, &[0, 1]), first, "{output}");
+}
+
 #[test]
 fn a_removed_node_is_erased_or_locked_out() {
     let Some(mut lab) = start(4) else { return };

@@ -8,7 +8,7 @@ use text::quote;
 
 use super::ssh::{APPLIED, Output, Survey};
 use super::witness::{Witness, clients};
-use super::{AccessList, State};
+use super::{AccessList, State, ring};
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::host_report::Host;
 use crate::cluster::remote::Remote;
@@ -42,6 +42,11 @@ pub(in crate::cluster) fn findings(
         let what =
             "its old host is not locked out: it may still have the credentials of the cluster";
         findings.push(Finding::problem(pending, what, REVOKE));
+    }
+    let exposed = ring::with_revoked_key(hosts, &state);
+    if !exposed.is_empty() {
+        let what = "it accepts a revoked key of the ring, which a former host may have";
+        findings.push(Finding::problem(exposed, what, REVOKE));
     }
     let unknown = names.iter().filter(|it| !found.contains_key(*it)).chain(silent);
     let (unknown, dropped) = (Vec::from_iter(unknown), Vec::from_iter(access.dropped.keys()));

@@ -10,7 +10,7 @@ use confdb::{Configuration, Handle};
 
 use super::ssh::{self, Survey};
 use super::witness::{self, Witness};
-use super::{AccessList, State, inventory};
+use super::{AccessList, State, inventory, ring};
 use crate::cluster::backend::RealCluster;
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::edit::{descendants, value};
@@ -89,7 +89,11 @@ pub(in crate::cluster) fn complete(here: &str, nodes: Vec<String>) -> Step {
     })
 }
 
-fn change(remote: &Remote, here: &str, edit: impl FnOnce(&mut AccessList)) -> Checked<Vec<Step>> {
+pub(super) fn change(
+    remote: &Remote,
+    here: &str,
+    edit: impl FnOnce(&mut AccessList),
+) -> Checked<Vec<Step>> {
     let state = State::of(remote, here)?;
     let mut list = state.list.clone();
     edit(&mut list);
@@ -198,6 +202,15 @@ pub(in crate::cluster) fn forget_former(remote: &Remote, name: &str, hosts: Vec<
     })
 }
 
+/// The warning that a new cluster with these `nodes` takes over the credentials of a former one.
+pub(in crate::cluster) fn left_behind(hosts: &[Host], nodes: &[String]) -> Option<Step> {
+    let former = hosts.iter().filter_map(Host::conf).flat_map(|conf| node_names(&conf));
+    let former: BTreeSet<String> = former.filter(|it| !nodes.contains(it)).collect();
+    let what = "it was a node of the former cluster, and may have the credentials of the new one";
+    let remedy = "on a node of the new one: cluster key revoke";
+    (!former.is_empty()).then(|| Step::Warn(Finding::warning(&former, what, remedy)))
+}
+
 /// A lock-out by this host, which is a member.
 struct LockOut {
     remote: Remote,
@@ -214,6 +227,7 @@ impl LockOut {
         let Self { remote, here, rotation, passwords } = self;
         let mut steps = Vec::new();
         if let Some(line) = rotation {
+            steps.push(ring::revoke(&remote, &here, Vec::from_iter(state.members.iter().cloned())));
             steps.push(Step::run(std::slice::from_ref(&here), &line));
             let is_away = |it: &&String| !state.members.contains(*it) && !nodes.contains(it);
             let away = state.list.nodes.keys().filter(is_away);

@@ -180,14 +180,36 @@ fn the_list_of_a_former_cluster_with_the_same_name_replaces_no_key() {
 }
 
 #[test]
-fn a_lock_out_is_pending_again_if_an_old_text_brings_its_key_of_the_ring_back() {
-    let with = |key: &str| parse(&CONF_TEXT.replace("</cluster>", &format!("{key}</cluster>")));
-    let (file, inline) = (r#"<cman keyfile="/k"/>"#, r#"<totem key="0123456789abcdef"/>"#);
-    for (old, new, pending) in [("", file, 1), (inline, file, 1), (file, file, 0), ("", "", 0)] {
-        let AccessList { nodes, dropped, serial, .. } = later();
-        let applied = AccessList { nodes, dropped, serial, ..with(new) };
-        assert_eq!(with(old).following([&applied]).pending().len(), pending, "{old} {new}");
+fn no_text_makes_the_list_forget_a_revoked_key_of_the_ring() {
+    let applied = AccessList { revoked_keys: ["0123".to_owned()].into(), ..later() };
+    for text in [parse(CONF_TEXT), list(), later(), AccessList { serial: 99, ..later() }] {
+        assert_eq!(text.following([&applied]).revoked_keys, applied.revoked_keys);
     }
+    let mut document = Document::parse(CONF, CONF_TEXT.as_bytes()).unwrap();
+    applied.write(&mut document).unwrap();
+    assert_eq!(parse(&document.text()).revoked_keys, applied.revoked_keys);
+}
+
+#[test]
+fn a_revoked_key_is_found_in_the_text_in_the_key_file_and_as_the_next_key() {
+    use crate::cluster::host_report::{Host, KeyFile};
+    let (file, inline) = (r#"<cman keyfile="/k"/>"#, r#"<totem key="0123456789abcdef"/>"#);
+    let revoked_keys = ["text", "old"].map(str::to_owned).into();
+    let mut state = State { list: AccessList { revoked_keys, ..list() }, ..State::default() };
+    let is_found = |state: &State, setting: &str, keys: [&str; 2]| {
+        let mut host = Host::default();
+        host.report.conf = Some(CONF_TEXT.replace("</cluster>", &format!("{setting}</cluster>")));
+        [host.report.key, host.report.next_key] =
+            keys.map(|it| Some(KeyFile { fingerprint: it.to_owned(), open: false }));
+        !ring::with_revoked_key(&[host], state).is_empty()
+    };
+    assert!(is_found(&state, "", ["new", ""]) && is_found(&state, inline, ["new", ""]));
+    assert!(is_found(&state, file, ["old", ""]) && is_found(&state, file, ["new", "old"]));
+    assert!(!is_found(&state, file, ["new", ""]));
+    state.list.version += 1;
+    assert!(!is_found(&state, file, ["old", ""]), "the node has missed the lock-out");
+    state.list = list();
+    assert!(!is_found(&state, "", ["old", ""]), "no key is revoked");
 }
 
 #[test]

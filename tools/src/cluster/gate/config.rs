@@ -16,6 +16,7 @@ use confdb::load::{Configuration, configuration};
 use confdb::resources::TOP_LEVEL;
 use confdb::{Handle, Problem, Tree};
 
+use crate::cluster::access::ring;
 use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
@@ -27,6 +28,7 @@ use crate::cluster::flags::EditOptions;
 use crate::cluster::modes::managers_before;
 use crate::cluster::plan::join::key_and_witness;
 use crate::cluster::question::Question;
+use crate::cluster::remote::hostname;
 use crate::cluster::report::secrets::HIDDEN;
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::service::promote::announce_new_clones;
@@ -102,6 +104,7 @@ pub(crate) fn objections(socket: &Path, daemon: &mut Connection, text: &[u8]) ->
     let Some((old, new)) = old.zip(configuration(CONF, text).ok()) else { return Vec::new() };
     let mut findings = dropped_nodes(&old, &new);
     findings.extend(dropped_witness(&old, &new));
+    findings.extend(ring::objection(&old, &new).map(|it| it.at(&hostname())));
     lost_fencing(&old.tree, &new.tree, &mut findings);
     let proposal = Proposal::new(&old, &new, String::from_utf8_lossy(&normalize(text)).into());
     let mut cluster = RealCluster::at(socket);
@@ -242,6 +245,7 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
         let what = "the file is a copy without its passwords";
         found.push(Finding::problem([here], what, "insert them, or use another copy"));
     }
+    found.extend(ring::objection(old, new).map(|it| it.at(here)));
     let witness = dropped_witness(old, new);
     let after = definitions(tree);
     let drops_service = definitions(&old.tree).keys().any(|id| !after.contains_key(id));

@@ -2,6 +2,7 @@
 //! its own host key and home directory of root.
 
 mod old_texts;
+mod setups;
 
 use super::Hosts;
 

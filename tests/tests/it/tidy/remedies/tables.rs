@@ -32,6 +32,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("access/lock_out.rs", "lock the old one out")],
     ),
     (
+        "a_new_cluster_on_fewer_hosts_warns_of_the_one_that_keeps_the_key",
+        &[("access/lock_out.rs", "on a node of the new one")],
+    ),
+    (
         "a_lock_out_without_a_key_warns_and_a_revocation_creates_one",
         &[("access/lock_out.rs", "cluster key revoke")],
     ),

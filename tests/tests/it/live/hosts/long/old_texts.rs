@@ -29,3 +29,23 @@ fn an_old_text_and_a_damaged_list_bring_no_revoked_key_back() {
     site.ok(3, is_refused);
     assert!(site.has_shell(3, 2));
 }
+
+/// The manual's change of the key by hand, on hosts that have kept the first file.
+#[test]
+fn an_old_text_that_names_an_earlier_key_file_is_reported() {
+    let _alone = lab::alone();
+    let Some(site) = Site::new(2) else { return };
+    site.authorize(1, &[2]);
+    site.ok(1, "cluster setup web node1 node2");
+    (1..=2).for_each(|host| drop(site.ok(host, "cp /etc/cluster/cluster.conf /run/old")));
+    site.ok(1, &format!("CLUSTER_SSH=ssh; {}", super::super::NEW_KEY));
+    // The exchange does the work of `cluster-access.service`.
+    site.ok(1, "cluster key revoke && cluster key ssh && cluster check");
+    let restore = "cman_tool -w leave force && cp /run/old /etc/cluster/cluster.conf";
+    (1..=2).for_each(|host| drop(site.ok(host, restore)));
+    (1..=2).for_each(|host| drop(site.ok(host, super::START)));
+    site.ok(1, "cluster wait");
+    let found = site.exits(1, 1, "cluster check");
+    assert!(found.contains("it accepts a revoked key of the ring"), "{found}");
+    site.ok(1, "cluster key revoke && cluster check");
+}
