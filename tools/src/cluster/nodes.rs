@@ -92,7 +92,8 @@ impl Session<'_, '_, '_> {
         let nodes = [&node_names(conf), new].concat();
         plan.steps.push(self.exchange_keys(remote, &nodes, conf).into());
         plan.steps.push(self.lock_out(remote, &here, conf, replaced));
-        plan.steps.extend(hosts.iter().filter_map(|it| lock_out::assumption(remote, &here, it)));
+        let known = hosts.iter().filter(|it| conf.cluster.node(&it.name).is_some());
+        plan.steps.extend(known.filter_map(|it| lock_out::assumption(remote, &here, it)));
         Ok(change)
     }
 
@@ -268,7 +269,7 @@ fn drop_host(
         steps.insert(0, lock_out::evict(remote, here, node));
         return Ok(vec![node.clone()]);
     }
-    steps.extend(lock_out::assumption(remote, here, host));
+    steps.extend(lock_out::assumption(remote, here, host).filter(|_| is_dropped));
     // A record that is pending already may be that of an earlier host.
     if is_dropped && !AccessList::of(&conf).pending().contains(node) {
         steps.push(lock_out::complete(&here.name, vec![node.clone()]));

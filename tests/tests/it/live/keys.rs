@@ -226,17 +226,48 @@ fn an_earlier_key_file_is_refused_or_reported_after_a_lock_out() {
     assert!(!is_reported());
 }
 
-#[test]
-fn remove_locks_out_a_former_node_whose_name_a_blank_machine_has() {
-    let Some(mut lab) = start(3) else { return };
+/// The script of `sed` that drops the third node.
+const WITHOUT_THIRD: &str = "s,<clusternode name=.iscsi3[^>]*>,,";
+
+/// Starts three nodes with a key, and kills the third one.
+fn with_lost_node() -> Option<Lab> {
+    let mut lab = start(3)?;
     succeed(&lab, "key rotate");
-    let first = common_key(&lab, &[0, 1, 2]);
     lab.kill(2);
     lab.agree(&[0, 1]);
-    activate(&lab, "s,<clusternode name=.iscsi3[^>]*>,,");
+    Some(lab)
+}
+
+#[test]
+fn remove_locks_out_a_former_node_whose_name_a_blank_machine_has() {
+    let Some(lab) = with_lost_node() else { return };
+    let first = common_key(&lab, &[0, 1]);
+    activate(&lab, WITHOUT_THIRD);
     fs::remove_file(etc(&lab, 2).join("cluster.conf")).unwrap();
     let output = cluster(&lab, "remove iscsi3", u32::MAX).stdout;
     assert_ne!(common_key(&lab, &[0, 1]), first, "{output}");
+}
+
+#[test]
+fn remove_warns_if_only_its_configuration_identifies_a_former_node() {
+    let Some(lab) = with_lost_node() else { return };
+    activate(&lab, WITHOUT_THIRD);
+    let output = cluster(&lab, "remove iscsi3", u32::MAX).stdout;
+    assert!(output.contains("it counts as the old host"), "{output}");
+}
+
+#[test]
+fn a_lock_out_by_hand_that_keeps_the_key_is_reported() {
+    let Some(lab) = with_lost_node() else { return };
+    let down = lab.home(1).dir().join("down");
+    fs::write(&down, "").unwrap();
+    shell(&lab, &format!(r#"sed "{WITHOUT_THIRD}" $CLUSTER_CONF >$SHARED/../two"#));
+    let output = succeed(&lab, &format!("config restore {}/two --force", lab.scratch().display()));
+    assert!(output.contains("its old host is not locked out"), "{output}");
+    fs::remove_file(down).unwrap();
+    activate(&lab, "s/ pending=.1.//");
+    let found = cluster(&lab, "check", u32::MAX).stdout;
+    assert!(found.contains("accepts a revoked key") && !found.contains("not locked"), "{found}");
 }
 
 #[test]

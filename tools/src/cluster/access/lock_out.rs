@@ -150,7 +150,6 @@ pub(in crate::cluster) fn is_same_host(remote: &Remote, here: &Host, host: &Host
 /// The warning that a host which is no member counts as the old one without a proof.
 pub(in crate::cluster) fn assumption(remote: &Remote, here: &Host, host: &Host) -> Option<Step> {
     let is_assumed = !here.members().contains(&host.name)
-        && here.conf().is_some_and(|it| it.cluster.node(&host.name).is_some())
         && Identity::of(remote, here, host) == Identity::Assumed;
     let what = "it counts as the old host, because no ssh key of that one is known";
     let remedy = "if it is another machine, lock the old one out: cluster key revoke";
