@@ -5,7 +5,7 @@
 //! all nodes of a new ring compute the same result from these claims:
 //!
 //! 1. Histories without a common seat are separate clusters. They ignore each other.
-//! 2. Of the histories with common seats, one continues: see [`Side::rank`].
+//! 2. Of the histories with common seats, one continues: see [`winner`].
 //! 3. Its highest version counts, also against a quorum under an older one. Unlike the file of a
 //!    daemon, it can only be the result of a change that the voters have accepted.
 //! 4. A node of another history takes over that version only if all its seats are seats of the
@@ -70,6 +70,10 @@ fn includes(all: &[u32], part: &[u32]) -> bool {
 }
 
 impl Side<'_> {
+    fn has_majority(&self) -> bool {
+        is_majority(&self.claim.seats, |it| self.nodes.contains(it))
+    }
+
     /// A node is taken if another history has its seat: it has probably lost its disk, and founded
     /// this one. That does not hold if this side has replaced a majority of those seats.
     fn has_taken(&self, node: u32, family: &[&Self]) -> bool {
@@ -83,9 +87,7 @@ impl Side<'_> {
     /// somebody may have consented on a node that was cut off.
     fn has_given_up(&self, other: &Self) -> bool {
         let at = self.claim.consented_at;
-        at != 0
-            && other.claim.founded_at <= at
-            && !is_majority(&other.claim.seats, |it| other.nodes.contains(it))
+        at != 0 && other.claim.founded_at <= at && !other.has_majority()
     }
 
     /// Prefers a majority, then a seat that is not taken, then the earlier first start.
@@ -99,12 +101,12 @@ impl Side<'_> {
         let is_free = |node: &u32| !self.has_taken(*node, family);
         let is_earliest = family.iter().all(|it| founded_at <= it.claim.founded_at);
         let has_majority = if is_earliest && is_majority(seats, is_free) {
-            is_majority(seats, is_present)
+            self.has_majority()
         } else {
             is_majority(seats, |it| is_present(it) && is_free(it))
         };
         // Only the histories of release 0.4 have equal times.
-        let tie = (is_majority(seats, is_present), Reverse(seats.clone()), history, self.nodes[0]);
+        let tie = (self.has_majority(), Reverse(seats.clone()), history, self.nodes[0]);
         (has_majority, seats.iter().any(is_free), Reverse(founded_at), tie)
     }
 }
@@ -144,6 +146,19 @@ fn family<'a>(sides: &'a [Side<'a>], first: &'a Side<'a>) -> Vec<&'a Side<'a>> {
     family
 }
 
+/// The side with the highest [`Side::rank`].
+///
+/// Two sides of release 0.4 may be one history: a removed voter has no id in common with the others
+/// after their disks were replaced. So beside one with a majority, the others take no seats.
+fn winner<'a>(family: &[&'a Side<'a>]) -> Option<&'a Side<'a>> {
+    let is_upgraded = |side: &Side<'_>| side.claim.history == 0;
+    let mut ranked = family.to_vec();
+    if family.iter().any(|side| is_upgraded(side) && side.has_majority()) {
+        ranked.retain(|side| !is_upgraded(side) || side.has_majority());
+    }
+    ranked.iter().copied().max_by_key(|side| side.rank(&ranked))
+}
+
 fn select(ring: &Ring, matches: impl Fn(u32, &Candidate) -> bool) -> BTreeSet<u32> {
     ring.iter().filter(|(node, it)| matches(**node, it)).map(|(node, _)| *node).collect()
 }
@@ -165,7 +180,7 @@ fn judge(me: u32, ring: &Ring) -> Option<Verdict> {
         return Some(Verdict { cluster: all.clone(), eligible: all, sources });
     };
     let family = family(&sides, own);
-    let winner = family.iter().max_by_key(|side| side.rank(&family))?;
+    let winner = winner(&family)?;
     let cluster = select(ring, |node, it| {
         let home = home(&sides, node, &it.configured);
         family.iter().any(|side| home.is_some_and(|home| home.claim == side.claim))

@@ -41,6 +41,31 @@ fn clusters_of_release_0_4_differ_by_their_ids() {
 fn a_removed_voter_of_release_0_4_without_a_common_id_stops_no_majority() {
     let sides = [upgraded(&[1, 4], &[1, 2, 4], 100, 3), upgraded(&[3], &[1, 2, 3], 200, 1)];
     assert_eq!(sources(1, sides), [1, 4]);
+    // The removed voter has the only seat that the other side lacks.
+    let sides = || [upgraded(&[1, 2], &[1, 2, 3], 100, 2), upgraded(&[4], &[1, 2, 3, 4], 200, 1)];
+    assert_eq!([sources(1, sides()), sources(4, sides())], [[1, 2]; 2]);
+}
+
+#[test]
+fn the_only_majority_among_clusters_of_release_0_4_continues() {
+    const NODES: [u32; 5] = [1, 2, 3, 4, 5];
+    let parts = |is_most: bool| -> Vec<_> {
+        let all = subsets(&NODES).flat_map(|seats| {
+            subsets(&seats).map(|nodes| (nodes, seats.clone())).collect::<Vec<_>>()
+        });
+        all.filter(|(nodes, seats)| is_majority(seats, |it| nodes.contains(it)) == is_most)
+            .collect()
+    };
+    let minorities = parts(false);
+    for (ones, first) in parts(true) {
+        for (twos, second) in minorities.iter().filter(|(twos, _)| common(&ones, twos) == 0) {
+            let sides = [upgraded(&ones, &first, 100, 1), upgraded(twos, second, 200, 2)];
+            // The higher version of the same list counts.
+            let expected = if *second == first { twos } else { &ones };
+            let case = format!("{ones:?} of {first:?} meet {twos:?} of {second:?}");
+            assert_eq!(sources(ones[0], sides), *expected, "{case}");
+        }
+    }
 }
 
 /// Checks the promise of the guide for one meeting. The second cluster has more changes.
