@@ -165,7 +165,7 @@ impl Connector {
     }
 
     /// Connects to the daemon. After that, the node connects again whenever the daemon restarts.
-    /// Cancel safe.
+    /// Waits for up to 15 seconds for a state directory that is in use. Cancel safe.
     ///
     /// # Errors
     /// [`Error::Io`] if the daemon is not running or the directory cannot be used.

@@ -57,6 +57,8 @@ pub(crate) trait Host: Send + Sync {
     fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>>;
     /// Makes all nodes use another text.
     fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>>;
+    /// Completes when the voters in use would survive a power failure, if this node has a disk.
+    fn store_voters(&self) -> Task<'_, Result<(), Error>>;
     /// Sets the history that an embedded node claims on the next rings.
     fn claim(&self, claim: Claim);
     /// Closes the storage, and makes an embedded node leave the cluster.
@@ -72,7 +74,7 @@ pub(crate) trait Host: Send + Sync {
 
 pub(crate) trait Storage: Send + Sync {
     fn load(&self) -> Task<'static, Result<Stored, Error>>;
-    /// Completes when the changes would survive a power failure.
+    /// Completes when the changes, and the voters in use, would survive a power failure.
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>>;
 }
 

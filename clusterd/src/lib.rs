@@ -19,6 +19,8 @@
 //! `docs/programs.md` in the repository is the guide, and lists the assumptions of each guarantee.
 
 mod builder;
+#[cfg(test)]
+mod captured;
 mod checksum;
 mod configuration;
 mod error;

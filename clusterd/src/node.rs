@@ -258,17 +258,18 @@ impl Node {
 
     /// Adds a voter to the running cluster. Start the new node afterwards. The next change waits
     /// for up to 5 seconds until that node has a vote in all replicas that are open here. Nodes
-    /// with a state directory store the new list. Add the voter to the settings for later starts,
-    /// too. A map or machine that is closed does not move to the new voter.
+    /// with a state directory store the new list, and a majority has done so when the call
+    /// succeeds. Add the voter to the settings for later starts, too. A map or machine that is
+    /// closed does not move to the new voter.
     ///
     /// Cancel safe: the change takes effect completely or not at all, and can be repeated.
     ///
     /// # Errors
     /// [`Error::Unavailable`] without quorum or during another change. [`Error::Invalid`] if the
     /// cluster refuses the change for another reason, or has daemons as members.
-    /// [`Error::OutcomeUnknown`] without a reply; the call can be repeated. [`Error::Io`] if the
-    /// change is in force, and this node cannot store it. The error that has stopped an open map or
-    /// machine.
+    /// [`Error::OutcomeUnknown`] if no majority confirms the change; the call can be repeated.
+    /// [`Error::Io`] if the change is in force, and this node cannot store it. The error that has
+    /// stopped an open map or machine.
     pub async fn add_voter(&self, id: u32, host: &str) -> Result<(), Error> {
         self.set_voter(id, Some(host)).await
     }
@@ -293,7 +294,9 @@ impl Node {
             self.0.leases.table().read(|_| ()).await?;
             text = host.configuration().await?;
         }
-        let Some(mut proposal) = configuration::with_voter(&text, id, name)? else { return Ok(()) };
+        let Some(mut proposal) = configuration::with_voter(&text, id, name)? else {
+            return host.store_voters().await;
+        };
         if name.is_some() {
             // Otherwise the first start could follow the change, and would wait for the new node.
             self.0.leases.table().read(|_| ()).await?;
@@ -311,7 +314,9 @@ impl Node {
             host.reconfigure(proposal).await
         });
         let result = change.await.unwrap_or(Err(Error::OutcomeUnknown));
-        if !matches!(result, Err(Error::Invalid(_))) {
+        if result.is_ok() {
+            return self.wait_until_stored(needs_quorum).await;
+        } else if !matches!(result, Err(Error::Invalid(_))) {
             return result;
         } else if self.0.registry.host.configuration().await? != text {
             return Err(Error::Unavailable(Wait::Change));
@@ -330,6 +335,16 @@ impl Node {
         } else {
             result
         }
+    }
+
+    /// Waits until this node has stored the voters, and a majority if the change needed one. Each
+    /// replica stores them before it acknowledges the read.
+    async fn wait_until_stored(&self, needs_quorum: bool) -> Result<(), Error> {
+        self.0.registry.host.store_voters().await?;
+        if needs_quorum {
+            self.0.leases.table().read(|_| ()).await.map_err(|_| Error::OutcomeUnknown)?;
+        }
+        Ok(())
     }
 
     /// A closed name does not delay a change, because the program may never use it again.

@@ -112,13 +112,7 @@ async fn all_nodes_store_a_change_of_the_voters() {
         let expected = if is_restart { 3 } else { 2 };
         assert_eq!((voters(&first).await, voters(&second).await), (expected, expected));
         limited(async { while first.add_voter(3, &host(6, 3)).await.is_err() {} }).await;
-        assert!(state(1).join("voters.json").exists());
-        limited(async {
-            while !state(2).join("voters.json").exists() {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        })
-        .await;
+        assert!((1..=2).all(|id| state(id).join("voters.json").exists()));
         limited(first.leave()).await;
         limited(second.leave()).await;
     }
@@ -126,6 +120,53 @@ async fn all_nodes_store_a_change_of_the_voters() {
     let (first, _second) = (start(1).await.unwrap(), start(2).await.unwrap());
     assert!(state(1).join("voters.json.damaged-1").exists());
     assert_eq!(voters(&first).await, 3);
+}
+
+/// A directory in place of the temporary file makes each write of `voters.json` fail.
+fn block_voters(state_dir: &Path) {
+    std::fs::create_dir(state_dir.join("voters.new")).expect("the node has made its directory");
+}
+
+fn is_unstored<T>(result: &Result<T, Error>) -> bool {
+    matches!(result, Err(Error::Io(why)) if why.contains("voters.json"))
+}
+
+/// Repeats an addition that has had no effect.
+async fn add_voter(node: &Node, id: u32, host: &str) -> Result<(), Error> {
+    limited(async {
+        loop {
+            match node.add_voter(id, host).await {
+                Err(Error::Unavailable(_)) => {}
+                result => return result,
+            }
+        }
+    })
+    .await
+}
+
+#[tokio::test]
+async fn a_node_that_cannot_store_the_voters_confirms_no_change_and_stops() {
+    let dir = tempfile::tempdir().unwrap();
+    let state = |id: u32| dir.path().join(id.to_string());
+    let start = async |id| builder(13, 2).state_dir(state(id)).start(id).await.unwrap();
+    let (first, second) = (start(1).await, start(2).await);
+    limited(second.ready()).await.unwrap();
+    block_voters(&state(2));
+    assert_eq!(add_voter(&first, 3, &host(13, 3)).await, Err(Error::OutcomeUnknown));
+    let read = limited(second.leader("any")).await;
+    assert!(is_unstored(&read), "{read:?}");
+}
+
+#[tokio::test]
+async fn the_only_voter_fails_each_repetition_of_a_change_that_it_cannot_store() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = builder(14, 1).state_dir(dir.path()).start(1).await.unwrap();
+    limited(node.ready()).await.unwrap();
+    block_voters(dir.path());
+    for attempt in 1..=2 {
+        let result = add_voter(&node, 2, &host(14, 2)).await;
+        assert!(is_unstored(&result), "attempt {attempt}: {result:?}");
+    }
 }
 
 /// Bytes of all messages that the ring has delivered to the node with this run directory.

@@ -18,3 +18,9 @@ pub fn follow_arbiter(shell: &mut Shell, mut arbiter: watch::Receiver<Option<Arb
     arbiter.mark_changed();
     shell.arbiter = Some(arbiter);
 }
+
+/// Subscribes to the text of each later version of the configuration. The value changes before a
+/// client receives any message or reply that follows the switch. The channel ends with the shell.
+pub fn watch_configuration(shell: &mut Shell) -> watch::Receiver<Vec<u8>> {
+    shell.activated.get_or_insert_default().subscribe()
+}

@@ -103,6 +103,8 @@ pub struct Shell {
     /// Whether the node shares its runtime and its heap with a program.
     embedded: bool,
     pub(crate) arbiter: Option<watch::Receiver<Option<Arbiter>>>,
+    /// Receives the text of each new version of the configuration, for an embedded node.
+    pub(crate) activated: Option<watch::Sender<Vec<u8>>>,
     /// Held until the end, otherwise unused.
     #[expect(dead_code, reason = "a lock is there to be held")]
     lock: Option<start::Lock>,

@@ -46,3 +46,19 @@ where
         delay = MAX_DELAY.min(2 * delay);
     }
 }
+
+#[cfg(test)]
+#[cfg(feature = "testing")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_wait_is_logged_once_and_ends_with_the_last_error() {
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        let runtime = builder.enable_time().start_paused(true).build().unwrap();
+        let taken = || Error::Io("the port is taken".to_owned());
+        let wait = when_free(|| async { Err::<(), _>(Unopened::InUse(taken())) });
+        let log = crate::captured::warnings(|| assert_eq!(runtime.block_on(wait), Err(taken())));
+        assert_eq!(log.matches("waiting for up to 15s: the port is taken").count(), 1, "{log}");
+    }
+}

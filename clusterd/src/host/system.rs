@@ -26,7 +26,7 @@ use super::courier::Courier;
 use super::database::Database;
 use super::opening::{Unopened, when_free};
 use super::socket::{Connection, Failure};
-use super::voters::VotersFile;
+use super::voters::{VotersFile, VotersWriter};
 use super::{Event, Host, LINK_QUEUE, Link, Storage, Task};
 use crate::configuration::{Configuration, NOT_EMBEDDED, Proposal};
 use crate::precedence::Claim;
@@ -88,10 +88,8 @@ pub(crate) struct System {
     endpoint: Arc<Endpoint>,
     views: Arc<Publisher>,
     follower: JoinHandle<()>,
-    /// Changes with each view and each version of the configuration, until the follower ends.
-    notices: watch::Receiver<()>,
     courier: Arc<Courier>,
-    voters: Option<Arc<VotersFile>>,
+    voters: Option<Arc<VotersWriter>>,
     /// Has a value after the lease table is loaded.
     arbiter: watch::Sender<Option<Arbiter>>,
     /// The file is closed when the node stops, also if handles of the node remain.
@@ -114,7 +112,7 @@ impl System {
         let (dir, own) = (state_dir.clone(), configuration.voters.clone());
         let (voters, configuration) = blocking(move || {
             let file = dir.map(|dir| VotersFile::load(&dir, &mut configuration)).transpose()?;
-            Ok((file.map(Arc::new), configuration))
+            Ok((file, configuration))
         })
         .await?;
         if configuration.voters != own {
@@ -128,9 +126,10 @@ impl System {
         claim(database.clone(), "cluster", configuration.cluster).await?;
         claim(database.clone(), "node", id.to_string()).await?;
         let setup = embedded::Setup { text, name, key, state_dir, run_dir };
-        let (shell, handle, stop) = when_free(|| open_shell(setup.clone())).await?;
+        let (mut shell, handle, stop) = when_free(|| open_shell(setup.clone())).await?;
         let mut system = Self::new(Endpoint::Embedded(handle), id, database, transfer_port);
-        system.voters = voters;
+        let texts = daemon::internal::watch_configuration(&mut shell);
+        system.voters = voters.map(|file| Arc::new(VotersWriter::new(file, texts)));
         let shell = system.spawn_shell(shell);
         *lock(&system.shell) = Some((stop, shell));
         Ok(system)
@@ -138,23 +137,21 @@ impl System {
 
     /// Runs an embedded node as soon as it has its first claim.
     fn spawn_shell(&self, mut shell: Shell) -> JoinHandle<()> {
-        let (views, endpoint) = (Arc::clone(&self.views), Arc::clone(&self.endpoint));
-        let (voters, notices) = (self.voters.clone(), self.notices.clone());
+        let (views, voters) = (Arc::clone(&self.views), self.voters.clone());
+        let texts = daemon::internal::watch_configuration(&mut shell);
         let mut arbiter = self.arbiter.subscribe();
         tokio::spawn(async move {
             // Fails if the start has failed. The shell then ends by itself.
             let _ = arbiter.wait_for(Option::is_some).await;
             daemon::internal::follow_arbiter(&mut shell, arbiter);
-            let mut run = std::pin::pin!(shell.run());
-            let (end, _) = tokio::select! {
-                biased;
-                result = &mut run => result,
-                () = follow_voters(&endpoint, notices, voters) => run.await,
+            let run = async {
+                let (end, _) = shell.run().await;
+                if end != daemon::shell::End::Left {
+                    warn!("the node has ended: {end:?}");
+                }
+                views.close();
             };
-            if end != daemon::shell::End::Left {
-                warn!("the node has ended: {end:?}");
-            }
-            views.close();
+            tokio::join!(run, follow_voters(texts, voters));
         })
     }
 
@@ -175,12 +172,10 @@ impl System {
     fn new(endpoint: Endpoint, id: u32, database: Option<Arc<Database>>, port: u16) -> Self {
         let courier = Arc::new(Courier::new(port));
         let (endpoint, views) = (Arc::new(endpoint), Arc::new(Publisher::new()));
-        let (noticed, notices) = watch::channel(());
-        let follower = follow(id, endpoint.clone(), views.clone(), courier.clone(), noticed);
+        let follower = follow(id, endpoint.clone(), views.clone(), courier.clone());
         Self {
             runtime: Handle::current(),
             follower: tokio::spawn(follower),
-            notices,
             courier,
             voters: None,
             arbiter: watch::Sender::default(),
@@ -201,17 +196,10 @@ impl Drop for System {
 }
 
 /// Publishes the views, and connects again when the daemon restarts.
-async fn follow(
-    id: u32,
-    endpoint: Arc<Endpoint>,
-    views: Arc<Publisher>,
-    courier: Arc<Courier>,
-    noticed: watch::Sender<()>,
-) {
+async fn follow(id: u32, endpoint: Arc<Endpoint>, views: Arc<Publisher>, courier: Arc<Courier>) {
     let on_view = |view, nodes: &[proto::Node]| {
         let me = nodes.iter().find(|node| node.id == id);
         courier.set_address(me.and_then(|me| me.addresses.first()?.parse().ok()));
-        noticed.send_replace(());
         views.publish(view);
     };
     loop {
@@ -224,27 +212,17 @@ async fn follow(
     }
 }
 
-/// Stores each later version, until the node leaves. It may have the same voters as the program, so
-/// the view does not show it. A failure is repeated with the next notice.
-async fn follow_voters(
-    endpoint: &Endpoint,
-    mut notices: watch::Receiver<()>,
-    file: Option<Arc<VotersFile>>,
-) {
-    let Some(file) = file else { return };
-    while notices.changed().await.is_ok() {
-        if let Err(why) = store_voters(endpoint, Arc::clone(&file)).await {
-            warn!("the voters are not stored: {why}");
-        }
+/// Stores each later version until the shell ends, also if no replica writes.
+async fn follow_voters(mut texts: watch::Receiver<Vec<u8>>, voters: Option<Arc<VotersWriter>>) {
+    while texts.changed().await.is_ok() {
+        // The next write of a replica repeats the attempt, and reports the failure.
+        let _ = store_voters(voters.clone()).await;
     }
 }
 
-async fn store_voters(endpoint: &Endpoint, file: Arc<VotersFile>) -> Result<(), Error> {
-    // In a mixed cluster, the daemons store the configuration.
-    let Some(running) = Configuration::parse(&endpoint.configuration().await?) else {
-        return Ok(());
-    };
-    blocking(move || file.store(running)).await
+async fn store_voters(voters: Option<Arc<VotersWriter>>) -> Result<(), Error> {
+    let Some(voters) = voters else { return Ok(()) };
+    blocking(move || voters.sync()).await
 }
 
 async fn open(dir: Option<PathBuf>) -> Result<Option<Arc<Database>>, Error> {
@@ -352,7 +330,8 @@ impl Host for System {
     }
 
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {
-        Some(Arc::new(Tables { database: self.weak_database.clone()?, group: group.into() }))
+        let (database, voters) = (self.weak_database.clone()?, self.voters.clone());
+        Some(Arc::new(Tables { database, voters, group: group.into() }))
     }
 
     fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>> {
@@ -367,10 +346,7 @@ impl Host for System {
             node.set_candidate(proposal.text.into_bytes().into());
             let reload = proto::Reload { force: proposal.force, ..proto::Reload::default() };
             match self.endpoint.request(request::What::Reload(reload)).await {
-                Ok(_) => match self.voters.clone() {
-                    Some(file) => store_voters(&self.endpoint, file).await,
-                    None => Ok(()),
-                },
+                Ok(_) => Ok(()),
                 Err(Failure::Refused(why)) if why.reason() == proto::Reason::TryAgain => {
                     Err(Error::Unavailable(Wait::Change))
                 }
@@ -380,10 +356,14 @@ impl Host for System {
         })
     }
 
+    fn store_voters(&self) -> Task<'_, Result<(), Error>> {
+        Box::pin(store_voters(self.voters.clone()))
+    }
+
     fn claim(&self, claim: Claim) {
         let is_first = self.arbiter.send_replace(Some(claim.arbiter())).is_none();
-        if let Some(file) = self.voters.as_ref().filter(|_| is_first) {
-            file.report_if_missing(&claim.seats);
+        if let Some(voters) = self.voters.as_ref().filter(|_| is_first) {
+            voters.file.report_if_missing(&claim.seats);
         }
     }
 
@@ -406,17 +386,22 @@ impl Host for System {
 #[derive(Clone)]
 struct Tables {
     database: Weak<Database>,
+    voters: Option<Arc<VotersWriter>>,
     group: Arc<str>,
 }
 
 impl Storage for Tables {
     fn load(&self) -> Task<'static, Result<Stored, Error>> {
-        let Self { database, group } = self.clone();
+        let Self { database, group, .. } = self.clone();
         Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.load(&group)))
     }
 
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>> {
-        let Self { database, group } = self.clone();
-        Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.write(&group, write)))
+        let Self { database, voters, group } = self.clone();
+        Box::pin(blocking(move || {
+            let database = database.upgrade().ok_or(Error::Stopped)?;
+            voters.as_deref().map_or(Ok(()), VotersWriter::sync)?;
+            database.write(&group, write)
+        }))
     }
 }

@@ -1,6 +1,9 @@
 //! The file `voters.json` in the state directory of an embedded node: the list of voters after the
 //! last change at run time. It replaces the list of the program at the next start.
 //!
+//! A replica stores a new list before its next write, and so before its next promise or
+//! acknowledgement. When a read that follows a change has returned, a majority has stored the list.
+//!
 //! A damaged file is set aside. The node then starts with the list of the program, founds no
 //! cluster, and takes over the current list from the others.
 
@@ -13,6 +16,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 use tracing::{error, warn};
 
 use super::files::{Directory, PRIVATE, StateDir};
@@ -127,6 +131,30 @@ impl VotersFile {
     }
 }
 
+/// Keeps the file up to date with the configuration in use.
+#[derive(Debug)]
+pub(super) struct VotersWriter {
+    pub(super) file: VotersFile,
+    /// Marked as changed until its text is stored. Locked during a write.
+    texts: Mutex<watch::Receiver<Vec<u8>>>,
+}
+
+impl VotersWriter {
+    pub(super) const fn new(file: VotersFile, texts: watch::Receiver<Vec<u8>>) -> Self {
+        Self { file, texts: Mutex::new(texts) }
+    }
+
+    /// Stores the voters in use, unless the file has them. Blocks.
+    pub(super) fn sync(&self) -> Result<(), Error> {
+        let mut texts = lock(&self.texts);
+        let new = Some(texts.borrow_and_update()).filter(watch::Ref::has_changed);
+        let text = new.map(|text| text.clone());
+        // In a mixed cluster, the daemons store the configuration.
+        let Some(running) = text.and_then(|it| Configuration::parse(&it)) else { return Ok(()) };
+        self.file.store(running).inspect_err(|_| texts.mark_changed())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -149,6 +177,19 @@ mod tests {
         file.store(Configuration { version: 2, ..configuration.clone() }).unwrap();
         let file = VotersFile::load(dir.path(), &mut configuration).unwrap();
         assert!(!file.report_if_missing(&[1, 2]));
+    }
+
+    #[test]
+    fn another_failure_timeout_of_the_cluster_is_logged() {
+        let (dir, mut own) = (tempfile::tempdir().unwrap(), Configuration::new("it"));
+        let file = VotersFile::load(dir.path(), &mut own).unwrap();
+        let store = |version, failure_timeout| {
+            let running = Configuration { version, failure_timeout, ..own.clone() };
+            crate::captured::warnings(|| file.store(running).unwrap())
+        };
+        assert_eq!(store(2, own.failure_timeout), "");
+        let log = store(3, Duration::from_secs(7));
+        assert!(log.contains("using the failure_timeout of the cluster, 7s"), "{log}");
     }
 
     #[test]

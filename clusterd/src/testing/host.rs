@@ -123,6 +123,11 @@ impl Host for SimulatedHost {
         })
     }
 
+    /// A simulated disk gets the voters in use at the moment of a crash.
+    fn store_voters(&self) -> Task<'_, Result<(), Error>> {
+        Box::pin(async { self.check() })
+    }
+
     fn claim(&self, claim: Claim) {
         if self.check().is_ok() {
             self.shared.world().on_node(self.id, |node| node.claim(&claim));

@@ -74,3 +74,37 @@ fn a_refused_change_names_its_remedy() {
         });
     }
 }
+
+#[test]
+fn a_change_succeeds_only_after_a_majority_has_written_to_its_disks() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let node = cluster.node(1);
+        node.ready().await.unwrap();
+        cluster.crash(3);
+        sleep(SECOND).await;
+        cluster.set_disk_full(2, true);
+        assert_eq!(node.remove_voter(3).await, Err(Error::OutcomeUnknown));
+        assert_eq!(node.remove_voter(3).await, Err(Error::Unavailable(Wait::Majority)));
+        cluster.set_disk_full(2, false);
+        cluster.crash(2);
+        cluster.start(2).await.ready().await.unwrap();
+        node.remove_voter(3).await.unwrap();
+    });
+}
+
+#[test]
+fn a_change_warns_of_a_map_that_is_closed() {
+    for is_closed in [false, true] {
+        let log = crate::captured::warnings(|| {
+            Simulation::new(1).run(async |cluster| {
+                let mut map = Some(open(cluster, 1).await);
+                map.as_ref().unwrap().ready().await.unwrap();
+                map.take_if(|_| is_closed);
+                sleep(SECOND).await;
+                cluster.node(1).add_voter(2, "node2").await.unwrap();
+            });
+        });
+        let is_warning = |it: &str| it.contains("not open here") && it.contains("map/numbers");
+        assert_eq!(log.lines().any(is_warning), is_closed, "{log}");
+    }
+}

@@ -502,6 +502,7 @@ fn open(
         outgrown: false,
         embedded,
         arbiter: None,
+        activated: None,
         lock: prepared.lock,
     })
 }

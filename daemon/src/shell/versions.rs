@@ -101,6 +101,9 @@ impl Shell {
 
     /// Switches this node to the staged configuration.
     fn activate(&mut self, ticket: Ticket, from: u64, staying: &NodeSet) {
+        if let Some(activated) = &self.activated {
+            activated.send_replace(self.stack.text().to_vec());
+        }
         let is_deferred = self.defers_edit(ticket);
         let evaluation = self.sources.reload.activate(ticket, from);
         let Some(evaluation) = evaluation.filter(|_| !is_deferred) else { return };
