@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::{self, JoinHandle};
 
 use bytes::Bytes;
+use rustix::event::{PollFd, Timespec, poll};
 
 use super::*;
 use crate::frame::{Decoder, FrameError};
@@ -91,11 +92,10 @@ fn pair() -> (Connection, Events, ServerEnd, ServerEnd) {
     (connection, events, requests, notices)
 }
 
-/// Whether `poll` reports the socket as readable. The deadline is generous, because a loaded
-/// machine may suspend this thread before it polls.
+/// Whether `poll` reports the socket as readable. A write to a Unix socket has arrived when it
+/// returns, so this needs no wait.
 fn readable(events: &Events) -> bool {
-    let soon = Instant::now() + Duration::from_millis(100);
-    wait(events.as_fd(), PollFlags::IN, Some(soon)).unwrap()
+    poll(&mut [PollFd::new(events, PollFlags::IN)], Some(&Timespec::default())).unwrap() == 1
 }
 
 #[test]
