@@ -307,6 +307,10 @@ impl Machines {
     fn ended(&mut self, host: usize) -> ExitStatus {
         let (mut process, _) = self.hosts[host].life.take().expect("the host is on");
         let ended = process.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
+        if self.addresses {
+            let [network, ..] = self.lan.entries(host).expect("the host exists");
+            power::drop_service_addresses(&network);
+        }
         ended.unwrap_or_else(|| panic!("the host does not shut down\n{}", self.console(host)))
     }
 

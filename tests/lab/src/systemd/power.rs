@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::fd::OwnedFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -34,21 +34,26 @@ impl Plug {
     /// # Panics
     /// If the host does not end.
     pub fn pull(self) {
-        let ip = |network: &PathBuf, line: String| {
-            let mut command = Command::new("nsenter");
-            command.arg(format!("--net={}", network.display())).arg("ip").args(line.split(' '));
-            run(&mut command).expect("the test owns the network");
-        };
         let [own, bridge] = &self.networks;
-        ip(bridge, format!("link set port{} nomaster", self.host));
+        ip(bridge, &format!("link set port{} nomaster", self.host));
         // Fails if the host has shut down.
         let _ = pidfd_send_signal(&self.first, Signal::KILL);
         let timeout = Timespec::try_from(TIMEOUT).expect("a minute fits");
         let ended = poll(&mut [PollFd::new(&self.first, PollFlags::IN)], Some(&timeout));
         assert_eq!(ended, Ok(1), "the host at {} does not end", lan::address(self.host));
-        // The addresses of services would survive the boot.
-        ip(own, "-4 address flush dev eth0 secondary".to_owned());
+        drop_service_addresses(own);
     }
+}
+
+/// The network namespace of a host outlasts a boot, but a real host loses these addresses.
+pub(super) fn drop_service_addresses(network: &Path) {
+    ip(network, "-4 address flush dev eth0 secondary");
+}
+
+fn ip(network: &Path, line: &str) {
+    let mut command = Command::new("nsenter");
+    command.arg(format!("--net={}", network.display())).arg("ip").args(line.split(' '));
+    run(&mut command).expect("the test owns the network");
 }
 
 /// A disk from which any thread can create hosts, so that packages are installed only once.
