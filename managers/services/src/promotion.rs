@@ -30,6 +30,9 @@ pub struct Record {
     pub(crate) nodes: BTreeSet<u32>,
     /// Nodes whose instances ran beside the primary.
     pub(crate) secondaries: BTreeSet<u32>,
+    /// Whether the primary was a secondary before, and has not been seen running as the primary.
+    #[serde(default)]
+    pub(crate) is_tentative: bool,
 }
 
 impl Record {
@@ -61,6 +64,7 @@ impl Record {
     pub(crate) fn promote(&mut self, node: u32) {
         let count = self.promotions.entry(node).or_default();
         (*count, self.primary) = (count.saturating_add(1), node);
+        self.is_tentative = false;
     }
 }
 
@@ -109,6 +113,8 @@ pub(crate) enum Obstacle {
     Blank(u32),
     /// This node has a later record.
     Outdated(u32),
+    /// The last promotion on this node has not succeeded.
+    Unfinished,
 }
 
 impl Evidence {
@@ -133,6 +139,9 @@ impl Evidence {
         }
         if !record.is_blank() && record.primary != node && !planted!(AnyRecordCounts) {
             return Some(Obstacle::NotLast(record.primary));
+        }
+        if record.is_tentative {
+            return Some(Obstacle::Unfinished);
         }
         if let Some((id, _)) = self.reports.iter().find(|(_, it)| !record.covers(&it.record)) {
             return Some(Obstacle::Outdated(*id));
@@ -159,7 +168,8 @@ impl Evidence {
     pub(crate) fn best(&self, nodes: impl Iterator<Item = u32>) -> Option<u32> {
         let rank = |node: u32| {
             let Report { record, veto, .. } = self.reports.get(&node)?;
-            let covered = self.reports.values().filter(|it| record.covers(&it.record)).count();
+            let records = self.reports.values().map(|it| &it.record);
+            let covered = records.filter(|it| !it.is_tentative && record.covers(it)).count();
             let has_followed = record.secondaries.contains(&node);
             Some((record.primary == node || has_followed, covered, !has_followed, veto.is_none()))
         };
@@ -177,6 +187,7 @@ impl Obstacle {
             Self::Absent(id) => format!("{} is absent, and may have newer data", name(*id)),
             Self::Blank(id) => format!("{} has no record, and may have been primary", name(*id)),
             Self::Outdated(id) => format!("{} has a later record of the primary", name(*id)),
+            Self::Unfinished => "its promotion failed, and it may have missed writes".to_owned(),
         }
     }
 }

@@ -166,9 +166,11 @@ impl Services {
 
     /// Whether the primary runs, and so does the instance on this node.
     pub(crate) fn follows(&self, name: &str, node: u32) -> bool {
-        let runs = |it: &Service| it.owner.is_some_and(|owner| self.is_seen_on(it, owner));
+        // A frozen service has no checks, and may have been stopped by hand.
+        let is_seen = |it: &Service, id| !it.frozen && self.is_seen_on(it, id);
+        let runs = |it: &Service| it.owner.is_some_and(|owner| is_seen(it, owner));
         self.services.get(name).is_some_and(runs)
-            && self.instance_for(name, node).is_some_and(|(_, it)| self.is_seen_on(it, node))
+            && self.instance_for(name, node).is_some_and(|(_, it)| is_seen(it, node))
     }
 
     /// Why the instance on this node may not be promoted. `None` for other services.
@@ -192,6 +194,7 @@ impl Services {
             | Obstacle::NotLast(_)
             | Obstacle::Absent(_)
             | Obstacle::Blank(_)
+            | Obstacle::Unfinished
             | Obstacle::Outdated(_) => Some(Refusal::NoInstance(self.clone_with(name)?.to_owned())),
         }
     }

@@ -59,6 +59,14 @@ struct Observed {
     attempt: Option<(u64, Duration, bool)>,
 }
 
+impl Observed {
+    /// Whether the local instance has missed no primary. A promotion that has not succeeded adds
+    /// nothing to what was known before it.
+    fn is_current(&self, record: Option<&Record>) -> bool {
+        self.is_last && !record.is_some_and(|it| it.is_tentative) || self.followed.is_some()
+    }
+}
+
 impl Promotions {
     /// Guards the promotions of a node agent, beginning with the records from its disk.
     pub fn attach(agent: &mut NodeAgent, records: Records) {
@@ -138,8 +146,8 @@ impl Promotions {
     fn observe_clone(&mut self, all: &Services, name: &str, primary: &Service, veto: bool) -> bool {
         let observed = self.observed.entry(name.to_owned()).or_default();
         let instance = all.instance_for(name, self.me).map(|(_, it)| it);
-        let instance = instance.filter(|it| it.phase == Phase::Started && !it.stopped && !veto);
-        let generation = instance.map(|it| it.generation);
+        let is_checked = |it: &&Service| it.phase == Phase::Started && !it.stopped && !it.frozen;
+        let generation = instance.filter(is_checked).filter(|_| !veto).map(|it| it.generation);
         let report = all.evidence(name).and_then(|it| it.reports.get(&self.me));
         observed.is_fresh |= report.is_some_and(|it| !it.is_current);
         if observed.is_fresh && all.follows(name, self.me) {
@@ -149,7 +157,7 @@ impl Promotions {
         }
         let is_last = primary.owner.or(primary.last_owner) == Some(self.me);
         observed.is_last &= is_last || planted!(LastForEver);
-        observed.is_last || observed.followed.is_some()
+        observed.is_current(self.records.get(name))
     }
 
     fn update_record(&mut self, services: &Services, name: &str, primary: &Service) {
@@ -186,19 +194,20 @@ impl Promotions {
             let follows = |id: &u32| *id != me && services.follows(name, *id);
             secondaries = nodes.iter().copied().filter(follows).collect();
         }
-        let is_due = runs && now >= observed.ticked.1 + TICK
+        let is_due = runs && (record.is_tentative || now >= observed.ticked.1 + TICK)
             || observed.ticked.0 != primary.generation
             || (&nodes, &secondaries) != (&record.nodes, &record.secondaries)
             || runs && reports().any(|(_, it)| !record.covers(&it.record));
         if is_due {
             record.advance(reports().filter(|_| runs).map(|(_, it)| &it.record));
             (record.nodes, record.secondaries) = (nodes, secondaries);
+            record.is_tentative &= !runs;
             observed.ticked = (primary.generation, now);
         }
     }
 
     /// Records the promotion of the instance on a node. It supersedes all known records.
-    fn begin_term(&mut self, services: &Services, name: &str, node: u32) {
+    fn begin_term(&mut self, services: &Services, name: &str, node: u32) -> &mut Record {
         let reports = services.evidence(name).into_iter().flat_map(|it| it.reports.values());
         let record = self.records.entry(name.to_owned()).or_default();
         record.advance(reports.map(|it| &it.record));
@@ -207,6 +216,7 @@ impl Promotions {
         let observed = self.observed.entry(name.to_owned()).or_default();
         observed.is_last = node == self.me;
         observed.ticked = (services.services()[name].generation, self.now);
+        record
     }
 
     /// Whether a service may start here, or why not. `None` until that is decided, and until the
@@ -220,20 +230,22 @@ impl Promotions {
         let Some(observed) = self.observed.get_mut(name) else { return Some(Ok(())) };
         let attempt = observed.attempt.take().filter(|it| it.0 == generation);
         let (_, since, is_recorded) =
-            observed.attempt.insert(attempt.unwrap_or((generation, self.now, false)));
-        let is_late = self.now >= *since + PERMIT_TIMEOUT;
+            *observed.attempt.insert(attempt.unwrap_or((generation, self.now, false)));
+        let is_late = self.now >= since + PERMIT_TIMEOUT;
         let mut evidence = services.evidence(name).cloned().unwrap_or_default();
         let reported = evidence.reports.get_mut(&self.me);
-        if *is_recorded {
+        if is_recorded {
             let is_known = reported.is_some_and(|it| it.record.covers(&self.records[name]));
             let failure = || Err("the record of the promotion could not be stored".to_owned());
             return (is_known || planted!(PromotedBeforeStored))
                 .then_some(Ok(()))
                 .or(is_late.then(failure));
         }
+        let record = self.records.get(name).cloned().unwrap_or_default();
         if let Some(reported) = reported {
             // The last report may be out of date.
-            reported.is_current = observed.is_last || observed.followed.is_some();
+            reported.is_current = observed.is_current(Some(&record));
+            reported.record.is_tentative = record.is_tentative;
         }
         let nodes = services.instance_nodes(name);
         match evidence.obstacle(self.me, &nodes, |id| services.presence(id)) {
@@ -242,8 +254,9 @@ impl Promotions {
                 Some(Err(obstacle.text(|id| services.policies().name(id))))
             }
             Some(_) | None => {
-                *is_recorded = true;
-                self.begin_term(services, name, self.me);
+                observed.attempt = Some((generation, since, true));
+                self.begin_term(services, name, self.me).is_tentative =
+                    record.is_tentative || !record.is_blank() && record.primary != self.me;
                 None
             }
         }

@@ -1,4 +1,4 @@
-//! The observations of two nodes whose agents always succeed.
+//! The observations of two nodes whose agents succeed, unless a test breaks a promotion.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::clones::ClonePolicy;
 use crate::machine::{Job, Operation, Outcome, RULES, RULES_3, Request, Services, Ticket};
 use crate::node_agent::{Action, Input, NodeAgent};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy};
-use crate::promotion::Report;
+use crate::promotion::{Obstacle, Report};
 
 const PRIMARY: &str = "service:db";
 
@@ -21,6 +21,8 @@ struct Pair {
     agents: BTreeMap<u32, NodeAgent>,
     services: Services,
     now: Duration,
+    /// The node on which promotions fail.
+    broken: Option<u32>,
 }
 
 impl Pair {
@@ -76,6 +78,11 @@ impl Pair {
                         continue;
                     }
                     Action::Run { service, job: Job::Look } => (service, Outcome::Absent),
+                    Action::Run { service, job: Job::Start }
+                        if service == PRIMARY && self.broken == Some(id) =>
+                    {
+                        (service, Outcome::NotStarted("it does not run".to_owned()))
+                    }
                     Action::Run { service, job: Job::Start } => (service, Outcome::Started),
                     Action::Run { service, job: Job::Stop } => (service, Outcome::Stopped),
                     Action::Run { .. } | Action::Abort(_) | Action::Fence(_) => continue,
@@ -116,6 +123,49 @@ fn a_former_primary_counts_as_a_secondary() {
     pair.request(PRIMARY, Operation::Disable);
     pair.request("clone:db@node1", Operation::Restart);
     assert_eq!(pair.are_current(), [false, true]);
+}
+
+#[test]
+fn a_failed_promotion_makes_no_last_primary() {
+    let mut pair = Pair::new(RULES);
+    pair.broken = Some(2);
+    pair.request(PRIMARY, Operation::Disable);
+    pair.request("clone:db@node1", Operation::Disable);
+    pair.request(PRIMARY, Operation::Enable { target: Some(2), only: true });
+    assert_eq!(pair.report(2).record.primary, 2, "the promotion was tried");
+    assert!(pair.report(2).is_current, "its instance has not stopped");
+    pair.request("clone:db@node2", Operation::Restart);
+    assert_eq!(pair.services.promotion_obstacle(PRIMARY, 2), Some(Obstacle::Unfinished));
+}
+
+#[test]
+fn a_promoted_secondary_is_the_last_primary() {
+    let mut pair = Pair::new(RULES);
+    pair.request(PRIMARY, Operation::Relocate { target: Some(2) });
+    pair.request(PRIMARY, Operation::Disable);
+    pair.request("clone:db@node2", Operation::Restart);
+    assert_eq!(pair.are_current(), [true, true]);
+}
+
+#[test]
+fn a_frozen_secondary_is_current_again_only_beside_the_primary() {
+    let mut pair = Pair::new(RULES);
+    pair.request("clone:db@node2", Operation::Freeze);
+    assert_eq!(pair.are_current(), [true, false]);
+    pair.request("clone:db@node2", Operation::Thaw);
+    assert_eq!(pair.are_current(), [true, true]);
+    pair.request("clone:db@node2", Operation::Freeze);
+    pair.request(PRIMARY, Operation::Disable);
+    pair.request("clone:db@node2", Operation::Thaw);
+    assert_eq!(pair.are_current(), [true, false]);
+}
+
+#[test]
+fn a_frozen_primary_makes_no_secondary_current() {
+    let mut pair = Pair::new(RULES);
+    pair.request(PRIMARY, Operation::Freeze);
+    pair.request("clone:db@node2", Operation::Restart);
+    assert_eq!(pair.are_current(), [true, false]);
 }
 
 #[test]
