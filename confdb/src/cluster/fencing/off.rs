@@ -16,7 +16,7 @@ use self::Off::{
 pub enum Off {
     /// The device reports that the machine has no power.
     NoPower,
-    /// The agent queries the device over SNMP, and reports "off" for every state except "on".
+    /// The agent queries an outlet over SNMP, and reports "off" for every state except "on".
     NotOn,
     /// The agent reads a terminal, and reports it for a reply that is cut or about another outlet.
     Misread,
@@ -46,7 +46,7 @@ impl Off {
     pub const fn meaning(self) -> &'static str {
         match self {
             NoPower => "means that the machine has no power",
-            NotOn => "means that the outlet or machine has any state except \"on\"",
+            NotOn => "means that the outlet has any state except \"on\"",
             Misread => "can mean that the agent has misread the reply of the device",
             Migrated => "can mean that the guest has migrated or is suspended",
             Suspended => "can mean that the machine is suspended or hibernates",
@@ -92,7 +92,7 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_hpblade", NoPower, ""),
     ("fence_ibm_powervs", NoPower, ""),
     ("fence_ibm_vpc", NoPower, ""),
-    ("fence_ibmblade", NotOn, ""),
+    ("fence_ibmblade", Suspended, "IBM BladeCenter over SNMP"),
     ("fence_ibmz", Suspended, "IBM z LPARs"),
     ("fence_idrac", NoPower, ""),
     ("fence_ifmib", NoAccess, "IF MIB"),
@@ -108,7 +108,7 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_ilo_mp", Misread, "iLO MP"),
     ("fence_ilo_ssh", Misread, "iLO over SSH"),
     ("fence_imm", NoPower, ""),
-    ("fence_intelmodular", NotOn, ""),
+    ("fence_intelmodular", Suspended, "Intel Modular"),
     ("fence_ipdu", NotOn, ""),
     ("fence_ipmilan", NoPower, ""),
     ("fence_ipmilanplus", NoPower, ""),
@@ -126,7 +126,7 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_powerman", NoPower, ""),
     ("fence_pve", Suspended, "Proxmox"),
     ("fence_raritan", NoPower, ""),
-    ("fence_raritan_px3", NoPower, ""),
+    ("fence_raritan_px3", Misread, "Dominion PX2 and PX3"),
     ("fence_rcd_serial", NoStatus, ""),
     ("fence_redfish", NoPower, ""),
     ("fence_rhevm", NotSeen, "RHEV-M"),
