@@ -48,7 +48,7 @@ impl Node {
         fs::read_to_string(self.path(name)).ok()
     }
 
-    /// What the node would offer with release 0.4.
+    /// The export of release 0.4, which has no lineage.
     fn old_export(&self) -> Export {
         Export { lineage: None, ..self.member.export() }
     }
