@@ -30,7 +30,7 @@ impl Node {
         self.replaced |= std::mem::replace(&mut self.writes[file], 1 << serial);
     }
 
-    /// Catches up. Returns a path whose file was lost: no user has replaced it, and it is no conflict.
+    /// Catches up. Returns a path whose file was lost: not replaced by a user, and no conflict.
     fn follow(&mut self, agreed: &Self) -> Option<&'static str> {
         let (before, contested) = (self.line.manifest.clone(), self.line.follow(&agreed.line));
         self.replaced |= agreed.replaced;
