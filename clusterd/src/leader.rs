@@ -212,3 +212,7 @@ impl fmt::Debug for Leader {
         f.debug_struct("Leader").field("token", &self.token).finish_non_exhaustive()
     }
 }
+
+#[cfg(test)]
+#[cfg(feature = "testing")]
+mod tests;

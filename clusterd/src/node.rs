@@ -195,6 +195,12 @@ impl Node {
         leader::acquire(&self.0.leases, self.0.options.run_dir.as_deref(), name, safety).await
     }
 
+    #[cfg(test)]
+    #[cfg(feature = "testing")]
+    pub(crate) fn leases(&self) -> &Leases {
+        &self.0.leases
+    }
+
     /// Refuses a lease that contradicts a setting of the program. Warns of one that is short for
     /// the timeout in use, which may be that of a daemon.
     fn check_lease(&self, lease: Duration) -> Result<(), Error> {

@@ -61,6 +61,8 @@ mod requests;
 #[cfg(feature = "testing")]
 mod search;
 mod seats;
+#[cfg(test)]
+mod tests;
 mod watchdog;
 pub(crate) mod wire;
 

@@ -199,3 +199,6 @@ pub(super) fn recover(content: &[u8], capacity: usize, generation: u64) -> Recov
     };
     (payloads, damage)
 }
+
+#[cfg(test)]
+mod tests;

@@ -205,4 +205,12 @@ mod tests {
             assert!(Content::decode(&changed).is_err(), "bit {bit}");
         }
     }
+
+    #[test]
+    fn an_unreadable_list_is_not_taken_for_a_missing_one() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir(dir.path().join(FILE)).unwrap();
+        let result = VotersFile::load(dir.path(), &mut Configuration::new("it"));
+        assert!(matches!(result, Err(Error::Io(_))));
+    }
 }

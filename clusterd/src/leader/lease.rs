@@ -231,3 +231,7 @@ impl Task {
         }
     }
 }
+
+#[cfg(test)]
+#[cfg(feature = "testing")]
+mod tests;

@@ -196,3 +196,6 @@ impl Machine for Table {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

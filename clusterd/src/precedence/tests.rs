@@ -1,6 +1,7 @@
 use confdb::replica::{Digest, Edition, ReplicaState};
 
 use super::*;
+use crate::captured::warnings;
 
 fn side(nodes: &[u32], claim: &Claim, version: u64) -> Ring {
     let edition = Edition { version, digest: Digest::from_bytes([0; 32]) };
@@ -102,5 +103,44 @@ fn a_second_cluster_never_shuts_out_the_majority_of_the_first() {
                 apart.for_each(|twos| meet(&first, &ones, &second, &twos));
             }
         }
+    }
+}
+
+fn founded(founded_at: u64, seats: &[u32]) -> Claim {
+    Claim { history: founded_at, founded_at, seats: seats.to_vec(), ..Claim::default() }
+}
+
+fn verdict(me: u32, sides: impl IntoIterator<Item = Ring>) -> Verdict {
+    judge(me, &sides.into_iter().flatten().collect()).unwrap()
+}
+
+#[test]
+fn a_node_takes_the_list_of_the_winner_only_if_that_has_its_seats_or_has_given_them_up() {
+    for (seats, consented_at, is_eligible) in
+        [([3, 2], 0, true), ([3, 4], 0, false), ([3, 4], 19, false), ([3, 4], 20, true)]
+    {
+        let winner = Claim { consented_at, ..founded(10, &[1, 2, 3]) };
+        let verdict = verdict(3, [side(&[1, 2], &winner, 1), side(&[3], &founded(20, &seats), 2)]);
+        assert_eq!(verdict.eligible.contains(&3), is_eligible, "{seats:?}, {consented_at}");
+    }
+}
+
+#[test]
+fn a_separate_cluster_is_logged_and_neither_gives_nor_takes_a_list() {
+    let own = || side(&[1, 2], &founded(10, &[1, 2]), 1);
+    assert_eq!(warnings(|| drop(verdict(1, [own()]))), "");
+    let log = warnings(|| {
+        let found = verdict(1, [own(), side(&[4], &founded(20, &[4]), 2)]);
+        assert_eq!([found.cluster, found.eligible, found.sources], [[1, 2]; 3].map(BTreeSet::from));
+    });
+    assert!(log.contains("nodes [4] are another cluster"), "{log}");
+}
+
+#[test]
+fn the_version_of_an_empty_node_counts_only_if_its_list_shuts_out_no_voter() {
+    for (configured, source) in [(vec![1, 2, 3], 3), (vec![1, 3], 1)] {
+        let mut empty = side(&[3], &Claim::default(), 2);
+        empty.get_mut(&3).unwrap().configured = configured;
+        assert_eq!(sources(1, [side(&[1], &founded(10, &[1, 2]), 1), empty]), [source]);
     }
 }

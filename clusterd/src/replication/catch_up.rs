@@ -277,3 +277,6 @@ impl<S: State> Core<S> {
         self.follow();
     }
 }
+
+#[cfg(test)]
+mod tests;

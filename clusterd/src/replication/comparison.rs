@@ -128,3 +128,6 @@ impl<S: State> Core<S> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -130,3 +130,6 @@ impl<S: State> Core<S> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests;

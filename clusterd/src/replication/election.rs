@@ -297,3 +297,6 @@ impl<S: State> Core<S> {
         self.was_disconnected = false;
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -206,6 +206,7 @@ impl Epoch {
 
 #[cfg(test)]
 mod tests {
+    use super::super::tests::{ballot, history, report};
     use super::*;
 
     #[test]
@@ -240,5 +241,32 @@ mod tests {
             assert_eq!(epoch.commit, 0);
             assert!(epoch.on_ack(3, Ack { id: 13, index: 1 }).is_some() && epoch.commit == 1);
         }
+    }
+
+    #[test]
+    fn a_consent_covers_its_own_past_although_the_clock_was_set_back() {
+        let consented = |consented_at, first| Voters { origin: 0, consented_at, ..history(first) };
+        let others = [history(7), consented(6, 7), history(8)];
+        assert_eq!(others.map(|other| consented(5, 7).replaces(&other)), [true, false, false]);
+    }
+
+    #[test]
+    fn a_first_start_has_the_time_of_the_clock_and_a_loss_keeps_it() {
+        let founded = |promise, wall| {
+            let force = Force { nodes: vec![1], consented: true, wall };
+            Epoch::force(ballot(90), &[(1, promise)].into(), &force).unwrap().0.voters.founded
+        };
+        assert_eq!(founded(Promise::default(), 50), Ballot { number: 50, nonce: 90 });
+        assert_eq!(founded(Promise::default(), 0), ballot(90), "release 0.4 sends no time");
+        assert_eq!(founded(report(1, 1, history(7)).log, 50), ballot(7));
+    }
+
+    #[test]
+    fn a_seat_changes_only_if_a_majority_follows_afterwards() {
+        let (mut epoch, _) = Epoch::begin(ballot(1), 1, Position::default(), history(7));
+        epoch.on_ack(1, Ack { id: 1, index: 1 });
+        epoch.on_ack(2, Ack { id: 2, index: 1 });
+        let is_removable = |node| epoch.changed_by(Seat { node, id: 0 }).is_some();
+        assert_eq!([2, 3].map(is_removable), [false, true]);
     }
 }

@@ -104,3 +104,6 @@ impl Log {
         self.changed_from.take().unwrap_or(self.last().index + 1)
     }
 }
+
+#[cfg(test)]
+mod tests;

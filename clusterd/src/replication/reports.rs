@@ -132,3 +132,6 @@ impl Reports {
             || seated.any(|(it, report)| report.lists(node) || self.is_former(*it))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -127,3 +127,6 @@ impl Queue {
         Some((id, self.remove(id)? && !planted(Bug::TimeoutMeansRefused)))
     }
 }
+
+#[cfg(test)]
+mod tests;

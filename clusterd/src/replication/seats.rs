@@ -131,26 +131,10 @@ impl<S: State> Core<S> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::tests::{self as peers, Replica, Text, history};
     use super::super::wire::{Entry, Meta, Position, Promise};
     use super::super::{Limits, Stored};
     use super::*;
-    use crate::Error;
-
-    struct Nothing;
-
-    impl State for Nothing {
-        type Reply = ();
-        fn apply(&mut self, _: &[u8]) -> Result<(), Error> {
-            Ok(())
-        }
-        fn after_loss(&mut self, _: Ballot) {}
-        fn save(&self) -> Result<bytes::Bytes, Error> {
-            Ok(bytes::Bytes::new())
-        }
-        fn restore(&mut self, _: &[u8]) -> Result<(), Error> {
-            Ok(())
-        }
-    }
 
     fn report(voters: &[u32], seats: &[u32]) -> Report {
         let current = seats.iter().map(|node| (*node, 1)).collect();
@@ -166,7 +150,7 @@ mod tests {
             let voters = Some(Box::new(report(&[1], &[1]).log.voters));
             let entries = vec![Entry { voters, ..Entry::default() }];
             let meta = Some(Meta { id, ..Meta::default() });
-            let mut core = Core::new(1, Nothing, 0, Limits::default());
+            let mut core = Replica::new(1, Text::default(), 0, Limits::default());
             core.load(Stored { meta, entries, ..Stored::default() }).unwrap();
             assert_eq!((core.claim().seats, core.is_only_voter()), (vec![1], is_only));
         }
@@ -174,7 +158,7 @@ mod tests {
 
     #[test]
     fn a_node_without_a_view_is_refused_only_by_the_reports_of_a_majority() {
-        let mut core = Core::new(3, Nothing, 0, Limits::default());
+        let mut core = Replica::new(3, Text::default(), 0, Limits::default());
         core.set_members(vec![1, 2, 3]);
         assert_eq!(core.wait(), Some(Wait::Majority));
         core.on_report(1, report(&[1], &[1]));
@@ -190,5 +174,60 @@ mod tests {
         }
         core.set_members(vec![1, 3]);
         assert_eq!(core.wait(), Some(Wait::Majority));
+    }
+
+    #[test]
+    fn another_roster_is_reported_and_only_a_refusal_ends_the_epoch() {
+        let mut replica = Replica::ready(1);
+        replica.sent();
+        for (is_admitted, sent) in [(true, "Report"), (true, ""), (false, "Report")] {
+            replica.set_roster(Roster { voters: vec![1, 2, 3], observers: vec![4], is_admitted });
+            assert_eq!(
+                (replica.sent_kinds().as_str(), replica.wait().is_none()),
+                (sent, is_admitted)
+            );
+        }
+        assert_eq!(replica.seating(), Seating::Changing);
+        assert_eq!(Replica::with_log(0, history(7)).seating(), Seating::Empty);
+    }
+
+    #[test]
+    fn a_node_outside_reports_another_history_only_if_that_would_replace_its_state() {
+        let consented = Voters { origin: 0, consented_at: 8, ..history(8) };
+        for (own, count, voters, is_rival) in [
+            (1, 1, history(8), true),
+            (0, 1, history(8), false),
+            (1, 0, history(8), false),
+            (1, 1, history(7), false),
+            (1, 1, consented, false),
+        ] {
+            let mut replica = Replica::with_log(own, history(7));
+            replica.roster.is_admitted = false;
+            replica.on_report(1, peers::report(1, count, voters));
+            assert_eq!(replica.exclusion(), is_rival.then_some(Wait::OtherHistory));
+        }
+    }
+
+    #[test]
+    fn only_a_history_of_release_0_4_after_a_loss_is_claimed_by_its_ids() {
+        let seats = || [(1, 11), (2, 12), (3, 0)].into();
+        for (origin, founded, expected) in [
+            (0, Ballot::default(), (0, vec![11, 12, 7])),
+            (7, Ballot::default(), (7, vec![])),
+            (0, peers::ballot(7), (7, vec![])),
+        ] {
+            let voters = Voters { current: seats(), origin, founded, ..history(7) };
+            let claim = Replica::with_log(1, voters).claim();
+            assert_eq!((claim.history, claim.ids), expected);
+        }
+    }
+
+    #[test]
+    fn a_node_that_is_no_voter_loses_its_seat_unless_it_reports_as_a_member() {
+        let mut replica = Replica::ready(1);
+        let obsolete = |replica: &Replica| replica.obsolete_seat(replica.followed().unwrap());
+        assert_eq!(obsolete(&replica), None);
+        replica.roster.voters = vec![2];
+        assert_eq!(obsolete(&replica), Some(Seat { node: 3, id: 0 }));
     }
 }

@@ -41,3 +41,6 @@ impl Watchdog {
         &self.unresponsive
     }
 }
+
+#[cfg(test)]
+mod tests;

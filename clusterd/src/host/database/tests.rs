@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use fastrand::Rng;
 
 use super::*;
+use crate::captured::warnings;
 use crate::host::files::volatile::{Files, Volatile};
 use crate::replication::wire::{Ballot, Position, Request};
 
@@ -277,4 +278,44 @@ fn real_files_are_private_and_locked_and_survive_a_restart() {
     let database = Database::open(&dir).unwrap();
     assert!(database.load("a").unwrap() == model);
     assert!(matches!(Database::open(&dir), Err(Unopened::InUse(_))));
+}
+
+#[test]
+fn files_belong_to_their_first_user() {
+    let database = Database::open_in(Volatile::default(), SMALL).unwrap();
+    let claims = [("node", "1"), ("cluster", "2"), ("node", "2"), ("node", "1")];
+    assert_eq!(
+        claims.map(|(kind, name)| database.claim(kind, name).is_ok()),
+        [true, true, false, true]
+    );
+}
+
+#[test]
+fn a_snapshot_replaces_the_entries_of_the_journal_that_it_covers() {
+    let (database, meta) =
+        (Database::open_in(Volatile::default(), SMALL).unwrap(), Meta::default());
+    database
+        .write("a", Write { meta, snapshot: None, from: 1, entries: entries(1, 3, 9) })
+        .unwrap();
+    database
+        .write("a", Write { meta, snapshot: snapshot(2, 9), from: 4, entries: vec![] })
+        .unwrap();
+    assert_eq!(database.load("a").unwrap().entries, entries(1, 1, 9));
+}
+
+#[test]
+fn a_start_logs_the_damage_and_the_files_that_are_kept() {
+    let (mut files, _) = files_after(1);
+    files.insert("notes.damaged-1".to_owned(), Vec::new());
+    assert_eq!(warnings(|| drop(recover(files.clone()))), "");
+    files.remove(JOURNAL_FILE);
+    let log = warnings(|| drop(recover(files)));
+    assert!(log.contains("replicas.journal is damaged: it is missing"), "{log}");
+    assert!(log.contains("keeps damaged files: replicas.journal.damaged-1. "), "{log}");
+}
+
+#[test]
+fn a_failed_sync_of_the_directory_is_an_error() {
+    let parent = tempfile::tempdir().unwrap();
+    assert!(StateDir(parent.path().join("removed")).sync().is_err());
 }

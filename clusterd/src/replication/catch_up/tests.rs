@@ -1,0 +1,193 @@
+//! Both sides of a state transfer.
+
+use prost::Message;
+
+use super::super::durability::KEEP_LOG;
+use super::super::tests::{MILLISECOND, Replica, ballot, entry, history, position, report};
+use super::*;
+
+/// A replica that has applied two of its four entries. Node 1 has nine.
+fn behind() -> Replica {
+    let mut replica = Replica::with_log(4, history(7));
+    replica.apply(2).unwrap();
+    replica.start_epoch(report(1, 9, history(7)));
+    replica
+}
+
+fn next_fetch(replica: &mut Replica) -> Option<Fetch> {
+    let Body::Fetch(fetch) = replica.sent().pop()? else { panic!("another message") };
+    Some(fetch)
+}
+
+fn entries(to: u32, entry: Entry) -> Body {
+    Body::Entries(Entries { to, entries: vec![entry], committed: 0 })
+}
+
+fn parcel(to: u32) -> Body {
+    Body::Parcel(Parcel { to, ticket: Ticket::default() })
+}
+
+#[test]
+fn the_recent_entries_have_a_bound() {
+    let (mut progress, large) = (CatchUp::default(), entry(1, (1 << 20) - entry(1, 0).size()));
+    for count in 1..20 {
+        progress.keep(large.clone());
+        assert_eq!(progress.recent.len(), count.min(16));
+    }
+}
+
+#[test]
+fn parts_shrink_with_each_interruption_and_grow_slowly() {
+    let mut replica = behind();
+    let sizes = [(); 9].map(|()| {
+        let size = next_fetch(&mut replica).unwrap().size;
+        replica.start_epoch(report(1, 9, history(7)));
+        size
+    });
+    assert_eq!([sizes[0], sizes[1], sizes[8]], [65536, 32768 + 512, 1024 + 16]);
+}
+
+#[test]
+fn a_silent_donor_ends_the_epoch_and_gets_twice_the_time_in_the_next_one() {
+    let mut replica = behind();
+    for timeout in [MIN_FETCH_TIMEOUT, 2 * MIN_FETCH_TIMEOUT] {
+        replica.advance(timeout - MILLISECOND);
+        assert_eq!(replica.sent_kinds(), "Fetch");
+        replica.advance(MILLISECOND);
+        assert_eq!(replica.sent_kinds(), "Prepare Report");
+        replica.start_epoch(report(1, 9, history(7)));
+    }
+}
+
+#[test]
+fn parts_for_other_nodes_are_ignored() {
+    let mut replica = behind();
+    replica.sent();
+    for body in
+        [entries(3, entry(1, 1)), Body::Chunk(Chunk { to: 3, ..Chunk::default() }), parcel(3)]
+    {
+        replica.receive(1, body);
+        assert!(replica.next_output().is_none());
+    }
+}
+
+#[test]
+fn equal_entries_stay_and_a_conflict_removes_the_rest() {
+    let mut replica = behind();
+    assert_eq!(next_fetch(&mut replica).unwrap().after, position(1, 2));
+    replica.receive(1, entries(2, entry(1, 1)));
+    assert_eq!(next_fetch(&mut replica).unwrap().after, position(1, 3));
+    assert_eq!(replica.log.last(), position(1, 4));
+    let mut replica = behind();
+    replica.receive(1, entries(2, entry(2, 1)));
+    assert_eq!(replica.log.last(), position(2, 3));
+}
+
+#[test]
+fn a_part_on_its_way_delays_only_the_request_to_the_same_donor() {
+    for (donor, waits) in [(1, true), (3, false)] {
+        let mut replica = behind();
+        replica.sent();
+        replica.receive(1, parcel(2));
+        assert!(matches!(replica.next_output(), Some(Output::Collect(1, _))));
+        replica.start_epoch(report(donor, 9, history(7)));
+        assert_eq!(next_fetch(&mut replica).is_none(), waits);
+        // The part belongs to the earlier epoch, so it is requested again.
+        replica.on_collected(Some(encode(ballot(10), entries(2, entry(1, 1))))).unwrap();
+        assert_eq!(next_fetch(&mut replica).map(|it| it.after), waits.then_some(position(1, 2)));
+    }
+}
+
+#[test]
+fn parts_travel_on_the_ring_after_a_direct_connection_has_failed() {
+    let mut replica = behind();
+    let intact = encode(replica.meta.promised, entries(2, entry(1, 1)));
+    for (part, direct) in [(Some(intact), true), (None, false)] {
+        replica.receive(1, parcel(2));
+        replica.on_collected(part).unwrap();
+        let fetch = next_fetch(&mut replica).unwrap();
+        assert_eq!((fetch.after, fetch.direct), (position(1, 3), direct));
+    }
+}
+
+#[test]
+fn a_snapshot_is_installed_unless_the_log_leads_from_the_state_to_it() {
+    for (index, is_installed) in [(1, true), (2, false), (3, false), (5, true)] {
+        let (voters, state) = (history(7), "snapshot".into());
+        let encoded = checksum::encode(&Snapshot { position: position(1, index), voters, state });
+        let mut replica = behind();
+        // The donor has replaced its first offer.
+        for (transfer, data, is_last) in
+            [(4, &encoded[..9], false), (5, &encoded[..9], false), (5, &encoded[9..], true)]
+        {
+            let data = data.to_vec().into();
+            replica.receive(1, Body::Chunk(Chunk { to: 2, transfer, data, is_last }));
+        }
+        assert_eq!(next_fetch(&mut replica).unwrap().after, position(1, index));
+        assert_eq!(replica.state.0 == b"snapshot", is_installed, "index {index}");
+    }
+}
+
+/// The reply to a request of node 3, and whether it bypasses the ring.
+fn reply(donor: &mut Replica, fetch: Fetch) -> Option<(Body, bool)> {
+    donor.receive(3, Body::Fetch(fetch));
+    let (content, is_direct) = match donor.next_output()? {
+        Output::Send(content) => (content, false),
+        Output::Deposit(part) => (part.content, true),
+        Output::Collect(..) | Output::Done(..) => panic!("no reply"),
+    };
+    Some((Envelope::decode(content).unwrap().body.unwrap(), is_direct))
+}
+
+#[test]
+fn only_the_donor_replies_and_only_full_parts_bypass_the_ring() {
+    let size = u64::try_from(2 * entry(1, 1).size()).unwrap();
+    let fetch =
+        |index, direct| Fetch { after: position(1, index), size, direct, ..Fetch::default() };
+    let mut donor = Replica::ready(5);
+    for (fetch, expected) in
+        [(fetch(1, true), (2, true)), (fetch(1, false), (2, false)), (fetch(5, true), (1, false))]
+    {
+        let Some((Body::Entries(it), is_direct)) = reply(&mut donor, fetch) else { panic!() };
+        assert_eq!((it.entries.len(), is_direct), expected);
+    }
+    let mut follower = Replica::with_log(5, history(7));
+    follower.start_epoch(report(3, 5, history(7)));
+    assert!(reply(&mut follower, fetch(1, true)).is_none());
+}
+
+/// Requests four bytes of a snapshot.
+fn chunk(donor: &mut Replica, transfer: u64, offset: u64) -> Chunk {
+    let fetch = Fetch { after: position(5, 5), transfer, offset, size: 4, direct: false };
+    let Some((Body::Chunk(chunk), _)) = reply(donor, fetch) else { panic!("no chunk") };
+    chunk
+}
+
+#[test]
+fn receivers_share_an_offer_while_it_is_intact_and_the_log_continues_it() {
+    let mut donor = Replica::ready(1);
+    let first = chunk(&mut donor, 0, 0);
+    assert_eq!(chunk(&mut donor, 0, 4), first);
+    let encoded = &mut donor.offer.as_mut().unwrap().encoded;
+    let second = encoded.slice(4..8);
+    encoded.truncate(20);
+    // The checksum is verified when a transfer begins, and not for each chunk.
+    assert_eq!(chunk(&mut donor, first.transfer, 4), Chunk { data: second, ..first });
+    let repaired = chunk(&mut donor, 0, 0).transfer;
+    assert_ne!(repaired, first.transfer);
+    donor.receive_commands(1);
+    donor.commit();
+    donor.log.trim(donor.applied.index);
+    assert_ne!(chunk(&mut donor, repaired, 4).transfer, repaired);
+}
+
+#[test]
+fn an_offer_is_dropped_some_time_after_the_last_request() {
+    let mut donor = Replica::ready(1);
+    chunk(&mut donor, 0, 0);
+    for (time, is_kept) in [(KEEP_LOG, true), (MILLISECOND, false)] {
+        donor.advance(time);
+        donor.sent();
+        assert_eq!(donor.offer.is_some(), is_kept);
+    }
+}

@@ -1,0 +1,58 @@
+//! Which of two histories abstains, and peers of release 0.4.
+
+use super::super::tests::{history, report};
+use super::super::wire::Voters;
+use super::*;
+
+fn collect(reports: &[&Report]) -> Reports {
+    let mut all = Reports::default();
+    (1..).zip(reports).for_each(|(node, report)| all.insert(node, (*report).clone()));
+    all
+}
+
+/// The nodes that abstain after these reports of the nodes from 1 on.
+fn abstaining(reports: &[&Report]) -> Vec<u32> {
+    let all = collect(reports);
+    (1..=3).filter(|node| all.must_abstain(*node)).collect()
+}
+
+#[test]
+fn a_history_continues_with_a_majority_or_if_the_other_one_gives_way() {
+    let (own, rival) = (report(1, 2, history(7)), report(2, 3, history(8)));
+    assert_eq!(abstaining(&[&own, &rival]), [1, 2]);
+    assert_eq!(abstaining(&[&own, &own, &rival]), [3]);
+    let consenting = Report { accepts_loss: true, ..rival.clone() };
+    assert_eq!(abstaining(&[&own, &consenting]), [2]);
+    assert_eq!(abstaining(&[&own, &consenting, &consenting]), [1]);
+    assert_eq!(abstaining(&[&own, &Report { is_volatile: true, ..rival }]), [2]);
+}
+
+#[test]
+fn a_consent_settles_a_dispute_only_if_its_log_is_the_newer_one() {
+    let consented = |count| report(2, count, Voters { origin: 0, consented_at: 8, ..history(8) });
+    let own = report(1, 2, history(7));
+    assert_eq!(abstaining(&[&own, &consented(3)]), [0; 0]);
+    assert_eq!(abstaining(&[&own, &consented(1)]), [1, 2]);
+}
+
+#[test]
+fn losses_do_not_separate_volatile_replicas() {
+    let [own, rival] = [7, 8].map(|first| report(1, 2, Voters { origin: 0, ..history(first) }));
+    assert_eq!(abstaining(&[&own, &rival]), [1, 2]);
+    assert_eq!(abstaining(&[&own, &Report { is_volatile: true, ..rival }]), [0; 0]);
+}
+
+#[test]
+fn a_promise_of_release_0_4_stands_for_a_report_that_lists_every_node() {
+    let (mut reports, sent) = (Reports::default(), report(1, 2, history(7)));
+    reports.on_promise(1, &sent.log, &sent.voters);
+    assert_eq!(reports.about(4).collect::<Vec<_>>(), [(1, &Report { is_volatile: true, ..sent })]);
+    assert!(reports.admits(4, &history(7).current));
+}
+
+#[test]
+fn only_another_replica_with_a_seat_admits_a_node() {
+    let without = Report { voters: vec![1, 2], ..report(1, 2, history(7)) };
+    let (replaced, own) = (report(99, 2, history(7)), report(3, 2, history(7)));
+    assert!(!collect(&[&without, &replaced, &own]).admits(3, &history(7).current));
+}
