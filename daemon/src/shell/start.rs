@@ -457,12 +457,11 @@ fn open(
     net.set_former_links(former);
     net.follow(further, &NodeSet::new());
     net.set_priorities(settings.link_priorities);
-    let mut clock = Clock::new();
     let (text, corosync) = (Arc::clone(&held.text), Corosync::new(options, &settings, &held.text));
     let config = settings
         .stack(boot, boot ^ u64::from(me.get()).rotate_left(48), prepared.last, held)
         .map_err(|why| StartError::System("configure the ring", why.to_string()))?;
-    let names = Lookup::new(&settings, prepared.names);
+    let (names, mut clock) = (Lookup::new(&settings, prepared.names), Clock::new());
     let (context, embedded) = (reply_context(&settings, origins), program.is_some());
     let (ipc, reload, signals) = match program {
         Some(program) => program.open(&settings, context, prepared.listening, names.known())?,
