@@ -52,18 +52,27 @@ impl Side<'_> {
     }
 
     /// Whether a merge of `agreed` has left out the file of this side. It has not if a user has
-    /// pushed the same file again after that merge.
+    /// pushed the same file again after that merge, or had replaced it before the sides diverged.
     fn was_left_out(&self, agreed: &Self, path: &[u8]) -> bool {
         let (change, checksum) =
             (self.last_change(path), || self.manifest.version(path).checksum());
-        let records = agreed.lineage.contested.range((path.to_vec(), Stamp::default())..);
+        let records = agreed.lineage.contested.range((path.to_vec(), Stamp::default(), 0)..);
         let mut records = records.take_while(|it| it.0 == path);
         change != Stamp::default()
             && records.any(|record| {
                 let is_older = change.number < record.1.number;
                 (is_older || !self.lineage.contested.contains(record))
+                    && (change.number >= record.2 || self.lineage.yields_to(agreed.lineage))
                     && record.1.checksum == checksum()
             })
+    }
+
+    /// The lowest number that a version of this side can have which `other` does not descend from.
+    fn fork(&self, other: &Self) -> u64 {
+        let (own, other) = (self.lineage, other.lineage);
+        let is_listed = own.gaps.is_empty() && other.has(own.origin);
+        let first = own.versions.iter().find(|it| !other.has(**it));
+        first.filter(|_| is_listed).map_or(0, |it| it.number)
     }
 
     fn is_ahead(&self, other: &Self, path: &[u8]) -> bool {
@@ -87,7 +96,11 @@ impl Side<'_> {
         let mut facts = self.news(agreed);
         facts.push(Fact::new(Field::Version, stamp, b""));
         let overruled = own.iter().filter(|it| prevails && agreed.last_change(it).number > 0);
-        facts.extend(overruled.map(|it| Fact::contested(number, &agreed.manifest.version(it))));
+        // No number identifies a provisional change, but its nodes know that they yield.
+        facts.extend(
+            overruled.map(|it| Fact::left_out(&agreed.manifest.version(it), number, number)),
+        );
+        let fork = self.fork(agreed);
         let (mut entries, mut contested) = (Vec::new(), BTreeSet::new());
         let unseen = agreed.lineage.changes.iter().filter(|(_, it)| !self.lineage.has(**it));
         let paths: BTreeSet<&[u8]> =
@@ -98,9 +111,9 @@ impl Side<'_> {
                 && if yields { before != Stamp::default() } else { !agreed.is_ahead(self, path) };
             if differing.contains(path) && (is_left_out || self.was_left_out(agreed, path)) {
                 contested.insert(path.to_vec());
-                facts.extend(
-                    is_merge.then(|| Fact::contested(number, &self.manifest.version(path))),
-                );
+                let since = if yields { number } else { fork.min(before.number) };
+                let entry = self.manifest.version(path);
+                facts.extend(is_merge.then(|| Fact::left_out(&entry, number, since)));
             } else if after == Stamp::default() {
                 // The logs of an older release do not reach back to this removal.
                 after = stamp;
@@ -137,7 +150,7 @@ impl Side<'_> {
             facts.push(Fact::provisional(other.provisional_since));
         }
         facts.extend(versions.map(|it| Fact::new(Field::Version, *it, b"")));
-        facts.extend(contested.map(|(path, it)| Fact::new(Field::Contested, *it, path)));
+        facts.extend(contested.map(Fact::contested));
         facts.extend(excluded.map(|(path, it)| Fact::excluded(*it, path)));
         facts
     }

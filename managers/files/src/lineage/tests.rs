@@ -193,6 +193,21 @@ fn a_content_that_was_pushed_after_its_conflict_is_no_conflict_again() {
 }
 
 #[test]
+fn a_node_that_is_only_behind_has_no_conflict_although_a_merge_has_left_out_an_equal_file() {
+    for old in ["/a=7", "/a"] {
+        let mut behind = base().push(old);
+        let common = behind.clone().push("/a=1");
+        let mut merger = common.clone().push(old);
+        assert_eq!(merger.follow(&common.push("/a=2").push("/b=2")), "/a");
+        assert_eq!(behind.follow(&merger), "");
+    }
+    let mut wiped = Line::default().push("/a=0");
+    wiped.lineage.extend([&Fact::provisional(9)]);
+    assert_eq!(wiped.follow(&base().push("/a=1")), "/a");
+    assert_eq!(base().follow(&wiped), "");
+}
+
+#[test]
 fn a_provisional_history_yields_to_one_that_began_with_a_lost_version() {
     let mut real = Line::default();
     let Successor { number, facts, .. } = real.side().replace(1);
