@@ -30,7 +30,7 @@ pub struct Record {
     pub(crate) nodes: BTreeSet<u32>,
     /// Nodes whose instances ran beside the primary.
     pub(crate) secondaries: BTreeSet<u32>,
-    /// Whether the primary was a secondary before, and has not been seen running as the primary.
+    /// Whether the primary was a secondary before or needed consent, and has not been seen running.
     #[serde(default)]
     pub(crate) is_tentative: bool,
 }
@@ -171,7 +171,10 @@ impl Evidence {
             let records = self.reports.values().map(|it| &it.record);
             let covered = records.filter(|it| !it.is_tentative && record.covers(it)).count();
             let has_followed = record.secondaries.contains(&node);
-            Some((record.primary == node || has_followed, covered, !has_followed, veto.is_none()))
+            let has_run = record.primary == node || has_followed;
+            // A secondary whose promotion has failed may have been down unnoticed.
+            let has_failed = record.is_tentative && record.primary == node && has_followed;
+            Some((!has_failed, has_run, covered, !has_followed, veto.is_none()))
         };
         nodes.min_by_key(|node| std::cmp::Reverse(rank(*node)))
     }

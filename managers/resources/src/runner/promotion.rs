@@ -34,6 +34,12 @@ impl Runner {
         if self.observe(primary).await == Answer::Done {
             return Answer::Done;
         }
+        // An instance that has died since its last check may have missed writes.
+        match self.observe(&Resource { role: Role::Instance, ..primary.clone() }).await {
+            Answer::Done => {}
+            Answer::Stopped => return Answer::Failed("its instance does not run".to_owned()),
+            other @ (Answer::Absent(_) | Answer::Failed(_) | Answer::Unknown(_)) => return other,
+        }
         let clone = primary.clone_name().unwrap_or_default();
         if let Some(reason) = self.shared.veto(clone) {
             return Answer::Failed(format!("its agent forbids a promotion: {reason}"));

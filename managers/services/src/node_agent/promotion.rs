@@ -255,8 +255,12 @@ impl Promotions {
             }
             Some(_) | None => {
                 observed.attempt = Some((generation, since, true));
+                // Only the last primary keeps its right if the start fails.
+                evidence.consent = None;
+                let obstacle = evidence.obstacle(self.me, &nodes, |id| services.presence(id));
+                let was_secondary = !record.is_blank() && record.primary != self.me;
                 self.begin_term(services, name, self.me).is_tentative =
-                    record.is_tentative || !record.is_blank() && record.primary != self.me;
+                    record.is_tentative || was_secondary || obstacle.is_some();
                 None
             }
         }

@@ -59,6 +59,14 @@ fn a_restored_primary_and_diverged_histories_need_consent() {
 }
 
 #[test]
+fn a_secondary_whose_promotion_has_failed_is_neither_promoted_nor_recommended() {
+    use Obstacle::{NotLast, Outdated, Unfinished};
+    let failed = Record { is_tentative: true, secondaries: BTreeSet::from([2]), ..after(&[1, 2]) };
+    assert_restart(&[after(&[1]), failed.clone()], &[Some(Outdated(2)), Some(Unfinished)], 1);
+    assert_restart(&[failed.clone(), failed], &[Some(NotLast(2)), Some(Unfinished)], 1);
+}
+
+#[test]
 fn only_a_consent_overrules_a_veto() {
     let mut evidence = restarted(&[after(&[2])]);
     let report = evidence.reports.get_mut(&1).unwrap();

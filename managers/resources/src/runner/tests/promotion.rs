@@ -110,6 +110,15 @@ async fn a_promotion_that_the_monitor_does_not_confirm_is_undone() {
 }
 
 #[tokio::test]
+async fn an_instance_that_has_died_is_not_promoted() {
+    let lab = Lab::new("dead-instance");
+    let [_, primary] = running(&lab).await;
+    std::fs::write(lab.dir.join("role"), "7").unwrap();
+    assert_eq!(failed(&lab.runner.start(&primary).await).1, "its instance does not run");
+    assert!(!lab.log().contains(&"promote".to_owned()));
+}
+
+#[tokio::test]
 async fn an_instance_that_starts_as_primary_is_demoted() {
     let lab = Lab::new("crashed-primary");
     lab.mark("crashed");

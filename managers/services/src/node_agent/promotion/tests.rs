@@ -9,6 +9,7 @@ use common::replica::{Standing, announce};
 
 use super::{MAX_PAUSE, Promotions, Records};
 use crate::clones::ClonePolicy;
+use crate::machine::promotion::CONSENT;
 use crate::machine::{Job, Operation, Outcome, RULES, RULES_3, Request, Services, Ticket};
 use crate::node_agent::{Action, Input, NodeAgent};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy};
@@ -136,6 +137,23 @@ fn a_failed_promotion_makes_no_last_primary() {
     assert!(pair.report(2).is_current, "its instance has not stopped");
     pair.request("clone:db@node2", Operation::Restart);
     assert_eq!(pair.services.promotion_obstacle(PRIMARY, 2), Some(Obstacle::Unfinished));
+}
+
+#[test]
+fn a_consent_whose_start_fails_makes_no_last_primary() {
+    let mut pair = Pair::new(RULES);
+    pair.request(PRIMARY, Operation::Disable);
+    // Node 2 was the primary in the meantime.
+    let promotions = Promotions::of(pair.agents.get_mut(&2).unwrap()).unwrap();
+    promotions.records.get_mut(PRIMARY).unwrap().promote(2);
+    pair.now += MAX_PAUSE;
+    pair.run([]);
+    assert_eq!(pair.services.promotion_obstacle(PRIMARY, 1), Some(Obstacle::Outdated(2)));
+    pair.broken = Some(1);
+    let on_node_1 = || Operation::Enable { target: Some(1), only: true };
+    pair.request(&format!("{CONSENT}{PRIMARY}"), on_node_1());
+    pair.request(PRIMARY, on_node_1());
+    assert_eq!(pair.services.promotion_obstacle(PRIMARY, 1), Some(Obstacle::Unfinished));
 }
 
 #[test]
