@@ -149,11 +149,13 @@ fn family<'a>(sides: &'a [Side<'a>], first: &'a Side<'a>) -> Vec<&'a Side<'a>> {
 /// The side with the highest [`Side::rank`].
 ///
 /// Two sides of release 0.4 may be one history: a removed voter has no id in common with the others
-/// after their disks were replaced. So beside one with a majority, the others take no seats.
+/// after their disks were replaced. So beside one with a majority, the others take no seats. A
+/// single seat does not suffice: that is probably a founder that has lost its disk.
 fn winner<'a>(family: &[&'a Side<'a>]) -> Option<&'a Side<'a>> {
     let is_upgraded = |side: &Side<'_>| side.claim.history == 0;
     let mut ranked = family.to_vec();
-    if family.iter().any(|side| is_upgraded(side) && side.has_majority()) {
+    let prevails = |side: &Side<'_>| side.has_majority() && side.claim.seats.len() > 1;
+    if family.iter().any(|side| is_upgraded(side) && prevails(side)) {
         ranked.retain(|side| !is_upgraded(side) || side.has_majority());
     }
     ranked.iter().copied().max_by_key(|side| side.rank(&ranked))

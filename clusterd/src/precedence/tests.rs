@@ -48,6 +48,12 @@ fn a_removed_voter_of_release_0_4_without_a_common_id_stops_no_majority() {
 }
 
 #[test]
+fn a_lone_second_founder_of_release_0_4_does_not_beat_a_node_with_the_data() {
+    let sides = || [upgraded(&[1], &[1], 200, 1), upgraded(&[2], &[1, 2, 3], 100, 3)];
+    assert_eq!([sources(1, sides()), sources(2, sides())], [[2]; 2]);
+}
+
+#[test]
 fn the_only_majority_among_clusters_of_release_0_4_continues() {
     const NODES: [u32; 5] = [1, 2, 3, 4, 5];
     let parts = |is_most: bool| -> Vec<_> {
@@ -58,7 +64,7 @@ fn the_only_majority_among_clusters_of_release_0_4_continues() {
             .collect()
     };
     let minorities = parts(false);
-    for (ones, first) in parts(true) {
+    for (ones, first) in parts(true).into_iter().filter(|(_, seats)| seats.len() > 1) {
         for (twos, second) in minorities.iter().filter(|(twos, _)| common(&ones, twos) == 0) {
             let sides = [upgraded(&ones, &first, 100, 1), upgraded(twos, second, 200, 2)];
             // The higher version of the same list counts.
