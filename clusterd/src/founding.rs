@@ -28,7 +28,7 @@ pub(crate) struct Founder<'a> {
 #[derive(Debug)]
 pub(crate) struct Founding {
     /// Until this time, a running cluster may still find this node.
-    listens_until: Duration,
+    pub(crate) listens_until: Duration,
     is_join_only: bool,
     facts: Mutex<Facts>,
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{sleep_until, timeout};
 use tracing::warn;
 
 use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
@@ -281,7 +281,8 @@ impl Node {
     }
 
     /// Removes a voter that has stopped, or undoes the addition of one that has never started.
-    /// Waits and can be cancelled like [`Node::add_voter`].
+    /// Waits and can be cancelled like [`Node::add_voter`]. During [`Wait::FirstStart`], success
+    /// only means that this node has stored the list. The first start stores it on the others.
     ///
     /// One of two voters is no majority. To remove the other one after it has had a vote, call
     /// [`Node::accept_loss`] before, and `accept_loss` of each map and machine afterwards.
@@ -295,22 +296,20 @@ impl Node {
     async fn set_voter(&self, id: u32, name: Option<&str>) -> Result<(), Error> {
         let host = Arc::clone(&self.0.registry.host);
         let changing = Arc::clone(&self.0.changing).lock_owned().await;
-        let mut text = host.configuration().await?;
+        let (mut text, is_removal) = (host.configuration().await?, name.is_none());
         if configuration::with_voter(&text, id, name)?.is_none() && self.may_be_outdated() {
-            self.0.leases.table().read(|_| ()).await?;
+            self.confirm_voters(is_removal).await?;
             text = host.configuration().await?;
         }
         let Some(mut proposal) = configuration::with_voter(&text, id, name)? else {
             return host.store_voters().await;
         };
-        if name.is_some() {
-            // Otherwise the first start could follow the change, and would wait for the new node.
-            self.0.leases.table().read(|_| ()).await?;
-        }
-        if name.is_none() && proposal.before.len() == 2 {
+        if is_removal && proposal.before.len() == 2 {
             self.wait_until_sufficient(id).await?;
             proposal.force = true;
         } else {
+            // Otherwise two unconfirmed versions on one disk could outrank a later confirmed one.
+            self.confirm_voters(is_removal).await?;
             self.wait_for_seats(&proposal.before, id).await?;
         }
         self.warn_of_closed_groups();
@@ -321,7 +320,11 @@ impl Node {
         });
         let result = change.await.unwrap_or(Err(Error::OutcomeUnknown));
         if result.is_ok() {
-            return self.wait_until_stored(needs_quorum).await;
+            self.0.registry.host.store_voters().await?;
+            if needs_quorum {
+                self.confirm_voters(is_removal).await.map_err(|_| Error::OutcomeUnknown)?;
+            }
+            return Ok(());
         } else if !matches!(result, Err(Error::Invalid(_))) {
             return result;
         } else if self.0.registry.host.configuration().await? != text {
@@ -331,7 +334,7 @@ impl Node {
         let (running, voters) = (view.members.len(), view.voters.len() + 1);
         if needs_quorum && !view.quorate {
             Err(Error::Unavailable(Wait::Majority))
-        } else if name.is_none() {
+        } else if is_removal {
             self.check_stopped(id).await.and(result)
         } else if needs_quorum && 2 * running <= voters {
             Err(Error::Invalid(format!(
@@ -343,14 +346,31 @@ impl Node {
         }
     }
 
-    /// Waits until this node has stored the voters, and a majority if the change needed one. Each
-    /// replica stores them before it acknowledges the read.
-    async fn wait_until_stored(&self, needs_quorum: bool) -> Result<(), Error> {
-        self.0.registry.host.store_voters().await?;
-        if needs_quorum {
-            self.0.leases.table().read(|_| ()).await.map_err(|_| Error::OutcomeUnknown)?;
+    /// Waits until a majority has stored the voters in use. Each replica stores them before it
+    /// acknowledges a read.
+    ///
+    /// A removal does not wait for a first start, which may need that removal. An addition does,
+    /// or the first start would wait for the new node.
+    async fn confirm_voters(&self, is_removal: bool) -> Result<(), Error> {
+        let (Registry { host, overview, .. }, table) = (&self.0.registry, self.0.leases.table());
+        let is_empty = |table: Summary| table.seating == Seating::Empty;
+        if !is_removal || !overview.get(&self.0.lease_group).is_none_or(is_empty) {
+            return table.read(|_| ()).await;
         }
-        Ok(())
+        // Until then, a running cluster with another list may still find this node.
+        sleep_until(host.instant(overview.founding.listens_until)).await;
+        let mut read = std::pin::pin!(table.read(|_| ()));
+        loop {
+            let changed = table.changed();
+            if table.status().waiting == Some(Wait::FirstStart) {
+                return table.check();
+            }
+            tokio::select! {
+                biased;
+                result = &mut read => return result,
+                () = changed => {}
+            }
+        }
     }
 
     /// A closed name does not delay a change, because the program may never use it again.

@@ -202,6 +202,13 @@ impl Cluster {
         self.shared.world().on_node(id, world::Running::close_all);
     }
 
+    /// Cuts the power of a node and deletes its `voters.json`.
+    #[cfg(test)]
+    pub(crate) fn delete_voters(&self, id: u32) {
+        self.crash(id);
+        self.shared.world().disk(id).text = None;
+    }
+
     /// Bytes of all packets of the ring that have arrived at a node.
     #[cfg(test)]
     pub(crate) fn received(&self, id: u32) -> usize {
@@ -221,7 +228,7 @@ impl Cluster {
     /// Copies the disk of a node, as a snapshot of its volume would. The node may be running.
     #[must_use]
     pub fn copy_disk(&self, id: u32) -> DiskCopy {
-        DiskCopy(self.shared.world().copy_disk(id))
+        DiskCopy(self.shared.world().disk(id).clone())
     }
 
     /// Cuts the power of a node and replaces its disk by a copy. A replica that returns to an

@@ -123,9 +123,18 @@ impl Host for SimulatedHost {
         })
     }
 
-    /// A simulated disk gets the voters in use at the moment of a crash.
+    /// Nothing is stored in the background: without this call, the voters wait for the next write.
     fn store_voters(&self) -> Task<'_, Result<(), Error>> {
-        Box::pin(async { self.check() })
+        Box::pin(async {
+            self.check()?;
+            if self.shared.peek().has_unstored_text(self.id) {
+                let delay = self.shared.peek().faults(self.id).disk_delay;
+                sleep(delay).await;
+                self.check()?;
+                self.shared.peek().write(self.id)?;
+            }
+            Ok(())
+        })
     }
 
     fn claim(&self, claim: Claim) {
@@ -179,10 +188,7 @@ impl Storage for Disk {
         Box::pin(async move {
             sleep(delay + Duration::from_millis(before)).await;
             host.check()?;
-            if host.shared.peek().faults(host.id).is_disk_full {
-                return Err(Error::Io("cannot write: no space left on device".to_owned()));
-            }
-            host.shared.peek().disk(host.id).replicas.entry(group).or_default().apply(write);
+            host.shared.peek().write(host.id)?.replicas.entry(group).or_default().apply(write);
             sleep(Duration::from_millis(after)).await;
             Ok(())
         })

@@ -14,9 +14,9 @@ use totem::{Input, NodeId, RingSeq};
 pub(super) use self::member::Running;
 use super::Simulation;
 use super::process::Process;
-use crate::lock;
 use crate::replication::Stored;
 use crate::view::Publisher;
+use crate::{Error, lock};
 
 pub(super) const CLUSTER: &str = "simulation";
 
@@ -64,8 +64,8 @@ impl Shared {
 pub(super) struct Disk {
     pub(super) replicas: BTreeMap<String, Stored>,
     pub(super) is_damaged: bool,
-    /// The configuration at the last crash.
-    text: Option<Vec<u8>>,
+    /// The stored configuration, in place of `voters.json`.
+    pub(super) text: Option<Vec<u8>>,
 }
 
 /// The lasting faults of one host.
@@ -205,12 +205,6 @@ impl World {
         &mut self.machine(id).disk
     }
 
-    /// The disk as a power failure would leave it now.
-    pub(super) fn copy_disk(&mut self, id: u32) -> Disk {
-        self.store_text(id);
-        self.disk(id).clone()
-    }
-
     /// Leaves the result of the recovery in `host::database`, for the database or for the journal.
     pub(super) fn damage_disk(&mut self, id: u32) {
         let mut random = self.random.fork();
@@ -225,12 +219,18 @@ impl World {
         }
     }
 
-    fn store_text(&mut self, id: u32) {
-        let is_durable = self.settings.is_durable;
-        let machine = self.machine(id);
-        if let Some(running) = machine.running.as_ref().filter(|_| is_durable) {
-            machine.disk.text = Some(running.text());
+    /// Whether a running node has a disk that lacks the configuration in use.
+    pub(super) fn has_unstored_text(&mut self, id: u32) -> bool {
+        self.settings.is_durable && Some(self.running(id).text()) != self.disk(id).text
+    }
+
+    /// Completes a write of a running node. Each write stores the configuration in use.
+    pub(super) fn write(&mut self, id: u32) -> Result<&mut Disk, Error> {
+        if self.faults(id).is_disk_full {
+            return Err(Error::Io("cannot write: no space left on device".to_owned()));
         }
+        self.disk(id).text = Some(self.running(id).text());
+        Ok(self.disk(id))
     }
 
     pub(super) fn process(&mut self, id: u32) -> Arc<Process> {
@@ -261,7 +261,6 @@ impl World {
     }
 
     pub(super) fn crash(&mut self, id: u32) {
-        self.store_text(id);
         self.machine(id).paused = None;
         if let Some(running) = self.machine(id).running.take() {
             running.process.kill();

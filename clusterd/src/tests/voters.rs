@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
-use super::returns::lead;
+use super::returns::{grow, lead, try_lead};
 use super::{open, restart, value};
-use crate::testing::Simulation;
+use crate::testing::{Cluster, Simulation};
 use crate::{Error, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -82,13 +82,120 @@ fn a_change_succeeds_only_after_a_majority_has_written_to_its_disks() {
         node.ready().await.unwrap();
         cluster.crash(3);
         sleep(SECOND).await;
-        cluster.set_disk_full(2, true);
-        assert_eq!(node.remove_voter(3).await, Err(Error::OutcomeUnknown));
+        let fill = async {
+            until_voters(cluster, 2).await;
+            cluster.set_disk_full(2, true);
+        };
+        let ((), result) = tokio::join!(fill, node.remove_voter(3));
+        assert_eq!(result, Err(Error::OutcomeUnknown));
         assert_eq!(node.remove_voter(3).await, Err(Error::Unavailable(Wait::Majority)));
         cluster.set_disk_full(2, false);
         cluster.crash(2);
         cluster.start(2).await.ready().await.unwrap();
         node.remove_voter(3).await.unwrap();
+    });
+}
+
+async fn voters(cluster: &Cluster, id: u32) -> Vec<u32> {
+    cluster.node(id).views().next().await.unwrap().voters.iter().map(|it| it.id).collect()
+}
+
+async fn until_voters(cluster: &Cluster, count: usize) {
+    let mut views = cluster.node(1).views();
+    while views.next().await.unwrap().voters.len() != count {}
+}
+
+/// Stalls the disks of these nodes as soon as node 1 uses a list with `count` voters.
+async fn stall_at(cluster: &Cluster, count: usize, ids: &[u32]) {
+    until_voters(cluster, count).await;
+    ids.iter().for_each(|id| cluster.set_disk_delay(*id, 60 * SECOND));
+}
+
+/// Cuts the power of nodes 1 to `last`, and starts some of them with working disks.
+async fn power_cycle(cluster: &Cluster, last: u32, ids: &[u32]) {
+    for id in 1..=last {
+        cluster.crash(id);
+        cluster.set_disk_delay(id, Duration::ZERO);
+    }
+    for id in ids {
+        cluster.start(*id).await;
+    }
+    sleep(3 * SECOND).await;
+}
+
+#[test]
+fn an_unconfirmed_addition_and_its_undo_do_not_revert_a_later_removal() {
+    for seed in 0..3 {
+        Simulation::new(3).seed(seed).durable().run(async |cluster| {
+            let node = cluster.node(1);
+            sleep(3 * SECOND).await;
+            tokio::select! {
+                biased;
+                () = stall_at(cluster, 4, &[2, 3]) => {}
+                result = node.add_voter(4, "node4") => panic!("{result:?}"),
+            }
+            node.remove_voter(4).await.unwrap_err();
+            power_cycle(cluster, 3, &[2, 3]).await;
+            cluster.node(2).remove_voter(1).await.unwrap();
+            cluster.start(1).await;
+            assert!(try_lead(cluster, 1).await.is_none());
+            assert_eq!(voters(cluster, 2).await, [2, 3]);
+            lead(cluster, 2).await.resign().await;
+        });
+    }
+}
+
+#[test]
+fn a_voter_with_an_unconfirmed_list_returns_after_that_is_deleted() {
+    Simulation::new(5).durable().run(async |cluster| {
+        let node = cluster.node(1);
+        node.ready().await.unwrap();
+        cluster.crash(5);
+        sleep(SECOND).await;
+        let ((), result) = tokio::join!(stall_at(cluster, 4, &[2, 3, 4]), node.remove_voter(5));
+        assert_eq!(result, Err(Error::OutcomeUnknown));
+        power_cycle(cluster, 5, &[2, 3, 5]).await;
+        assert_eq!(voters(cluster, 2).await, [1, 2, 3, 4, 5], "a stalled disk loses the list");
+        cluster.node(2).remove_voter(4).await.unwrap();
+        let node = cluster.start(1).await;
+        assert!(timeout(10 * SECOND, node.ready()).await.is_err());
+        assert_eq!(node.status().waiting, Some(Wait::Majority));
+        cluster.delete_voters(1);
+        cluster.start(1).await.ready().await.unwrap();
+        assert_eq!(voters(cluster, 1).await, [1, 2, 3, 5]);
+    });
+}
+
+#[test]
+fn absent_voters_are_removed_before_the_first_start() {
+    Simulation::new(5).durable().run(async |cluster| {
+        [4, 5].into_iter().for_each(|id| cluster.wipe(id));
+        for _ in 0..2 {
+            timeout(3 * SECOND, cluster.node(1).remove_voter(5)).await.unwrap().unwrap();
+        }
+        power_cycle(cluster, 3, &[1, 2, 3]).await;
+        let node = cluster.node(1);
+        assert_eq!(node.add_voter(6, "node6").await, Err(Error::Unavailable(Wait::FirstStart)));
+        node.remove_voter(4).await.unwrap();
+        node.ready().await.unwrap();
+        power_cycle(cluster, 3, &[2, 3]).await;
+        assert_eq!(voters(cluster, 2).await, [1, 2, 3]);
+        lead(cluster, 2).await.resign().await;
+    });
+}
+
+#[test]
+fn an_empty_founder_looks_for_its_cluster_before_it_confirms_a_removal() {
+    Simulation::new(1).durable().run(async |cluster| {
+        let _maps = grow(cluster).await;
+        cluster.wipe(1);
+        cluster.partition(&[1]);
+        let node = cluster.start(1).await;
+        sleep(SECOND / 2).await;
+        assert_eq!(node.status().waiting, Some(Wait::FirstStart));
+        cluster.heal();
+        let result = node.remove_voter(3).await;
+        assert!(result.is_err() && voters(cluster, 2).await == [1, 2, 3], "{result:?}");
     });
 }
 
