@@ -38,7 +38,7 @@ use super::plan::join::key_and_witness;
 use super::question::Question;
 use super::remote::Remote;
 use super::{CONF, inspect, node_names};
-use crate::loader::{Environment, read_complete, read_file};
+use crate::loader::{Environment, kept_versions, read_complete, read_file};
 
 /// Paths of elements.
 const QUORUM: &str = "cluster.quorum";
@@ -100,15 +100,15 @@ impl AccessList {
         if conf.tree.original().is_some() { list } else { list.following([&Self::applied()]) }
     }
 
-    /// If a text has no keys or an old list, the lists that hosts have `applied` stay in force,
-    /// whatever its version is.
+    /// The lists that hosts have `applied` stay in force until a command writes a later one,
+    /// whatever the version of the text is. An edit by hand keeps the serial.
     fn following<'l>(self, applied: impl IntoIterator<Item = &'l Self>) -> Self {
         applied.into_iter().fold(self, |mut list, applied| {
             if applied.cluster == list.cluster {
                 list.revoked_keys.extend(applied.revoked_keys.iter().cloned());
             }
             let is_blank = list.nodes.values().all(|it| *it == Entry::default());
-            let is_lost = is_blank || list.is_older_than(applied);
+            let is_lost = is_blank || list.serial == applied.serial || list.is_older_than(applied);
             if is_lost { list.inheriting(applied.clone()) } else { list }
         })
     }
@@ -230,8 +230,16 @@ impl AccessList {
         pending.map(|(name, _)| name.clone()).collect()
     }
 
-    pub(super) fn has_dropped(&self, node: &str) -> bool {
-        self.dropped.contains_key(node)
+    /// Whether the stored versions of `conf` show that `node` was deleted, and no later one has a
+    /// pending record of it. A completed record may be that of an earlier host with this name.
+    pub(super) fn has_missed_drop(conf: &Path, node: &str) -> bool {
+        let latest = kept_versions(conf).iter().rev().find_map(|path| {
+            let read = configuration("", &read_file(path).ok()?).ok()?;
+            let is_node = read.cluster.node(node).is_some();
+            let is_pending = Self::written_in(&read).pending().iter().any(|it| it == node);
+            (is_node || is_pending).then_some(is_node)
+        });
+        latest.unwrap_or(false)
     }
 
     /// Whether the nodes log in to each other with keys of the list.

@@ -16,7 +16,7 @@ use confdb::Cluster;
 use confdb::cluster::ring::Key;
 use text::quote;
 
-use super::access::watch;
+use super::access::{ring, watch};
 use super::command::{Plan, Status, Step};
 use super::diagnosis::names_of;
 use super::draft::Draft;
@@ -28,7 +28,7 @@ use super::inspect::daemon::now;
 use super::plan::{HostTask, KEY_MODE, STEP_TIMEOUT, shell_quote};
 use super::remote::{Remote, in_parallel};
 use super::{KEY, Session, collect, node_names, source};
-use crate::loader::{Environment, kept_versions, read_file};
+use crate::loader::Environment;
 
 /// Follows the name of the usual key file in the name of a temporary one.
 const TEMPORARY: &str = ".next-";
@@ -127,8 +127,12 @@ fn steps(
     for file in [&temporary, usual] {
         steps.extend(distribute(here, members, &staged));
         steps.push(Step::run(members, &install(usual, &staged, file, version)));
-        for edit in [announce, activate] {
+        for is_switch in [false, true] {
             let mut editor = Editor::new(version, &text)?;
+            if is_switch && file == temporary {
+                ring::retire(&mut editor, &draft.here)?;
+            }
+            let edit = if is_switch { activate } else { announce };
             edit(&mut editor, file)?;
             (version, text) = (editor.next_version(), editor.text().into_bytes());
             steps.push(Step::Activate(Box::new(editor)));
@@ -227,12 +231,4 @@ pub(super) fn locked_out(node: &str, force: bool) -> Finding {
     } else {
         Finding::problem([node], what, "start it first, or accept that with --force")
     }
-}
-
-/// Whether an earlier version of the configuration of this host has a node with this name.
-pub(super) fn was_node(name: &str) -> bool {
-    kept_versions(Environment::from_env().file()).iter().rev().any(|path| {
-        let read = confdb::load::configuration("", &read_file(path).unwrap_or_default());
-        read.is_ok_and(|read| read.cluster.node(name).is_some())
-    })
 }

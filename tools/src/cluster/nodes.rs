@@ -19,9 +19,9 @@ use super::host_report::{Host, QdeviceState, ReportRequest};
 use super::plan::{self, config::NewCluster};
 use super::remote::{Remote, RemoteError};
 use super::{
-    AGAIN, CONF, EXIT_PROBLEM, Session, alert, check, collect, diagnosis, gate, key, node_names,
-    service,
+    AGAIN, CONF, EXIT_PROBLEM, Session, alert, check, collect, diagnosis, gate, node_names, service,
 };
+use crate::loader::Environment;
 
 /// A planned change of the nodes.
 pub(super) struct NodeChange {
@@ -69,7 +69,8 @@ impl Session<'_, '_, '_> {
         let new = diagnosis::names_of(&hosts, |it| !plan::setup::is_set_up(it, new_cluster));
         plan.steps.push(lock_out::forget_former(&remote, name, new));
         plan.steps.push(self.exchange_keys(&remote, nodes, &conf).into());
-        plan.steps.extend(lock_out::left_behind(&hosts, nodes));
+        // The first steps overwrite the files that this warning comes from.
+        plan.steps.splice(0..0, lock_out::left_behind(&hosts, nodes));
         Ok(NodeChange { plan, remote, conf, hosts })
     }
 
@@ -182,6 +183,7 @@ impl Session<'_, '_, '_> {
         // A service that fails to start must not prevent the lock-out.
         let activation = plan.steps.iter().rposition(|it| matches!(it, Step::Activate(_)));
         let waits = plan.steps.split_off(activation.map_or(0, |it| it + 1));
+        let earlier = pending.len();
         for node in node_names(&conf).iter().filter(|it| !nodes.contains(it)) {
             pending.extend(drop_host(&mut plan.steps, remote, here, node, None)?);
         }
@@ -196,7 +198,10 @@ impl Session<'_, '_, '_> {
             plan.steps.push(self.lock_out(remote, here, &conf, pending));
             plan.recovery = "to lock the old hosts out: cluster key revoke".to_owned();
         } else if !pending.is_empty() {
-            plan.steps.push(ring::revoke(remote, &here.name, vec![here.name.clone()]));
+            // After an earlier drop, the present key may be the new one already.
+            if pending.len() > earlier {
+                plan.steps.push(ring::revoke(remote, &here.name, vec![here.name.clone()]));
+            }
             let what = "its old host is not locked out, because ssh does not reach all members";
             let remedy = "see \"Without ssh\" in /usr/share/doc/clusterd/docs/security.md";
             plan.findings.push(Finding::warning(pending, what, remedy));
@@ -251,14 +256,20 @@ fn drop_host(
     let is_ours = |host: &&Host| host.conf().is_none_or(|it| it.cluster.name == conf.cluster.name);
     let erasable = host.filter(|it| it.report.conf.is_some()).filter(is_ours);
     // Another tool or an older release may have removed the node without a record.
-    let is_unrecorded = || !AccessList::of(&conf).has_dropped(node) && key::was_node(node);
-    let is_dropped = conf.cluster.node(node).is_some() || is_unrecorded();
+    let is_dropped = conf.cluster.node(node).is_some()
+        || AccessList::has_missed_drop(Environment::from_env().file(), node);
+    let is_pending = AccessList::of(&conf).pending().contains(node);
     if is_dropped {
         let survey = host.and_then(|_| Survey::of(remote, node, &[]).ok());
         lock_out::record(steps, here, node, survey.map(|it| it.marks()).unwrap_or_default())?;
         let members: Vec<String> = here.members().into_iter().filter(|it| it != node).collect();
         let reached = Vec::from_iter(Survey::all(remote, &members, &[]).into_keys());
         steps.extend(inventory::erase_copies(node).map(|line| Step::run(&reached, &line)));
+    } else if !is_pending {
+        // The stored versions are limited, and this host may have missed some.
+        let what = "it is not a node, so this command locks no host out";
+        let remedy = "if another tool has dropped it: cluster key revoke";
+        steps.push(Step::Warn(Finding::warning([node], what, remedy)));
     }
     let Some(host) = erasable else {
         steps.insert(0, lock_out::evict(remote, here, node));
@@ -271,7 +282,7 @@ fn drop_host(
     }
     steps.extend(lock_out::assumption(remote, here, host).filter(|_| is_dropped));
     // A record that is pending already may be that of an earlier host.
-    if is_dropped && !AccessList::of(&conf).pending().contains(node) {
+    if is_dropped && !is_pending {
         steps.push(lock_out::complete(&here.name, vec![node.clone()]));
     }
     Ok(Vec::new())

@@ -326,3 +326,40 @@ fn the_key_changes_with_a_member_of_the_last_release() {
     restart(&mut lab, 1);
     lab.agree(&[0, 1]);
 }
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_key_from_before_a_rotation_is_reported_when_a_backup_brings_it_back() {
+        let Some(lab) = start(2) else { return };
+        succeed(&lab, "key rotate");
+        let first = common_key(&lab, &[0, 1]);
+        succeed(&lab, "key rotate");
+        let is_reported = || cluster(&lab, "check", u32::MAX).stdout.contains("a revoked key");
+        assert!(!is_reported());
+        (0..2).for_each(|host| fs::write(etc(&lab, host).join("key"), &first).unwrap());
+        assert!(is_reported());
+    }
+
+    #[test]
+    fn remove_locks_out_the_second_host_of_a_name_and_warns_if_it_finds_none() {
+        let Some(lab) = with_lost_node() else { return };
+        fs::write(lab.home(2).dir().join("down"), "").unwrap();
+        let record = r#"s,<access[^>]*>,&<dropped name=\"iscsi3\"/>,"#;
+        succeed(&lab, "key rotate --force");
+        activate(&lab, record);
+        shell(&lab, "grep -q dropped $CLUSTER_CONF");
+        activate(&lab, WITHOUT_THIRD);
+        let first = common_key(&lab, &[0, 1]);
+        let output = cluster(&lab, "remove iscsi3", u32::MAX).stdout;
+        let second = common_key(&lab, &[0, 1]);
+        assert!(second != first && !output.contains("locks no host out"), "{output}");
+
+        let output = cluster(&lab, "remove iscsi3", u32::MAX).stdout;
+        assert!(output.contains("has dropped it: cluster key revoke"), "{output}");
+        assert_eq!(common_key(&lab, &[0, 1]), second);
+        succeed(&lab, "key revoke");
+        assert_ne!(common_key(&lab, &[0, 1]), second);
+    }
+}

@@ -203,8 +203,11 @@ pub(in crate::cluster) fn forget_former(remote: &Remote, name: &str, hosts: Vec<
 
 /// The warning that a new cluster with these `nodes` takes over the credentials of a former one.
 pub(in crate::cluster) fn left_behind(hosts: &[Host], nodes: &[String]) -> Option<Step> {
-    let former = hosts.iter().filter_map(Host::conf).flat_map(|conf| node_names(&conf));
-    let former: BTreeSet<String> = former.filter(|it| !nodes.contains(it)).collect();
+    let mut former = BTreeSet::new();
+    for conf in hosts.iter().filter_map(Host::conf) {
+        former.extend(node_names(&conf).into_iter().filter(|it| !nodes.contains(it)));
+        former.extend(AccessList::of(&conf).pending());
+    }
     let what = "it was a node of the former cluster, and may have the credentials of the new one";
     let remedy = "on a node of the new one: cluster key revoke";
     (!former.is_empty()).then(|| Step::Warn(Finding::warning(&former, what, remedy)))

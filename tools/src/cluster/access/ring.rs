@@ -2,7 +2,8 @@
 //!
 //! A rotation replaces one file. An old configuration, a backup or another key file can bring an
 //! earlier key back. So a lock-out first enters the fingerprints of all keys that the members have
-//! into the access list. The gate and `cluster check` compare the configured keys with them.
+//! into the access list, and each rotation enters the key that it replaces. The gate and
+//! `cluster check` compare the configured keys with them.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,8 +12,9 @@ use confdb::Configuration;
 use confdb::load::configuration;
 
 use super::lock_out::change;
-use super::{AccessList, State};
+use super::{AccessList, LIST, REVOKED, State};
 use crate::cluster::command::Step;
+use crate::cluster::edit::{Editor, find, value};
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Host, ReportRequest, fingerprint};
 use crate::cluster::plan::join::key_and_witness;
@@ -57,6 +59,17 @@ pub(in crate::cluster) fn revoke(remote: &Remote, here: &str, hosts: Vec<String>
             }
         })
     })
+}
+
+/// Records the key of `here` as revoked, in the version that ends its use. The rotation overwrites
+/// the file afterwards, so a later lock-out could not find the key.
+pub(in crate::cluster) fn retire(editor: &mut Editor, here: &Host) -> Result<(), Finding> {
+    let Some(key) = &here.report.key else { return Ok(()) };
+    let tree = editor.tree();
+    if find(tree, REVOKED).into_iter().any(|it| value(tree, it, "mark") == key.fingerprint) {
+        return Ok(());
+    }
+    editor.add(LIST, "revoked", &[("mark", &key.fingerprint)]).map(drop)
 }
 
 /// The hosts that accept a revoked key. Those that have missed a version, or are apart from the

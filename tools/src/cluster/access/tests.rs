@@ -314,3 +314,46 @@ fn the_passwords_of_resources_are_named_apart_from_those_of_fence_devices() {
     assert_eq!(lock_out::passwords(&conf, true), ["passwd of apc"]);
     assert_eq!(lock_out::passwords(&conf, false), ["password of <ocf>"]);
 }
+
+#[test]
+fn a_node_that_is_deleted_with_its_entry_stays_pending_until_a_command_locks_it_out() {
+    let (host, mut text) = (Host::new(""), list());
+    host.apply(&text);
+    text.nodes.remove("b");
+    text.version += 1;
+    // In the second round, the applied list has only the record.
+    for _ in 0..2 {
+        let merged = text.clone().following([&host.survey().applied]);
+        assert_eq!(merged.pending(), ["b"]);
+        assert!(!host.apply(&merged).contains("AAAAb"));
+    }
+    let applied = host.survey().applied;
+    let mut done = AccessList { serial: applied.next_serial(0), ..applied.clone() };
+    done.dropped.values_mut().for_each(|it| it.is_pending = false);
+    assert_eq!(done.clone().following([&applied]), done);
+}
+
+#[test]
+fn the_record_of_one_host_does_not_count_for_the_next_one_with_its_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let conf = dir.path().join("cluster.conf");
+    fs::write(&conf, "").unwrap();
+    let without = CONF_TEXT.replace(r#"<clusternode name="b" nodeid="2"/>"#, "");
+    assert!(!AccessList::has_missed_drop(&conf, "b"));
+    // Each version: its text, whether the record is pending, and the expected result.
+    let history = [
+        (CONF_TEXT, 0, true),
+        (&without, 1, false),
+        (&without, 0, false),
+        (CONF_TEXT, 0, true),
+        (&without, 0, true),
+    ];
+    for (version, (text, pending, is_missed)) in (1..).zip(history) {
+        let end = format!(
+            r#"<quorum><access><dropped name="b" pending="{pending}"/></access></quorum></cluster>"#
+        );
+        let path = dir.path().join(format!("cluster.conf.{version}"));
+        fs::write(path, text.replace("</cluster>", &end)).unwrap();
+        assert_eq!(AccessList::has_missed_drop(&conf, "b"), is_missed, "version {version}");
+    }
+}

@@ -302,3 +302,12 @@ fn a_joining_host_gets_the_file_that_the_configuration_names() {
     let write = "iscsi3: write /etc/cluster/web.conf, mode 640:".to_owned();
     assert!(steps.contains(&write), "{steps:?}");
 }
+
+#[test]
+fn a_new_cluster_gets_a_new_key_if_the_former_one_has_another_key_file() {
+    let former = conf(2).replace("/etc/cluster/key", "/etc/cluster/key2");
+    let new = NewCluster { overwrite: true, ..new_cluster(2) };
+    let steps = done(setup(&new, &nodes(2, 0, &former)));
+    assert!(steps[0].contains("cman_keygen -f"), "{steps:?}");
+    assert!(steps.iter().any(|it| it.contains("iscsi2") && it.contains("/key")), "{steps:?}");
+}

@@ -382,6 +382,27 @@ fn a_node_that_another_tool_has_dropped_is_reported_and_locked_out() {
     ));
 }
 
+/// Deletes `node3` and its entry in the access list, as another tool would.
+const BY_HAND: &str = r#"sed -i -e /node3/d -e 's/config_version="[0-9]*"/config_version="9"/' \
+    /etc/cluster/cluster.conf && cman_tool version -r"#;
+
+#[test]
+fn a_node_that_is_deleted_with_its_access_entry_is_reported_and_locked_out() {
+    locks_out(&format!(
+        "{BY_HAND} && cluster check | grep 'PROBLEM node3: its old host is not locked out' && \
+         cluster remove node3"
+    ));
+}
+
+#[test]
+fn revoke_locks_out_a_host_of_which_no_record_is_left() {
+    let forget = "rm /etc/cluster/ssh_list /etc/cluster/cluster.conf.[1-8]";
+    locks_out(&format!(
+        "{BY_HAND} && ssh -i /etc/cluster/ssh_key node2 '{forget}' && {forget} && \
+         cluster key revoke && ! grep '<dropped' /etc/cluster/cluster.conf"
+    ));
+}
+
 #[test]
 fn a_text_drops_a_node_without_ssh_and_a_later_apply_locks_it_out() {
     let _alone = lab::alone();

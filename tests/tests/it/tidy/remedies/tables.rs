@@ -28,6 +28,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("gate/config.rs", "cluster witness remove")],
     ),
     (
+        "remove_locks_out_the_second_host_of_a_name_and_warns_if_it_finds_none",
+        &[("cluster/nodes.rs", "if another tool has dropped it")],
+    ),
+    (
         "a_host_without_a_known_key_counts_as_the_old_one_with_a_warning",
         &[("access/lock_out.rs", "lock the old one out")],
     ),
