@@ -125,6 +125,11 @@ async fn stop(host: &Host, name: &str, limit: Duration) -> Answer {
     if let Err(why) = trigger::hold(host, name).await {
         return Answer::Failed(why);
     }
+    // With `KillMode=mixed`, systemd continues only the main process, which then waits for its
+    // stopped workers until the timeout.
+    if name.ends_with(".service") {
+        systemctl(host, &["kill", "--signal=CONT", "--", name], QUERY_TIMEOUT).await;
+    }
     let started = started_by(host, name).await;
     let mut all = vec!["stop", "--", name];
     all.extend(started.iter().map(String::as_str));
