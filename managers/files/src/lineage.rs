@@ -45,10 +45,6 @@ impl Stamp {
     }
 }
 
-/// A path, the number of a merge with the checksum of the entry that it has left out, and the
-/// lowest number that the change can have. An equal entry of an earlier version is another change.
-type Contested = (Vec<u8>, Stamp, u64);
-
 /// One item of a [`Lineage`]. Also the format on disk and on the network.
 #[derive(Clone, PartialEq, Eq, Hash, Message)]
 pub(crate) struct Fact {
@@ -58,9 +54,9 @@ pub(crate) struct Fact {
     stamp: Stamp,
     #[prost(bytes = "vec", tag = "3")]
     path: Vec<u8>,
-    /// Only for [`Field::Contested`].
+    /// Only for [`Field::Merged`].
     #[prost(uint64, tag = "4")]
-    since: u64,
+    merge: u64,
 }
 
 /// The field of [`Lineage`] that a fact belongs to.
@@ -75,11 +71,12 @@ enum Field {
     Excluded = 5,
     Provisional = 6,
     Gap = 7,
+    Merged = 8,
 }
 
 impl Fact {
     fn new(field: Field, stamp: Stamp, path: &[u8]) -> Self {
-        Self { field: field.into(), stamp, path: path.to_vec(), since: 0 }
+        Self { field: field.into(), stamp, path: path.to_vec(), merge: 0 }
     }
 
     pub(crate) fn excluded(version: Stamp, path: &[u8]) -> Self {
@@ -87,13 +84,17 @@ impl Fact {
     }
 
     /// See [`Lineage::contested`].
-    fn contested((path, stamp, since): &Contested) -> Self {
-        Self { since: *since, ..Self::new(Field::Contested, *stamp, path) }
+    fn contested(merge: u64, entry: &Entry) -> Self {
+        Self::new(
+            Field::Contested,
+            Stamp { number: merge, checksum: entry.checksum() },
+            &entry.path,
+        )
     }
 
-    fn left_out(entry: &Entry, merge: u64, since: u64) -> Self {
-        let stamp = Stamp { number: merge, checksum: entry.checksum() };
-        Self::contested(&(entry.path.clone(), stamp, since))
+    /// See [`Lineage::merged`].
+    fn merged(merge: u64, version: Stamp) -> Self {
+        Self { merge, ..Self::new(Field::Merged, version, b"") }
     }
 
     /// See [`Lineage::provisional_since`].
@@ -126,9 +127,13 @@ pub(crate) struct Lineage {
     provisional_since: u64,
     /// The version that has last written or removed each path.
     changes: BTreeMap<Arc<[u8]>, Stamp>,
-    /// Files that a merge has left out. No user has replaced them, so their nodes keep them. The
-    /// version of the change would not identify them: its date depends on the logs of a node.
-    contested: BTreeSet<Contested>,
+    /// Files that a merge has left out, with the number of the merge and the checksum of the entry.
+    /// No user has replaced them, so their nodes keep them. The version of the change would not
+    /// identify them, because nodes with different logs date it differently.
+    contested: BTreeSet<(Vec<u8>, Stamp)>,
+    /// The number of each such merge, with the versions that only its losing side had. An equal
+    /// entry from another ancestor is not the one that was left out.
+    merged: BTreeSet<(u64, Stamp)>,
     /// Changes that have taken an excluded path out of the version. They have removed no file.
     excluded: BTreeSet<(Vec<u8>, Stamp)>,
 }
@@ -196,11 +201,14 @@ impl Lineage {
     pub(crate) fn facts(&self) -> impl Iterator<Item = Fact> {
         let versions = self.versions.iter().map(|it| Fact::new(Field::Version, *it, b""));
         let changes = self.changes.iter().map(|(path, it)| Fact::new(Field::Change, *it, path));
-        let contested = self.contested.iter().map(Fact::contested);
+        let contested =
+            self.contested.iter().map(|(path, it)| Fact::new(Field::Contested, *it, path));
         let excluded = self.excluded.iter().map(|(path, it)| Fact::excluded(*it, path));
         let start = [Fact::horizon(self.horizon), Fact::new(Field::Origin, self.origin, b"")];
         let start = start.into_iter().chain([Fact::provisional(self.provisional_since)]);
         let gaps = self.gaps.iter().map(|it| Fact::new(Field::Gap, *it, b""));
+        let merged = self.merged.iter().map(|(merge, it)| Fact::merged(*merge, *it));
+        let contested = contested.chain(merged);
         start.chain(gaps).chain(versions).chain(changes).chain(contested).chain(excluded)
     }
 
@@ -271,7 +279,8 @@ impl Lineage {
         self.versions.retain(|it| it.number > horizon);
         self.gaps.retain(|it| it.number > horizon);
         self.changes.retain(|path, it| it.number > horizon || manifest.get(path).is_some());
-        self.contested.retain(|(_, it, _)| it.number > horizon);
+        self.contested.retain(|(_, it)| it.number > horizon);
+        self.merged.retain(|(merge, _)| *merge > horizon);
         self.excluded.retain(|(_, it)| it.number > horizon);
         self.horizon = horizon;
     }
@@ -279,14 +288,15 @@ impl Lineage {
 
 impl<'f> Extend<&'f Fact> for Lineage {
     fn extend<T: IntoIterator<Item = &'f Fact>>(&mut self, facts: T) {
-        for Fact { field, stamp, path, since } in facts {
+        for Fact { field, stamp, path, merge } in facts {
             match Field::try_from(*field) {
                 Ok(Field::Version) => drop(self.versions.insert(*stamp)),
                 Ok(Field::Horizon) => self.horizon = self.horizon.max(stamp.number),
                 Ok(Field::Origin) => self.origin = *stamp,
                 Ok(Field::Gap) => drop(self.gaps.insert(*stamp)),
                 Ok(Field::Change) => drop(self.changes.insert(path[..].into(), *stamp)),
-                Ok(Field::Contested) => drop(self.contested.insert((path.clone(), *stamp, *since))),
+                Ok(Field::Contested) => drop(self.contested.insert((path.clone(), *stamp))),
+                Ok(Field::Merged) => drop(self.merged.insert((*merge, *stamp))),
                 Ok(Field::Excluded) => drop(self.excluded.insert((path.clone(), *stamp))),
                 Ok(Field::Provisional) => self.provisional_since = stamp.number,
                 // A newer release has written it.

@@ -51,28 +51,27 @@ impl Side<'_> {
             && other.lineage.gaps.iter().all(|it| self.lineage.has(*it))
     }
 
-    /// Whether a merge of `agreed` has left out the file of this side. It has not if a user has
-    /// pushed the same file again after that merge, or had replaced it before the sides diverged.
-    fn was_left_out(&self, agreed: &Self, path: &[u8]) -> bool {
+    /// The merge of `agreed` that has left out the file of this side. There is none if a user has
+    /// pushed the same file again after that merge, or had replaced it on the winning side.
+    fn left_out_by(&self, agreed: &Self, path: &[u8]) -> Option<u64> {
         let (change, checksum) =
             (self.last_change(path), || self.manifest.version(path).checksum());
-        let records = agreed.lineage.contested.range((path.to_vec(), Stamp::default(), 0)..);
-        let mut records = records.take_while(|it| it.0 == path);
-        change != Stamp::default()
-            && records.any(|record| {
-                let is_older = change.number < record.1.number;
-                (is_older || !self.lineage.contested.contains(record))
-                    && (change.number >= record.2 || self.lineage.yields_to(agreed.lineage))
-                    && record.1.checksum == checksum()
-            })
+        let records = agreed.lineage.contested.range((path.to_vec(), Stamp::default())..);
+        let record = records.take_while(|it| it.0 == path).find(|record| {
+            let merge = record.1.number;
+            (change.number < merge || !self.lineage.contested.contains(record))
+                && (agreed.lineage.merged.contains(&(merge, change)) || !agreed.lineage.has(change))
+                && record.1.checksum == checksum()
+        });
+        record.filter(|_| change != Stamp::default()).map(|it| it.1.number)
     }
 
-    /// The lowest number that a version of this side can have which `other` does not descend from.
-    fn fork(&self, other: &Self) -> u64 {
-        let (own, other) = (self.lineage, other.lineage);
-        let is_listed = own.gaps.is_empty() && other.has(own.origin);
-        let first = own.versions.iter().find(|it| !other.has(**it));
-        first.filter(|_| is_listed).map_or(0, |it| it.number)
+    /// The facts of a merge in which this side loses files to `winner`.
+    fn lose_to(&self, winner: &Self, merge: u64) -> impl Iterator<Item = Fact> {
+        let is_unrelated = self.lineage.yields_to(winner.lineage);
+        let versions = self.lineage.versions.iter().copied();
+        let unseen = versions.filter(move |it| is_unrelated || !winner.lineage.has(*it));
+        unseen.map(move |it| Fact::merged(merge, it))
     }
 
     fn is_ahead(&self, other: &Self, path: &[u8]) -> bool {
@@ -96,11 +95,7 @@ impl Side<'_> {
         let mut facts = self.news(agreed);
         facts.push(Fact::new(Field::Version, stamp, b""));
         let overruled = own.iter().filter(|it| prevails && agreed.last_change(it).number > 0);
-        // No number identifies a provisional change, but its nodes know that they yield.
-        facts.extend(
-            overruled.map(|it| Fact::left_out(&agreed.manifest.version(it), number, number)),
-        );
-        let fork = self.fork(agreed);
+        facts.extend(overruled.map(|it| Fact::contested(number, &agreed.manifest.version(it))));
         let (mut entries, mut contested) = (Vec::new(), BTreeSet::new());
         let unseen = agreed.lineage.changes.iter().filter(|(_, it)| !self.lineage.has(**it));
         let paths: BTreeSet<&[u8]> =
@@ -109,11 +104,13 @@ impl Side<'_> {
             let (before, mut after) = (self.last_change(path), agreed.last_change(path));
             let is_left_out = is_merge
                 && if yields { before != Stamp::default() } else { !agreed.is_ahead(self, path) };
-            if differing.contains(path) && (is_left_out || self.was_left_out(agreed, path)) {
+            let merge = is_left_out.then_some(number).or_else(|| self.left_out_by(agreed, path));
+            if let Some(merge) = merge.filter(|_| differing.contains(path)) {
                 contested.insert(path.to_vec());
-                let since = if yields { number } else { fork.min(before.number) };
-                let entry = self.manifest.version(path);
-                facts.extend(is_merge.then(|| Fact::left_out(&entry, number, since)));
+                facts.push(Fact::merged(merge, before));
+                facts.extend(
+                    is_merge.then(|| Fact::contested(number, &self.manifest.version(path))),
+                );
             } else if after == Stamp::default() {
                 // The logs of an older release do not reach back to this removal.
                 after = stamp;
@@ -124,6 +121,11 @@ impl Side<'_> {
             if differing.contains(path) || !agreed.lineage.was_excluded(path) {
                 entries.push(manifest.version_shared(path));
             }
+        }
+        if prevails {
+            facts.extend(agreed.lose_to(self, number));
+        } else if is_merge && !contested.is_empty() {
+            facts.extend(self.lose_to(agreed, number));
         }
         Successor { number, manifest, entries, contested, facts }
     }
@@ -150,7 +152,8 @@ impl Side<'_> {
             facts.push(Fact::provisional(other.provisional_since));
         }
         facts.extend(versions.map(|it| Fact::new(Field::Version, *it, b"")));
-        facts.extend(contested.map(Fact::contested));
+        facts.extend(contested.map(|(path, it)| Fact::new(Field::Contested, *it, path)));
+        facts.extend(other.merged.difference(&own.merged).map(|it| Fact::merged(it.0, it.1)));
         facts.extend(excluded.map(|(path, it)| Fact::excluded(*it, path)));
         facts
     }

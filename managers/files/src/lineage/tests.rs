@@ -194,13 +194,17 @@ fn a_content_that_was_pushed_after_its_conflict_is_no_conflict_again() {
 
 #[test]
 fn a_node_that_is_only_behind_has_no_conflict_although_a_merge_has_left_out_an_equal_file() {
-    for old in ["/a=7", "/a"] {
-        let mut behind = base().push(old);
+    let [_, damaged] = with_gap(&base().push("/r=2"));
+    for (start, old) in [(base(), "/a=7"), (base(), "/a"), (damaged, "/a=7")] {
+        let mut behind = start.push(old);
         let common = behind.clone().push("/a=1");
         let mut merger = common.clone().push(old);
         assert_eq!(merger.follow(&common.push("/a=2").push("/b=2")), "/a");
         assert_eq!(behind.follow(&merger), "");
     }
+    let (mut behind, mut merger) = (base().push("/a=7"), base().push("/a=7 /b=1"));
+    assert_eq!(merger.follow(&behind.clone().push("/a=2")), "/a");
+    assert_eq!(behind.follow(&merger), "");
     let mut wiped = Line::default().push("/a=0");
     wiped.lineage.extend([&Fact::provisional(9)]);
     assert_eq!(wiped.follow(&base().push("/a=1")), "/a");
