@@ -13,6 +13,7 @@
 //! A node stores a new record before it promotes its instance, and the others copy it. The record
 //! also advances while the primary runs, so that a disk restored from a backup has an older one.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use common::planted;
@@ -33,6 +34,9 @@ pub struct Record {
     /// Whether the primary was a secondary before or needed consent, and has not been seen running.
     #[serde(default)]
     pub(crate) is_tentative: bool,
+    /// The last primary before a tentative one.
+    #[serde(default)]
+    previous: u32,
 }
 
 impl Record {
@@ -49,6 +53,13 @@ impl Record {
         other.promotions.iter().all(|(node, count)| self.promotions.get(node) >= Some(count))
     }
 
+    /// Whether the promotion of a secondary is unfinished, and the instance on `node` was neither
+    /// the primary before it nor ran beside that one.
+    fn has_passed_over(&self, node: u32) -> bool {
+        let is_failover = self.is_tentative && self.secondaries.contains(&self.primary);
+        is_failover && self.previous != node && !self.secondaries.contains(&node)
+    }
+
     /// Becomes a successor of itself and of the other records.
     pub(crate) fn advance<'r>(&mut self, others: impl Iterator<Item = &'r Self>) {
         for other in others {
@@ -62,6 +73,9 @@ impl Record {
     }
 
     pub(crate) fn promote(&mut self, node: u32) {
+        if !self.is_tentative {
+            self.previous = self.primary;
+        }
         let count = self.promotions.entry(node).or_default();
         (*count, self.primary) = (count.saturating_add(1), node);
         self.is_tentative = false;
@@ -168,15 +182,17 @@ impl Evidence {
     pub(crate) fn best(&self, nodes: impl Iterator<Item = u32>) -> Option<u32> {
         let rank = |node: u32| {
             let Report { record, veto, .. } = self.reports.get(&node)?;
-            let records = self.reports.values().map(|it| &it.record);
-            let covered = records.filter(|it| !it.is_tentative && record.covers(it)).count();
+            let records = || self.reports.values().map(|it| &it.record);
+            let covered = records().filter(|it| !it.is_tentative && record.covers(it)).count();
             let has_followed = record.secondaries.contains(&node);
             let has_run = record.primary == node || has_followed;
+            let is_old = record.is_blank() || records().any(|it| it.has_passed_over(node));
+            let is_unfinished = record.is_tentative && record.primary == node;
             // A secondary whose promotion has failed may have been down unnoticed.
-            let has_failed = record.is_tentative && record.primary == node && has_followed;
-            Some((!has_failed, has_run, covered, !has_followed, veto.is_none()))
+            let doubts = (is_old, is_unfinished && has_followed, !has_run);
+            Some((Reverse(doubts), covered, Reverse((has_followed, is_unfinished, veto.is_some()))))
         };
-        nodes.min_by_key(|node| std::cmp::Reverse(rank(*node)))
+        nodes.min_by_key(|node| Reverse(rank(*node)))
     }
 }
 

@@ -66,8 +66,9 @@ fn instances(root: Resource) -> Service {
 
 /// Adds the meta attributes to the parameters of an agent, or refuses one that cannot be promoted.
 fn prepare(resource: &mut Resource) {
-    // A restart in place would change the role without the other nodes.
+    // A restart in place would change the role, or hide an interruption, from the other nodes.
     resource.stake = FailureScope::Service;
+    resource.actions.retain(|action| action.name != "recover");
     let ResourceBackend::Ocf { agent, parameters } = &mut resource.means else { return };
     let has = |name: &str| resource.actions.iter().any(|action| action.name == name);
     let why = if needs_pacemaker(agent) {

@@ -63,7 +63,20 @@ fn a_secondary_whose_promotion_has_failed_is_neither_promoted_nor_recommended() 
     use Obstacle::{NotLast, Outdated, Unfinished};
     let failed = Record { is_tentative: true, secondaries: BTreeSet::from([2]), ..after(&[1, 2]) };
     assert_restart(&[after(&[1]), failed.clone()], &[Some(Outdated(2)), Some(Unfinished)], 1);
-    assert_restart(&[failed.clone(), failed], &[Some(NotLast(2)), Some(Unfinished)], 1);
+    assert_restart(&[failed.clone(), failed.clone()], &[Some(NotLast(2)), Some(Unfinished)], 1);
+    // It is still better than an empty node, or one that was off before the failover.
+    let evidence = restarted(&[after(&[]), failed, after(&[1])]);
+    assert_eq!(evidence.best([1, 2, 3].into_iter()), Some(2));
+}
+
+#[test]
+fn a_former_primary_whose_consent_has_failed_is_not_recommended_again() {
+    let failed = Record { is_tentative: true, ..after(&[1, 2, 1]) };
+    assert_restart(
+        &[failed, after(&[1, 2])],
+        &[Some(Obstacle::Unfinished), Some(Obstacle::Outdated(1))],
+        2,
+    );
 }
 
 #[test]

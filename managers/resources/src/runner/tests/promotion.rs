@@ -13,7 +13,8 @@ const ROLES: &str = r#"#!/bin/sh
 d=$OCF_RESKEY_dir
 case $1 in
 meta-data) exec echo '<resource-agent name="roles"><parameters><parameter name="dir"/></parameters>
-<actions><action name="promote"/><action name="demote"/></actions></resource-agent>' ;;
+<actions><action name="promote"/><action name="demote"/>
+<action name="recover"/></actions></resource-agent>' ;;
 esac
 mkdir $d/busy || echo "$1 overlaps" >>$d/log
 trap 'rmdir $d/busy' EXIT
@@ -116,6 +117,15 @@ async fn an_instance_that_has_died_is_not_promoted() {
     std::fs::write(lab.dir.join("role"), "7").unwrap();
     assert_eq!(failed(&lab.runner.start(&primary).await).1, "its instance does not run");
     assert!(!lab.log().contains(&"promote".to_owned()));
+}
+
+/// The service manager would not learn that the instance has missed writes.
+#[tokio::test]
+async fn an_instance_is_not_recovered_in_place() {
+    let [instance, _] = running(&Lab::new("recovered-instance")).await;
+    let actions = &instance.root.children[0].actions;
+    let has = |name: &str| actions.iter().any(|it| it.name == name);
+    assert_eq!([has("promote"), has("recover")], [true, false]);
 }
 
 #[tokio::test]
