@@ -283,6 +283,7 @@ impl Node {
     /// Removes a voter that has stopped, or undoes the addition of one that has never started.
     /// Waits and can be cancelled like [`Node::add_voter`]. During [`Wait::FirstStart`], success
     /// only means that this node has stored the list. The first start stores it on the others.
+    /// **That is a consent to start empty:** remove only a voter that has never had a state.
     ///
     /// One of two voters is no majority. To remove the other one after it has had a vote, call
     /// [`Node::accept_loss`] before, and `accept_loss` of each map and machine afterwards.
