@@ -213,4 +213,20 @@ mod tests {
         let result = VotersFile::load(dir.path(), &mut Configuration::new("it"));
         assert!(matches!(result, Err(Error::Io(_))));
     }
+
+    #[test]
+    fn a_list_that_could_not_be_stored_is_stored_by_the_next_sync() {
+        let (parent, mut own) = (tempfile::tempdir().unwrap(), Configuration::new("it"));
+        let dir = parent.path().join("missing");
+        let file = VotersFile::load(&dir, &mut own).unwrap();
+        let (sender, texts) = watch::channel(Vec::new());
+        let (writer, voters) = (VotersWriter::new(file, texts), [(1, "a".to_owned())].into());
+        let running = Configuration { version: 2, voters, ..own.clone() };
+        sender.send_replace(running.text().unwrap().into());
+        assert!(writer.sync().is_err());
+        std::fs::create_dir(&dir).unwrap();
+        writer.sync().unwrap();
+        VotersFile::load(&dir, &mut own).unwrap();
+        assert_eq!((own.version, own.voters), (2, running.voters));
+    }
 }

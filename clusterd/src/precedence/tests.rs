@@ -150,3 +150,9 @@ fn the_version_of_an_empty_node_counts_only_if_its_list_shuts_out_no_voter() {
         assert_eq!(sources(1, [side(&[1], &founded(10, &[1, 2]), 1), empty]), [source]);
     }
 }
+
+#[test]
+fn a_minority_of_release_0_4_continues_beside_a_later_minority() {
+    let later = side(&[1], &founded(20, &[1, 4, 5]), 2);
+    assert_eq!(sources(2, [upgraded(&[2], &[1, 2, 3], 100, 1), later]), [2]);
+}

@@ -37,3 +37,18 @@ fn a_checkpoint_fits_the_database_before_and_after_it() {
     let damaged = [4, 5, 6].map(|generation| recover(&announced, SMALL, generation).1.is_some());
     assert_eq!(damaged, [true, false, false]);
 }
+
+#[test]
+fn records_of_release_0_4_begin_at_the_next_block() {
+    let payloads = [BLOCK - 16, BLOCK - 15, 1].map(|size| Bytes::from(vec![7; size]));
+    let mut content = Vec::new();
+    for payload in &payloads {
+        let size = u32::try_from(payload.len()).unwrap();
+        let fields = [&5_u64.to_le_bytes()[..], &size.to_le_bytes()].concat();
+        let sum = crc32fast::hash(&[&fields[..], payload].concat());
+        content.extend([&fields[..], &sum.to_le_bytes(), payload].concat());
+        content.resize(content.len().next_multiple_of(BLOCK), 0);
+    }
+    content.resize(256 << 10, 0);
+    assert_eq!(release_0_4::recover(&content, 5, true), (payloads.to_vec(), None));
+}

@@ -50,3 +50,13 @@ fn only_a_command_that_was_sent_has_an_unknown_outcome() {
         [Some((1, true)), Some((2, false)), Some((3, false)), Some((4, false)), None]
     );
 }
+
+#[test]
+fn requests_of_the_current_epoch_stay_in_flight() {
+    let mut queue = mixed();
+    let size = queue.in_flight;
+    assert_eq!(batches(&mut queue, 2), [[3, 4]]);
+    queue.resend_before(ballot(2));
+    assert_eq!(queue.in_flight, size);
+    assert_eq!(batches(&mut queue, 2), [[1, 2]]);
+}
