@@ -31,12 +31,9 @@ pub struct Record {
     pub(crate) nodes: BTreeSet<u32>,
     /// Nodes whose instances ran beside the primary.
     pub(crate) secondaries: BTreeSet<u32>,
-    /// Whether the primary was a secondary before or needed consent, and has not been seen running.
+    /// The record before a promotion of a secondary or with consent, until that has succeeded.
     #[serde(default)]
-    pub(crate) is_tentative: bool,
-    /// The last primary before a tentative one.
-    #[serde(default)]
-    previous: u32,
+    pub(crate) before: Option<Box<Self>>,
 }
 
 impl Record {
@@ -53,11 +50,14 @@ impl Record {
         other.promotions.iter().all(|(node, count)| self.promotions.get(node) >= Some(count))
     }
 
-    /// Whether the promotion of a secondary is unfinished, and the instance on `node` was neither
-    /// the primary before it nor ran beside that one.
-    fn has_passed_over(&self, node: u32) -> bool {
-        let is_failover = self.is_tentative && self.secondaries.contains(&self.primary);
-        is_failover && self.previous != node && !self.secondaries.contains(&node)
+    /// Whether the primary has yet to be seen running. It gets no rights from this record.
+    pub(crate) const fn is_tentative(&self) -> bool {
+        self.before.is_some()
+    }
+
+    /// The record without an unfinished promotion.
+    pub(crate) fn settled(&self) -> &Self {
+        self.before.as_deref().unwrap_or(self)
     }
 
     /// Becomes a successor of itself and of the other records.
@@ -73,12 +73,9 @@ impl Record {
     }
 
     pub(crate) fn promote(&mut self, node: u32) {
-        if !self.is_tentative {
-            self.previous = self.primary;
-        }
         let count = self.promotions.entry(node).or_default();
         (*count, self.primary) = (count.saturating_add(1), node);
-        self.is_tentative = false;
+        self.before = None;
     }
 }
 
@@ -154,7 +151,7 @@ impl Evidence {
         if !record.is_blank() && record.primary != node && !planted!(AnyRecordCounts) {
             return Some(Obstacle::NotLast(record.primary));
         }
-        if record.is_tentative {
+        if record.is_tentative() {
             return Some(Obstacle::Unfinished);
         }
         if let Some((id, _)) = self.reports.iter().find(|(_, it)| !record.covers(&it.record)) {
@@ -182,15 +179,14 @@ impl Evidence {
     pub(crate) fn best(&self, nodes: impl Iterator<Item = u32>) -> Option<u32> {
         let rank = |node: u32| {
             let Report { record, veto, .. } = self.reports.get(&node)?;
-            let records = || self.reports.values().map(|it| &it.record);
-            let covered = records().filter(|it| !it.is_tentative && record.covers(it)).count();
-            let has_followed = record.secondaries.contains(&node);
-            let has_run = record.primary == node || has_followed;
-            let is_old = record.is_blank() || records().any(|it| it.has_passed_over(node));
-            let is_unfinished = record.is_tentative && record.primary == node;
             // A secondary whose promotion has failed may have been down unnoticed.
-            let doubts = (is_old, is_unfinished && has_followed, !has_run);
-            Some((Reverse(doubts), covered, Reverse((has_followed, is_unfinished, veto.is_some()))))
+            let has_failed = record.is_tentative() && record.primary == node;
+            let record = record.settled();
+            let records = self.reports.values().map(|it| it.record.settled());
+            let covered = records.filter(|it| record.covers(it)).count();
+            let has_followed = record.secondaries.contains(&node);
+            let doubts = Reverse((has_followed, has_failed, veto.is_some()));
+            Some((record.primary == node || has_followed, covered, doubts))
         };
         nodes.min_by_key(|node| Reverse(rank(*node)))
     }

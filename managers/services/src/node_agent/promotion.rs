@@ -63,7 +63,7 @@ impl Observed {
     /// Whether the local instance has missed no primary. A promotion that has not succeeded adds
     /// nothing to what was known before it.
     fn is_current(&self, record: Option<&Record>) -> bool {
-        self.is_last && !record.is_some_and(|it| it.is_tentative) || self.followed.is_some()
+        self.is_last && !record.is_some_and(Record::is_tentative) || self.followed.is_some()
     }
 }
 
@@ -194,14 +194,14 @@ impl Promotions {
             let follows = |id: &u32| *id != me && services.follows(name, *id);
             secondaries = nodes.iter().copied().filter(follows).collect();
         }
-        let is_due = runs && (record.is_tentative || now >= observed.ticked.1 + TICK)
+        let is_due = runs && (record.is_tentative() || now >= observed.ticked.1 + TICK)
             || observed.ticked.0 != primary.generation
             || (&nodes, &secondaries) != (&record.nodes, &record.secondaries)
             || runs && reports().any(|(_, it)| !record.covers(&it.record));
         if is_due {
             record.advance(reports().filter(|_| runs).map(|(_, it)| &it.record));
             (record.nodes, record.secondaries) = (nodes, secondaries);
-            record.is_tentative &= !runs;
+            record.before.take_if(|_| runs);
             observed.ticked = (primary.generation, now);
         }
     }
@@ -245,7 +245,7 @@ impl Promotions {
         if let Some(reported) = reported {
             // The last report may be out of date.
             reported.is_current = observed.is_current(Some(&record));
-            reported.record.is_tentative = record.is_tentative;
+            reported.record.before.clone_from(&record.before);
         }
         let nodes = services.instance_nodes(name);
         match evidence.obstacle(self.me, &nodes, |id| services.presence(id)) {
@@ -259,8 +259,9 @@ impl Promotions {
                 evidence.consent = None;
                 let obstacle = evidence.obstacle(self.me, &nodes, |id| services.presence(id));
                 let was_secondary = !record.is_blank() && record.primary != self.me;
-                self.begin_term(services, name, self.me).is_tentative =
-                    record.is_tentative || was_secondary || obstacle.is_some();
+                let is_tentative = record.is_tentative() || was_secondary || obstacle.is_some();
+                self.begin_term(services, name, self.me).before =
+                    is_tentative.then(|| Box::new(record.settled().clone()));
                 None
             }
         }

@@ -58,25 +58,40 @@ fn a_restored_primary_and_diverged_histories_need_consent() {
     assert_restart(&[after(&[1, 1]), after(&[1, 2])], &[Some(Outdated(2)), Some(Outdated(1))], 1);
 }
 
-#[test]
-fn a_secondary_whose_promotion_has_failed_is_neither_promoted_nor_recommended() {
-    use Obstacle::{NotLast, Outdated, Unfinished};
-    let failed = Record { is_tentative: true, secondaries: BTreeSet::from([2]), ..after(&[1, 2]) };
-    assert_restart(&[after(&[1]), failed.clone()], &[Some(Outdated(2)), Some(Unfinished)], 1);
-    assert_restart(&[failed.clone(), failed.clone()], &[Some(NotLast(2)), Some(Unfinished)], 1);
-    // It is still better than an empty node, or one that was off before the failover.
-    let evidence = restarted(&[after(&[]), failed, after(&[1])]);
-    assert_eq!(evidence.best([1, 2, 3].into_iter()), Some(2));
+/// The record after a promotion on `node` that has not succeeded.
+fn failed(before: &Record, node: u32) -> Record {
+    let mut record = before.clone();
+    record.promote(node);
+    Record { before: Some(Box::new(before.clone())), ..record }
 }
 
 #[test]
-fn a_former_primary_whose_consent_has_failed_is_not_recommended_again() {
-    let failed = Record { is_tentative: true, ..after(&[1, 2, 1]) };
+fn a_failed_promotion_is_no_proof() {
+    use Obstacle::{Outdated, Unfinished};
     assert_restart(
-        &[failed, after(&[1, 2])],
-        &[Some(Obstacle::Unfinished), Some(Obstacle::Outdated(1))],
-        2,
+        &[after(&[1]), failed(&after(&[1]), 2)],
+        &[Some(Outdated(2)), Some(Unfinished)],
+        1,
     );
+}
+
+#[test]
+fn a_failed_promotion_does_not_change_which_node_has_the_newest_data() {
+    let mut last = Record { secondaries: BTreeSet::from([2, 3]), ..after(&[1]) };
+    last.advance([].into_iter());
+    for (case, records, best) in [
+        ("the primary has copied it", vec![failed(&last, 2), failed(&last, 2)], 1),
+        ("the primary is wiped", vec![after(&[]), failed(&last, 2)], 2),
+        ("the primary is restored", vec![after(&[1]), failed(&last, 2)], 2),
+        ("another secondary", vec![after(&[]), failed(&last, 2), last.clone()], 3),
+        ("a later primary", vec![after(&[]), failed(&last, 2), after(&[1, 3])], 3),
+        ("a former primary", vec![failed(&after(&[1]), 1), after(&[1, 2])], 2),
+        ("the last primary", vec![after(&[1]), failed(&after(&[1, 2]), 2)], 2),
+        ("a wiped node", vec![failed(&after(&[]), 1), last.clone()], 2),
+    ] {
+        let evidence = restarted(&records);
+        assert_eq!(evidence.best(evidence.reports.keys().copied()), Some(best), "{case}");
+    }
 }
 
 #[test]
