@@ -193,6 +193,7 @@ impl Runner {
         let (mut lacks, mut without) = (false, BTreeMap::new());
         for (place, answer) in self.ask(&layout, 0, Duration::ZERO).await {
             let resource = layout.resource(place);
+            let answer = self.with_promotion(resource, answer);
             if answer != Answer::Done {
                 match layout.spare(place).map(|spare| layout.resource(spare).id()) {
                     Some(spare) => drop(without.insert(spare, "it does not run".to_owned())),

@@ -44,6 +44,7 @@ pub(super) fn services(mut root: Resource) -> Vec<Service> {
         return vec![instances(root)];
     };
     let mut promoted = root.children.remove(index);
+    root.stake = FailureScope::Service;
     prepare(&mut promoted);
     promoted.attributes.0.insert(0, (CLONE.to_owned(), root.id()));
     let instance = Resource { role: Role::Instance, children: Vec::new(), ..promoted.clone() };
@@ -68,6 +69,7 @@ fn instances(root: Resource) -> Service {
 fn prepare(resource: &mut Resource) {
     // A restart in place would change the role, or hide an interruption, from the other nodes.
     resource.stake = FailureScope::Service;
+    resource.patience = super::RateLimit::default();
     resource.actions.retain(|action| action.name != "recover");
     let ResourceBackend::Ocf { agent, parameters } = &mut resource.means else { return };
     let has = |name: &str| resource.actions.iter().any(|action| action.name == name);

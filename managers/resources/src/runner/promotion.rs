@@ -4,10 +4,18 @@
 //! is stopped. 190 is an instance that runs, and must not be promoted. An instance that cannot be
 //! demoted is stopped, because another node waits for it.
 
+use tokio::time::Instant;
+
 use super::Runner;
 use super::job::{Answer, JobAction};
 use super::stop::STILL_RUNNING;
 use crate::plan::{Resource, Role};
+
+/// Stands for the action `promote` in the record of started resources, until the agent has ended
+/// by itself. The server may complete the request of a killed agent, also under the next manager.
+const PROMOTION: &str = "promotion";
+
+const UNFINISHED: &str = "has not finished its promotion";
 
 impl Runner {
     /// Starts an instance. One that comes up promoted, for example after a crash of its host, is
@@ -44,9 +52,13 @@ impl Runner {
         if let Some(reason) = self.shared.veto(clone) {
             return Answer::Failed(format!("its agent forbids a promotion: {reason}"));
         }
-        self.shared.set_promoting(clone, true);
+        self.set_ran(clone, PROMOTION, true);
+        let until = Instant::now() + primary.limit("promote");
         let answer = self.job(primary, JobAction::Other("promote")).run().await;
-        self.shared.set_promoting(clone, false);
+        if answer != Answer::Done && Instant::now() >= until {
+            return answer;
+        }
+        self.set_ran(clone, PROMOTION, false);
         let answer = match answer {
             Answer::Done if self.observe(primary).await == Answer::Done => return Answer::Done,
             Answer::Done => Answer::Failed("its monitor does not report the promotion".to_owned()),
@@ -60,13 +72,22 @@ impl Runner {
         answer
     }
 
+    /// Corrects the answer of a probe: an unfinished promotion is not a stopped primary.
+    pub(super) fn with_promotion(&self, resource: &Resource, answer: Answer) -> Answer {
+        let clone = resource.clone_name().unwrap_or_default();
+        if resource.role != Role::Primary || !self.has_run(clone, PROMOTION) {
+            return answer;
+        }
+        self.set_ran(clone, PROMOTION, answer != Answer::Done);
+        if answer == Answer::Stopped { Answer::Failed(format!("it {UNFINISHED}")) } else { answer }
+    }
+
     /// Makes sure that the instance is not promoted. `ran` is whether it may have been promoted.
     pub(super) async fn demote(&self, primary: &Resource, ran: bool) -> Answer {
         let clone = primary.clone_name().unwrap_or_default();
-        // The agent was killed, and the server may still complete what the agent has requested.
-        if self.shared.is_promoting(clone) {
-            let stopped = self.stop_instance(primary, "has not finished its promotion").await;
-            self.shared.set_promoting(clone, stopped != Answer::Done);
+        if self.has_run(clone, PROMOTION) {
+            let stopped = self.stop_instance(primary, UNFINISHED).await;
+            self.set_ran(clone, PROMOTION, stopped != Answer::Done);
             return stopped;
         }
         match self.observe(primary).await {

@@ -1,7 +1,7 @@
 //! State that the services of this node share: the locks of resources that belong to several
 //! services, and what the agents of promotable clones and the service manager tell each other.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{OwnedMutexGuard, watch};
@@ -25,8 +25,6 @@ pub struct Shared {
     locks: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
     primaries: Mutex<BTreeMap<String, Primary>>,
     vetoes: watch::Sender<Vetoes>,
-    /// Clones whose action `promote` has begun, and has not ended.
-    promoting: Mutex<BTreeSet<String>>,
 }
 
 impl Shared {
@@ -54,19 +52,6 @@ impl Shared {
             Some(reason) => vetoes.insert(clone.to_owned(), reason.clone()) != Some(reason),
             None => vetoes.remove(clone).is_some(),
         });
-    }
-
-    pub(super) fn is_promoting(&self, clone: &str) -> bool {
-        locked(&self.promoting).contains(clone)
-    }
-
-    pub(super) fn set_promoting(&self, clone: &str, is_promoting: bool) {
-        let mut promoting = locked(&self.promoting);
-        if is_promoting {
-            promoting.insert(clone.to_owned());
-        } else {
-            promoting.remove(clone);
-        }
     }
 
     /// Waits until no other action of the resource runs. Waiters are served in their order.

@@ -1,10 +1,12 @@
 //! Promotion and demotion, with a fake agent that stores its role in a file.
 
+use std::sync::Arc;
+
 use super::{Lab, failed};
 use crate::internal::Primary;
 use crate::order::Layout;
-use crate::plan::{Plan, Service};
-use crate::runner::Outcome;
+use crate::plan::{FailureScope, Plan, Service};
+use crate::runner::{Outcome, Runner};
 use crate::types::Types;
 
 /// An action fails if there is a file `fail.ACTION`, does nothing with a file `skip.ACTION`, and
@@ -96,6 +98,24 @@ async fn an_instance_whose_promotion_is_cancelled_is_stopped() {
         outcome = lab.runner.start(&primary) => panic!("{outcome:?}"),
         () = has_begun => {}
     }
+    let restarted = Runner::new(lab.host.clone(), Arc::new(|_| ()));
+    for runner in [&lab.runner, &restarted] {
+        assert_eq!(runner.probe(&primary).await.unsure.len(), 1);
+    }
+    assert_eq!(restarted.stop(&primary).await, Outcome::Done);
+    assert!(restarted.probe(&instance).await.is_stopped());
+    assert!(restarted.probe(&primary).await.is_stopped());
+}
+
+#[tokio::test]
+async fn an_instance_whose_promotion_times_out_is_stopped() {
+    let lab = Lab::new("late-promotion");
+    let clone = "<clone name=\"db\" promotable=\"1\"><ocf type=\"test:roles\" dir=\"DIR\">\
+                 <action name=\"promote\" timeout=\"1\"/></ocf></clone>";
+    let [instance, primary] = services(&lab, clone).await.try_into().unwrap();
+    assert_eq!(lab.runner.start(&instance).await, Outcome::Done);
+    lab.mark("hang.promote");
+    assert_eq!(failed(&lab.runner.start(&primary).await).0, "ocf:roles");
     assert_eq!(lab.runner.stop(&primary).await, Outcome::Done);
     assert!(lab.runner.probe(&instance).await.is_stopped());
 }
@@ -122,10 +142,15 @@ async fn an_instance_that_has_died_is_not_promoted() {
 /// The service manager would not learn that the instance has missed writes.
 #[tokio::test]
 async fn an_instance_is_not_recovered_in_place() {
-    let [instance, _] = running(&Lab::new("recovered-instance")).await;
-    let actions = &instance.root.children[0].actions;
-    let has = |name: &str| actions.iter().any(|it| it.name == name);
+    let lab = Lab::new("recovered-instance");
+    let clone = "<clone name=\"db\" promotable=\"1\" __independent_subtree=\"1\"><ocf \
+                 type=\"test:roles\" dir=\"DIR\" __max_failures=\"9\" \
+                 __failure_expire_time=\"99\"/></clone>";
+    let [instance, _] = services(&lab, clone).await.try_into().unwrap();
+    let agent = &instance.root.children[0];
+    let has = |name: &str| agent.actions.iter().any(|it| it.name == name);
     assert_eq!([has("promote"), has("recover")], [true, false]);
+    assert_eq!((instance.root.stake, agent.patience.most), (FailureScope::Service, 0));
 }
 
 #[tokio::test]
