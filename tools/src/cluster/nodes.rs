@@ -70,7 +70,8 @@ impl Session<'_, '_, '_> {
         plan.steps.push(lock_out::forget_former(&remote, name, new));
         plan.steps.push(self.exchange_keys(&remote, nodes, &conf).into());
         // The first steps overwrite the files that this warning comes from.
-        plan.steps.splice(0..0, lock_out::left_behind(&hosts, nodes));
+        let former = hosts.iter().filter(|it| !plan::setup::is_set_up(it, new_cluster));
+        plan.steps.splice(0..0, lock_out::left_behind(former, nodes));
         Ok(NodeChange { plan, remote, conf, hosts })
     }
 

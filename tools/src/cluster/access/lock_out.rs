@@ -202,9 +202,12 @@ pub(in crate::cluster) fn forget_former(remote: &Remote, name: &str, hosts: Vec<
 }
 
 /// The warning that a new cluster with these `nodes` takes over the credentials of a former one.
-pub(in crate::cluster) fn left_behind(hosts: &[Host], nodes: &[String]) -> Option<Step> {
+pub(in crate::cluster) fn left_behind<'h>(
+    hosts: impl Iterator<Item = &'h Host>,
+    nodes: &[String],
+) -> Option<Step> {
     let mut former = BTreeSet::new();
-    for conf in hosts.iter().filter_map(Host::conf) {
+    for conf in hosts.filter_map(Host::conf) {
         former.extend(node_names(&conf).into_iter().filter(|it| !nodes.contains(it)));
         former.extend(AccessList::of(&conf).pending());
     }

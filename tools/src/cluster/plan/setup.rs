@@ -18,14 +18,13 @@ use crate::cluster::{CONF, KEY};
 pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Checked<Vec<Step>> {
     let (text, parsed) = make(new_cluster)?;
 
-    // The report has the key of the former configuration. If that names another file, the default
-    // one is missing or has an earlier key.
-    let has_other_file = |host: &Host| {
-        host.conf().is_some_and(|it| key_and_witness(&it).0.is_some_and(|it| it != KEY))
-    };
+    // The key of a former cluster may be revoked, or be in another file.
+    let has_former = |host: &Host| host.conf().is_some() && !is_set_up(host, new_cluster);
     let mut hosts = hosts.to_vec();
-    hosts.iter_mut().filter(|it| has_other_file(it)).for_each(|it| it.report.key = None);
-    let configured = hosts.iter().find(|host| is_set_up(host, new_cluster));
+    hosts.iter_mut().filter(|it| has_former(it)).for_each(|it| it.report.key = None);
+    // A host that was off may have missed a change of the key.
+    let rank = |host: &&Host| (host.is_quorate(), host.conf().map(|it| it.cluster.config_version));
+    let configured = hosts.iter().rev().filter(|it| is_set_up(it, new_cluster)).max_by_key(rank);
     let holder = hosts.iter().find(|host| host.report.key.is_some());
     let Some(first) = configured.or(holder).or(hosts.first()) else { return Ok(Vec::new()) };
     let (key, witness) = key_and_witness(&parsed);
@@ -64,7 +63,7 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
     }
     let mut stages = Vec::new();
     if first.report.key.is_none() {
-        let line = if has_other_file(first) { "cman_keygen -f" } else { "cman_keygen" };
+        let line = if has_former(first) { "cman_keygen -f" } else { "cman_keygen" };
         stages.push(vec![HostTask::run(&first.name, line)]);
     }
     if configured.is_none() {

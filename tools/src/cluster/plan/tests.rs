@@ -304,10 +304,21 @@ fn a_joining_host_gets_the_file_that_the_configuration_names() {
 }
 
 #[test]
-fn a_new_cluster_gets_a_new_key_if_the_former_one_has_another_key_file() {
-    let former = conf(2).replace("/etc/cluster/key", "/etc/cluster/key2");
-    let new = NewCluster { overwrite: true, ..new_cluster(2) };
-    let steps = done(setup(&new, &nodes(2, 0, &former)));
-    assert!(steps[0].contains("cman_keygen -f"), "{steps:?}");
-    assert!(steps.iter().any(|it| it.contains("iscsi2") && it.contains("/key")), "{steps:?}");
+fn a_new_cluster_does_not_get_the_key_of_a_former_one() {
+    for former in [conf(2).replace("/etc/cluster/key", "/etc/cluster/key2"), conf(3)] {
+        let new = NewCluster { overwrite: true, ..new_cluster(2) };
+        let steps = done(setup(&new, &nodes(2, 0, &former)));
+        assert!(steps[0].contains("cman_keygen -f"), "{steps:?}");
+        assert!(steps.iter().any(|it| it.contains("iscsi2") && it.contains("/key")), "{steps:?}");
+    }
+}
+
+#[test]
+fn a_repeated_setup_copies_nothing_from_a_host_that_has_missed_a_version() {
+    let mut hosts = nodes(3, 0, &conf(3).replace("config_version=\"1\"", "config_version=\"7\""));
+    hosts[0].report.conf = Some(conf(3));
+    hosts[0].report.key = Some(KeyFile { fingerprint: "revoked".to_owned(), open: false });
+    let steps = done(setup(&new_cluster(3), &hosts));
+    assert_eq!(steps[0], "iscsi1: write /etc/cluster/key, mode 400, as on iscsi2");
+    assert!(!steps.iter().any(|it| it.ends_with("as on iscsi1")), "{steps:?}");
 }
