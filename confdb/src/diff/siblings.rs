@@ -112,7 +112,7 @@ fn numbered(tree: &Tree, children: &[Handle]) -> Vec<(Handle, Option<NonZeroU32>
 
 fn identity(tree: &Tree, object: Handle) -> Identity {
     /// Identifying keys, by priority.
-    const NAMING: [&str; 5] = ["name", "ref", "address", "program", "uid"];
+    const NAMING: [&str; 6] = ["name", "ref", "address", "program", "uid", "mark"];
     let value = |key: &str| tree.key(object, key).map(|key| key.value.to_string());
     let name = NAMING.iter().find_map(|key| value(key));
     let title = match (name, value("subsys")) {

@@ -258,7 +258,8 @@ impl AccessList {
         if find(document.tree(), QUORUM).is_empty() {
             document.append_line(root, &Element::new("quorum"))?;
         }
-        let attributes = [("serial", &*self.serial.to_string()), ("witness", &self.witness_server)];
+        let serial = if self.serial == 0 { String::new() } else { self.serial.to_string() };
+        let attributes = [("serial", &*serial), ("witness", &self.witness_server)];
         let list = (QUORUM, element("access", &attributes));
         for (path, element) in [list].into_iter().chain(elements.into_iter().map(|it| (LIST, it))) {
             let parent = find(document.tree(), path).first().copied().unwrap_or(root);
