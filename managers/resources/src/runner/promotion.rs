@@ -11,8 +11,8 @@ use super::job::{Answer, JobAction};
 use super::stop::STILL_RUNNING;
 use crate::plan::{Resource, Role};
 
-/// Stands for the action `promote` in the record of started resources, until the agent has ended
-/// by itself. The server may complete the request of a killed agent, also under the next manager.
+/// Stands for the action `promote` in the record of started resources, until it is complete or
+/// undone. The server may complete the request of a killed agent, also under the next manager.
 const PROMOTION: &str = "promotion";
 
 const UNFINISHED: &str = "has not finished its promotion";
@@ -53,23 +53,29 @@ impl Runner {
             return Answer::Failed(format!("its agent forbids a promotion: {reason}"));
         }
         self.set_ran(clone, PROMOTION, true);
+        let (answer, is_settled) = self.try_promotion(primary).await;
+        self.set_ran(clone, PROMOTION, !is_settled);
+        answer
+    }
+
+    /// Also returns whether the promotion is either complete or undone.
+    async fn try_promotion(&self, primary: &Resource) -> (Answer, bool) {
         let until = Instant::now() + primary.limit("promote");
-        let answer = self.job(primary, JobAction::Other("promote")).run().await;
-        if answer != Answer::Done && Instant::now() >= until {
-            return answer;
-        }
-        self.set_ran(clone, PROMOTION, false);
-        let answer = match answer {
-            Answer::Done if self.observe(primary).await == Answer::Done => return Answer::Done,
+        let answer = match self.job(primary, JobAction::Other("promote")).run().await {
+            Answer::Done if self.observe(primary).await == Answer::Done => {
+                return (Answer::Done, true);
+            }
             Answer::Done => Answer::Failed("its monitor does not report the promotion".to_owned()),
-            Answer::Absent(why) => return Answer::Absent(why),
+            Answer::Absent(why) => return (Answer::Absent(why), true),
             failed @ (Answer::Stopped | Answer::Failed(_) | Answer::Unknown(_)) => failed,
         };
-        // The promotion may be half done, in a way that the monitor does not report.
-        if self.job(primary, JobAction::Other("demote")).run().await != Answer::Done {
-            self.halt(&Resource { role: Role::Instance, ..primary.clone() }, true).await;
+        if Instant::now() >= until {
+            return (answer, false);
         }
-        answer
+        // The promotion may be half done, in a way that the monitor does not report.
+        let is_undone = self.job(primary, JobAction::Other("demote")).run().await == Answer::Done
+            || self.stop_instance(primary, "was not demoted").await == Answer::Done;
+        (answer, is_undone)
     }
 
     /// Corrects the answer of a probe: an unfinished promotion is not a stopped primary.

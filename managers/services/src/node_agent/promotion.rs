@@ -182,7 +182,10 @@ impl Promotions {
             let is_source = |(id, it): &(&u32, &Report)| it.is_current && it.record.primary == **id;
             for (_, report) in reports().filter(is_source).filter(|(id, _)| **id != me) {
                 if report.record.covers(record) {
+                    // An unfinished promotion says nothing about the data of this node.
+                    let before = report.record.is_tentative().then(|| record.settled().clone());
                     record.clone_from(&report.record);
+                    record.before = before.map(Box::new);
                 }
             }
             return;

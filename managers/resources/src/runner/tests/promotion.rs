@@ -121,6 +121,15 @@ async fn an_instance_whose_promotion_times_out_is_stopped() {
 }
 
 #[tokio::test]
+async fn a_failed_promotion_that_cannot_be_undone_is_no_stopped_primary() {
+    let lab = Lab::new("stuck-promotion");
+    let [_, primary] = running(&lab).await;
+    let _faults = ["fail.promote", "fail.demote", "fail.stop"].map(|it| lab.mark(it));
+    assert_eq!(failed(&lab.runner.start(&primary).await).0, "ocf:roles");
+    assert_eq!(failed(&lab.runner.stop(&primary).await).0, "ocf:roles");
+}
+
+#[tokio::test]
 async fn a_promotion_that_the_monitor_does_not_confirm_is_undone() {
     let lab = Lab::new("unconfirmed");
     let [_, primary] = running(&lab).await;
