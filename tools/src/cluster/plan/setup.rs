@@ -19,11 +19,14 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
     let (text, parsed) = make(new_cluster)?;
 
     // The key of a former cluster may be revoked, or be in another file.
-    let has_former = |host: &Host| host.conf().is_some() && !is_set_up(host, new_cluster);
+    let has_former = |host: &Host| host.report.conf.is_some() && !is_set_up(host, new_cluster);
+    let renews = hosts.iter().any(has_former)
+        && new_cluster.overwrite
+        && hosts.iter().all(|it| it.report.daemon.is_none());
     let mut hosts = hosts.to_vec();
-    hosts.iter_mut().filter(|it| has_former(it)).for_each(|it| it.report.key = None);
+    hosts.iter_mut().filter(|it| renews || has_former(it)).for_each(|it| it.report.key = None);
     // A host that was off may have missed a change of the key.
-    let rank = |host: &&Host| (host.is_quorate(), host.conf().map(|it| it.cluster.config_version));
+    let rank = |host: &&Host| (host.is_quorate(), version(host));
     let configured = hosts.iter().rev().filter(|it| is_set_up(it, new_cluster)).max_by_key(rank);
     let holder = hosts.iter().find(|host| host.report.key.is_some());
     let Some(first) = configured.or(holder).or(hosts.first()) else { return Ok(Vec::new()) };
@@ -37,9 +40,7 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
         restarts: false,
     };
     let hosts: Vec<&Host> = hosts.iter().collect();
-    let foreign =
-        hosts.iter().filter(|host| host.report.conf.is_some() && !is_set_up(host, new_cluster));
-    let foreign: Vec<&Host> = foreign.copied().collect();
+    let foreign: Vec<&Host> = hosts.iter().copied().filter(|it| has_former(it)).collect();
     let mut objections = join::objections(&foreign, &Admission { changes: true, ..admission });
     if configured.is_none()
         && first.report.conf.is_some()
@@ -58,12 +59,13 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
         let runs = |host: &&Host| Some(join::in_other_cluster(host, host.report.daemon.as_ref()?));
         objections.extend(foreign.iter().filter_map(runs));
     }
+    objections.extend(later_versions(&hosts, first, new_cluster));
     if !objections.is_empty() {
         return Err(objections);
     }
     let mut stages = Vec::new();
     if first.report.key.is_none() {
-        let line = if has_former(first) { "cman_keygen -f" } else { "cman_keygen" };
+        let line = if renews { "cman_keygen -f" } else { "cman_keygen" };
         stages.push(vec![HostTask::run(&first.name, line)]);
     }
     if configured.is_none() {
@@ -72,6 +74,20 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
     }
     stages.extend(join::stages(&hosts, &admission, &new_cluster.nodes));
     Ok(Step::stages(stages).collect())
+}
+
+fn version(host: &Host) -> Option<u64> {
+    host.conf().map(|it| it.cluster.config_version.into())
+}
+
+/// The objection to a source that has missed a version, although it has quorum.
+fn later_versions(hosts: &[&Host], source: &Host, new_cluster: &NewCluster) -> Option<Finding> {
+    let later =
+        hosts.iter().filter(|it| is_set_up(it, new_cluster) && version(it) > version(source));
+    let names: Vec<&String> = later.map(|it| &it.name).collect();
+    let what = format!("it has a later {CONF} than the running nodes");
+    let remedy = "compare the files, and delete the one that is wrong";
+    (!names.is_empty()).then(|| Finding::problem(names, what, remedy))
 }
 
 /// The text of the configuration and its parsed form, if it is valid.

@@ -321,4 +321,17 @@ fn a_repeated_setup_copies_nothing_from_a_host_that_has_missed_a_version() {
     let steps = done(setup(&new_cluster(3), &hosts));
     assert_eq!(steps[0], "iscsi1: write /etc/cluster/key, mode 400, as on iscsi2");
     assert!(!steps.iter().any(|it| it.ends_with("as on iscsi1")), "{steps:?}");
+    hosts[0].report.daemon = nodes(1, 1, "").remove(0).report.daemon;
+    let reason = refused(setup(&new_cluster(3), &hosts));
+    assert!(reason.starts_with("iscsi2 iscsi3: it has a later"), "{reason}");
+}
+
+#[test]
+fn a_new_cluster_takes_no_key_from_a_host_that_has_missed_a_change() {
+    for stale in [None, Some(conf(2))] {
+        let mut hosts = nodes(2, 0, &conf(3));
+        hosts[1].report.conf = stale;
+        let steps = done(setup(&NewCluster { overwrite: true, ..new_cluster(2) }, &hosts));
+        assert!(steps[0].ends_with("cman_keygen -f"), "{steps:?}");
+    }
 }
