@@ -82,7 +82,7 @@ impl Session<'_, '_, '_> {
             ConfigCommand::List => self.list_versions(),
             ConfigCommand::Restore { from, options } => self.restore(from, *options),
             ConfigCommand::Show { version, passwords } => self.show_version(*version, *passwords),
-            ConfigCommand::Edit(options) => self.edit(*options, edit),
+            ConfigCommand::Edit(options) => self.edit_text(*options, edit),
         }
     }
 
@@ -150,7 +150,7 @@ impl Session<'_, '_, '_> {
         } else {
             (PathBuf::from(from), from.to_owned())
         };
-        self.edit(options, |draft| {
+        self.edit_text(options, |draft| {
             let text = read_copy(&path, &draft.here.name)?;
             let text = access::with_list_of(draft.editor.original(), &text);
             draft.editor.replace(&path.display().to_string(), &text, LIST)?;

@@ -57,8 +57,11 @@ pub(super) const KEEP_HOST_KEYS: &str = "-o UpdateHostKeys=no";
 /// Printed before the output of a command. Everything before it comes from the login shell.
 const OUTPUT_START: u8 = 0o36;
 
+/// The reply to a node that may only read the access list.
+pub(super) const KEY_SUSPENDED: &str = "the ssh key of the caller is suspended";
+
 /// Exit statuses of `ssh` for a failed connection, and of `timeout`.
-const SSH_FAILED: i32 = 255;
+pub(super) const SSH_FAILED: i32 = 255;
 const TIMED_OUT: i32 = 124;
 
 /// Exit statuses of `cluster` for an unknown subcommand, and of the shell for an unknown command.
@@ -347,6 +350,8 @@ pub(super) fn remedy(host: &str, output: &str) -> String {
             "add /root/.ssh/id_*.pub of this host to /root/.ssh/authorized_keys on {host}; or log \
              in as another user, with --sudo"
         )
+    } else if has(KEY_SUSPENDED) {
+        format!("this node has missed a lock-out; on {host}: cluster replace {}", hostname())
     } else if has("Could not resolve") {
         format!("add a line \"ADDRESS {host}\" to /etc/hosts here")
     } else {

@@ -12,7 +12,7 @@ use std::net::IpAddr;
 use super::{AccessList, Entry};
 use crate::cluster::host_report::fingerprint;
 use crate::cluster::plan::{Action, HostTask, shell_quote};
-use crate::cluster::remote::{Remote, RemoteError, in_parallel};
+use crate::cluster::remote::{KEY_SUSPENDED, Remote, RemoteError, SSH_FAILED, in_parallel};
 
 /// The private key of this node. It never leaves the host.
 pub(in crate::cluster) const IDENTITY: &str = "/etc/cluster/ssh_key";
@@ -161,7 +161,10 @@ impl Survey {
 
     /// The lines of `authorized_keys` that the list requires on this host.
     pub(super) fn wanted_keys(&self, list: &AccessList) -> Lines {
-        let read_only = format!("command=\"cat {APPLIED}\",restrict");
+        let read_only = format!(
+            "command=\"case $SSH_ORIGINAL_COMMAND in *'cat {APPLIED}'*) cat {APPLIED};; *) echo \
+             {KEY_SUSPENDED} >&2; exit {SSH_FAILED};; esac\",restrict"
+        );
         let line = |(node, entry): (&String, &Entry)| {
             let old = self.authorized.get(node);
             let applied = self.applied.nodes.get(node);

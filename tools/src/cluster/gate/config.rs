@@ -16,7 +16,7 @@ use confdb::load::{Configuration, configuration};
 use confdb::resources::TOP_LEVEL;
 use confdb::{Handle, Problem, Tree};
 
-use crate::cluster::access::ring;
+use crate::cluster::access::{AccessList, ring};
 use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
@@ -44,11 +44,31 @@ impl Session<'_, '_, '_> {
         options: EditOptions,
         plan: impl FnOnce(&mut Draft) -> Checked<Plan>,
     ) -> Status {
+        self.edit_and_lock_out(options, |_| Vec::new(), plan)
+    }
+
+    /// Runs a command that replaces the whole text. It can drop nodes, so it also completes the
+    /// lock-out of an earlier run.
+    pub(in crate::cluster) fn edit_text(
+        &mut self,
+        options: EditOptions,
+        plan: impl FnOnce(&mut Draft) -> Checked<Plan>,
+    ) -> Status {
+        self.edit_and_lock_out(options, |conf| AccessList::of(conf).pending(), plan)
+    }
+
+    fn edit_and_lock_out(
+        &mut self,
+        options: EditOptions,
+        pending: impl FnOnce(&Configuration) -> Vec<String>,
+        plan: impl FnOnce(&mut Draft) -> Checked<Plan>,
+    ) -> Status {
         let mut draft = self.draft(options.force)?;
+        let pending = draft.here.conf().as_ref().map(pending).unwrap_or_default();
         let mut plan = plan(&mut draft).map_err(|problems| {
             problems.into_iter().map(|it| it.at(&draft.here.name)).collect::<Vec<_>>()
         })?;
-        self.follow_nodes(&draft, &mut plan, Vec::new(), Vec::new())?;
+        self.follow_nodes(&draft, &mut plan, Vec::new(), pending)?;
         self.carry_out(&draft.cluster, options.steps(), plan)
     }
 }

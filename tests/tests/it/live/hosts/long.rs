@@ -208,6 +208,8 @@ fn an_incomplete_lock_out_is_reported_and_completed() {
     site.hosts.place.stop(3, "sshd").expect("it runs");
     let failed = site.exits(1, 1, "cluster remove node3");
     assert!(failed.contains("when ssh from here reaches it: cluster key revoke"), "{failed}");
+    let failed = site.exits(1, 1, "cluster config restore /etc/cluster/cluster.conf");
+    assert!(failed.contains("cluster key revoke"), "{failed}");
 
     site.start(4, "sshd", "exec /usr/sbin/sshd -D -e");
     site.switch_on(3);
@@ -246,6 +248,10 @@ fn a_node_that_was_off_locks_the_removed_host_out_by_itself() {
     assert!(!site.has_shell(3, 1), "the removed host may have copied that key");
     let unknown = "PROBLEM node3: it is unknown whether the old host of node4 can log in";
     assert!(removed.contains(unknown), "{removed}");
+
+    let refused = site.ok(3, "! cluster stop node1 2>&1");
+    assert!(refused.contains("on node1: cluster replace node3"), "{refused}");
+    site.ok(3, "! cluster disable node1");
 
     let old_key = site.ok(3, "cat /etc/cluster/ssh_key.pub");
     site.ok(1, "cluster replace node3");

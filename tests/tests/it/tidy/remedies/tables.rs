@@ -14,6 +14,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
             ("cluster/key.rs", "cman_keygen -f {}"),
         ],
     ),
+    (
+        "a_node_that_was_off_locks_the_removed_host_out_by_itself",
+        &[("cluster/remote.rs", "cluster replace {}")],
+    ),
     ("a_removed_node_is_erased_or_locked_out", &[("cluster/key.rs", "cluster replace {}")]),
     (
         "an_incomplete_lock_out_is_reported_and_completed",
