@@ -57,6 +57,12 @@ pub(super) fn stop_all(cluster: &dyn Inspect, facts: &Facts, force: bool) -> Che
     let members = live::members(facts);
     // A host that cannot be reached is found before anything stops.
     with_manager(cluster, &members)?;
+    let others = facts.picture.nodes.iter().map(|it| &it.name).filter(|it| !members.contains(it));
+    let others: Vec<&String> = others.collect();
+    if !facts.picture.status.quorum.quorate && !others.is_empty() {
+        let what = "it is not stopped, and may have the quorum that this node lacks";
+        plan.findings.push(Finding::warning(others, what, "if it runs, repeat the command there"));
+    }
     plan.steps.extend(UNITS.map(|unit| Step::run(&members, &stop(unit))));
     Ok(Plan { result: format!("the cluster is stopped on {}", list(&members)), ..plan })
 }

@@ -162,8 +162,8 @@ impl Survey {
     /// The lines of `authorized_keys` that the list requires on this host.
     pub(super) fn wanted_keys(&self, list: &AccessList) -> Lines {
         let read_only = format!(
-            "command=\"case $SSH_ORIGINAL_COMMAND in *'cat {APPLIED}'*) cat {APPLIED};; *) echo \
-             {KEY_SUSPENDED} >&2; exit {SSH_FAILED};; esac\",restrict"
+            "command=\"sh -c 'case $SSH_ORIGINAL_COMMAND in *cat?{APPLIED}*) cat {APPLIED};; *) \
+             echo {KEY_SUSPENDED} >&2; exit {SSH_FAILED};; esac'\",restrict"
         );
         let line = |(node, entry): (&String, &Entry)| {
             let old = self.authorized.get(node);

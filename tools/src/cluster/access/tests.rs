@@ -95,7 +95,10 @@ fn only_marked_lines_change_and_keep_the_options_of_the_administrator() {
     assert_eq!(host.apply(&list), format!("{own}{a}{b} t AAAAb clusterd:b\n"));
 
     list.nodes.values_mut().for_each(|it| it.is_suspended = true);
-    assert_eq!(host.apply(&list).matches("command=\"case $SSH_ORIGINAL_COMMAND in").count(), 2);
+    assert_eq!(
+        host.apply(&list).matches("command=\"sh -c 'case $SSH_ORIGINAL_COMMAND in").count(),
+        2
+    );
     list.nodes =
         [("a".into(), entry("a", "192.0.2.9")), ("b".into(), entry("c", "192.0.2.2"))].into();
     let moved = a.replace(".1", ".9");

@@ -59,7 +59,7 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
         let runs = |host: &&Host| Some(join::in_other_cluster(host, host.report.daemon.as_ref()?));
         objections.extend(foreign.iter().filter_map(runs));
     }
-    objections.extend(later_versions(&hosts, first, new_cluster));
+    objections.extend(configured.filter(|_| !renews).and_then(|it| later_versions(&hosts, it)));
     if !objections.is_empty() {
         return Err(objections);
     }
@@ -80,13 +80,13 @@ fn version(host: &Host) -> Option<u64> {
     host.conf().map(|it| it.cluster.config_version.into())
 }
 
-/// The objection to a source that has missed a version, although it has quorum.
-fn later_versions(hosts: &[&Host], source: &Host, new_cluster: &NewCluster) -> Option<Finding> {
-    let later =
-        hosts.iter().filter(|it| is_set_up(it, new_cluster) && version(it) > version(source));
-    let names: Vec<&String> = later.map(|it| &it.name).collect();
-    let what = format!("it has a later {CONF} than the running nodes");
-    let remedy = "compare the files, and delete the one that is wrong";
+/// The objection to a source that has missed a version of its cluster, and thus perhaps a key.
+fn later_versions(hosts: &[&Host], source: &Host) -> Option<Finding> {
+    let cluster = |host: &Host| host.conf().map(|it| it.cluster.name);
+    let is_later = |it: &Host| cluster(it) == cluster(source) && version(it) > version(source);
+    let names: Vec<&String> = hosts.iter().filter(|it| is_later(it)).map(|it| &it.name).collect();
+    let what = format!("it has a later {CONF} than {}", source.name);
+    let remedy = format!("stop the daemon of {}, and repeat the command", source.name);
     (!names.is_empty()).then(|| Finding::problem(names, what, remedy))
 }
 

@@ -324,6 +324,13 @@ fn a_repeated_setup_copies_nothing_from_a_host_that_has_missed_a_version() {
     hosts[0].report.daemon = nodes(1, 1, "").remove(0).report.daemon;
     let reason = refused(setup(&new_cluster(3), &hosts));
     assert!(reason.starts_with("iscsi2 iscsi3: it has a later"), "{reason}");
+    // The later version also counts if it has other nodes.
+    let later = conf(4).replace("config_version=\"1\"", "config_version=\"7\"");
+    hosts[1..].iter_mut().for_each(|it| it.report.conf = Some(later.clone()));
+    let asked = NewCluster { overwrite: true, ..new_cluster(3) };
+    assert!(refused(setup(&asked, &hosts)).contains("it has a later"));
+    hosts[0].report.daemon = None;
+    assert_eq!(done(setup(&asked, &hosts))[0], "iscsi1: cman_keygen -f");
 }
 
 #[test]
