@@ -60,7 +60,7 @@ pub(super) fn stop_all(cluster: &dyn Inspect, facts: &Facts, force: bool) -> Che
     let others = facts.picture.nodes.iter().map(|it| &it.name).filter(|it| !members.contains(it));
     let others: Vec<&String> = others.collect();
     if !facts.picture.status.quorum.quorate && !others.is_empty() {
-        let what = "it is not stopped, and may have the quorum that this node lacks";
+        let what = "this command does not stop it, and it may have quorum";
         plan.findings.push(Finding::warning(others, what, "if it runs, repeat the command there"));
     }
     plan.steps.extend(UNITS.map(|unit| Step::run(&members, &stop(unit))));

@@ -18,16 +18,16 @@ use crate::cluster::{CONF, KEY};
 pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Checked<Vec<Step>> {
     let (text, parsed) = make(new_cluster)?;
 
-    // The key of a former cluster may be revoked, or be in another file.
+    // Beside the files of another cluster, only a quorate host is known to have no revoked key.
     let has_former = |host: &Host| host.report.conf.is_some() && !is_set_up(host, new_cluster);
     let renews = hosts.iter().any(has_former)
-        && new_cluster.overwrite
-        && hosts.iter().all(|it| it.report.daemon.is_none());
+        && !hosts.iter().any(|it| it.is_quorate() && is_set_up(it, new_cluster));
     let mut hosts = hosts.to_vec();
     hosts.iter_mut().filter(|it| renews || has_former(it)).for_each(|it| it.report.key = None);
     // A host that was off may have missed a change of the key.
     let rank = |host: &&Host| (host.is_quorate(), version(host));
-    let configured = hosts.iter().rev().filter(|it| is_set_up(it, new_cluster)).max_by_key(rank);
+    let configured =
+        hosts.iter().rev().filter(|it| !renews && is_set_up(it, new_cluster)).max_by_key(rank);
     let holder = hosts.iter().find(|host| host.report.key.is_some());
     let Some(first) = configured.or(holder).or(hosts.first()) else { return Ok(Vec::new()) };
     let (key, witness) = key_and_witness(&parsed);
@@ -42,13 +42,9 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
     let hosts: Vec<&Host> = hosts.iter().collect();
     let foreign: Vec<&Host> = hosts.iter().copied().filter(|it| has_former(it)).collect();
     let mut objections = join::objections(&foreign, &Admission { changes: true, ..admission });
-    if configured.is_none()
-        && first.report.conf.is_some()
-        && !new_cluster.overwrite
-        && objections.is_empty()
-    {
+    if renews && !new_cluster.overwrite && objections.is_empty() {
         objections.push(Finding::problem(
-            [&first.name],
+            foreign.first().map(|it| &it.name),
             format!("it has a different {CONF}"),
             "to change a cluster: cluster add, remove or replace; to set up a new one: cluster \
              stop --all if it runs, then add --overwrite",
@@ -57,9 +53,9 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
     if new_cluster.overwrite && objections.is_empty() {
         // A running daemon would keep the configuration that is replaced.
         let runs = |host: &&Host| Some(join::in_other_cluster(host, host.report.daemon.as_ref()?));
-        objections.extend(foreign.iter().filter_map(runs));
+        objections.extend(if renews { &hosts } else { &foreign }.iter().filter_map(runs));
     }
-    objections.extend(configured.filter(|_| !renews).and_then(|it| later_versions(&hosts, it)));
+    objections.extend(configured.and_then(|it| later_versions(&hosts, it)));
     if !objections.is_empty() {
         return Err(objections);
     }
@@ -86,7 +82,8 @@ fn later_versions(hosts: &[&Host], source: &Host) -> Option<Finding> {
     let is_later = |it: &Host| cluster(it) == cluster(source) && version(it) > version(source);
     let names: Vec<&String> = hosts.iter().filter(|it| is_later(it)).map(|it| &it.name).collect();
     let what = format!("it has a later {CONF} than {}", source.name);
-    let remedy = format!("stop the daemon of {}, and repeat the command", source.name);
+    let remedy = "if the running nodes are right: cluster replace NODE --overwrite; otherwise stop \
+                  their daemons, and repeat the command";
     (!names.is_empty()).then(|| Finding::problem(names, what, remedy))
 }
 

@@ -329,8 +329,13 @@ fn a_repeated_setup_copies_nothing_from_a_host_that_has_missed_a_version() {
     hosts[1..].iter_mut().for_each(|it| it.report.conf = Some(later.clone()));
     let asked = NewCluster { overwrite: true, ..new_cluster(3) };
     assert!(refused(setup(&asked, &hosts)).contains("it has a later"));
+    // Without quorum, no version proves anything: the others may have begun again at 1.
+    hosts[1..].iter_mut().for_each(|it| it.report.conf = Some(conf(4)));
+    hosts[0].report.daemon.iter_mut().for_each(|it| it.quorate = false);
+    assert_eq!(refused(setup(&asked, &hosts)), "iscsi1: it is a running node of cluster san");
     hosts[0].report.daemon = None;
-    assert_eq!(done(setup(&asked, &hosts))[0], "iscsi1: cman_keygen -f");
+    let anew = ["iscsi1: cman_keygen -f", "iscsi1: write /etc/cluster/cluster.conf, mode 640:"];
+    assert_eq!(done(setup(&asked, &hosts))[..2], anew);
 }
 
 #[test]

@@ -256,6 +256,7 @@ pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
         &[
             ("health/src/remedy.rs", "cluster fence node"),
             ("access/check.rs", "cluster replace {}"),
+            ("plan/setup.rs", "cluster replace NODE --overwrite"),
             ("cluster/apply.rs", "cluster witness add"),
             ("cluster/apply.rs", "cluster remove {}"),
         ],
