@@ -26,8 +26,8 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
     hosts.iter_mut().filter(|it| renews || has_former(it)).for_each(|it| it.report.key = None);
     // A host that was off may have missed a change of the key.
     let rank = |host: &&Host| (host.is_quorate(), version(host));
-    let configured =
-        hosts.iter().rev().filter(|it| !renews && is_set_up(it, new_cluster)).max_by_key(rank);
+    let configured = hosts.iter().rev().filter(|it| is_set_up(it, new_cluster)).max_by_key(rank);
+    let configured = configured.filter(|_| !renews);
     let holder = hosts.iter().find(|host| host.report.key.is_some());
     let Some(first) = configured.or(holder).or(hosts.first()) else { return Ok(Vec::new()) };
     let (key, witness) = key_and_witness(&parsed);
@@ -40,6 +40,11 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
         restarts: false,
     };
     let hosts: Vec<&Host> = hosts.iter().collect();
+    let is_used = |it: &Host| is_set_up(it, new_cluster) && it.report.conf.as_ref() != Some(&text);
+    let used = hosts.iter().filter(|it| renews && is_used(it));
+    if let Some(objection) = undecided(used.map(|it| &it.name).collect()) {
+        return Err(objection.into());
+    }
     let foreign: Vec<&Host> = hosts.iter().copied().filter(|it| has_former(it)).collect();
     let mut objections = join::objections(&foreign, &Admission { changes: true, ..admission });
     if renews && !new_cluster.overwrite && objections.is_empty() {
@@ -70,6 +75,16 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
     }
     stages.extend(join::stages(&hosts, &admission, &new_cluster.nodes));
     Ok(Step::stages(stages).collect())
+}
+
+/// The objection to hosts that have used this cluster, and have no quorum. They may be the only
+/// ones with its services, or have missed a lock-out.
+fn undecided(names: Vec<&String>) -> Option<Finding> {
+    let what = format!("it has no quorum, and another host has a different {CONF}");
+    let remedy = "to keep the cluster, start the host with the highest version and run there: \
+                  cluster replace NODE --overwrite; for a new one, move the file aside on the \
+                  named hosts only, and repeat this; in either case, then: cluster key revoke";
+    (!names.is_empty()).then(|| Finding::problem(names, what, remedy))
 }
 
 fn version(host: &Host) -> Option<u64> {

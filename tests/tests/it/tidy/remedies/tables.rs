@@ -257,6 +257,7 @@ pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
             ("health/src/remedy.rs", "cluster fence node"),
             ("access/check.rs", "cluster replace {}"),
             ("plan/setup.rs", "cluster replace NODE --overwrite"),
+            ("plan/setup.rs", "cluster key revoke"),
             ("cluster/apply.rs", "cluster witness add"),
             ("cluster/apply.rs", "cluster remove {}"),
         ],
