@@ -5,6 +5,7 @@ pub use crate::machine::recovery::{CheckStatus, HealthReport, Restarts, Verdict}
 use crate::machine::{Phase, Services};
 pub use crate::node_agent::fencing::set_fenced_in_vain;
 pub use crate::node_agent::promotion::{Promotions, Records};
+pub use crate::promotion::Record;
 use crate::promotion::{Obstacle, Presence};
 pub use crate::shell::events::log_entry;
 pub use crate::shell::replicated::Replicated;

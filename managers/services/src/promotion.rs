@@ -51,7 +51,8 @@ impl Record {
     }
 
     /// Whether the primary has yet to be seen running. It gets no rights from this record.
-    pub(crate) const fn is_tentative(&self) -> bool {
+    #[must_use]
+    pub const fn is_tentative(&self) -> bool {
         self.before.is_some()
     }
 

@@ -3,12 +3,13 @@
 //! disk or an older copy of it. In every fourth world, managers of release 0.4 are upgraded.
 //!
 //! Properties: an instance that has missed writes is promoted only after an operator's consent; a
-//! failover, a first start and a restart of all hosts need none; and the recommended command works.
+//! failover, a first start and a restart of all hosts need none, unless a promotion is unfinished;
+//! and the recommended command works.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use services::clones::ClonePolicy;
-use services::internal::{CONSENT, Promotions, Records};
+use services::internal::{CONSENT, Promotions, Record, Records};
 use services::machine::{Job, Operation};
 use services::node_agent::Input;
 use services::policy::{ClusterPolicy, Domain, Policy};
@@ -50,7 +51,8 @@ pub(crate) struct Database {
     writes: BTreeMap<u32, (u64, u64, Records)>,
     /// Hosts whose instance accepts writes.
     promoted: BTreeSet<u32>,
-    /// Hosts whose instance runs without replication, which its agent reports.
+    /// Hosts whose instance runs without replication, which its agent reports. As the manual
+    /// requires, the agent keeps its last answer while there is no primary.
     vetoed: BTreeSet<u32>,
     /// Hosts whose last pause was longer than [`MAX_PAUSE`].
     frozen: BTreeSet<u32>,
@@ -65,6 +67,11 @@ pub(crate) struct Database {
 impl Database {
     fn newest(&self) -> u64 {
         self.disks.values().map(|disk| disk.data).max().unwrap_or_default()
+    }
+
+    /// Whether a promotion has failed, or was interrupted before its success was on the disk.
+    fn has_unfinished_promotion(&self) -> bool {
+        self.disks.values().flat_map(|it| it.records.values()).any(Record::is_tentative)
     }
 
     pub(crate) fn records(&self, id: u32) -> Records {
@@ -94,12 +101,14 @@ impl World {
             let pause = self.rng.u64(1..pause);
             self.pass(pause);
         }
-        self.database().vetoed.clear();
+        let database = self.database();
+        database.vetoed.retain(|_| database.promoted.is_empty());
+        database.may_need_consent |= !database.vetoed.is_empty();
         ids.iter().for_each(|id| self.upgrade_manager(*id));
         self.make_peace();
         for _ in 0..3 {
             self.pass(RECOVERY / 2);
-            if self.database().may_need_consent {
+            if self.database().may_need_consent || self.database().has_unfinished_promotion() {
                 self.consent(ids[0]);
             }
             self.repair();
@@ -195,7 +204,7 @@ impl World {
             18 => self.break_instance(id),
             19 => self.request(id, PRIMARY, Operation::Relocate { target: None }),
             20 => self.confirm_off(id),
-            21 => {
+            21 if !self.database().promoted.is_empty() => {
                 let is_vetoed = self.database().vetoed.contains(&id);
                 set(&mut self.database().vetoed, id, !is_vetoed);
                 self.step_manager(id, Input::Nothing);

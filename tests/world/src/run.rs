@@ -136,13 +136,9 @@ const BUGS: [(&str, u64); 51] = [
 ];
 
 /// The same for the promotion of clones, with the seeds after [`FIRST_SEED`]. The unit tests of
-/// `services` plant further ones, whose effect a second rule hides in these worlds.
-const PROMOTION_BUGS: [(&str, u64); 4] = [
-    ("AbsentIsOlder", 0),
-    ("AnyRecordCounts", 8),
-    ("PermitUnchecked", 51),
-    ("PromotedBeforeStored", 104),
-];
+/// `services` plant further ones, which are too rare in these worlds, or hidden by a second rule.
+const PROMOTION_BUGS: [(&str, u64); 3] =
+    [("AbsentIsOlder", 0), ("AnyRecordCounts", 8), ("PermitUnchecked", 35)];
 
 /// Number of simulations for each bug.
 const SIMULATIONS: u64 = 1000;

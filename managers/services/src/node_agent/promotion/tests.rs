@@ -10,7 +10,7 @@ use common::replica::{Standing, announce};
 use super::{MAX_PAUSE, Promotions, Records};
 use crate::clones::ClonePolicy;
 use crate::machine::promotion::CONSENT;
-use crate::machine::{Job, Operation, Outcome, RULES, RULES_3, Request, Services, Ticket};
+use crate::machine::{Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Ticket};
 use crate::node_agent::{Action, Input, NodeAgent};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy};
 use crate::promotion::{Obstacle, Report};
@@ -24,6 +24,8 @@ struct Pair {
     now: Duration,
     /// The node on which promotions fail.
     broken: Option<u32>,
+    /// The node whose disk stores nothing.
+    stalled: Option<u32>,
 }
 
 impl Pair {
@@ -67,7 +69,9 @@ impl Pair {
             let agent = self.agents.get_mut(&id).unwrap();
             let actions = agent.step(now, &self.services, Standing::Acting, input);
             if let Some(promotions) = Promotions::of(agent) {
-                promotions.set_stored(promotions.records.clone());
+                if self.stalled != Some(id) {
+                    promotions.set_stored(promotions.records.clone());
+                }
                 for message in promotions.take_messages() {
                     self.services.on_message(id, message);
                 }
@@ -187,6 +191,17 @@ fn a_frozen_primary_makes_no_secondary_current() {
 }
 
 #[test]
+fn a_promotion_waits_for_its_record() {
+    let mut pair = Pair::new(RULES);
+    pair.stalled = Some(2);
+    pair.request(PRIMARY, Operation::Relocate { target: Some(2) });
+    assert_eq!(pair.services.services()[PRIMARY].phase, Phase::Starting);
+    pair.stalled = None;
+    pair.run([]);
+    assert_eq!(pair.services.services()[PRIMARY].phase, Phase::Started);
+}
+
+#[test]
 fn a_long_pause_discards_the_observations() {
     let mut pair = Pair::new(RULES);
     pair.request(PRIMARY, Operation::Disable);
@@ -202,7 +217,8 @@ fn a_primary_under_an_old_manager_is_recorded() {
 
 #[test]
 fn planted_bugs_are_found() {
-    let bugs: [(&str, fn()); 4] = [
+    let bugs: [(&str, fn()); 5] = [
+        ("PromotedBeforeStored", a_promotion_waits_for_its_record),
         ("RestartStaysCurrent", a_secondary_that_restarts_without_a_primary_is_not_current),
         ("LastForEver", a_former_primary_counts_as_a_secondary),
         ("ObservationsOutlast", a_long_pause_discards_the_observations),
