@@ -334,13 +334,14 @@ fn a_repeated_setup_copies_nothing_from_a_host_that_has_missed_a_version() {
     hosts[0].report.daemon.iter_mut().for_each(|it| it.quorate = false);
     assert_eq!(refused(setup(&asked, &hosts)), "iscsi1: it is a running node of cluster san");
     hosts[0].report.daemon = None;
-    let anew = ["iscsi1: cman_keygen -f", "iscsi1: write /etc/cluster/cluster.conf, mode 640:"];
-    assert_eq!(done(setup(&asked, &hosts))[..2], anew);
+    let first_steps =
+        ["iscsi1: cman_keygen -f", "iscsi1: write /etc/cluster/cluster.conf, mode 640:"];
+    assert_eq!(done(setup(&asked, &hosts))[..2], first_steps);
     // A changed text is neither lost nor copied.
     hosts[0].report.conf = Some(conf(3).replace("config_version=\"1\"", "config_version=\"5\""));
     assert!(refused(setup(&asked, &hosts)).starts_with("iscsi1: it has no quorum"));
     hosts[0].report.conf = None;
-    assert_eq!(done(setup(&asked, &hosts))[..2], anew);
+    assert_eq!(done(setup(&asked, &hosts))[..2], first_steps);
 }
 
 #[test]
