@@ -6,7 +6,8 @@
 //!
 //! - **Its node has watched.** The manager has been a quorate member since the instance was the
 //!   primary, and no other one was promoted. Or the instance ran beside the primary, and has not
-//!   stopped since. This is [`Report::is_current`], and allows a failover.
+//!   stopped since. This is [`Report::is_current`], and allows a failover. The replicated state can
+//!   show a primary that has stopped, so only its own manager can confirm that it ran beside one.
 //! - **All nodes agree.** Its node was the last primary according to its own [`Record`], and every
 //!   other node is there and has no later one. This allows a restart of all nodes.
 //!
@@ -15,6 +16,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use common::planted;
 use serde::{Deserialize, Serialize};
@@ -89,6 +91,10 @@ pub struct Report {
     pub(crate) is_current: bool,
     /// Why the agent forbids a promotion.
     pub(crate) veto: Option<String>,
+    /// Identifies the uninterrupted run of the local instance: its start, by the clock of the node.
+    pub(crate) run: Option<Duration>,
+    /// On the node of the primary: the runs of other nodes that it has seen beside the primary.
+    pub(crate) confirmed: BTreeMap<u32, Duration>,
 }
 
 /// The evidence of all nodes about one clone, and the decisions of operators.
@@ -137,7 +143,7 @@ impl Evidence {
         nodes: &BTreeSet<u32>,
         presence: impl Fn(u32) -> Presence,
     ) -> Option<Obstacle> {
-        let Some(Report { record, is_current, veto }) = self.reports.get(&node) else {
+        let Some(Report { record, is_current, veto, .. }) = self.reports.get(&node) else {
             return Some(Obstacle::Pending);
         };
         if self.consent == Some(node) {

@@ -68,6 +68,12 @@ fn no_instance_with_old_data_is_promoted() {
     expect_none(&failures(FIRST_SEED + seeds.start..FIRST_SEED + seeds.end));
 }
 
+/// A paused primary resumes and stops, and a secondary starts before the state shows that.
+#[test]
+fn a_primary_that_only_seems_to_run_makes_no_secondary_current() {
+    expect_none(&failures(FIRST_SEED + 341..FIRST_SEED + 342));
+}
+
 fn expect_none(failed: &BTreeMap<u64, String>) {
     if let Some(first) = failed.keys().next() {
         let list = failed.iter().map(|(seed, why)| format!("seed {seed}: {why}\n"));

@@ -261,10 +261,11 @@ fn messages_with_node_ids_as_keys_are_decoded() {
     let policy = crate::policy::ClusterPolicy { nodes: [(1, node)].into(), ..Default::default() };
     let mut record = crate::promotion::Record::default();
     record.promote(1);
+    let confirmed = [(2, std::time::Duration::from_nanos(7))].into();
     for message in [
         Message::Command(Command::Configure(Box::new(policy), 7)),
         Message::Health("service:db".to_owned(), HealthReport::Checks(None), 7),
-        Message::Report("service:db".to_owned(), Report { record, is_current: true, veto: None }),
+        Message::Report("service:db".to_owned(), Report { record, confirmed, ..Report::default() }),
     ] {
         let json = serde_json::to_vec(&message).expect("it can be serialised");
         assert_eq!(serde_json::from_slice::<Message>(&json).ok(), Some(message));

@@ -232,6 +232,10 @@ impl Services {
         if !self.is_free(name, goal) {
             return Err(Code::Fence);
         }
+        // A primary that has stopped can no longer confirm that the target has run beside it.
+        if self.promotion_refusal(name, goal) == Some(Refusal::Looking) {
+            return Err(Code::Again);
+        }
         self.cancel_failback(name, target);
         let Some(service) = self.services.get_mut(name) else { return Err(Code::NoService) };
         (service.goal, service.target, service.avoid) = (Goal::Run, Some(goal), owner);

@@ -49,8 +49,10 @@ struct Observed {
     /// Whether the state contains a report of this node from that time. An earlier state may be
     /// out of date.
     is_fresh: bool,
-    /// Generation of the local instance when it ran beside the primary, if it still runs.
-    followed: Option<u64>,
+    /// Generation of the local instance while it runs, and the time since which it has been seen.
+    run: Option<(u64, Duration)>,
+    /// Whether the instance has run beside the primary during that time.
+    has_followed: bool,
     /// Whether the local instance is or was the last primary.
     is_last: bool,
     /// Generation of the primary and time when this node last advanced the record.
@@ -63,7 +65,7 @@ impl Observed {
     /// Whether the local instance has missed no primary. A promotion that has not succeeded adds
     /// nothing to what was known before it.
     fn is_current(&self, record: Option<&Record>) -> bool {
-        self.is_last && !record.is_some_and(Record::is_tentative) || self.followed.is_some()
+        self.is_last && !record.is_some_and(Record::is_tentative) || self.has_followed
     }
 }
 
@@ -133,7 +135,9 @@ impl Promotions {
             let is_current = self.observe_clone(services, name, primary, veto.is_some());
             self.update_record(services, name, primary);
             let record = self.stored.get(name).cloned().unwrap_or_default();
-            let report = Report { record, is_current, veto };
+            let run = self.observed[name].run.map(|(_, since)| since);
+            let confirmed = self.confirmed_runs(services, name, primary);
+            let report = Report { record, is_current, veto, run, confirmed };
             if services.evidence(name).and_then(|it| it.reports.get(&self.me)) != Some(&report) {
                 needed.push(Message::Report(name.clone(), report));
             }
@@ -147,17 +151,39 @@ impl Promotions {
         let observed = self.observed.entry(name.to_owned()).or_default();
         let instance = all.instance_for(name, self.me).map(|(_, it)| it);
         let is_checked = |it: &&Service| it.phase == Phase::Started && !it.stopped && !it.frozen;
-        let generation = instance.filter(is_checked).filter(|_| !veto).map(|it| it.generation);
-        let report = all.evidence(name).and_then(|it| it.reports.get(&self.me));
-        observed.is_fresh |= report.is_some_and(|it| !it.is_current);
-        if observed.is_fresh && all.follows(name, self.me) {
-            observed.followed = generation;
-        } else if observed.followed != generation && !planted!(RestartStaysCurrent) {
-            observed.followed = None;
+        let report = |id: u32| all.evidence(name)?.reports.get(&id);
+        observed.is_fresh |= report(self.me).is_some_and(|it| !it.is_current);
+        let counts = observed.is_fresh && !veto;
+        let generation = instance.filter(is_checked).filter(|_| counts).map(|it| it.generation);
+        if observed.run.map(|(it, _)| it) != generation {
+            observed.run = generation.map(|it| (it, self.now));
+            observed.has_followed &= planted!(RestartStaysCurrent);
+        }
+        if let Some(((_, since), owner)) = observed.run.zip(primary.owner) {
+            let is_confirmed = owner == self.me
+                || all.presence(owner) == Presence::Old
+                || report(owner).is_some_and(|it| it.confirmed.get(&self.me) == Some(&since))
+                || planted!(RunUnconfirmed);
+            observed.has_followed |= is_confirmed && all.follows(name, self.me);
         }
         let is_last = primary.owner.or(primary.last_owner) == Some(self.me);
         observed.is_last &= is_last || planted!(LastForEver);
         observed.is_current(self.records.get(name))
+    }
+
+    /// The runs that other nodes report while the primary runs here.
+    fn confirmed_runs(
+        &self,
+        services: &Services,
+        name: &str,
+        primary: &Service,
+    ) -> BTreeMap<u32, Duration> {
+        let is_primary = self.observed[name].is_fresh && primary.owner == Some(self.me);
+        let reports = services.evidence(name).into_iter().flat_map(|it| &it.reports);
+        reports
+            .filter(|(id, _)| is_primary && **id != self.me && services.follows(name, **id))
+            .filter_map(|(id, report)| Some((*id, report.run?)))
+            .collect()
     }
 
     fn update_record(&mut self, services: &Services, name: &str, primary: &Service) {

@@ -26,6 +26,8 @@ struct Pair {
     broken: Option<u32>,
     /// The node whose disk stores nothing.
     stalled: Option<u32>,
+    /// The node whose manager takes no step.
+    paused: Option<u32>,
 }
 
 impl Pair {
@@ -66,6 +68,9 @@ impl Pair {
             self.now += Duration::from_millis(5);
             let now = Now { elapsed: self.now, unix: self.now.as_secs() };
             let (id, input) = inputs.pop_front().unwrap_or((1 + step % 2, Input::Nothing));
+            if self.paused == Some(id) {
+                continue;
+            }
             let agent = self.agents.get_mut(&id).unwrap();
             let actions = agent.step(now, &self.services, Standing::Acting, input);
             if let Some(promotions) = Promotions::of(agent) {
@@ -119,6 +124,20 @@ fn a_secondary_that_restarts_without_a_primary_is_not_current() {
     assert_eq!(pair.are_current(), [true, true]);
     pair.request("clone:db@node2", Operation::Restart);
     assert_eq!(pair.are_current(), [true, false]);
+}
+
+/// The state shows a running primary until its manager reports the opposite.
+#[test]
+fn a_secondary_is_current_only_after_the_manager_of_the_primary_has_seen_it() {
+    let mut pair = Pair::new(RULES);
+    pair.paused = Some(1);
+    pair.request("clone:db@node2", Operation::Restart);
+    assert_eq!(pair.are_current(), [true, false]);
+    pair.request(PRIMARY, Operation::Relocate { target: Some(2) });
+    assert_eq!(pair.services.services()[PRIMARY].phase, Phase::Started, "the move must wait");
+    pair.paused = None;
+    pair.run([]);
+    assert_eq!(pair.are_current(), [true, true]);
 }
 
 #[test]
@@ -217,7 +236,11 @@ fn a_primary_under_an_old_manager_is_recorded() {
 
 #[test]
 fn planted_bugs_are_found() {
-    let bugs: [(&str, fn()); 5] = [
+    let bugs: [(&str, fn()); 6] = [
+        (
+            "RunUnconfirmed",
+            a_secondary_is_current_only_after_the_manager_of_the_primary_has_seen_it,
+        ),
         ("PromotedBeforeStored", a_promotion_waits_for_its_record),
         ("RestartStaysCurrent", a_secondary_that_restarts_without_a_primary_is_not_current),
         ("LastForEver", a_former_primary_counts_as_a_secondary),
