@@ -171,6 +171,7 @@ impl Node {
     /// Like [`Replica::accept_loss`], for the lease table. The absent voters must be gone for good:
     /// otherwise there can be two leaders. Maps and machines need their own consent. The table
     /// records which of them exist, so with `join_only`, new ones need it from then on, too.
+    /// Cancel safe: a cancelled call may have given the consent, and can be repeated.
     pub async fn accept_loss(&self) {
         self.0.registry.overview.founding.on_consent();
         self.0.leases.table().accept_loss().await;

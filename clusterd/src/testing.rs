@@ -202,6 +202,12 @@ impl Cluster {
         self.shared.world().on_node(id, world::Running::close_all);
     }
 
+    /// Lets a further host run a second process under the id `node`. Calls address it as `host`.
+    #[cfg(test)]
+    pub(crate) fn make_twin(&self, host: u32, node: u32) {
+        self.shared.world().make_twin(host, node);
+    }
+
     /// Cuts the power of a node and deletes its `voters.json`.
     #[cfg(test)]
     pub(crate) fn delete_voters(&self, id: u32) {
@@ -316,7 +322,8 @@ impl Cluster {
         let timeout = Some(self.shared.peek().settings.failure_timeout);
         let failure_timeout = timeout.filter(|it| *it != DEFAULT_FAILURE_TIMEOUT);
         let options = Options { run_dir: None, failure_timeout, is_join_only };
-        let node = Node::new(Arc::new(host), id, world::CLUSTER, options).await;
+        let node_id = self.shared.peek().node_of(id);
+        let node = Node::new(Arc::new(host), node_id, world::CLUSTER, options).await;
         let node = node.expect("a simulated disk does not fail");
         lock(&self.nodes).insert(id, node.clone());
         node

@@ -4,6 +4,7 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -330,6 +331,38 @@ async fn a_start_succeeds_after_a_cancelled_one_and_after_a_dropped_node() {
             break;
         }
     }
+}
+
+#[tokio::test]
+async fn a_voter_that_restarts_with_another_failure_timeout_is_refused_and_logs_why() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
+    // With a single subscriber, `tracing` disables a line that another thread reaches first.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
+    let subscriber = tracing_subscriber::fmt().with_writer(Arc::new(log.reopen().unwrap()));
+    let _guard = tracing::subscriber::set_default(subscriber.finish());
+    let logged = || std::fs::read_to_string(log.path()).unwrap();
+    let settings = |id: u32| builder(15, 3).state_dir(dir.path().join(id.to_string()));
+    let (mut nodes, mut maps) = (Vec::new(), Vec::new());
+    for id in 1..=3 {
+        nodes.push(settings(id).start(id).await.unwrap());
+        maps.push(open(nodes.last().unwrap()).await);
+    }
+    put(&maps[0], 1, "tea").await;
+    limited(nodes.pop().unwrap().leave()).await;
+    let other = settings(3).failure_timeout(Duration::from_secs(4)).start(3).await.unwrap();
+    let map = open(&other).await;
+    let begin = std::time::Instant::now();
+    while !logged().contains("node 3 has other voters or another failure_timeout") {
+        assert!(map.get(&1).await.is_err(), "{}", logged());
+        assert!(begin.elapsed() < TIMEOUT, "{}", logged());
+    }
+    assert!(matches!(map.put(1, "milk".into()).await, Err(Error::Unavailable(_))));
+    assert_eq!(get(&maps[0], 1).await.as_deref(), Some("tea"));
+    assert!(!logged().contains("cman_tool"), "{}", logged());
+    // The remedy in the log.
+    limited(other.leave()).await;
+    let third = settings(3).start(3).await.unwrap();
+    assert_eq!(get(&open(&third).await, 1).await.as_deref(), Some("tea"));
 }
 
 #[tokio::test]

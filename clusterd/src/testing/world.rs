@@ -81,6 +81,8 @@ pub(super) struct Faults {
 
 /// A host, with everything that survives a crash.
 struct Machine {
+    /// The id under which the node runs. Only a twin has another one than its host.
+    node: u32,
     running: Option<Running>,
     /// Packets that wait while the node is paused; `None` while it runs.
     paused: Option<Vec<Input>>,
@@ -113,8 +115,8 @@ pub(super) struct World {
     pub(super) has_firewall: bool,
     start: Instant,
     machines: BTreeMap<u32, Machine>,
-    /// Packets by their time of arrival and a sequence number, with sender and receiver.
-    packets: BTreeMap<(Instant, u64), (NodeId, u32, Bytes)>,
+    /// Packets by their time of arrival and a sequence number, with both hosts and the sender.
+    packets: BTreeMap<(Instant, u64), (u32, u32, NodeId, Bytes)>,
     sent: u64,
     partitions: u32,
 }
@@ -143,6 +145,7 @@ impl World {
 
     fn machine(&mut self, id: u32) -> &mut Machine {
         self.machines.entry(id).or_insert_with(|| Machine {
+            node: id,
             running: None,
             paused: None,
             partition: 0,
@@ -199,6 +202,18 @@ impl World {
     pub(super) fn set_voters(&mut self, id: u32, voters: &[u32]) {
         assert!(voters.contains(&id), "the voters of node {id} must contain that node");
         self.machine(id).voters = voters.to_vec();
+    }
+
+    /// Lets a further host run the program of `node`, with an empty disk.
+    #[cfg(test)]
+    pub(super) fn make_twin(&mut self, host: u32, node: u32) {
+        let voters = self.machine(node).voters.clone();
+        let twin = self.machine(host);
+        (twin.node, twin.voters) = (node, voters);
+    }
+
+    pub(super) fn node_of(&mut self, host: u32) -> u32 {
+        self.machine(host).node
     }
 
     pub(super) fn disk(&mut self, id: u32) -> &mut Disk {
@@ -297,7 +312,7 @@ impl World {
         machine.boots += 1;
         let text = machine.disk.text.clone();
         let text = text.unwrap_or_else(|| member::first_text(&machine.voters, timeout));
-        let (me, config) = member::config(id, text, machine.boots, seed, machine.ring);
+        let (me, config) = member::config(machine.node, text, machine.boots, seed, machine.ring);
         machine.running = Some(Running::new(me, config, now, process, views));
         self.on_node(id, |_| ());
     }
@@ -314,17 +329,18 @@ impl World {
         let Faults { latency, max_packet, .. } = *self.faults(id);
         for (destination, packet) in packets {
             let fits = max_packet.is_none_or(|max| packet.len() <= max);
-            let is_receiver =
-                |to: &&u32| destination.node().map_or(**to != id, |node| node.get() == **to);
-            for &to in self.machines.keys().filter(is_receiver) {
-                let latency = latency + self.machines[&to].faults.latency;
+            let is_receiver = |(to, it): &(&u32, &Machine)| {
+                destination.node().map_or(**to != id, |node| node.get() == it.node)
+            };
+            for (&to, receiver) in self.machines.iter().filter(is_receiver) {
+                let latency = latency + receiver.faults.latency;
                 // The timers of tokio have a resolution of one millisecond.
                 let delay = if self.random.u8(..16) == 0 { 2 } else { 1 };
                 sent_at += self.byte_time * u32::try_from(packet.len()).unwrap_or(u32::MAX);
                 if self.random.f64() >= self.packet_loss && fits {
                     self.sent += 1;
                     let at = self.start + sent_at + latency + Duration::from_millis(delay);
-                    self.packets.insert((at, self.sent), (from, to, packet.clone()));
+                    self.packets.insert((at, self.sent), (id, to, from, packet.clone()));
                 }
             }
         }
@@ -336,8 +352,8 @@ impl World {
     fn step(&mut self) -> Instant {
         let now = Instant::now();
         while let Some(next) = self.packets.first_entry().filter(|next| next.key().0 <= now) {
-            let (from, to, bytes) = next.remove();
-            let partition = self.machine(from.get()).partition;
+            let (sender, to, from, bytes) = next.remove();
+            let partition = self.machine(sender).partition;
             let receiver = self.machine(to);
             receiver.received += bytes.len();
             let input = Input::Packet { from, bytes };

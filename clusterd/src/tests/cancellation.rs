@@ -86,8 +86,10 @@ fn a_node_that_drops_its_leader_and_leaves_hands_over_at_once() {
             drop(lead(cluster, 1).await);
             let mut views = cluster.node(1).views();
             let _ = timeout(patience, cluster.node(1).leave()).await;
-            expect_free(cluster, 2).await;
             while views.next().await.is_some() {}
+            // The program exits, so a release that is still in a queue is lost.
+            cluster.crash(1);
+            expect_free(cluster, 2).await;
         });
     }
 }

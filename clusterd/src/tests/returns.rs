@@ -72,13 +72,20 @@ fn a_loss_in_memory_ends_the_leases_from_before() {
 
 #[test]
 fn an_empty_founder_finds_its_cluster_before_it_founds_one() {
-    for (failure_timeout, pause) in [(300, 0), (300, 3000), (3000, 0)] {
+    for (failure_timeout, pause, cut) in [(300, 0, 0), (300, 3000, 200), (3000, 0, 0)] {
         let simulation = Simulation::new(1).failure_timeout(Duration::from_millis(failure_timeout));
         simulation.durable().run(async |cluster| {
             let _maps = grow(cluster).await;
             cluster.wipe(1);
             sleep(Duration::from_millis(pause)).await;
-            assert_eq!(value(&restart(cluster, 1).await, 1).await, Some(10));
+            // During the cut, the founder forms a ring of its own.
+            cluster.partition(&[1]);
+            let founder = restart(cluster, 1).await;
+            let heal = async {
+                sleep(Duration::from_millis(cut)).await;
+                cluster.heal();
+            };
+            assert_eq!(tokio::join!(value(&founder, 1), heal).0, Some(10));
         });
     }
 }
@@ -169,6 +176,29 @@ pub(super) fn a_standby_with_its_own_disk_gives_no_second_leader() {
         cluster.start(1).await;
         let second = lead(cluster, 2).await;
         first.inspect(|first| expect_order(first, &second));
+    });
+}
+
+/// A pod is replaced while the old one is cut off, but runs.
+#[test]
+pub(super) fn two_processes_under_one_id_give_no_second_leader() {
+    const TWIN: u32 = 11;
+    Simulation::new(3).durable().run(async |cluster| {
+        let [_a, b, c] = open_all(cluster).await;
+        let first = lead(cluster, 2).await;
+        cluster.partition(&[1, 2]);
+        cluster.make_twin(TWIN, 1);
+        let twin = restart(cluster, TWIN).await;
+        let (on_twin, on_third) = tokio::join!(try_lead(cluster, TWIN), try_lead(cluster, 3));
+        assert!(first.is_valid() && on_twin.is_none() && on_third.is_none());
+        assert_eq!(c.put(1, 11).await, Err(Error::Unavailable(Wait::StateLost)));
+        b.put(1, 10).await.unwrap();
+        cluster.crash(1);
+        cluster.heal();
+        assert_eq!(value(&twin, 1).await, Some(10));
+        let token = first.token();
+        first.resign().await;
+        assert!(lead(cluster, TWIN).await.token() > token);
     });
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use super::returns::{grow, lead, try_lead};
-use super::{open, restart, value};
+use super::{Numbers, open, restart, value};
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Wait};
 
@@ -181,6 +181,66 @@ fn absent_voters_are_removed_before_the_first_start() {
         power_cycle(cluster, 3, &[2, 3]).await;
         assert_eq!(voters(cluster, 2).await, [1, 2, 3]);
         lead(cluster, 2).await.resign().await;
+    });
+}
+
+/// Stores the value 10 on all voters and stops them. Then a majority starts with empty disks, and
+/// removes the last voter.
+async fn remove_the_last_copy(cluster: &Cluster, count: u32) -> Vec<Numbers> {
+    let mut maps = Vec::new();
+    for id in 1..=count {
+        maps.push(open(cluster, id).await);
+    }
+    maps[0].put(1, 10).await.unwrap();
+    // The next write records that the first one is committed.
+    maps[0].put(2, 20).await.unwrap();
+    sleep(SECOND).await;
+    (1..=count).for_each(|id| cluster.crash(id));
+    maps.clear();
+    for id in 1..=count / 2 + 1 {
+        cluster.wipe(id);
+        maps.push(restart(cluster, id).await);
+    }
+    sleep(3 * SECOND).await;
+    assert_eq!(cluster.node(1).status().waiting, Some(Wait::FirstStart));
+    cluster.node(1).remove_voter(count).await.unwrap();
+    maps
+}
+
+#[test]
+fn a_voter_with_a_state_that_returns_before_the_first_start_voids_a_removal() {
+    Simulation::new(5).durable().run(async |cluster| {
+        let mut maps = remove_the_last_copy(cluster, 5).await;
+        maps.extend([restart(cluster, 5).await, restart(cluster, 4).await]);
+        sleep(3 * SECOND).await;
+        for map in &maps {
+            assert!(matches!(map.put(1, 11).await, Err(Error::Unavailable(_))));
+        }
+        assert_eq!(voters(cluster, 5).await, [1, 2, 3, 4, 5]);
+        // The remedy of the guide.
+        (1..=3).for_each(|id| cluster.delete_voters(id));
+        for id in 1..=3 {
+            maps.push(restart(cluster, id).await);
+        }
+        let map = maps.last().unwrap();
+        assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
+        map.accept_loss().await;
+        assert_eq!(value(map, 1).await, Some(10));
+        assert_eq!(voters(cluster, 1).await, [1, 2, 3, 4, 5]);
+    });
+}
+
+#[test]
+fn a_removed_voter_that_returns_after_the_first_start_keeps_its_state_and_does_not_lead() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let maps = remove_the_last_copy(cluster, 3).await;
+        maps[0].put(1, 11).await.unwrap();
+        let leader = lead(cluster, 1).await;
+        let old = restart(cluster, 3).await;
+        assert!(try_lead(cluster, 3).await.is_none() && leader.is_valid());
+        assert!(matches!(old.put(1, 12).await, Err(Error::Unavailable(_))));
+        assert_eq!(old.get_local(&1).map(|it| it.value), Some(10));
+        assert_eq!(value(&maps[1], 1).await, Some(11));
     });
 }
 
