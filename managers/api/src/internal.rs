@@ -4,7 +4,7 @@ pub use fence::internal::{FENCING_LOG, LogEntry, SERVICE_LOG, read_events};
 pub use fence::tools::HostPaths;
 pub use services::internal::{
     CONSENT, Verdict, accepts_consent, awaits_evidence, check_verdict, is_primary, log_entry,
-    recent_restarts,
+    primary_of, recent_restarts, unsettled,
 };
 
 pub use crate::failures::{checks_text, restarts_text};

@@ -2,7 +2,8 @@
 //!
 //! The change is applied to a copy of the state machine of `rgmanager`, and all jobs that follow
 //! are assumed to succeed. Failover domains, dependencies, colocation and clones therefore count
-//! exactly as they will in the cluster. A probe that is already pending is assumed to hang.
+//! exactly as they will in the cluster. A probe that is already pending is assumed to hang, and
+//! a secondary that still starts is assumed not to be ready before the first change.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -109,14 +110,18 @@ pub fn forecast(view: &ServiceView, changes: &[Change]) -> Forecast {
     let pending = jobs(&view.services).into_iter().filter(|(_, _, job, _)| *job == Job::Look);
     let hanging = pending.map(|(node, service, ..)| (node, service)).collect();
     let mut services = view.services.clone();
-    complete_jobs(&mut services, &hanging);
+    let mut late = services.absent_secondaries();
+    complete_jobs(&mut services, &hanging, &late);
     let before = services.clone();
     let mut refusal = None;
     // No node has the id 0, but the view may be the result of another forecast.
     let tickets = (0..).map(|number| Ticket { node: 0, number }).filter(|it| !before.knows(*it));
     for (change, ticket) in changes.iter().zip(tickets) {
         apply(&mut services, view.me, change, ticket);
-        complete_jobs(&mut services, &hanging);
+        complete_jobs(&mut services, &hanging, &late);
+        if !std::mem::take(&mut late).is_empty() {
+            complete_jobs(&mut services, &hanging, &late);
+        }
         if let (Change::Operate(service, _), Some(reply)) = (change, services.reply(ticket))
             && !matches!(reply.code, Code::Success | Code::Runs)
             && !services.is_due_later(service)
@@ -179,10 +184,14 @@ pub fn is_probing(services: &Services, node: &str) -> bool {
     jobs(services).iter().any(|(id, _, job, _)| *job == Job::Look && is_there(*id))
 }
 
-/// Lets all jobs succeed, except the `hanging` probes.
-fn complete_jobs(services: &mut Services, hanging: &BTreeSet<(u32, String)>) {
+/// Lets all jobs succeed, except the `hanging` probes. No primary confirms the `late` secondaries.
+fn complete_jobs(
+    services: &mut Services,
+    hanging: &BTreeSet<(u32, String)>,
+    late: &BTreeSet<(String, u32)>,
+) {
     for _ in 0..=MAX_ROUNDS * services.services().len() {
-        services.assume_reports();
+        services.assume_reports(late);
         let mut due = jobs(services);
         due.retain(|(node, name, job, _)| {
             *job != Job::Look || !hanging.contains(&(*node, name.clone()))

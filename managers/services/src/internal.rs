@@ -28,6 +28,19 @@ pub fn awaits_evidence(services: &Services) -> bool {
     services.awaits_evidence()
 }
 
+/// The services that have to settle before the next instance or node may stop. Empty in a cluster
+/// without a promotable clone.
+#[must_use]
+pub fn unsettled(services: &Services) -> Vec<String> {
+    Vec::from_iter(services.unsettled())
+}
+
+/// The primary that runs with this instance or clone.
+#[must_use]
+pub fn primary_of<'s>(services: &'s Services, name: &str) -> Option<&'s String> {
+    services.primary_of(name)
+}
+
 /// The running instances whose agents forbid a promotion, with the reasons.
 #[must_use]
 pub fn vetoed_instances(services: &Services) -> Vec<(&String, String)> {

@@ -17,6 +17,8 @@ pub(super) enum Condition {
     Applied,
     /// None of these services is probed, started or stopped. Without names, this applies to all.
     Settled(Vec<String>),
+    /// Each primary could fail over: no instance starts or stops, and all that run are confirmed.
+    SecondariesReady,
     /// No service is left on a node, and the `moving` ones run again.
     Moved {
         node: String,
@@ -50,6 +52,7 @@ impl fmt::Display for Condition {
         match self {
             Self::Applied => f.write_str("rgmanager applies it"),
             Self::Settled(_) => f.write_str("no service is starting or stopping"),
+            Self::SecondariesReady => f.write_str("the secondaries are ready"),
             Self::Moved { node, .. } => write!(f, "the services of {node} have moved"),
             Self::Running(_) | Self::AllRunning => f.write_str("the services run"),
             Self::RunsOn(service, node) => write!(f, "{service} runs on {node}"),
@@ -89,6 +92,11 @@ impl Condition {
             }
             Self::Applied => applied(facts, view()?),
             Self::Settled(names) => settled(view()?, names),
+            Self::SecondariesReady => {
+                let view = view()?;
+                let unsettled = api::internal::unsettled(&view.services);
+                pending_if(view.acting && !unsettled.is_empty(), list(&unsettled))
+            }
             Self::Running(names) => running(facts, view()?, names),
             Self::RunsOn(service, node) => runs_on(facts, view()?, service, node),
             Self::AllRunning => {

@@ -69,12 +69,13 @@ pub(super) fn vacate(
 }
 
 /// Waits until a node is a member of the quorate cluster, and its resource manager runs if it
-/// `manages` services.
+/// `manages` services. Its instances can then take over from a primary.
 pub(super) fn await_return(facts: &Facts, node: &str, manages: bool) -> Vec<Step> {
     let mut steps = vec![Step::Wait(Condition::Member(node.to_owned()))];
     // Without an `rgmanager` on this host, there is no information about the others.
     if manages && facts.services != Err(Unknown::NotRunning) {
         steps.push(Step::Wait(Condition::Managed(vec![node.to_owned()])));
+        steps.extend(live::has_primary(facts).then_some(Step::Wait(Condition::SecondariesReady)));
     }
     steps
 }

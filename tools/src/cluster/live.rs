@@ -177,3 +177,9 @@ pub(super) fn location(facts: &Facts, name: &str) -> String {
         Some(_) | None => format!("{name} is {state}"),
     }
 }
+
+/// Whether the cluster is known to have a promotable clone.
+pub(super) fn has_primary(facts: &Facts) -> bool {
+    let mut clones = facts.services.iter().flat_map(|it| it.services.policies().clones.values());
+    clones.any(|it| it.primary.is_some())
+}

@@ -4,7 +4,7 @@
 //! checked, but never started, stopped or moved, and no node is fenced because of them. Only an
 //! agent that is already running completes its start or stop.
 
-use super::{Goal, LocalState, Phase, RULES_1, RULES_2, Service, Services};
+use super::{Goal, LocalState, Phase, RULES_1, RULES_2, RULES_4, Service, Services, shorten};
 use crate::policy::ClusterPolicy;
 
 impl Services {
@@ -81,5 +81,11 @@ impl Services {
             service.local_states.insert(owner, LocalState::Runs);
         }
         self.enter(name, Phase::Started, &format!("it failed during the maintenance: {words}"));
+        // The new generation must not count as running before a check has passed.
+        if self.rules >= RULES_4
+            && let Some(service) = self.services.get_mut(name)
+        {
+            service.on_unanswered(shorten(words.to_owned()), true, self.clock);
+        }
     }
 }

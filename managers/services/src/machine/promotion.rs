@@ -11,7 +11,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 use text::quote;
 
 use super::recovery::HealthReport;
-use super::{Command, Goal, LocalState, Operation, Phase, RULES_4, Request, Service, Services};
+use super::{
+    Command, Goal, Job, LocalState, Operation, Phase, RULES_4, Request, Service, Services,
+};
 use crate::placement::Refusal;
 use crate::promotion::{Evidence, Obstacle, Presence, Report};
 
@@ -235,19 +237,62 @@ impl Services {
         self.primaries().any(|(_, name)| self.present().any(|id| is_pending(name, id)))
     }
 
+    /// The services that have to settle before the next instance or node may stop without a risk
+    /// for a primary: those of clones that start or stop, and secondaries that are not confirmed.
+    pub(crate) fn unsettled(&self) -> BTreeSet<String> {
+        let primaries = || self.primaries().map(|(_, it)| it).filter(|it| !self.is_held(it));
+        if primaries().next().is_none() {
+            return BTreeSet::new();
+        }
+        // A probe may never end.
+        let jobs = crate::forecast::jobs(self).into_iter().filter(|it| it.2 != Job::Look);
+        let names = jobs.map(|(_, name, ..)| name);
+        let mut unsettled: BTreeSet<String> = names
+            .filter(|it| self.is_primary(it) || self.policies.clone_of(it).is_some())
+            .collect();
+        for (name, id) in primaries().flat_map(|name| self.present().map(move |id| (name, id))) {
+            if self.follows(name, id)
+                && self.promotion_obstacle(name, id) == Some(Obstacle::Pending)
+            {
+                unsettled.extend(self.instance_for(name, id).map(|(it, _)| it.clone()));
+            }
+        }
+        unsettled
+    }
+
+    /// The instances that do not run beside their primary: its name, and their node.
+    pub(crate) fn absent_secondaries(&self) -> BTreeSet<(String, u32)> {
+        let all = self.primaries().flat_map(|(_, name)| self.present().map(move |id| (name, id)));
+        let is_absent = |(name, id): &(&String, u32)| {
+            self.services.get(*name).is_some_and(|it| it.owner.is_some())
+                && !self.follows(name, *id)
+        };
+        all.filter(is_absent).map(|(name, id)| (name.clone(), id)).collect()
+    }
+
+    /// The primary that runs with this instance or clone.
+    pub(crate) fn primary_of(&self, name: &str) -> Option<&String> {
+        let clone = self.policies.clone_of(name).unwrap_or(name);
+        self.policies.clones.get(clone)?.primary.as_ref().map(|(primary, _)| primary)
+    }
+
     /// Adds the reports that the managers would send in this state, for a forecast. The absent
-    /// nodes are assumed never to have run a clone about which no report has arrived.
-    pub(crate) fn assume_reports(&mut self) {
+    /// nodes are assumed never to have run a clone about which no report has arrived. The
+    /// secondaries in `late` are not confirmed yet.
+    pub(crate) fn assume_reports(&mut self, late: &BTreeSet<(String, u32)>) {
         let names: Vec<String> = self.primaries().map(|(_, name)| name.clone()).collect();
         for name in names {
             let mut evidence = self.evidence.remove(&name).unwrap_or_default();
             evidence.is_new |= evidence.reports.is_empty();
             let last = self.services.get(&name).and_then(|it| it.owner.or(it.last_owner));
+            let confirms = !last.is_some_and(|id| self.unresponsive.contains(&id));
             for id in self.present() {
                 let report = evidence.reports.entry(id).or_default();
-                let runs = self.instance_for(&name, id).is_some_and(|it| it.1.owner.is_some());
+                let instance = self.instance_for(&name, id);
+                let runs = instance.is_some_and(|(_, it)| it.phase == Phase::Started);
                 report.is_current &= runs || last == Some(id);
-                report.is_current |= self.follows(&name, id);
+                let is_late = late.contains(&(name.clone(), id));
+                report.is_current |= confirms && !is_late && self.follows(&name, id);
             }
             self.evidence.insert(name.clone(), evidence);
             self.reconsider(&name);

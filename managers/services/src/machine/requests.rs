@@ -4,7 +4,8 @@
 //! not stopped for a relocation to a node that could not run it.
 
 use super::{
-    Code, Goal, LocalState, Operation, Phase, REMEMBERED, RULES_1, Reply, Request, Services, Waiter,
+    Code, Goal, LocalState, Operation, Phase, REMEMBERED, RULES_1, RULES_4, Reply, Request,
+    Services, Waiter,
 };
 use crate::placement::Refusal;
 
@@ -233,7 +234,8 @@ impl Services {
             return Err(Code::Fence);
         }
         // A primary that has stopped can no longer confirm that the target has run beside it.
-        if self.promotion_refusal(name, goal) == Some(Refusal::Looking) {
+        let is_guarded = self.rules >= RULES_4 && self.is_primary(name);
+        if is_guarded && self.instance_refusal(name, goal) == Some(Refusal::Looking) {
             return Err(Code::Again);
         }
         self.cancel_failback(name, target);

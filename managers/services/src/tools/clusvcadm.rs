@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal, Write};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use common::terminal::Printable;
 use fence::tools::HostPaths;
@@ -16,6 +16,9 @@ use crate::shell::control::{Answer, Asker, ControlRequest, View};
 /// Interval between checks of a pending request. The reason for the delay is printed whenever it
 /// has changed.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Time for which the restart of an instance waits for the other ones.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 const USAGE: &str = "\
 usage: clusvcadm [command]
@@ -281,7 +284,9 @@ fn request_clone(
     let mut manager = Asker::open(&paths.run_dir)?;
     let mut failures = Vec::new();
     for name in instances {
-        let (code, _) = request(&mut manager, name, wish, paths, err)?;
+        let is_ready = wish != Operation::Restart || await_secondaries(paths, err)?;
+        let code =
+            if is_ready { request(&mut manager, name, wish, paths, err)?.0 } else { Code::Again };
         // The instance of an absent node is enabled now, and starts when the node returns.
         let is_due = enables && look(&mut manager)?.services.is_due_later(name);
         if !matches!(code, Code::Success | Code::Runs) && !is_due {
@@ -297,6 +302,23 @@ fn request_clone(
         explain(&look(&mut manager)?, name, code, err)?;
     }
     Ok(number.cast_unsigned())
+}
+
+/// Waits until each primary could fail over. Returns `false` after a timeout.
+fn await_secondaries(paths: &HostPaths, err: &mut dyn Write) -> io::Result<bool> {
+    let (mut manager, start) = (Asker::open(&paths.run_dir)?, Instant::now());
+    let mut answer = manager.look(&ControlRequest::Follow)?;
+    manager.set_reply_timeout(Some(SETTLE_TIMEOUT))?;
+    while let Answer::Services(view) = answer {
+        let Some(awaited) = view.services.unsettled().pop_first() else { return Ok(true) };
+        let Some(next) = manager.next_answer().ok().filter(|_| start.elapsed() < SETTLE_TIMEOUT)
+        else {
+            writeln!(err, "clusvcadm: no instance restarts while {awaited} is not ready")?;
+            break;
+        };
+        answer = next;
+    }
+    Ok(false)
 }
 
 /// Reads the state of the services from `rgmanager`.

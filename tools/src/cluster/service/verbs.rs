@@ -4,8 +4,8 @@
 //! service, and all others that the request has affected.
 
 use api::forecast::Change;
-use api::internal::{checks_text, recent_restarts, restarts_text};
-use api::{Facts, Goal, Operation, Phase, ServiceRecord};
+use api::internal::{checks_text, primary_of, recent_restarts, restarts_text};
+use api::{Facts, Goal, Operation, Phase, ServiceRecord, ServiceView};
 use health::duration;
 use jiff::Timestamp;
 use serde_json::json;
@@ -66,14 +66,16 @@ pub(in crate::cluster) fn plan(
         Verb::Freeze => !it.frozen,
         Verb::Unfreeze => it.frozen,
     };
-    let names: Vec<String> = parts(view, &name).filter(is_needed).map(|it| it.0.clone()).collect();
-    let changes = names.iter().map(|name| Change::Operate(name.clone(), operation));
-    let effects = gate::check(cluster, facts, &changes.collect::<Vec<_>>(), force)?;
+    let primary = primary_of(&view.services, &name).filter(|_| is_clone && verb == Verb::Restart);
+    let names = in_order(view, parts(view, &name).filter(is_needed), primary);
+    let changes = Vec::from_iter(names.iter().map(|it| Change::Operate(it.clone(), operation)));
+    let effects = gate::check(cluster, facts, &changes, force)?;
     let mut plan = Plan { effects, ..Plan::default() };
     if matches!(verb, Verb::Enable | Verb::Disable) {
         make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan)?;
     }
-    plan.steps.extend(requests(&names, operation, is_clone));
+    let waits = is_clone && verb == Verb::Restart && live::has_primary(facts) && !force;
+    plan.steps.extend(requests(&names, operation, is_clone, waits));
     plan.steps
         .extend(target.map(|it| Step::Wait(Condition::RunsOn(name.clone(), it.name.clone()))));
     let mut expected = gate::expected(&plan.effects);
@@ -89,9 +91,25 @@ pub(in crate::cluster) fn plan(
     Ok(Plan { recovery, ..with_closing(plan, name, verb) })
 }
 
-fn requests(names: &[String], operation: Operation, is_clone: bool) -> Vec<Step> {
+/// The names of the parts. The instance with the `primary` is last, so that this moves only once.
+fn in_order<'v>(
+    view: &ServiceView,
+    parts: impl Iterator<Item = (&'v String, &'v ServiceRecord)>,
+    primary: Option<&String>,
+) -> Vec<String> {
+    let owner = primary.and_then(|it| view.services.services().get(it)?.owner);
+    let mut parts = Vec::from_iter(parts);
+    parts.sort_by_key(|(_, it)| owner.is_some() && it.owner == owner);
+    parts.into_iter().map(|(name, _)| name.clone()).collect()
+}
+
+/// With `waits`, each request waits until the primaries could fail over.
+fn requests(names: &[String], operation: Operation, is_clone: bool, waits: bool) -> Vec<Step> {
     let settled = || Step::Wait(Condition::Settled(names.to_vec()));
-    let one_by_one = || names.iter().map(|name| Step::Operate(vec![name.clone()], operation));
+    let request = |name: &String| {
+        let wait = waits.then_some(Step::Wait(Condition::SecondariesReady));
+        wait.into_iter().chain([Step::Operate(vec![name.clone()], operation)])
+    };
     if names.is_empty() {
         Vec::new()
     } else if operation == Operation::Disable {
@@ -102,7 +120,7 @@ fn requests(names: &[String], operation: Operation, is_clone: bool) -> Vec<Step>
         vec![step(names.to_vec(), operation)]
     } else {
         // A failed restart ends the command, so that the other instances keep running.
-        std::iter::once(settled()).chain(one_by_one()).collect()
+        std::iter::once(settled()).chain(names.iter().flat_map(request)).collect()
     }
 }
 

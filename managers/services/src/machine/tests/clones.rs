@@ -100,7 +100,7 @@ impl Cluster {
         let generation = self.services.services()[service].generation;
         let done = Done { service: service.to_owned(), generation, result, at: 1 };
         self.services.on_command(node, Command::Done(done));
-        self.services.assume_reports();
+        self.services.assume_reports(&BTreeSet::new());
     }
 
     /// The jobs that end by themselves.
@@ -267,6 +267,47 @@ fn a_consent_that_leads_to_no_start_expires() {
         end(&mut cluster);
         assert_eq!(cluster.services.evidence[PRIMARY].consent, None);
         assert_eq!(cluster.services.services()[PRIMARY].target, None);
+    }
+}
+
+#[test]
+fn a_primary_that_is_found_broken_in_maintenance_mode_has_no_secondaries() {
+    let mut cluster = Cluster::started();
+    cluster.configure(|it| it.maintenance = true);
+    assert!(cluster.services.follows(PRIMARY, 2));
+    cluster.report(3, PRIMARY, Outcome::Broken("only its address is up".to_owned()));
+    assert!(!cluster.services.follows(PRIMARY, 2));
+}
+
+#[test]
+fn a_forecast_assumes_no_confirmation_by_a_manager_that_hangs() {
+    for hangs in [false, true] {
+        let mut services = Cluster::started().services;
+        for id in [1, 2] {
+            services.on_message(id, Message::Report(PRIMARY.to_owned(), Report::default()));
+        }
+        services.unresponsive.extend(hangs.then_some(3));
+        let view = View { services, me: 1, members: vec![1, 2, 3], acting: true };
+        let is_stranded = forecast(&view, &[Change::Fence(3)]).stranded().next().is_some();
+        assert_eq!(is_stranded, hangs);
+    }
+}
+
+#[test]
+fn a_forecast_does_not_count_on_a_secondary_that_still_starts() {
+    for (starting, is_stranded) in [(&[1][..], false), (&[1, 2], true)] {
+        let mut cluster = Cluster::started();
+        let evidence = cluster.services.evidence.get_mut(PRIMARY).unwrap();
+        evidence.reports.values_mut().for_each(|it| it.record.promote(3));
+        for id in starting {
+            cluster.ask(&instance(*id), Operation::Restart);
+        }
+        let (services, members) = (cluster.services, vec![1, 2, 3]);
+        let view = View { services, me: 1, members, acting: true };
+        for change in [Change::Leave(3), Change::Standby(3, true), Change::Fence(3)] {
+            let predicted = forecast(&view, &[change]);
+            assert_eq!(predicted.stranded().next().is_some(), is_stranded, "{starting:?}");
+        }
     }
 }
 

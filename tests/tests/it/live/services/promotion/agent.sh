@@ -1,6 +1,7 @@
 #!/bin/sh
 # A promotable OCF agent that logs its actions in a directory of all hosts. With a file veto.HOST,
 # a secondary must not be promoted. A demotion restarts the instance, as that of PostgreSQL does.
+# With a file slow, a start takes some seconds, and a promotion longer.
 dir=$OCF_RESKEY_dir
 role=$dir/role.$(cat /proc/sys/kernel/random/boot_id)
 case $1 in
@@ -15,9 +16,15 @@ monitor)
     [ "$status" = 0 ] && [ -e "$dir/veto.$(hostname)" ] && echo "it lags" >&2 && exit 190
     exit "$status"
     ;;
-start) echo 0 >"$role" ;;
+start)
+    [ ! -e "$dir/slow" ] || sleep 5
+    echo 0 >"$role"
+    ;;
 stop) rm -f "$role" ;;
-promote) echo 8 >"$role" ;;
+promote)
+    [ ! -e "$dir/slow" ] || sleep 8
+    echo 8 >"$role"
+    ;;
 demote)
     rm "$role"
     # Longer than the interval of the monitor.

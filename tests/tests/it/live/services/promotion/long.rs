@@ -119,6 +119,42 @@ fn a_restored_or_wiped_host_is_no_proof() {
 }
 
 #[test]
+fn a_restart_of_the_whole_clone_needs_no_consent() {
+    with_site(true, |site| {
+        site.rack.on(&[0, 1, 2]);
+        site.until_healthy(0);
+        site.ok(0, &format!("touch {}/slow", site.dir));
+        site.ok(0, "cluster service restart clone:db");
+        site.until_healthy(1);
+        site.ok(0, &format!("rm {}/slow", site.dir));
+        site.ok(0, "clusvcadm -R clone:db");
+        site.until_healthy(0);
+    });
+}
+
+#[test]
+fn a_move_and_a_standby_are_refused_while_the_secondary_still_starts() {
+    with_site(true, |site| {
+        site.rack.on(&[0, 1, 2]);
+        site.until_healthy(0);
+        site.ok(0, &format!("touch {}/slow", site.dir));
+        for (old, new, line) in [(1, 2, "service move db iscsi2"), (2, 1, "standby iscsi2")] {
+            site.actions();
+            site.ok(0, &format!("clusvcadm -R clone:db@iscsi{new} >/dev/null 2>&1 &"));
+            site.until(0, &format!("clustat | grep -E 'clone:db@iscsi{new} .* starting'"));
+            site.ok(0, &format!("clusvcadm -r db -m iscsi{new} | grep 'try again'"));
+            site.ok(0, &format!("cluster {line}; test $? = 3"));
+            site.until_healthy(old - 1);
+            site.ok(0, &format!("cluster {line}"));
+            let order = [("stop", new), ("start", new), ("demote", old), ("promote", new)];
+            let mut actions = site.actions();
+            actions.retain(|it| *it != format!("stop iscsi{old}"));
+            assert_eq!(actions, order.map(|(action, id)| format!("{action} iscsi{id}")));
+        }
+    });
+}
+
+#[test]
 fn the_rule_holds_beside_a_manager_of_release_0_4() {
     let Some(former) = lab::programs().and_then(|_| built("0.4.0")) else { return };
     with_site(false, |site| {
