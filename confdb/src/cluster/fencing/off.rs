@@ -4,8 +4,8 @@
 //! a fencing repeats a wrong report instead of correcting it, and a report may only end the wait
 //! for a silent node if it means that the machine has no power.
 //!
-//! The table follows from the source of `fence-agents` 4.12.1. A test of the crate `fence` compares
-//! it with the installed agents, and generates the table in `docs/fencing.md`.
+//! The table follows from the source of `fence-agents` 4.12.1 and 4.16.0. A test of the crate
+//! `fence` compares it with the installed agents, and generates the table in `docs/fencing.md`.
 
 use self::Off::{
     Migrated, Misread, NoAccess, NoPower, NoStatus, NotOn, NotSeen, Suspended, Watchdog,
@@ -65,6 +65,7 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_aliyun", Suspended, "Aliyun"),
     ("fence_alom", Misread, "Sun ALOM"),
     ("fence_amt", Suspended, "for AMT"),
+    ("fence_amt_ws", Suspended, "for AMT"),
     ("fence_apc", NoPower, ""),
     ("fence_apc_snmp", NotOn, ""),
     ("fence_aws", Suspended, "for AWS"),
@@ -82,9 +83,11 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_drac5", NoPower, ""),
     ("fence_dummy", NotSeen, "Dummy fence agent"),
     ("fence_eaton_snmp", NoPower, ""),
+    ("fence_eaton_ssh", Misread, "Eaton ePDU G3 over SSH"),
     ("fence_ecloud", NotSeen, "eCloud"),
     ("fence_emerson", NotOn, ""),
     ("fence_eps", NoPower, ""),
+    ("fence_epsr2", NoPower, ""),
     ("fence_evacuate", NotSeen, "resurrection of OpenStack"),
     ("fence_gce", NoPower, ""),
     ("fence_hds_cb", NoPower, ""),
@@ -121,8 +124,10 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_lpar", Migrated, "IBM LPAR"),
     ("fence_mpath", NoAccess, "multipath persistent reservation"),
     ("fence_netio", NoPower, ""),
+    ("fence_nutanix_ahv", Suspended, "Nutanix AHV"),
     ("fence_openstack", NoPower, ""),
     ("fence_ovh", NoStatus, ""),
+    ("fence_ovm", Suspended, "Oracle VM"),
     ("fence_powerman", NoPower, ""),
     ("fence_pve", Suspended, "Proxmox"),
     ("fence_raritan", NoPower, ""),

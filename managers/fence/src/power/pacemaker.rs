@@ -134,3 +134,27 @@ fn publish(checks: &BTreeMap<u32, LastCheck>, trusted: &watch::Sender<Trusted>) 
         checks.iter().filter_map(|(id, it)| Some((*id, it.passed.clone()?))).collect();
     trusted.send_if_modified(|old| std::mem::replace(old, new) != *old);
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Plan, Subject, check_node};
+
+    /// Both agents report that the node has power.
+    #[tokio::test]
+    async fn the_power_state_of_a_guest_is_not_watched() {
+        let dir = tempfile::tempdir().unwrap();
+        for (name, is_watched) in [("fence_own", true), ("fence_virsh", false)] {
+            let agent = dir.path().join(name);
+            std::os::unix::fs::symlink("/bin/true", &agent).unwrap();
+            let text = format!(
+                "<cluster><clusternodes><clusternode name='a' nodeid='1'><fence><method name='m'>\
+                 <device name='d'/></method></fence></clusternode></clusternodes><fencedevices>\
+                 <fencedevice name='d' agent='{}' trust_status='1'/></fencedevices></cluster>",
+                agent.display()
+            );
+            let plan = Plan::read(&confdb::load::xml::load("cluster.conf", text.as_bytes()).tree);
+            let subject = Subject { node: plan.nodes[0].clone(), incarnation: 1 };
+            assert_eq!(check_node(&plan, subject).await.passed.is_some(), is_watched, "{name}");
+        }
+    }
+}

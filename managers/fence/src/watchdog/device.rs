@@ -71,7 +71,6 @@ impl Device {
         let (has_magic_close, identity) =
             ioctl::support(&file).map_err(|why| format!("{name} is no watchdog: {why}"))?;
         let ipmi = Ipmi::of(&identity, Path::new(ipmi::PARAMETERS));
-        let has_magic_close = has_magic_close || ipmi.is_some();
         Ok(Self { file, path: path.to_owned(), has_magic_close, ipmi, holder: None })
     }
 
@@ -82,7 +81,7 @@ impl Device {
     /// The driver is unsuitable, or refuses the timeout. The watchdog is still running.
     pub fn arm(&mut self, timeout: Duration, run_dir: &Path) -> Result<Duration, String> {
         let name = self.path.display();
-        if !self.has_magic_close && !self.is_nowayout() {
+        if !self.has_magic_close && self.ipmi.is_none() && !self.is_nowayout() {
             return Err(format!(
                 "the driver of {name} stops it when fenced is killed (no magic close); load the \
                  driver with nowayout=1, or use another watchdog"

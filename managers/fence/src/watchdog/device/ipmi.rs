@@ -45,7 +45,24 @@ impl Ipmi {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use super::super::Device;
     use super::{Ipmi, fs};
+
+    /// The device is a plain file, so the first ioctl fails.
+    #[test]
+    fn only_this_driver_is_armed_without_a_declared_magic_close() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("action"), "reset\n").unwrap();
+        for (identity, reason) in [("IPMI", "cannot be set to 5 s"), ("other", "no magic close")] {
+            let (file, path) = (tempfile::tempfile().unwrap(), "watchdog".into());
+            let ipmi = Ipmi::of(identity.as_bytes(), dir.path());
+            let mut device = Device { file, path, has_magic_close: false, ipmi, holder: None };
+            let why = device.arm(Duration::from_secs(5), dir.path()).unwrap_err();
+            assert!(why.contains(reason), "{identity}: {why}");
+        }
+    }
 
     #[test]
     fn the_driver_is_accepted_only_if_it_stops_the_host() {
