@@ -197,6 +197,7 @@ impl Session<'_, '_, '_> {
         if !pending.is_empty() && has_ssh() {
             plan.steps.push(self.exchange_keys(remote, &nodes, &conf).only_if_used().into());
             plan.steps.push(self.lock_out(remote, here, &conf, pending));
+            plan.steps.push(super::access::check::warn_of_own_lines(remote, &here.name));
             plan.recovery = "to lock the old hosts out: cluster key revoke".to_owned();
         } else if !pending.is_empty() {
             // After an earlier drop, the present key may be the new one already.

@@ -9,6 +9,7 @@ use text::quote;
 use super::ssh::{APPLIED, Output, Survey};
 use super::witness::{Witness, clients};
 use super::{AccessList, State, ring};
+use crate::cluster::command::Step;
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::host_report::Host;
 use crate::cluster::remote::Remote;
@@ -90,6 +91,17 @@ fn own_lines(host: &str, output: &Output, access: &AccessList) -> Vec<Finding> {
         (!lines.is_empty()).then(|| Finding::warning([host], what, remedy))
     };
     access.dropped.iter().filter_map(finding).collect()
+}
+
+/// The step that names those lines on all members, for a command that ends without a check.
+pub(in crate::cluster) fn warn_of_own_lines(remote: &Remote, here: &str) -> Step {
+    let (remote, here) = (remote.clone(), here.to_owned());
+    Step::later(move |_| {
+        let state = State::of(&remote, &here)?;
+        let found = Survey::all(&remote, &Vec::from_iter(state.members), &[]);
+        let lines = found.iter().flat_map(|(host, it)| own_lines(host, &it.output, &state.list));
+        Ok(lines.map(Step::Warn).collect())
+    })
 }
 
 /// Members whose access is that of release 0.4, or suspended.

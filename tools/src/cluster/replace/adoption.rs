@@ -15,6 +15,7 @@ use text::quote;
 use super::machine::{self, Machine, Phase};
 use super::packages::Packages;
 use super::{ReplaceOptions, copies, host_keys};
+use crate::cluster::access::check::warn_of_own_lines;
 use crate::cluster::access::lock_out;
 use crate::cluster::backend::RealCluster;
 use crate::cluster::command::{Checked, Plan, Status, Step};
@@ -55,8 +56,8 @@ impl Session<'_, '_, '_> {
         let node = &options.node;
         let cluster = RealCluster::new(adoption.remote.clone());
         let recovery = format!(
-            "{node} gets no services until it is complete: fix the problem, then run the command \
-             again, which continues here"
+            "{node} gets no services until it is complete, and its old host may still get in: fix \
+             the problem, then run the command again, which continues here"
         );
         let ReplaceOptions { seconds, change_options, .. } = *options;
         let step_options = StepOptions { dry_run: change_options.dry_run, seconds };
@@ -166,6 +167,7 @@ impl<'a> Adoption<'a> {
         if let Ok((here, conf)) = self.planner.local_host(&[]) {
             steps.step(self.planner.replace_keys(&self.remote, &conf, [node, node]))?;
             steps.step(self.planner.lock_out(&self.remote, &here, &conf, vec![node.clone()]))?;
+            steps.step(warn_of_own_lines(&self.remote, &here.name))?;
         }
         if !self.was_standby {
             steps.step(Step::Set(standby(node, false)))?;

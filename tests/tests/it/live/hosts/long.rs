@@ -1,6 +1,7 @@
 //! Hosts that were dropped get no key, log-in or vote. The hosts use the plain `ssh`, and each has
 //! its own host key and home directory of root.
 
+mod members_off;
 mod old_texts;
 mod setups;
 
@@ -476,7 +477,8 @@ fn the_lines_of_the_administrator_stay_and_destroy_leaves_no_secret() {
     (1..=3).for_each(|host| drop(site.ok(host, secrets)));
     let left = "find /etc/cluster /etc/corosync/qdevice /var/lib/cluster/files -type f |
         grep -v lock; grep -s ' clusterd:[nw]' ~/.ssh/authorized_keys ~/.ssh/known_hosts; :";
-    site.ok(1, "cluster remove node3");
+    let removed = site.ok(1, "cluster remove node3");
+    assert!(removed.contains("node2: the old host of node3 can still log in there"), "{removed}");
     assert_eq!(site.ok(3, left), "/etc/cluster/cluster.conf.removed\n");
     site.ok(2, "! test -e /var/lib/cluster/files/hosts/node3");
     site.ok(2, "cluster destroy web");

@@ -30,9 +30,11 @@ const NODE: &str = "apt-get -qy install --no-install-recommends /root/1/*.deb &&
                     cp /root/conf/* /etc/cluster && systemctl start --no-block cman.target";
 
 /// Parts of the third host that a new machine cannot get: a package that no repository has, and
-/// settings of a network card. `memcached` is there as a recommended package.
+/// settings of a network card. `memcached` is there as a recommended package. A file of a package
+/// is removed.
 const SPECIAL: &str = r"set -e
 apt-mark auto memcached
+rm /etc/nginx/sites-enabled/default
 mkdir -p /root/tool/DEBIAN /etc/network/interfaces.d
 printf 'Package: site-tool\nVersion: 1\nArchitecture: all\nMaintainer: none\nDescription: empty\n' \
     >/root/tool/DEBIAN/control
@@ -71,6 +73,7 @@ fn cluster(scratch: &Path) -> Option<Machines> {
     let _ = hosts.run_ok(0, "ssh-keyscan iscsi2 iscsi3 >/root/.ssh/known_hosts");
     (0..3).for_each(|host| hosts.until(host, "cluster-files status | grep '^etc: '"));
     let _ = run(&hosts, 2, INSTALL);
+    let _ = run(&hosts, 2, "cluster-files push --force");
     let _ = run(&hosts, 2, SPECIAL);
     hosts.until(2, "clustat | grep 'iscsi3 .* started' && systemctl is-active nginx");
     let _ = run(&hosts, 2, "cluster-files push --force");
@@ -165,6 +168,7 @@ fn one_command_turns_a_blank_machine_into_a_replacement() {
     assert!(output.contains("\nservice:site runs on iscsi3\n"), "{output}");
     let _ = hosts.run_ok(2, &format!("{PAGE} && systemctl is-active memcached && ! {STANDBY}"));
     let _ = hosts.run_ok(2, "apt-mark showauto | grep memcached && ! systemctl is-enabled nginx");
+    let _ = hosts.run_ok(2, "! test -L /etc/nginx/sites-enabled/default");
     assert_eq!(hosts.run_ok(0, &format!("ssh -o BatchMode=yes iscsi3 {IDENTITY}")), identity);
     // The daemon leaves the processor and the disk to the ring.
     let priority = "pid=$(pidof cluster-files); echo $(ps -o ni= $pid) $(ionice -p $pid)";

@@ -29,3 +29,54 @@ fn a_new_cluster_on_fewer_hosts_warns_of_the_one_that_keeps_the_key() {
     site.ok(1, "cp /etc/cluster/key /run && cluster key revoke && ! cmp /run/key /etc/cluster/key");
     assert!(!site.has_shell(3, 1));
 }
+
+/// `node2` has the files of another cluster, and the other hosts have used this one.
+fn with_a_foreign_host() -> Option<Site> {
+    let site = Site::new(3)?;
+    site.authorize(1, &[2, 3]);
+    site.ok(1, "cluster setup web node1 node2 node3 && cp /etc/cluster/key /run");
+    (1..=3).for_each(|host| drop(site.ok(host, "cman_tool -w leave force")));
+    site.ok(2, "sed -i 's/name=.web./name=\"other\"/' /etc/cluster/cluster.conf");
+    let refused = site.exits(3, 1, "cluster setup web node1 node2 node3 --overwrite");
+    assert!(refused.contains("cluster replace NODE --overwrite; for a new one, move"), "{refused}");
+    Some(site)
+}
+
+#[test]
+fn a_setup_that_must_guess_names_how_to_keep_the_cluster() {
+    let _alone = lab::alone();
+    let Some(site) = with_a_foreign_host() else { return };
+    site.ok(1, super::START);
+    site.ok(3, super::START);
+    site.ok(1, "cluster wait node1 node3 && cluster replace node2 --overwrite");
+    site.ok(1, "cluster key revoke && ! cmp /run/key /etc/cluster/key && cluster check");
+    site.await_members(2, 3);
+}
+
+#[test]
+fn a_setup_that_must_guess_names_how_to_make_a_new_cluster() {
+    let _alone = lab::alone();
+    let Some(site) = with_a_foreign_host() else { return };
+    for host in [1, 3] {
+        site.ok(host, "mv /etc/cluster/cluster.conf /run");
+    }
+    site.ok(1, "cluster setup web node1 node2 node3 --overwrite");
+    site.ok(1, "cluster key revoke && ! cmp /run/key /etc/cluster/key && cluster check");
+    site.await_members(2, 3);
+}
+
+#[test]
+fn apply_names_the_lines_of_the_administrator_that_let_a_dropped_host_in() {
+    let _alone = lab::alone();
+    let Some(mut site) = Site::new(3) else { return };
+    site.authorize(1, &[2, 3]);
+    site.authorize(3, &[2]);
+    site.ok(1, "cluster setup web node1 node2 node3");
+    site.switch_off(3);
+    site.await_members(1, 2);
+    let text = format!("cluster config show >/run/two && {} /run/two", super::WITHOUT_NODE);
+    let output = site.ok(1, &format!("{text} && cluster apply /run/two"));
+    let line = "WARNING node2: the old host of node3 can still log in there: /var/lib/root/.ssh/\
+                authorized_keys:2";
+    assert!(output.contains(line), "{output}");
+}
