@@ -5,7 +5,7 @@
 //! [`plan`] draws the steps from a seed, the [`operator`] carries them out on the [`site`], and the
 //! [`oracle`] checks the properties after each one. `life/root` has the files of the hosts.
 //!
-//! `SEEDS=A..B` selects the lives. `CLUSTER_FORMER` names an earlier release to test instead.
+//! `SEEDS=A..B` selects the lives.
 
 mod log;
 mod operator;
@@ -23,6 +23,7 @@ use lab::internal::Template;
 
 use self::log::Log;
 use self::operator::Operator;
+use self::oracle::Property;
 use self::plan::Step::{Cut, Edit, Migrate, Move, Remove, Replace, Shutdown, Start, StopAll};
 use self::plan::{LONG_TOKEN, Life, Removal, Stop};
 use self::site::Site;
@@ -55,19 +56,20 @@ fn old_standby() -> Life {
     Life::of(2, [Shutdown(2), Cut(1), Start(vec![2]), Start(vec![1])])
 }
 
-fn named_lives() -> [(&'static str, Life); 5] {
+/// Each with the property that release 0.4 violates.
+fn named_lives() -> [(&'static str, Life, Property); 5] {
     [
-        ("old-files", old_files()),
-        ("replaced-host", replaced_host()),
-        ("dropped-host", dropped_host()),
-        ("migrated-guest", migrated_guest()),
-        ("old-standby", old_standby()),
+        ("old-files", old_files(), Property::NoEditIsLost),
+        ("replaced-host", replaced_host(), Property::RemovedHostHasNoVote),
+        ("dropped-host", dropped_host(), Property::RemovedHostHasNoLogin),
+        ("migrated-guest", migrated_guest(), Property::OneOwner),
+        ("old-standby", old_standby(), Property::NoWriteIsLost),
     ]
 }
 
 #[test]
 fn the_generator_can_produce_the_named_lives() {
-    for (_, life) in named_lives() {
+    for (_, life, _) in named_lives() {
         assert!(life.can_be_drawn(), "{life:?}");
     }
     assert!(!Life::of(2, [plan::Step::Wipe(1)]).can_be_drawn(), "a running host is not wiped");
@@ -98,9 +100,13 @@ fn play(name: &str, life: &Life, template: &Template) -> Vec<String> {
     faults
 }
 
-/// Plays several lives at once. Returns the faults of those that fail, by name.
-fn play_all(lives: Vec<(String, Life)>) -> BTreeMap<String, Vec<String>> {
-    let Some((_original, template)) = site::installation() else { return BTreeMap::new() };
+/// Plays several lives at once, with an earlier `release` or with today's programs. Returns the
+/// faults of those that fail, by name, or `None` if the test is skipped.
+fn play_all(
+    release: Option<&str>,
+    lives: Vec<(String, Life)>,
+) -> Option<BTreeMap<String, Vec<String>>> {
+    let (_original, template) = site::installation(release)?;
     let (waiting, failed) = (Mutex::new(lives.into_iter()), Mutex::new(BTreeMap::new()));
     let next = || waiting.lock().expect("an iterator does not panic").next();
     thread::scope(|scope| {
@@ -115,7 +121,7 @@ fn play_all(lives: Vec<(String, Life)>) -> BTreeMap<String, Vec<String>> {
             });
         }
     });
-    failed.into_inner().expect("a map does not panic")
+    Some(failed.into_inner().expect("a map does not panic"))
 }
 
 mod long {
@@ -123,14 +129,26 @@ mod long {
 
     #[test]
     fn no_host_from_the_past_wins_in_the_named_lives() {
-        let failed = play_all(named_lives().map(|(name, life)| (name.to_owned(), life)).into());
+        let lives = named_lives().map(|(name, life, _)| (name.to_owned(), life));
+        let Some(failed) = play_all(None, lives.into()) else { return };
         assert!(failed.is_empty(), "{failed:#?}");
+    }
+
+    #[test]
+    fn each_named_life_finds_its_fault_in_release_0_4() {
+        let lives = named_lives().map(|(name, life, _)| (name.to_owned(), life));
+        let Some(failed) = play_all(Some("0.4.0"), lives.into()) else { return };
+        for (name, _, property) in named_lives() {
+            let is_expected = |it: &String| it.contains(&format!("violates {property:?}:"));
+            let is_found = failed.get(name).is_some_and(|it| it.iter().any(is_expected));
+            assert!(is_found, "{name} does not violate {property:?}: {failed:#?}");
+        }
     }
 
     #[test]
     fn drawn_lives_violate_no_property() {
         let lives = kit::seeds(0..3).map(|seed| (format!("seed-{seed}"), Life::draw(seed)));
-        let failed = play_all(lives.collect());
+        let Some(failed) = play_all(None, lives.collect()) else { return };
         assert!(failed.is_empty(), "SEEDS=N repeats a life: {failed:#?}");
     }
 }

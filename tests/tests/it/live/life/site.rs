@@ -41,10 +41,10 @@ pub(super) fn names(hosts: &[Host]) -> String {
 
 /// Installs the packages of the release under test on one machine, whose disk becomes the template
 /// of all others. Returns `None` if the test is skipped.
-pub(super) fn installation() -> Option<(Machines, Template)> {
+pub(super) fn installation(release: Option<&str>) -> Option<(Machines, Template)> {
     let (mut source, mut programs) = (PathBuf::from(SOURCE), lab::programs()?);
-    if let Ok(release) = std::env::var("CLUSTER_FORMER") {
-        let former = old_release::built(&release)?;
+    if let Some(release) = release {
+        let former = old_release::built(release)?;
         (source, programs) = (former.source, former.programs);
     }
     let out = Scratch::new("cluster-life").expect("the temporary directory is writable");
