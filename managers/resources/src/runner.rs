@@ -4,6 +4,7 @@
 //! running agent, and leaves the service in an unknown state. Calls for the same service must not
 //! overlap.
 
+mod check_script;
 mod guest;
 mod host;
 mod job;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::job::{Answer, Job, JobAction};
-use super::{Runner, mount, mount_users, trigger, unit_of};
+use super::{Runner, check_script, mount, mount_users, script, trigger, unit_of};
 use crate::backend::ResourceBackend;
 use crate::plan::Resource;
 
@@ -111,9 +111,17 @@ impl Runner {
     }
 
     /// Whether the status of an init script is meaningful, because it has once reported "stopped".
-    /// Many scripts always report a running service.
+    /// Many scripts always report a running service. The status of a script that only checks never
+    /// tells whether something runs here.
     pub(super) fn has_reliable_status(&self, resource: &Resource) -> bool {
-        matches!(resource.means, ResourceBackend::Script(_))
-            && self.memory().truthful.contains(&resource.id())
+        let ResourceBackend::Script(file) = &resource.means else { return false };
+        let only_checks = || match script::find(file, &self.host) {
+            Ok(script::Found::File(file)) => {
+                std::fs::read_to_string(file).is_ok_and(|text| check_script::only_checks(&text))
+            }
+            Ok(script::Found::Unit(_)) | Err(_) => false,
+        };
+        let has_stopped = self.memory().truthful.contains(&resource.id());
+        has_stopped && !only_checks()
     }
 }

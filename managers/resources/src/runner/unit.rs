@@ -179,22 +179,50 @@ async fn remains(host: &Host, name: &str) -> Answer {
 }
 
 /// Checks the parts of a unit that only groups others, such as `postgresql` of Debian. Systemd
-/// reports it as active even if they have failed.
+/// reports it as active even if they have failed, or if none was started.
 async fn parts(host: &Host, name: &str) -> Answer {
-    let arguments = ["show", "-p", "SubState", "-p", "ConsistsOf", "--", name];
+    let arguments = ["show", "-p", "SubState,ConsistsOf,ExecStart", "--", name];
     let shown = systemctl(host, &arguments, QUERY_TIMEOUT).await.stdout.text();
     let value =
         |key: &str| shown.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
     if value("SubState=") != "exited" {
         return Answer::Done;
     }
+    let mut is_empty = true;
     for part in value("ConsistsOf=").split_whitespace() {
         let state = systemctl(host, &["is-active", "--", part], QUERY_TIMEOUT).await;
-        if state.stdout.text().trim() == "failed" {
-            return Answer::Failed(format!("{part} has failed"));
+        match state.stdout.text().trim() {
+            "failed" => return Answer::Failed(format!("{part} has failed")),
+            "inactive" if property(host, part, "Job").await.is_empty() => {}
+            _ => is_empty = false,
         }
     }
-    Answer::Done
+    let starts_nothing = || {
+        let mut commands = shown.lines().filter(|line| line.starts_with("ExecStart="));
+        commands.all(|it| it.contains("path=/bin/true ;") || it.contains("path=/usr/bin/true ;"))
+    };
+    match name.strip_suffix(".service") {
+        Some(stem) if is_empty && starts_nothing() && has_instances(host, stem) => {
+            let what = format!("{name} only groups the units {stem}@NAME, and none of them runs");
+            Answer::Failed(format!("{what}: name the unit of the server"))
+        }
+        Some(_) | None => Answer::Done,
+    }
+}
+
+/// Whether a template declares its instances as parts of the service with the same name. Systemd
+/// lists only those that it has loaded.
+fn has_instances(host: &Host, stem: &str) -> bool {
+    let template = host.unit(&format!("{stem}@")).and_then(|file| fs::read_to_string(file).ok());
+    let groups =
+        template.iter().flat_map(|it| it.lines()).filter_map(|it| it.strip_prefix("PartOf="));
+    groups.flat_map(str::split_whitespace).any(|it| it.strip_suffix(".service") == Some(stem))
+}
+
+/// A property of a unit; empty if systemd does not answer.
+pub(super) async fn property(host: &Host, unit: &str, name: &str) -> String {
+    let shown = systemctl(host, &["show", "-P", name, "--", unit], QUERY_TIMEOUT).await;
+    shown.stdout.text().trim().to_owned()
 }
 
 pub(super) async fn systemctl(host: &Host, arguments: &[&str], limit: Duration) -> Outcome {

@@ -71,7 +71,11 @@ async fn a_stop_fails_without_a_working_status_action() {
 async fn the_stop_of_a_daemon_is_verified_although_its_status_came_late() {
     let lab = Lab::new("late");
     let dir = lab.dir.display().to_string();
-    lab.program("late", &format!("#!/bin/sh\ncase $1 in status) test -e {dir}/runs;; esac\n"));
+    let start = format!("start) touch {dir}/starting;;");
+    lab.program(
+        "late",
+        &format!("#!/bin/sh\ncase $1 in {start} status) test -e {dir}/runs;; esac\n"),
+    );
     let action = "<action name=\"stop\" timeout=\"1\"/>";
     let service =
         lab.service(&format!("<script name=\"d\" file=\"{dir}/late\">{action}</script>")).await;
@@ -79,6 +83,23 @@ async fn the_stop_of_a_daemon_is_verified_although_its_status_came_late() {
     assert_eq!(lab.runner.start(&service).await, Outcome::Done);
     lab.mark("runs");
     assert_eq!(failed(&lab.runner.stop(&service).await).0, "script:d");
+}
+
+#[tokio::test]
+async fn a_script_that_only_checks_stops_after_its_alarm_as_before_it() {
+    let lab = Lab::new("track");
+    let dir = lab.dir.display().to_string();
+    lab.program("track", &format!("#!/bin/sh\ncase $1 in start|status) test -e {dir}/up;; esac\n"));
+    let action = "<action name=\"stop\" timeout=\"1\"/>";
+    let service =
+        lab.service(&format!("<script name=\"t\" file=\"{dir}/track\">{action}</script>")).await;
+    for _ in 0..2 {
+        let gateway = lab.mark("up");
+        assert_eq!(lab.runner.start(&service).await, Outcome::Done);
+        assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
+        fs::remove_file(gateway).unwrap();
+        assert!(!lab.runner.probe(&service).await.is_up, "the alarm");
+    }
 }
 
 #[tokio::test]
