@@ -9,6 +9,7 @@
 //! | `T` without a key `name` | `cn=T,PARENT` |
 //! | `T` with the name `V` | `name=V,cn=T,PARENT`, in one container `cn=T,PARENT` for all objects of this type |
 //! | key `foo_bar` | attribute `rhcsFoo-bar`; `name` is unchanged |
+//! | a key `K` that the schema lacks, with the value `V` | a value `K=V` of `rhcsOtherKey` |
 //!
 //! LDAP servers return entries in any order. Where the order of siblings matters, each entry has
 //! its number in the attribute [`ORDER`]. If two siblings would have the same DN, the number is
@@ -27,6 +28,12 @@ pub use crate::renamed::directory::*;
 /// Attribute with the number of an object among its siblings, from 1. CMAN's schema does not have
 /// it.
 pub const ORDER: &str = "rhcsOrder";
+/// Attribute with one value `KEY=VALUE` for each key that has no attribute of its own.
+pub(crate) const OTHER_KEY: &str = "rhcsOtherKey";
+/// Auxiliary object class that allows [`OTHER_KEY`].
+pub(crate) const WITH_OTHER_KEYS: &str = "rhcsWithOtherKeys";
+/// Object class of elements that have no class of their own.
+pub(crate) const OTHER_ELEMENT: &str = "rhcsOtherElement";
 /// Object class of containers and of objects without keys.
 pub const CONTAINER: &str = "nsContainer";
 /// Value in the RDN of the root entry, independent of the name of the cluster.

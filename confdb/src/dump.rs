@@ -6,6 +6,8 @@
 
 use core::fmt::Write;
 
+use text::internal::secrets::redact;
+
 use crate::error::TreeError;
 use crate::load::text::is_xml_character;
 use crate::load::xml::is_xml_name;
@@ -43,7 +45,7 @@ fn element(tree: &Tree, object: Handle, depth: usize, out: &mut String) -> Resul
     for key in tree.keys(object) {
         let value = key.value.to_string();
         if !is_xml_name(&key.name) || !value.chars().all(is_xml_character) {
-            return not_xml(tree.path(object).join(&key.name, None), &value);
+            return not_xml(tree.path(object).join(&key.name, None), &redact(&key.name, &value));
         }
         let _ = write!(out, " {}=\"", key.name);
         value.chars().for_each(|c| escape(c, out));

@@ -118,7 +118,9 @@ fn write_key(name: &str, value: &str, out: &mut String) -> Result<(), TreeError>
 /// The value contains characters that XML does not allow.
 pub fn escaped(value: &str) -> Result<String, TreeError> {
     if !value.chars().all(is_xml_character) {
-        let (path, text) = (crate::path::Path::root(), value.to_owned());
+        // The rest of the value may be a password.
+        let text = value.chars().filter(|it| !is_xml_character(*it)).collect();
+        let path = crate::path::Path::root();
         return Err(TreeError::NotXml { path, text });
     }
     let mut text = String::new();

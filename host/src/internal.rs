@@ -1,4 +1,5 @@
 //! Items for the other crates of this workspace. Any release may change them.
 
 pub mod channel;
+pub mod file;
 pub mod process;

@@ -54,6 +54,7 @@ mod pcs;
 mod plan;
 mod probe;
 mod question;
+mod redact;
 mod remote;
 mod replace;
 mod report;
@@ -211,6 +212,14 @@ impl Session<'_, '_, '_> {
 
     /// Like `local_host`, for commands that change `cluster.conf`.
     fn editable_host(&self, more: &[String]) -> Result<(Host, Configuration), Finding> {
+        if Environment::from_env().uses_directory() {
+            return Err(source::in_directory(&hostname()));
+        }
+        self.readable_host(more)
+    }
+
+    /// Like `local_host`, for commands that read the sections of `cluster.conf`.
+    fn readable_host(&self, more: &[String]) -> Result<(Host, Configuration), Finding> {
         let (here, conf) = self.local_host(more)?;
         if conf.tree.original().is_none() {
             return Ok((here, conf));
@@ -220,7 +229,7 @@ impl Session<'_, '_, '_> {
         {
             let what =
                 "it has no cluster: its corosync.conf connects no hosts, like Debian's example";
-            return Err(Finding::problem([hostname()], what, NO_CLUSTER));
+            return Err(Finding::problem([hostname()], what, source::no_cluster()));
         }
         let what = "this cluster is configured in corosync.conf, which this command cannot change";
         Err(Finding::problem([&here.name], what, "use pcs, crm or pvecm"))
@@ -229,31 +238,31 @@ impl Session<'_, '_, '_> {
     /// The report of this host, which also resolves the names in `more`, and the configuration of
     /// its cluster.
     fn local_host(&self, more: &[String]) -> Result<(Host, Configuration), Finding> {
-        let report = inspect::inspect(&ReportRequest::default(), &Environment::from_env());
+        let environment = Environment::from_env();
+        if let Some(why) = source::unreadable(&environment) {
+            return Err(why);
+        }
+        let report = inspect::inspect(&ReportRequest::default(), &environment);
         let is_corosync = report.corosync_conf.is_some();
-        let has_file = report.conf.is_some();
         let text = report.corosync_conf.or(report.conf).unwrap_or_default();
-        let hostname = hostname();
-        let file = if is_corosync { "corosync.conf" } else { CONF };
+        let (hostname, path) = (hostname(), environment.file_in_use().to_string_lossy());
+        let file = if is_corosync { "corosync.conf" } else { &path };
         let conf = configuration(file, text.as_bytes()).map_err(|problems| {
             let first = problems.iter().find(|it| it.severity == confdb::Severity::Error);
             let first = first.map(|it| format!(": {it}")).unwrap_or_default();
-            let correct = "correct it; ccs_config_validate lists the errors";
-            let (what, remedy) = if is_corosync {
-                (format!("the corosync.conf of this host is invalid{first}"), correct)
-            } else if has_file {
-                (format!("{CONF} is invalid on this host{first}"), correct)
+            let what = if is_corosync {
+                format!("the corosync.conf of this host is invalid{first}")
             } else {
-                (format!("{CONF} is missing or unreadable on this host"), NO_CLUSTER)
+                format!("{file} is invalid on this host{first}")
             };
-            Finding::problem([&hostname], what, remedy)
+            Finding::problem([&hostname], what, "correct it; ccs_config_validate lists the errors")
         })?;
         let nodes = node_names(&conf);
         let remote = self.remote(&nodes).with_addresses(&conf.cluster.nodes);
         let name = remote.own().cloned().unwrap_or(hostname);
         let names = nodes.iter().chain(more).cloned().collect();
         let request = ReportRequest { names, ..ReportRequest::default() };
-        let report = inspect::inspect(&request, &Environment::from_env());
+        let report = inspect::inspect(&request, &environment);
         Ok((Host { name, clock_offset: 0, report }, conf))
     }
 

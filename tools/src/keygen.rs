@@ -40,7 +40,7 @@ Options:
 /// Path of the key file in the documentation.
 const DEFAULT_FILE: &str = "/etc/cluster/key";
 
-const KEY_LENGTH: usize = 128;
+pub(crate) const KEY_LENGTH: usize = 128;
 
 /// Runs the command. Returns exit status 0 when the key is written, else 1.
 pub fn run(arguments: &[String], out: &mut dyn Write, err: &mut dyn Write) -> u8 {

@@ -41,6 +41,8 @@ const COROSYNC_FILE: &str = "/etc/corosync/corosync.conf";
 /// Names of the loader for `corosync.conf`.
 const COROSYNC_LOADERS: [&str; 2] = ["corosync", "corosync_parser"];
 
+const DIRECTORY_LOADER: &str = "ldapconfig";
+
 /// Source name in problems of the configuration that the daemon is using.
 const RUNNING_NAME: &str = "running";
 
@@ -64,13 +66,17 @@ pub struct Environment {
     pub clusterd: PathBuf,
     /// Path of the daemon's socket.
     pub socket: PathBuf,
+    /// The last good copy of an LDAP directory, which the daemon stores.
+    pub(crate) directory_copy: PathBuf,
+    /// The variables for `clusterd directory` that only `/etc/default/cman` sets.
+    pub(crate) directory_variables: Defaults,
     /// Replaces the answers of the operating system in tests.
     pub(crate) facts: Option<HostFacts>,
 }
 
 impl Environment {
-    /// Reads the environment of this process. An empty variable counts as not set. Paths and the
-    /// node name default to the values in `/etc/default/cman`, which the daemon uses.
+    /// Reads the environment of this process. An empty variable counts as not set. Loader, paths
+    /// and node name default to the values in `/etc/default/cman`, which the daemon uses.
     #[must_use]
     pub fn from_env() -> Self {
         let get = |name| std::env::var_os(name).filter(|value: &OsString| !value.is_empty());
@@ -79,16 +85,27 @@ impl Environment {
         let defaults = Defaults::read();
         let corosync_file = get("COROSYNC_MAIN_CONFIG_FILE")
             .or_else(|| defaults.get("COROSYNC_MAIN_CONFIG_FILE").map(OsString::from));
-        let is_corosync = |loader: &String| COROSYNC_LOADERS.contains(&loader.as_str());
+        let loaders = text("COROSYNC_DEFAULT_CONFIG_IFACE");
+        let lib_dir = text("CLUSTER_LIB_DIR")
+            .or_else(|| defaults.setting("--lib-dir", &["CLUSTER_LIB_DIR"]))
+            .unwrap_or_else(|| "/var/lib/cluster".to_owned());
+        // Scripts that name the loaders or a file in their environment mean these.
+        let is_own = loaders.is_some() || get("CLUSTER_CONF").is_some();
+        let default_loader = defaults.get("CONFIG_LOADER").and_then(|name| match name {
+            _ if COROSYNC_LOADERS.contains(&name.as_str()) => Some(name),
+            _ => (is_directory_loader(&name) && !is_own).then(|| DIRECTORY_LOADER.to_owned()),
+        });
         Self {
             file: defaults.config_file(),
             corosync_file: corosync_file.map(PathBuf::from),
-            loaders: text("COROSYNC_DEFAULT_CONFIG_IFACE"),
-            loader: text("CONFIG_LOADER").or(defaults.get("CONFIG_LOADER").filter(is_corosync)),
+            loaders,
+            loader: text("CONFIG_LOADER").or(default_loader),
             node_name: text("CMAN_NODENAME")
                 .or_else(|| defaults.setting("--node-name", &["CMAN_NODENAME", "NODENAME"])),
             clusterd: daemon.daemon(),
             socket: daemon.socket(),
+            directory_copy: Path::new(&lib_dir).join("cluster.conf"),
+            directory_variables: defaults.for_directory(),
             facts: None,
         }
     }
@@ -98,9 +115,34 @@ impl Environment {
         self.file.as_deref().unwrap_or(Path::new(DEFAULT_FILE))
     }
 
-    /// Path of the file that the daemon uses, by the same rules: `cluster.conf`, or `corosync.conf`
-    /// if there is no other or if the loader selects it.
+    /// Whether the configuration comes from an LDAP directory.
+    pub(crate) fn uses_directory(&self) -> bool {
+        let first = || self.loaders.as_deref()?.split(':').next();
+        self.loader.as_deref().or_else(first).is_some_and(is_directory_loader)
+    }
+
+    /// Path of the file in the format of `cluster.conf` that the daemon writes, beside its earlier
+    /// versions.
+    pub(crate) fn stored_file(&self) -> &Path {
+        if self.uses_directory() { &self.directory_copy } else { self.file() }
+    }
+
+    /// The content of that file. Before the first start, it comes from the LDAP directory.
+    pub(crate) fn stored_text(&self) -> io::Result<Vec<u8>> {
+        match read_complete(self.stored_file()) {
+            Err(why) if why.kind() == io::ErrorKind::NotFound && self.uses_directory() => {
+                directory(self).map_err(|why| io::Error::other(why.lines().join("; ")))
+            }
+            read => read,
+        }
+    }
+
+    /// Path of the file that the daemon uses, by the same rules: the copy of a directory,
+    /// `cluster.conf`, or `corosync.conf` if there is no other or if the loader selects it.
     pub(crate) fn file_in_use(&self) -> &Path {
+        if self.uses_directory() {
+            return &self.directory_copy;
+        }
         self.existing_file(Path::new(DEFAULT_FILE))
     }
 
@@ -118,6 +160,11 @@ impl Environment {
             None => default,
         }
     }
+}
+
+/// The rule of `clusterd.service`.
+fn is_directory_loader(name: &str) -> bool {
+    name.to_ascii_lowercase().starts_with("ldap")
 }
 
 #[derive(Clone, Debug)]
@@ -212,13 +259,13 @@ impl LoadedConfig {
         environment: &Environment,
     ) -> Result<Self, LoadError> {
         let names: Vec<&str> = loaders.split(':').filter(|name| !name.is_empty()).collect();
-        let known = ["xmlconfig", "ldapconfig", "cmanpreconfig"];
+        let known = ["xmlconfig", DIRECTORY_LOADER, "cmanpreconfig"];
         let is_known = |name: &str| known.contains(&name) || COROSYNC_LOADERS.contains(&name);
         if let Some(unknown) = names.iter().find(|name| !is_known(name)) {
             return Err(LoadError::Loader((*unknown).to_owned()));
         }
-        let mut source = if names.contains(&"ldapconfig") {
-            Self::parse("directory", &directory(&environment.clusterd)?)?
+        let mut source = if names.contains(&DIRECTORY_LOADER) {
+            Self::parse("directory", &directory(environment)?)?
         } else {
             Self::read(path)?
         };
@@ -293,8 +340,9 @@ pub(crate) fn kept_versions(path: &Path) -> Vec<PathBuf> {
 
 /// The configuration in an LDAP directory. `clusterd directory` selects the server by environment
 /// variables.
-fn directory(program: &Path) -> Result<Vec<u8>, LoadError> {
-    let run = Command::new(program).arg("directory").stdin(Stdio::null()).output();
+fn directory(environment: &Environment) -> Result<Vec<u8>, LoadError> {
+    let (program, variables) = (&environment.clusterd, environment.directory_variables.all());
+    let run = Command::new(program).arg("directory").envs(variables).stdin(Stdio::null()).output();
     let run = run.map_err(|error| {
         LoadError::Directory(format!("cannot run {}: {error}", program.display()))
     })?;

@@ -9,6 +9,8 @@
 //! ```
 
 mod input;
+#[doc(hidden)]
+pub mod internal;
 
 use std::borrow::Cow;
 

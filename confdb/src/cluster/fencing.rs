@@ -7,7 +7,7 @@ pub(crate) mod limits;
 pub(crate) mod off;
 pub mod power_off;
 pub mod trust;
-mod typos;
+pub(crate) mod typos;
 pub mod watchdog;
 
 use std::collections::BTreeMap;

@@ -74,7 +74,11 @@ pub(super) fn name(reader: &mut Reader<'_>, cluster: Handle) -> String {
         reader.error(Some(cluster), Some("name"), fault.expected(expected));
         return String::new();
     };
-    if name.len() > MAX_CLUSTER_NAME_LEN && name.len() <= max {
+    if is_corosync && name.len() > MAX_CLUSTER_NAME_LEN {
+        if name.len() > max {
+            let what = format!("the name has {} bytes", name.len());
+            reader.error(Some(cluster), Some("name"), Fault::new(what).expected(expected));
+        }
         return name;
     }
     if let Err(what) = check_cluster_name(&name) {

@@ -17,6 +17,9 @@ pub const MAX_NODE_ID: u32 = 16;
 /// Maximum length of a label, in bytes.
 pub const MAX_LABEL: usize = 119;
 
+/// Maximum length of the name of a quorum device, in bytes.
+const MAX_NAME: usize = 255;
+
 /// Maximum of all intervals and numbers of intervals.
 const MAX: u32 = 86_400;
 
@@ -147,6 +150,7 @@ pub(super) fn read(reader: &mut Reader<'_>, quorumd: Handle, cluster: &Cluster) 
         max_error_cycles: number(reader, "max_error_cycles", 0).filter(|it| *it > 0),
         status_file,
     };
+    check_limits(reader, quorumd, &disk, cluster);
     check(reader, quorumd, &disk, total);
     check_votes(reader, quorumd, &disk, cluster);
     check_timeouts(reader, quorumd, &disk, cluster);
@@ -230,15 +234,27 @@ fn is_enabled(reader: &mut Reader<'_>, object: Handle, key: &str) -> bool {
     })
 }
 
+/// Violations of limits. A node starts with them, but the disk cannot give it a vote.
+fn check_limits(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, cluster: &Cluster) {
+    let label = disk.label.as_deref().unwrap_or_default();
+    for (key, text, max) in [("label", label, MAX_LABEL), ("cman_label", &disk.name, MAX_NAME)] {
+        if text.len() > max {
+            let fault = Fault::new(format!("the label has {} bytes", text.len()));
+            reader.violation(quorumd, Some(key), fault.expected(format!("up to {max} bytes")));
+        }
+    }
+    for node in cluster.nodes.iter().filter(|node| node.id.get() > MAX_NODE_ID) {
+        let what = format!("{} cannot use the quorum disk: its id is {}", node.name, node.id);
+        let fault = Fault::new(what).expected(format!("ids from 1 to {MAX_NODE_ID}"));
+        reader.violation(quorumd, None, fault);
+    }
+}
+
 fn check(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, total: u32) {
     let mut warn = |key, fault| reader.warning(Some(quorumd), key, fault);
     if disk.device.is_none() && disk.label.is_none() {
         let fault = Fault::new("the quorum disk has neither a label nor a device");
         warn(None, fault.expected("label=\"…\", as in mkqdisk -L"));
-    }
-    if let Some(label) = disk.label.as_ref().filter(|label| label.len() > MAX_LABEL) {
-        let what = format!("the label has {} bytes", label.len());
-        warn(Some("label"), Fault::new(what).expected(format!("up to {MAX_LABEL} bytes")));
     }
     if disk.min_score > total {
         let what = format!("no node can reach the score \"{}\"", disk.min_score);
@@ -260,10 +276,6 @@ fn check_votes(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, clus
         let fault = if expected.is_empty() { fault } else { fault.expected(expected) };
         reader.warning(Some(quorumd), None, fault);
     };
-    for node in nodes.iter().filter(|node| node.id.get() > MAX_NODE_ID) {
-        let what = format!("{} cannot use the quorum disk: its id is {}", node.name, node.id);
-        warn(what, format!("ids from 1 to {MAX_NODE_ID}"));
-    }
     if voting.device_votes.is_some() {
         let what = "a cluster has one quorum device: remove either quorumd or the device in quorum";
         warn(what.to_owned(), String::new());

@@ -2,9 +2,9 @@
 //!
 //! LDAP names are case-insensitive and have no underscores, so `foo_bar` becomes `rhcsFoo-bar`. The
 //! few keys with capital letters are restored with the help of the schema. A key that would change
-//! its name in a round trip is refused.
+//! its name in a round trip has no attribute of its own.
 
-use super::schema;
+use super::{ORDER, OTHER_KEY, schema};
 
 /// The LDAP attribute for a key; `None` if a round trip would change the name of the key.
 #[must_use]
@@ -21,7 +21,8 @@ pub fn key(attribute: &str) -> Option<String> {
         return Some("name".to_owned());
     }
     let (prefix, rest) = attribute.split_at_checked(4)?;
-    if !prefix.eq_ignore_ascii_case("rhcs") || attribute.eq_ignore_ascii_case(super::ORDER) {
+    let is_reserved = [ORDER, OTHER_KEY].iter().any(|it| attribute.eq_ignore_ascii_case(it));
+    if !prefix.eq_ignore_ascii_case("rhcs") || is_reserved {
         return None;
     }
     let rest = rest.replace('-', "_");

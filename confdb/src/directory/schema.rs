@@ -4,19 +4,22 @@
 //! CMAN have CMAN's OIDs, as far as these are known. All others are below our own arc, which is
 //! derived from a UUID (ITU-T X.667).
 //!
-//! Resource types that are missing in the lists are added automatically. Their OIDs are hashes of
-//! their names and do not depend on the order of the table, so that a new resource type needs no
-//! change here.
+//! All other elements and attributes follow from the tables that validation uses. Their OIDs are
+//! hashes of their names, so a new row in those tables needs no change here. Names that no table
+//! has, such as the parameters of a custom agent, are stored in `rhcsOtherKey`.
 //!
 //! There are two differences to CMAN's schema, which could not store every configuration. Every
 //! class allows `cn`, which resources without a name need. Every value is a string, as in
 //! `cluster.conf`, where `010` is a valid number.
 
 use core::fmt::Write;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
 use super::write::ORDERED;
-use super::{CONTAINER, ORDER, names};
+use super::{CONTAINER, ORDER, OTHER_ELEMENT, OTHER_KEY, WITH_OTHER_KEYS, names};
+use crate::cluster::fencing::typos;
+use crate::cluster::schema::manual;
 use crate::resources::{self, COMMON};
 
 /// OID arc of CMAN's attribute types.
@@ -27,11 +30,16 @@ const CLASSES_ARC: &str = "1.3.6.1.4.1.2312.8.1.2";
 const OWN_ARC: &str = "2.25.93436030409218040612714839825993006583";
 /// Syntax IA5String (RFC 4517 §3.3.15).
 const TEXT: &str = "1.3.6.1.4.1.1466.115.121.1.26";
+/// Syntax DirectoryString, which is UTF-8 (RFC 4517 §3.3.6).
+const UNICODE_TEXT: &str = "1.3.6.1.4.1.1466.115.121.1.15";
 /// Sub-arcs for attribute types and object classes with hashed names.
 const NAMED_ATTRIBUTES: u8 = 3;
 const NAMED_CLASSES: u8 = 4;
 /// Object class of containers, which is built into 389 Directory Server.
 const CONTAINER_OID: &str = "2.16.840.1.113730.3.2.104";
+
+/// Maximum length of an object class on one line of `slapd.conf`, in bytes.
+const MAX_LINE_LEN: usize = 1500;
 
 /// Output format of the schema.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -70,28 +78,50 @@ mod lists;
 
 #[doc(hidden)]
 pub use crate::renamed::directory_schema::*;
-use lists::{ATTRIBUTES, CLASSES};
+use lists::{ATTRIBUTES, CLASSES, WITNESS};
+
+/// The keys of each element that have an attribute, except `name`.
+static ELEMENTS: LazyLock<BTreeMap<String, Vec<&str>>> = LazyLock::new(|| {
+    let mut all: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    let mut add = |element: &str, keys: Vec<&'static str>| {
+        let known = all.entry(element.to_owned()).or_default();
+        for key in keys {
+            if key != "name" && !known.contains(&key) && names::attribute(key).is_some() {
+                known.push(key);
+            }
+        }
+    };
+    for class in CLASSES {
+        add(class.element, class.keys().collect());
+    }
+    for kind in resources::types() {
+        add(kind.name, kind.attributes.iter().chain(COMMON).map(|it| it.name).collect());
+    }
+    for element in manual::elements() {
+        let keys = element.attributes.iter().map(|it| it.name).chain(element.others);
+        let name = element.path.rsplit('/').next().unwrap_or_default();
+        add(name, keys.collect());
+    }
+    for device in ["fencedevice", "device"] {
+        add(device, typos::ATTRIBUTES.split_ascii_whitespace().collect());
+    }
+    add("net", WITNESS.split_ascii_whitespace().collect());
+    all
+});
 
 /// Whether the schema contains an element and, if given, one of its keys. Every element has the key
 /// `name`.
 #[must_use]
 pub fn contains(element: &str, key: Option<&str>) -> bool {
-    let listed = CLASSES.iter().find(|class| class.element == element);
-    if listed.is_none() && !resources::types().any(|kind| kind.name == element) {
-        return false;
-    }
-    let has = |key| {
-        listed.is_some_and(|class| class.keys().any(|known| known == key))
-            || resource_keys(element).any(|known| known == key)
-    };
-    key.is_none_or(|key| key == "name" || has(key))
+    ELEMENTS
+        .get(element)
+        .is_some_and(|keys| key.is_none_or(|it| it == "name" || keys.contains(&it)))
 }
 
-/// Keys of an element from the table of resource types; none if it is not a resource.
-fn resource_keys(element: &str) -> impl Iterator<Item = &'static str> {
-    let kind = resources::find(element);
-    let own = kind.into_iter().flat_map(|kind| kind.attributes.iter().chain(COMMON));
-    own.map(|attribute| attribute.name).filter(|key| names::attribute(key).is_some())
+/// The keys that the class of an element requires.
+pub(super) fn required(element: &str) -> impl Iterator<Item = &'static str> {
+    let listed = CLASSES.iter().find(|class| class.element == element);
+    listed.map_or("", |class| class.must).split_ascii_whitespace()
 }
 
 /// The FNV-1a hash of a name, below 2³¹, as the last number of an OID.
@@ -111,8 +141,9 @@ pub(crate) fn sort_key(key: &str) -> usize {
     }
 }
 
-/// All keys in the schema. LDAP names are case-insensitive: of several spellings, the first one is
-/// returned.
+/// The keys that have a fixed position and spelling. Nodes of all releases must get the same text
+/// from a directory, so other keys are not added here. LDAP names are case-insensitive: of several
+/// spellings, the first one counts.
 pub(super) fn keys() -> impl Iterator<Item = &'static str> {
     let table = resources::types().flat_map(|kind| kind.attributes).chain(COMMON);
     attributes().map(|(key, _)| key).chain(table.map(|attribute| attribute.name))
@@ -146,6 +177,9 @@ pub fn text(form: Form) -> String {
     // 389 Directory Server defines this class itself.
     let container = (form != Form::Ds389).then_some(container);
     for line in container.into_iter().chain(class_lines()) {
+        // slapd fails to read a very long line of its configuration file.
+        let is_folded = form == Form::OpenLdap && line.len() > MAX_LINE_LEN;
+        let line = if is_folded { line.replace(" $ ", " $\n  ") } else { line };
         let _ = writeln!(text, "{class}{line}");
     }
     text
@@ -163,45 +197,52 @@ fn attribute_lines() -> impl Iterator<Item = String> {
         };
         line(oid, &attribute(key))
     });
-    let listed = attributes().count();
-    let mut seen: BTreeSet<String> = keys().take(listed).map(str::to_lowercase).collect();
+    let mut seen: BTreeSet<String> = attributes().map(|(key, _)| key.to_lowercase()).collect();
     seen.insert("name".to_owned());
-    let new = keys().skip(listed).filter(move |key| seen.insert(key.to_lowercase()));
-    let named =
-        move |key| line(format!("{OWN_ARC}.{NAMED_ATTRIBUTES}.{}", number(key)), &attribute(key));
-    core::iter::once(order).chain(others).chain(new.map(named))
+    let new = keys().chain(ELEMENTS.values().flatten().copied());
+    let new = new.filter(move |key| seen.insert(key.to_lowercase()));
+    let named = move |key| line(hashed_oid(NAMED_ATTRIBUTES, key), &attribute(key));
+    let oid = hashed_oid(NAMED_ATTRIBUTES, OTHER_KEY);
+    let other =
+        format!("( {oid} NAME '{OTHER_KEY}' EQUALITY caseExactMatch SYNTAX {UNICODE_TEXT} )");
+    core::iter::once(order).chain(others).chain(new.map(named)).chain([other])
 }
 
 fn class_lines() -> impl Iterator<Item = String> {
     let ordered = format!("( {OWN_ARC}.2.0 NAME '{ORDERED}' SUP top AUXILIARY MAY ( {ORDER} ) )");
-    let others = CLASSES.iter().enumerate().map(|(index, class)| {
+    let listed = CLASSES.iter().enumerate().map(|(index, class)| {
         let oid = match class.number {
             Some(number) => format!("{CLASSES_ARC}.{number}"),
             None => format!("{OWN_ARC}.2.{}", index + 1),
         };
-        let (name, _) = names::class(class.element);
-        let must: Vec<String> = class.must.split_ascii_whitespace().map(attribute).collect();
-        let must =
-            if must.is_empty() { String::new() } else { format!("MUST ( {} ) ", must.join(" $ ")) };
-        let listed: Vec<&str> = class.keys().collect();
-        let more = resource_keys(class.element);
-        let more = more.filter(|key| *key != "name" && !listed.contains(key)).map(attribute);
-        let mut may: Vec<String> = class.free().map(attribute).chain(more).collect();
-        may.push("cn".to_owned());
-        if !class.must.ends_with("name") {
-            may.push("name".to_owned());
-        }
-        format!("( {oid} NAME '{name}' SUP top STRUCTURAL {must}MAY ( {} ) )", may.join(" $ "))
+        class_line(&oid, class.element)
     });
-    let listed = |element| CLASSES.iter().any(|class| class.element == element);
-    let new = resources::types().filter(move |kind| !listed(kind.name)).map(|kind| {
-        let (name, _) = names::class(kind.name);
-        let keys = resource_keys(kind.name).filter(|key| *key != "name").map(attribute);
-        let may: Vec<String> = keys.chain(["cn", "name"].map(str::to_owned)).collect();
-        let oid = format!("{OWN_ARC}.{NAMED_CLASSES}.{}", number(kind.name));
-        format!("( {oid} NAME '{name}' SUP top STRUCTURAL MAY ( {} ) )", may.join(" $ "))
+    let new = ELEMENTS.keys().filter(|name| CLASSES.iter().all(|class| class.element != **name));
+    let new = new.map(|name| class_line(&hashed_oid(NAMED_CLASSES, name), name));
+    let general =
+        [(WITH_OTHER_KEYS, "AUXILIARY", OTHER_KEY), (OTHER_ELEMENT, "STRUCTURAL", "cn $ name")];
+    let general = general.map(|(name, kind, may)| {
+        format!(
+            "( {} NAME '{name}' SUP top {kind} MAY ( {may} ) )",
+            hashed_oid(NAMED_CLASSES, name)
+        )
     });
-    core::iter::once(ordered).chain(others).chain(new)
+    core::iter::once(ordered).chain(listed).chain(new).chain(general)
+}
+
+fn class_line(oid: &str, element: &str) -> String {
+    let (name, _) = names::class(element);
+    let must: Vec<String> = required(element).map(attribute).collect();
+    let may = ELEMENTS[element].iter().map(|key| attribute(key));
+    let may = may.chain(["cn", "name"].map(str::to_owned)).filter(|it| !must.contains(it));
+    let may = may.collect::<Vec<_>>().join(" $ ");
+    let must =
+        if must.is_empty() { String::new() } else { format!("MUST ( {} ) ", must.join(" $ ")) };
+    format!("( {oid} NAME '{name}' SUP top STRUCTURAL {must}MAY ( {may} ) )")
+}
+
+fn hashed_oid(arc: u8, name: &str) -> String {
+    format!("{OWN_ARC}.{arc}.{}", number(name))
 }
 
 /// The LDAP attribute for a key of the lists.
@@ -210,17 +251,9 @@ fn attribute(key: &str) -> String {
 }
 
 impl Class {
-    /// Optional keys, without duplicates.
-    fn free(&self) -> impl Iterator<Item = &'static str> {
-        let must = self.must.split_ascii_whitespace();
-        let mut seen: BTreeSet<&'static str> = must.collect();
-        let may = self.may.iter().flat_map(|words| words.split_ascii_whitespace());
-        may.filter(move |key| seen.insert(key))
-    }
-
     /// Mandatory and optional keys.
     fn keys(&self) -> impl Iterator<Item = &'static str> {
-        self.must.split_ascii_whitespace().chain(self.free())
+        self.may.iter().copied().chain([self.must]).flat_map(str::split_ascii_whitespace)
     }
 }
 

@@ -7,8 +7,11 @@
 use std::collections::BTreeSet;
 
 use super::dn::{Dn, Rdn};
-use super::{Attribute, CONTAINER, Entry, ORDER, ROOT_NAME, is_unordered, names, schema};
-use crate::error::{Fault, Location, Problem, Problems, Severity, quoted};
+use super::{
+    Attribute, CONTAINER, Entry, ORDER, OTHER_ELEMENT, OTHER_KEY, ROOT_NAME, WITH_OTHER_KEYS,
+    is_unordered, names, schema,
+};
+use crate::error::{Fault, Location, Problem, Problems, Severity};
 use crate::tree::{Handle, Key, Tree};
 
 /// Auxiliary object class that allows the attribute [`ORDER`].
@@ -19,7 +22,7 @@ pub const ORDERED: &str = "rhcsPlaced";
 pub struct Written {
     /// The entries, parents before their children.
     pub entries: Vec<Entry>,
-    /// Elements and attributes that are missing in our schema. The server needs an additional one.
+    /// Keys without an attribute of their own, which nodes before release 0.5 cannot read.
     pub warnings: Vec<Problem>,
 }
 
@@ -57,19 +60,26 @@ impl Writer<'_> {
     /// Recursive, at most [`crate::tree::MAX_DEPTH`] levels.
     fn object(&mut self, object: Handle, dn: &Dn, naming: Naming) {
         let element = self.tree.name(object).to_owned();
-        let mut attributes = Vec::new();
-        for key in self.tree.keys(object) {
-            attributes.extend(self.attribute(object, key));
-        }
-        let has_keys = !attributes.is_empty();
+        let tree = self.tree;
+        let is_set = |name| tree.key(object, name).is_some_and(has_ldap_syntax);
+        let has_class = schema::contains(&element, None) && schema::required(&element).all(is_set);
+        let keys = tree.keys(object).iter();
+        let mut attributes: Vec<Attribute> =
+            keys.map(|key| self.attribute(object, key, has_class)).collect();
+        let has_other_keys = attributes.iter().any(|it| it.name == OTHER_KEY);
+        let class = match (attributes.is_empty(), has_class) {
+            (true, _) => CONTAINER.to_owned(),
+            (false, true) => names::class(&element).0,
+            (false, false) => OTHER_ELEMENT.to_owned(),
+        };
         if let Some(order) = naming.order {
             attributes.push(Attribute::new(ORDER, order.to_string()));
         }
         if !naming.is_named {
             attributes.push(Attribute::new("cn", element.clone()));
         }
-        let class = if has_keys { self.class(object, &element) } else { CONTAINER.to_owned() };
         attributes.push(Attribute::new("objectclass", class));
+        attributes.extend(has_other_keys.then(|| Attribute::new("objectclass", WITH_OTHER_KEYS)));
         if naming.order.is_some() {
             attributes.push(Attribute::new("objectclass", ORDERED));
         }
@@ -122,37 +132,20 @@ impl Writer<'_> {
         self.entries.push(Entry { dn, attributes, line: None });
     }
 
-    fn attribute(&mut self, object: Handle, key: &Key) -> Option<Attribute> {
+    fn attribute(&mut self, object: Handle, key: &Key, has_class: bool) -> Attribute {
         let value = key.value.to_string();
-        let Some(name) = names::attribute(&key.name) else {
-            let what = format!("LDAP cannot represent the name {}", key.name);
-            self.note(Severity::Error, object, Some(key), Fault::new(what));
-            return None;
-        };
         if key.name == "name" && value.trim().is_empty() {
             let fault = Fault::value(&value, "a valid name of an LDAP entry");
             self.note(Severity::Error, object, Some(key), fault);
-        } else if key.name != "name" && !value.is_ascii() {
-            let what = format!("{} is not ASCII, as the LDAP schema requires", quoted(&value));
-            self.note(Severity::Error, object, Some(key), Fault::new(what));
         }
-        let element = self.tree.name(object);
-        if schema::contains(element, None) && !schema::contains(element, Some(&key.name)) {
-            let what = format!(
-                "the LDAP schema has no attribute {name} for this element: add it to the server"
-            );
-            self.note(Severity::Warning, object, Some(key), Fault::new(what));
+        let is_known = has_class && schema::contains(self.tree.name(object), Some(&key.name));
+        let fits = key.name == "name" || is_known && has_ldap_syntax(key);
+        if let Some(name) = names::attribute(&key.name).filter(|_| fits) {
+            return Attribute::new(name, value);
         }
-        Some(Attribute::new(name, value))
-    }
-
-    fn class(&mut self, object: Handle, element: &str) -> String {
-        let (class, known) = names::class(element);
-        if !known {
-            let what = format!("the LDAP schema has no class {class}: add it to the server");
-            self.note(Severity::Warning, object, None, Fault::new(what));
-        }
-        class
+        let what = format!("it is stored in {OTHER_KEY}: server schema and nodes need release 0.5");
+        self.note(Severity::Warning, object, Some(key), Fault::new(what));
+        Attribute::new(OTHER_KEY, format!("{}={value}", key.name))
     }
 
     fn note(&mut self, severity: Severity, object: Handle, key: Option<&Key>, fault: Fault) {
@@ -167,6 +160,11 @@ impl Writer<'_> {
         };
         self.problems.add(severity, Location { position, path: path.to_string() }, fault);
     }
+}
+
+/// Whether the value fits the syntax of an attribute of its own: only `name` is not ASCII.
+fn has_ldap_syntax(key: &Key) -> bool {
+    key.name == "name" || key.value.to_string().is_ascii()
 }
 
 fn numbered(mut rdn: Rdn, ordinal: usize) -> Rdn {

@@ -1,7 +1,7 @@
 //! Atomic batch of edits to a `cluster.conf`, with a path for each edit, as requested by clients.
 //!
 //! Either all edits are applied, in order, or none. The `config_version` is incremented once,
-//! unless an edit sets it. The result is valid XML, but is not validated as a configuration.
+//! unless an edit changes it. The result is valid XML, but is not validated as a configuration.
 
 use core::num::NonZeroU32;
 
@@ -101,12 +101,12 @@ pub fn apply(source: &str, text: &[u8], steps: &[PathEdit]) -> Result<String, Pa
         PathEditError::Unreadable(problems.into_iter().next().expect("there is at least one error"))
     })?;
     let before = version(&document);
+    let mut is_explicit = false;
     for step in steps {
         apply_step(&mut document, step)?;
+        is_explicit |= version(&document) != before;
     }
-    if let Some((top, number)) = before
-        && version(&document) == before
-    {
+    if let Some((top, number)) = before.filter(|_| !is_explicit) {
         document.set(top, VERSION, &(number + 1).to_string())?;
     }
     Ok(document.text())

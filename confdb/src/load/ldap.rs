@@ -7,9 +7,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use text::internal::secrets::redact;
+
 use super::Loaded;
 use crate::directory::dn::{Dn, Rdn};
-use crate::directory::{Attribute, Entry, ORDER, ROOT_NAME, is_configuration, names, schema};
+use crate::directory::{
+    Attribute, Entry, ORDER, OTHER_KEY, ROOT_NAME, is_configuration, names, schema,
+};
 use crate::error::{Fault, Location, Problems, Severity, quoted};
 use crate::tree::{Handle, Key, MAX_DEPTH, MAX_OBJECTS, Position, Tree};
 use crate::value::Value;
@@ -148,7 +152,7 @@ impl<'e> Loader<'e> {
         let found = &self.found[key];
         let entry = found.entry;
         let others = found.children.len() > named;
-        let keys = entry.attributes.iter().filter_map(|a| names::key(&a.name));
+        let keys = entry.attributes.iter().filter_map(|it| Some(key_and_value(it)?.0));
         let own: Vec<String> = keys.collect();
         if let Some(key) = own.first() {
             let what = format!("it contains named entries and also has the key {key}");
@@ -180,17 +184,17 @@ impl<'e> Loader<'e> {
 
     fn keys(&mut self, object: Handle, entry: &Entry, is_top: bool) {
         let mut seen = BTreeSet::new();
-        let mut attributes: Vec<(usize, String, &Attribute)> = entry
+        let mut attributes: Vec<(usize, String, &str, &[u8])> = entry
             .attributes
             .iter()
             .filter_map(|attribute| {
-                let key = names::key(&attribute.name)?;
-                Some((schema::sort_key(&key), key, attribute))
+                let (key, value) = key_and_value(attribute)?;
+                Some((schema::sort_key(&key), key, attribute.name.as_str(), value))
             })
             .collect();
         attributes.sort_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));
-        for (_, key, Attribute { name, value }) in attributes {
-            let Ok(text) = String::from_utf8(value.clone()) else {
+        for (_, key, name, value) in attributes {
+            let Ok(text) = String::from_utf8(value.to_vec()) else {
                 let what = format!("the value of {name} is not UTF-8");
                 self.error(entry, Fault::new(what));
                 continue;
@@ -202,7 +206,7 @@ impl<'e> Loader<'e> {
                     continue;
                 }
                 if !(is_top && key == "name" && known == ROOT_NAME) {
-                    let (one, other) = (quoted(&known), quoted(&text));
+                    let [one, other] = [&known, &text].map(|it| quoted(&redact(&key, it)));
                     let what = format!("{name} has two values: {one} and {other}");
                     self.error(entry, Fault::new(what));
                 }
@@ -220,6 +224,17 @@ impl<'e> Loader<'e> {
         let location = Location { position, path: display_dn(&entry.dn) };
         self.problems.add(Severity::Error, location, fault);
     }
+}
+
+/// The key and the value that an attribute stores; `None` for attributes such as `cn`.
+fn key_and_value(attribute: &Attribute) -> Option<(String, &[u8])> {
+    if !attribute.name.eq_ignore_ascii_case(OTHER_KEY) {
+        return Some((names::key(&attribute.name)?, &attribute.value));
+    }
+    // Without a `=`, the empty name is refused.
+    let at = attribute.value.iter().position(|byte| *byte == b'=');
+    let (key, rest) = attribute.value.split_at(at.unwrap_or(0));
+    Some((String::from_utf8_lossy(key).into_owned(), rest.get(1..).unwrap_or_default()))
 }
 
 /// Usual order of the sections in a `cluster.conf`.

@@ -5,7 +5,7 @@
 //! see in the process list. Debug output omits them.
 
 use std::ffi::OsString;
-use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -184,10 +184,11 @@ impl DirectoryOptions {
 
     fn password(&self) -> Result<Option<Zeroizing<String>>, SourceError> {
         if let Some(path) = file(self.password_file.as_ref()) {
-            let text = fs::read_to_string(&path).map(Zeroizing::new);
-            let text = text.map_err(|source| SourceError::PasswordFile { path, source })?;
-            let line = text.lines().next().unwrap_or_default();
-            return Ok(Some(Zeroizing::new(line.to_owned())).filter(|line| !line.is_empty()));
+            return match text::internal::password::read_file(&path) {
+                Ok(password) => Ok(Some(Zeroizing::new(password))),
+                Err(why) if why.kind() == ErrorKind::UnexpectedEof => Ok(None),
+                Err(source) => Err(SourceError::PasswordFile { path, source }),
+            };
         }
         // CMAN's loader reads the first variable, its init script the second one.
         let names = ["COROSYNC_LDAP_BINDPWD", "LDAP_BINDPWD"];

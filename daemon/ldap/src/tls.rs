@@ -13,7 +13,7 @@ use std::sync::{Arc, OnceLock};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature_with_raw_key};
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
@@ -26,8 +26,20 @@ use super::DirectoryError;
 /// Reference to the instructions for creating certificates.
 const MANUAL: &str = "/usr/share/doc/clusterd/docs/ldap.md shows how to make one";
 
+/// Maximum size of a file with certificates, in bytes.
+const MAX_FILE_SIZE: usize = 16 << 20;
+
 /// Why the server certificate was rejected, as an explanation for operators.
 pub(super) type Reason = Arc<OnceLock<String>>;
+
+/// The certificates of a PEM file, or the one of a DER file.
+fn certificates(content: &[u8]) -> Result<Vec<CertificateDer<'static>>, pem::Error> {
+    if X509Certificate::from_der(content).is_ok() {
+        return Ok(vec![content.to_vec().into()]);
+    }
+    let text = content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(content);
+    CertificateDer::pem_slice_iter(text).collect()
+}
 
 /// TLS configuration that trusts the certificates in `file`, or those of the system.
 pub(super) fn config(file: Option<&Path>) -> Result<(Arc<ClientConfig>, Reason), DirectoryError> {
@@ -38,8 +50,8 @@ pub(super) fn config(file: Option<&Path>) -> Result<(Arc<ClientConfig>, Reason),
             let why = |error: &dyn core::fmt::Display| {
                 DirectoryError::Certificates(format!("certificates {}: {error}", file.display()))
             };
-            for certificate in CertificateDer::pem_file_iter(file).map_err(|error| why(&error))? {
-                let certificate = certificate.map_err(|error| why(&error))?;
+            let content = text::read_file(file, MAX_FILE_SIZE).map_err(|error| why(&error))?;
+            for certificate in certificates(&content).map_err(|error| why(&error))? {
                 roots.add(certificate.clone()).map_err(|error| why(&error))?;
                 named.push(certificate);
             }

@@ -4,16 +4,11 @@
 //! and status displays that every user can read. Parameters count as secret by their names, and
 //! their values are also found in the usual quoted spellings.
 
+use text::internal::secrets::{self, is_secret_name};
+
 use crate::Call;
 
-const HIDDEN: &[u8] = b"(hidden)";
-
-/// Parts of the names of secret parameters.
-const SECRET_PARTS: [&str; 8] =
-    ["pass", "pwd", "secret", "community", "credential", "token", "key", "_kg"];
-
-/// Endings of names whose values only describe a secret, such as `passwd_script` or `keyfile`.
-const HARMLESS_ENDINGS: [&str; 7] = ["script", "file", "path", "dir", "type", "timeout", "bypass"];
+const HIDDEN: &[u8] = secrets::HIDDEN.as_bytes();
 
 /// A shorter secret is only replaced where it is a whole word.
 const MIN_LEN: usize = 4;
@@ -21,9 +16,7 @@ const MIN_LEN: usize = 4;
 /// Whether the value of an agent's parameter with this name is secret.
 #[must_use]
 pub fn is_secret(name: &str) -> bool {
-    let name = name.strip_prefix("OCF_RESKEY_").unwrap_or(name).to_ascii_lowercase();
-    SECRET_PARTS.iter().any(|part| name.contains(part))
-        && !HARMLESS_ENDINGS.iter().any(|ending| name.ends_with(ending))
+    is_secret_name(name.strip_prefix("OCF_RESKEY_").unwrap_or(name))
 }
 
 /// All spellings of the secrets of one call, the longest first.
@@ -35,7 +28,9 @@ impl Secrets {
         let lines = input.lines().filter_map(|line| line.split_once('='));
         let variables = call.variables.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let values = lines.chain(variables).flat_map(|(name, value)| secret_values(name, value));
-        let values = values.flat_map(str::lines).map(str::trim).filter(|value| !value.is_empty());
+        let values: Vec<String> = values.collect();
+        let values = values.iter().flat_map(|it| it.lines()).map(str::trim);
+        let values = values.filter(|value| !value.is_empty());
         let mut all: Vec<Vec<u8>> = values.flat_map(spellings).map(String::into_bytes).collect();
         all.sort_by(|one, other| (other.len(), other).cmp(&(one.len(), one)));
         all.dedup();
@@ -79,19 +74,11 @@ impl Secrets {
     }
 }
 
-/// The secrets of one parameter: its value, options inside of it as in `ro,password=X` or
-/// `--password X`, and the password of a URL.
-fn secret_values<'v>(name: &str, value: &'v str) -> Vec<&'v str> {
-    if is_secret(name) {
-        return vec![value];
-    }
-    let words: Vec<&str> = value.split([',', ' ', '&', '?', ';']).collect();
-    let assigned = words.iter().filter_map(|word| word.split_once('='));
-    let is_option = |pair: &&[&str]| pair[0].starts_with("--") && !pair[0].contains('=');
-    let separate = words.windows(2).filter(is_option).map(|pair| (pair[0], pair[1]));
-    let options = assigned.chain(separate).filter(|(name, _)| is_secret(name));
-    let in_url = || Some(value.split_once("://")?.1.rsplit_once('@')?.0.split_once(':')?.1);
-    options.map(|(_, value)| value.trim_matches(['"', '\''])).chain(in_url()).collect()
+/// The secrets of one parameter: its value, or parts of it.
+fn secret_values(name: &str, value: &str) -> Vec<String> {
+    // The address of a device helps to understand an error.
+    let is_whole = is_secret(name) && !name.ends_with("url");
+    if is_whole { vec![value.to_owned()] } else { secrets::inside(value) }
 }
 
 /// A value as it is, and as shells, Python, JSON, XML and URLs quote it.

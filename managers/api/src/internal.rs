@@ -1,5 +1,6 @@
 //! Items for the other crates of this project. They may change in any release.
 
+pub use common::replica::common_rules;
 pub use fence::internal::{FENCING_LOG, LogEntry, SERVICE_LOG, read_events};
 pub use fence::tools::HostPaths;
 pub use services::internal::{

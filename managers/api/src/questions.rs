@@ -1,6 +1,7 @@
 //! Questions about the fence devices, the resources and the root in memory of this host. The
 //! functions block, and each call of an agent has a timeout.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -72,8 +73,9 @@ pub fn start_obstacles(text: &[u8], services: &[String]) -> io::Result<Vec<(Stri
             .services
             .iter()
             .flat_map(|it| it.root.all().into_iter().map(move |root| (it, root)));
+        let roots: BTreeMap<String, _> = roots.map(|it| (it.1.id(), it)).rev().collect();
         for name in services {
-            let reasons = match roots.clone().find(|(_, root)| root.id() == *name) {
+            let reasons = match roots.get(name).copied() {
                 Some((service, root)) => {
                     let part = Service { root: root.clone(), ..service.clone() };
                     let preview =

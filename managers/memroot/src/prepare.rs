@@ -117,7 +117,7 @@ pub fn update(setup: &Setup) -> Result<(), Problem> {
 fn lock(setup: &Setup) -> Result<File, Problem> {
     let path = setup.paths.run_dir.join(LOCK);
     let locked = fs::create_dir_all(&setup.paths.run_dir)
-        .and_then(|()| File::create(&path))
+        .and_then(|()| host::internal::file::open_lock(&path))
         .and_then(|file| {
             flock(&file, FlockOperation::LockExclusive).map_err(io::Error::from).map(|()| file)
         });

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use client::Connection;
+use host::internal::file;
 use rustix::net::sockopt::socket_peercred;
 use serde::{Deserialize, Serialize};
 
@@ -72,10 +73,7 @@ impl Report {
     /// The run directory is not writable.
     pub fn store(&self, setup: &Setup) -> io::Result<()> {
         fs::create_dir_all(&setup.paths.run_dir)?;
-        let path = setup.paths.run_dir.join(FILE);
-        let part = path.with_extension("part");
-        fs::write(&part, serde_json::to_vec(self)?)?;
-        fs::rename(part, path)
+        file::replace(&setup.paths.run_dir.join(FILE), file::PUBLIC, &serde_json::to_vec(self)?)
     }
 
     /// The result of the last preparation; the default if there was none.

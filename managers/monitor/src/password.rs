@@ -1,14 +1,15 @@
 //! The password of the operators, stored as a salted slow hash (PBKDF2 with SHA-256) in a file that
 //! only root can read. `cluster-monitor password` writes it.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, BufRead, IsTerminal, Write};
+use std::fs;
+use std::io::{self, IsTerminal};
 use std::num::NonZeroU32;
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use host::internal::file::{PRIVATE, replace};
 use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use ring::rand::{SecureRandom, SystemRandom};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
@@ -93,14 +94,8 @@ impl HashedPassword {
     /// The file cannot be written.
     pub fn write(&self, file: &Path) -> io::Result<()> {
         let Self { rounds, salt, hash } = self;
-        let new = file.with_extension("new");
-        // Left over from an interrupted call. The removal fails if there is none.
-        let _ = fs::remove_file(&new);
-        let mut writer = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
         let (salt, hash) = (STANDARD.encode(salt), STANDARD.encode(hash));
-        writeln!(writer, "{ALGORITHM} {rounds} {salt} {hash}")?;
-        writer.sync_all()?;
-        fs::rename(new, file)
+        replace(file, PRIVATE, format!("{ALGORITHM} {rounds} {salt} {hash}\n").as_bytes())
     }
 }
 
@@ -147,9 +142,10 @@ fn ask(prompt: &str) -> Result<String, String> {
 }
 
 fn read_line() -> Result<String, String> {
-    let mut line = String::new();
-    io::stdin().lock().read_line(&mut line).map_err(|why| why.to_string())?;
-    Ok(line.trim_end_matches(['\r', '\n']).to_owned())
+    match text::internal::password::read(io::stdin().lock()) {
+        Err(why) if why.kind() == io::ErrorKind::UnexpectedEof => Ok(String::new()),
+        read => read.map_err(|why| format!("cannot read the password: {why}")),
+    }
 }
 
 /// Hides typed characters until it is dropped. Like `getpass`, it also disables Ctrl-C, which would

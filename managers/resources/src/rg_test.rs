@@ -127,7 +127,7 @@ impl Terminal<'_> {
     }
 
     async fn read(&mut self, host: &Host, file: &str) -> io::Result<Option<(Plan, Types)>> {
-        let text = match std::fs::read(file) {
+        let text = match text::read_file(file.as_ref(), confdb::load::text::MAX_TEXT_LEN) {
             Ok(text) => text,
             Err(why) => {
                 writeln!(self.out, "Error parsing {file}")?;

@@ -56,6 +56,36 @@ fn a_configuration_loaded_with_ldapadd_round_trips() {
     assert_eq!(entries(&again), entries(&conf), "{back}");
 }
 
+/// A witness, new arguments of fence agents, and names and values that no schema can foresee.
+#[test]
+fn the_directory_holds_every_valid_configuration() {
+    let Some(server) = Server::start("open", "") else { return };
+    let conf = server.file("open.conf");
+    fs::write(&conf, include_str!("directory/open.conf")).expect("the file is writable");
+    let convert = |tool: fn(Vec<OsString>, &mut Streams<'_>) -> u8, from: &str| {
+        let (mut out, mut err) = (Vec::new(), Vec::new());
+        let words = ["tool", BASE, "--from", from].map(OsString::from).to_vec();
+        let code = tool(words, &mut Streams { out: &mut out, err: &mut err });
+        let [out, err] = [out, err].map(|it| String::from_utf8(it).expect("text"));
+        assert!(code == 0 && !err.contains("S3cret"), "{err}");
+        out
+    };
+    let ldif = convert(to_ldif, &conf);
+    for known in ["rhcsModel: net", "rhcsAlgorithm: ffsplit", "rhcsPlug: 1", "rhcsSsl-insecure: 1"]
+    {
+        assert!(ldif.contains(known), "{known} has no attribute of its own: {ldif}");
+    }
+    server.add(&ldif);
+    let attributes = |text: &str| {
+        let mut all: Vec<String> = text.split([' ', '>', '/']).map(str::to_owned).collect();
+        all.retain(|it| it.contains("=\"") && !it.starts_with("version="));
+        all.sort();
+        all
+    };
+    let back = convert(from_ldif, &server.search());
+    assert_eq!(attributes(&back), attributes(include_str!("directory/open.conf")), "{back}");
+}
+
 #[test]
 fn the_schema_can_be_added_to_the_server_configuration() {
     let Some(server) = Server::start("config", "") else { return };

@@ -26,6 +26,7 @@ mod errors;
 mod failures;
 mod fencing;
 mod files;
+mod gate;
 mod groups;
 mod hosts;
 mod identity;
@@ -73,6 +74,12 @@ const LISTING1: &str = include_str!("live/listing1.conf");
 
 /// Configuration of three hosts.
 const THREE: &str = include_str!("live/three.conf");
+
+/// Reads a file below `live/` when the test runs, so that a change of it needs no build.
+fn script(name: &str) -> &'static str {
+    let path = format!("{}/tests/it/live/{name}", env!("CARGO_MANIFEST_DIR"));
+    std::fs::read_to_string(path).expect("it is checked in").leak()
+}
 
 /// Prints measured times as a figure.
 fn figure(what: &str, times: &[Duration]) {

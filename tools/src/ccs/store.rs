@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use confdb::edit::Document;
 use confdb::edit::own_file::{self, Separated};
+use host::internal::file::{open_lock, replace_with, with_suffix};
 use rustix::fs::{FlockOperation, flock};
 
 use super::Failure;
@@ -38,8 +39,7 @@ impl DirectoryLock {
     fn wait(dir: &Path) -> io::Result<Self> {
         let path = dir.join(".edit.lock");
         loop {
-            let mut options = OpenOptions::new();
-            let file = options.write(true).create(true).mode(0o600).open(&path)?;
+            let file = open_lock(&path)?;
             flock(&file, FlockOperation::LockExclusive)?;
             // The previous holder has removed the file that this process waited for.
             if file.metadata()?.nlink() > 0 {
@@ -92,25 +92,10 @@ impl Store {
     }
 
     fn replace(&self, text: &str) -> io::Result<()> {
-        let beside = |end: &str| {
-            let mut name = self.path.clone().into_os_string();
-            name.push(end);
-            PathBuf::from(name)
-        };
-        let (new, old) = (beside(".tmp"), beside(".old"));
-        // Left over from an interrupted edit.
-        remove(&new)?;
-        let written = self.prepare(&new, text).and_then(|()| {
-            if self.path.exists() {
-                keep_backup(&self.path, &old)?;
-            }
-            fs::rename(&new, &self.path)
-        });
-        if written.is_err() {
-            let _ = fs::remove_file(&new);
-        }
-        written?;
-        File::open(directory(&self.path))?.sync_all()
+        replace_with(&self.path, &with_suffix(&self.path, ".tmp"), |new| {
+            self.prepare(new, text)?;
+            if self.path.exists() { keep_backup(&self.path) } else { Ok(()) }
+        })
     }
 
     fn prepare(&self, new: &Path, text: &str) -> io::Result<()> {
@@ -131,23 +116,12 @@ impl Store {
 }
 
 /// Links or copies the file to its backup name. The backup is replaced atomically.
-fn keep_backup(path: &Path, old: &Path) -> io::Result<()> {
-    let mut between = old.to_owned().into_os_string();
-    between.push(".tmp");
-    let between = PathBuf::from(between);
-    remove(&between)?;
-    if fs::hard_link(path, &between).is_err() {
+fn keep_backup(path: &Path) -> io::Result<()> {
+    let old = with_suffix(path, ".old");
+    replace_with(&old, &with_suffix(&old, ".tmp"), |new| {
         // The file system may not support hard links.
-        fs::copy(path, &between)?;
-    }
-    fs::rename(&between, old).inspect_err(|_| drop(fs::remove_file(&between)))
-}
-
-fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path) {
-        Err(why) if why.kind() != io::ErrorKind::NotFound => Err(why),
-        Ok(()) | Err(_) => Ok(()),
-    }
+        fs::hard_link(path, new).or_else(|_| fs::copy(path, new).map(drop))
+    })
 }
 
 fn directory(path: &Path) -> PathBuf {

@@ -306,7 +306,7 @@ impl AccessList {
         self.write(&mut document).map_err(|why| why.to_string())?;
         let mut editor = Editor::new(version, &text).map_err(|why| why.what)?;
         editor.replace(CONF, document.text().as_bytes(), "").map_err(|why| why.what)?;
-        cluster.activate(&editor)
+        cluster.activate(&editor).map(drop)
     }
 }
 
@@ -383,7 +383,7 @@ impl State {
         let text = running.flatten().or_else(|| read_complete(environment.file_in_use()).ok())?;
         let conf = configuration(CONF, &text).ok()?;
         let mut state = Self::new(&conf, daemon.as_ref());
-        if conf.tree.original().is_some() {
+        if conf.tree.original().is_some() || environment.uses_directory() {
             let stored = AccessList::applied();
             for (node, entry) in &mut state.list.nodes {
                 *entry = stored.nodes.get(node).cloned().unwrap_or_default();

@@ -14,7 +14,6 @@ mod step;
 mod transaction;
 mod watchdogs;
 
-use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -99,7 +98,7 @@ impl Session<'_, '_, '_> {
             });
         }
         // A user without access to the file takes no lock here. The steps still take theirs.
-        let lock = File::create(LOCK).ok();
+        let lock = host::internal::file::open_lock(LOCK.as_ref()).ok();
         if lock
             .as_ref()
             .is_some_and(|it| flock(it, NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK))

@@ -21,7 +21,7 @@ use super::draft::Draft;
 use super::edit::{self, Editor, value};
 use super::finding::{Finding, list};
 use super::flags::EditOptions;
-use super::gate;
+use super::gate::{self, config::Testers, config::Words};
 use super::host_report::Host;
 use super::plan::shell_quote;
 use super::remote::{Remote, RemoteError, in_parallel};
@@ -79,7 +79,7 @@ impl Session<'_, '_, '_> {
                 let remedy = "cluster alert list shows the programs and addresses";
                 let unknown = || Finding::new(format!("{receiver} receives no events"), remedy);
                 draft.editor.delete(find(draft.editor.tree(), receiver).ok_or_else(unknown)?)?;
-                let plan = gate::config::check(draft, |_| false)?;
+                let plan = gate::config::check(draft, Words::Known)?;
                 Ok(plan.with_result(format!("{receiver} receives no more events")))
             }),
             AlertCommand::List => self.list_alerts(),
@@ -87,7 +87,7 @@ impl Session<'_, '_, '_> {
     }
 
     fn list_alerts(&mut self) -> Status {
-        let (_, conf) = self.editable_host(&[])?;
+        let (_, conf) = self.readable_host(&[])?;
         let entry = |alert: Alert| match alert {
             Alert::Program { path, user } => {
                 (json!({ "path": path, "user": user }), format!("{path} (as {user})"))
@@ -102,14 +102,38 @@ impl Session<'_, '_, '_> {
 fn add(draft: &mut Draft, receiver: &str, user: &str) -> Checked<Plan> {
     let alert = parse(receiver, user)?;
     put(&mut draft.editor, &alert)?;
-    let mut plan = gate::config::check(draft, |_| false)?;
+    let mut plan = gate::config::check(draft, Words::New)?;
     let members = draft.here.members();
-    plan.findings.extend(check(&draft.cluster.remote, &draft.here.name, &members, &alert));
+    if !draft.editor.is_changed() {
+        plan.findings.extend(check(&draft.cluster.remote, &draft.here.name, &members, &alert));
+    }
     // Adding it again starts the service where it does not run.
-    plan.steps.push(Step::ensure(&members, START));
+    plan.steps.push(start(&members));
     let name = Program::Alerts.name();
     plan.recovery = format!("these nodes send no events; on each: systemctl enable --now {name}");
     Ok(plan.with_result(format!("{receiver} receives the events of {}", list(&members))))
+}
+
+pub(super) fn start(nodes: &[String]) -> Step {
+    Step::ensure(nodes, START)
+}
+
+/// Checks the alerts that `old` does not have. If there are any, also returns the nodes that can
+/// send them.
+pub(super) fn check_new(
+    testers: Testers<'_>,
+    old: &Tree,
+    new: &Tree,
+) -> (Vec<Finding>, Vec<String>) {
+    let (known, mut added) = (alerts::read(old), alerts::read(new));
+    added.retain(|it| !known.contains(it));
+    let Testers { remote, here, members } = testers;
+    let findings: Vec<Finding> =
+        added.iter().flat_map(|it| check(remote, here, members, it)).collect();
+    let is_able =
+        |node: &&String| !added.is_empty() && !findings.iter().any(|it| it.is_about(node));
+    let able = members.iter().filter(is_able).cloned().collect();
+    (findings, able)
 }
 
 fn parse(receiver: &str, user: &str) -> Result<Alert, Finding> {

@@ -4,15 +4,25 @@
 //! other commands is taken from the running cluster: standby, maintenance, the key files, the
 //! access list, and disabled services without an `autostart` in the description. `password_file`
 //! stands for a `password` that is read from that file.
+//!
+//! `cluster service disable` writes `autostart="0"`. The same setting of a description is stored as
+//! `autostart="no"`, so that the next description can tell it from that state, and remove it.
 
+use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 
+use api::{Goal, Operation};
 use clap::Args;
+use confdb::boolean::parse_bool;
+use confdb::cluster::alerts;
 use confdb::cluster::modes::{MAINTENANCE, STANDBY};
 use confdb::diff::between;
 use confdb::edit::{Document, EditError, Element};
 use confdb::load::{Configuration, configuration};
-use confdb::{Handle, Problem};
+use confdb::resources::TOP_LEVEL;
+use confdb::{Handle, Problem, Tree};
+use text::internal::password;
 use text::quote;
 
 use super::access::AccessList;
@@ -23,15 +33,18 @@ use super::draft::Draft;
 use super::edit::{Editor, descendants, find, finding_of, value};
 use super::finding::{Finding, any_problem};
 use super::flags::EditOptions;
-use super::gate;
+use super::gate::{self, config::Testers, config::Words};
 use super::host_report::{Host, ReportRequest};
 use super::mode::AUTOSTART;
 use super::nodes::NodeChange;
 use super::plan::config::NewCluster;
 use super::plan::join::key_and_witness;
 use super::remote::hostname;
-use super::service::hosts::{self, definitions};
-use super::{AGAIN, CONF, KEY, Session, access, collect, node_names, plan, stop};
+use super::service::hosts::definitions;
+use super::{
+    AGAIN, CONF, KEY, Session, access, alert, collect, live, node_names, plan, service, source,
+    stop,
+};
 use crate::loader::{Environment, read_file};
 
 const PASSWORD_FILE: &str = "password_file";
@@ -56,8 +69,12 @@ impl Session<'_, '_, '_> {
     pub(super) fn apply_description(&mut self, options: &ApplyOptions) -> Status {
         let ApplyOptions { file, options } = options;
         let description = read(file)?;
+        let environment = Environment::from_env();
+        if environment.uses_directory() {
+            return Err(source::in_directory(&hostname()).into());
+        }
         // An interrupted creation has left the first version, and perhaps no daemon.
-        let is_new = !Environment::from_env().file().exists()
+        let is_new = !environment.file().exists()
             || self.local_host(&[]).is_ok_and(|(here, conf)| {
                 let first = first_version(description.clone()).ok();
                 conf.cluster.config_version == 1 && !here.is_quorate() && here.report.conf == first
@@ -84,19 +101,22 @@ impl Session<'_, '_, '_> {
             text: Some(text.clone()),
             ..NewCluster::default()
         };
-        if self.remote(&new_cluster.nodes).own().is_none() {
+        let Some(here) = self.remote(&new_cluster.nodes).own().cloned() else {
             let (what, remedy) = ("it is not in the description", "run this on one of them");
             return Err(Finding::problem([hostname()], what, remedy).into());
-        }
+        };
         let NodeChange { mut plan, remote, hosts, .. } = self.plan_setup(&new_cluster)?;
         plan.detail = Detail::Waits;
-        if !any_problem(&plan.findings) && !force {
-            let idle = hosts.iter().all(|host| host.report.daemon.is_none());
-            let nodes = if idle { &new_cluster.nodes[..] } else { &[] };
-            let known = if idle { Default::default() } else { definitions(&conf.tree) };
-            plan.findings.extend(hosts::check(&remote, nodes, &known, &text));
-        }
         plan.steps.push(stop::start_managers(&hosts));
+        // After an interruption, services may run already, and use their addresses.
+        if !any_problem(&plan.findings) && hosts.iter().all(|it| it.report.daemon.is_none()) {
+            let testers = Testers { remote: &remote, here: &here, members: &new_cluster.nodes };
+            let (findings, starts) = gate::config::check_first(testers, &conf, &text, force);
+            plan.findings.extend(findings);
+            plan.steps.extend(starts);
+        } else if !alerts::read(&conf.tree).is_empty() {
+            plan.steps.push(alert::start(&new_cluster.nodes));
+        }
         plan.steps.extend(await_services(&conf));
         Ok((RealCluster::new(remote), plan))
     }
@@ -128,7 +148,8 @@ impl Session<'_, '_, '_> {
         if !between(&old, &new).is_empty() {
             draft.editor.replace(CONF, text.as_bytes(), "correct the description")?;
         }
-        let mut plan = gate::config::check(draft, |it| it.misspelled)?;
+        let mut plan = gate::config::check(draft, Words::New)?;
+        follow_autostart(draft, &old.tree, &new.tree, &mut plan);
         let joins = self.plan_joins(draft, &old, &new, &mut plan.findings)?;
         // The cluster does not match while the lock-out of an earlier run is incomplete.
         self.follow_nodes(draft, &mut plan, joins, AccessList::of(&old).pending())?;
@@ -174,6 +195,33 @@ impl Session<'_, '_, '_> {
     }
 }
 
+/// The names of the services in a tree, each with whether it starts by itself.
+fn autostarts(tree: &Tree) -> BTreeMap<String, bool> {
+    let entry = |it| {
+        let id = format!("{}:{}", tree.name(it), value(tree, it, "name"));
+        (id, parse_bool(&value(tree, it, AUTOSTART)) != Some(false))
+    };
+    service::plan::all(tree).into_iter().map(entry).collect()
+}
+
+/// Starts the services that get `autostart`, as a new cluster would. Warns of those that run
+/// without it.
+fn follow_autostart(draft: &Draft, old: &Tree, new: &Tree, plan: &mut Plan) {
+    let (Ok(view), old) = (&draft.facts.services, autostarts(old)) else { return };
+    let mut disabled = Vec::new();
+    for (id, starts) in autostarts(new) {
+        let mut parts = live::parts(view, &id);
+        if starts && old.get(&id) == Some(&false) {
+            disabled.extend(parts.filter(|it| it.1.goal == Goal::Off).map(|it| it.0.clone()));
+        } else if !starts && parts.any(|(name, it)| live::is_running(view, name, it)) {
+            let what = format!("{id} runs, and will not start after a restart of all nodes");
+            let remedy = "disable it, or remove autostart from its description";
+            plan.findings.push(Finding::warning([&draft.here.name], what, remedy));
+        }
+    }
+    plan.steps.push(Step::Attempt(disabled, Operation::Enable { target: None, only: false }));
+}
+
 fn await_services(conf: &Configuration) -> Option<Step> {
     (!definitions(&conf.tree).is_empty()).then_some(Step::Wait(Condition::AllRunning))
 }
@@ -196,11 +244,10 @@ fn parse(text: &str) -> Checked<Configuration> {
 
 /// Reads a description, and inserts the passwords. Their paths are relative to its directory.
 fn read(file: &Path) -> Checked<Document> {
-    let load = |path: &Path| {
-        read_file(path).map_err(|why| invalid(&format!("cannot read {}: {why}", path.display())))
-    };
-    let mut document =
-        Document::parse(&file.display().to_string(), &load(file)?).map_err(refusals)?;
+    let unreadable =
+        |path: &Path, why: &io::Error| invalid(&format!("cannot read {}: {why}", path.display()));
+    let text = read_file(file).map_err(|why| unreadable(file, &why))?;
+    let mut document = Document::parse(&file.display().to_string(), &text).map_err(refusals)?;
     for object in descendants(document.tree(), Handle::ROOT) {
         let name = value(document.tree(), object, PASSWORD_FILE);
         let is_unusable = |key: &str| {
@@ -215,15 +262,14 @@ fn read(file: &Path) -> Checked<Document> {
             let what = format!("{key} would leave a fence device without its password");
             return Err(Finding::new(what, "write password_file=\"FILE\"").into());
         }
+        let is_service = TOP_LEVEL.contains(&document.tree().name(object));
+        if is_service && value(document.tree(), object, AUTOSTART) == "0" {
+            document.set(object, AUTOSTART, "no").map_err(|why| invalid(&why))?;
+        }
         if !name.is_empty() {
-            let text = load(&file.with_file_name("").join(&name))?;
-            let text =
-                String::from_utf8(text).map_err(|_| invalid(&format!("{name} is not UTF-8")))?;
-            let password = text.trim_start_matches('\u{feff}').lines().next().unwrap_or_default();
-            if password.is_empty() {
-                return Err(invalid(&format!("{name} contains no password")).into());
-            }
-            let set = document.set(object, "password", password);
+            let path = file.with_file_name("").join(&name);
+            let password = password::read_file(&path).map_err(|why| unreadable(&path, &why))?;
+            let set = document.set(object, "password", &password);
             set.and_then(|()| document.unset(object, PASSWORD_FILE))
                 .map_err(|why| invalid(&why))?;
         }
@@ -257,6 +303,12 @@ fn put(
 fn first_version(mut description: Document) -> Result<String, EditError> {
     AccessList::default().write(&mut description)?;
     put(&mut description, "cluster", "", "config_version", "1")?;
+    for (path, key) in STATE.into_iter().filter(|(_, key)| *key != "keyfile") {
+        for it in find(description.tree(), path) {
+            let name = value(description.tree(), it, "name");
+            put(&mut description, path, &name, key, "")?;
+        }
+    }
     put(&mut description, "cluster.cman", "", "keyfile", KEY)?;
     Ok(description.text())
 }
@@ -276,7 +328,7 @@ fn with_state(mut description: Document, running: &Configuration) -> Result<Stri
             put(&mut description, path, &value(old, it, "name"), key, &value(old, it, key))?;
         }
     }
-    for path in confdb::resources::TOP_LEVEL.map(|kind| format!("cluster.rm.{kind}")) {
+    for path in TOP_LEVEL.map(|kind| format!("cluster.rm.{kind}")) {
         for it in find(old, &path).into_iter().filter(|it| value(old, *it, AUTOSTART) == "0") {
             let (new, name) = (description.tree(), value(old, it, "name"));
             let is_silent =
@@ -317,6 +369,32 @@ mod tests {
     }
 
     #[test]
+    fn any_description_after_any_other_gives_the_same_configuration() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("cluster.xml");
+        std::fs::write(dir.path().join("secret"), "a").unwrap();
+        let all = [
+            ("", ""),
+            ("\"x\"", "\"x\" autostart=\"0\""),
+            ("autostart=\"1\"", "autostart=\"0\""),
+            ("<rm>", "<cman next_keyfile=\"/a\"/><rm maintenance=\"1\">"),
+            (" standby=\"1\"", ""),
+            (" password_file=\"secret\"", ""),
+            ("<service name=\"x\"/>", ""),
+        ]
+        .map(|(old, new)| {
+            std::fs::write(&file, DESCRIPTION.replacen(old, new, 1)).unwrap();
+            read(&file).unwrap()
+        });
+        let created = |it: &Document| parse(&first_version(it.clone()).unwrap()).unwrap();
+        for (earlier, later) in all.iter().flat_map(|one| all.iter().map(move |it| (one, it))) {
+            let changed = parse(&with_state(later.clone(), &created(earlier)).unwrap()).unwrap();
+            let difference = between(&created(later), &changed);
+            assert!(difference.is_empty(), "{}\n{:?}", earlier.text(), difference.changes);
+        }
+    }
+
+    #[test]
     fn the_state_comes_from_the_cluster_and_the_password_from_its_file() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("cluster.xml");
@@ -327,8 +405,9 @@ mod tests {
         let first = first_version(description.clone()).unwrap();
         assert!(first.contains("password=\"a&lt;b\"") && !first.contains(PASSWORD_FILE), "{first}");
 
+        assert!(!first.contains(STANDBY), "{first}");
+
         let running = first
-            .replace(" standby=\"1\"", "")
             .replace("nodeid=\"1\"", "standby=\"1\" nodeid=\"1\"")
             .replace(
                 "<rm><service name=\"x\"",

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use api::internal::common_rules;
 use api::{Code, Facts, Managers, Operation, Unknown};
 use client::{Connection, Error, Step};
 use confdb::load::configuration;
@@ -13,16 +14,12 @@ use super::execute::{FailedStep, run_tasks};
 use super::finding::Finding;
 use super::plan::HostTask;
 use super::remote::{Remote, RemoteError, hostname, in_parallel};
-use super::source::{uses_corosync_conf, uses_directory};
+use super::source::{no_cluster, uses_corosync_conf};
 use super::{CONF, NAME};
 use crate::loader::{Environment, read_file};
 
 /// Process group of the resource managers.
 const GROUP: &[u8] = b"rgmanager\0";
-
-/// Managers join the group with a process id that also contains, above these bits, the newest rules
-/// that they support. Releases up to 0.2 announce none.
-const PID_BITS: u32 = 24;
 
 /// Seconds.
 const QUESTION_TIMEOUT: u32 = 60;
@@ -60,8 +57,8 @@ pub(super) trait Backend: Inspect {
     /// Returns the first failure of each host.
     fn run(&self, tasks: &[HostTask], seconds: u32) -> Vec<FailedStep>;
 
-    /// Nothing is changed if this fails.
-    fn activate(&self, editor: &Editor) -> Result<(), String>;
+    /// Returns the new version. Nothing is changed if this fails.
+    fn activate(&self, editor: &Editor) -> Result<u64, String>;
 
     fn operate(&self, names: &[String], it: Operation, seconds: u32) -> Vec<Result<Code, Unknown>>;
 
@@ -98,11 +95,11 @@ impl RealCluster {
     ) -> Result<T, Finding> {
         let mut daemon = Connection::open(&self.environment.socket, NAME).map_err(|why| {
             let remedy = if uses_corosync_conf(&self.environment) {
-                "its cluster is configured in corosync.conf: use pcs, crm or ha-manager"
-            } else if !self.environment.file().exists() && !uses_directory(&self.environment) {
-                super::NO_CLUSTER
+                "its cluster is configured in corosync.conf: use pcs, crm or ha-manager".to_owned()
+            } else if !self.environment.file().exists() && !self.environment.uses_directory() {
+                no_cluster()
             } else {
-                "run this on a member of the cluster; to start this one: cluster start"
+                "run this on a member of the cluster; to start this one: cluster start".to_owned()
             };
             Finding::problem([self.here()], why.to_string(), remedy)
         })?;
@@ -121,7 +118,7 @@ impl Inspect for RealCluster {
     }
 
     fn configuration(&self) -> Result<Source, Finding> {
-        if uses_directory(&self.environment) {
+        if self.environment.uses_directory() {
             return Ok(Source::Directory);
         }
         let problem = |what: &str, remedy| Finding::problem([self.here()], what, remedy);
@@ -152,7 +149,10 @@ impl Inspect for RealCluster {
     fn managers(&self) -> Result<Vec<(String, u32)>, Finding> {
         let (group, nodes) = self.daemon(|it| Ok((it.group_members(GROUP)?, it.nodes()?)))?;
         let name = |id: u32| nodes.iter().find(|node| node.id == id).map(|node| node.name.clone());
-        Ok(group.into_iter().filter_map(|it| Some((name(it.node)?, it.pid >> PID_BITS))).collect())
+        Ok(group
+            .into_iter()
+            .filter_map(|it| Some((name(it.node)?, common_rules([it.pid]))))
+            .collect())
     }
 
     fn query(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>> {
@@ -165,7 +165,7 @@ impl Backend for RealCluster {
         run_tasks(&self.remote, tasks, seconds)
     }
 
-    fn activate(&self, editor: &Editor) -> Result<(), String> {
+    fn activate(&self, editor: &Editor) -> Result<u64, String> {
         let daemon = Connection::open(&self.environment.socket, NAME);
         editor.activate(&mut daemon.map_err(|why| why.to_string())?)
     }

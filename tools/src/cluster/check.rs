@@ -23,7 +23,7 @@ use super::finding::{Finding, News, list};
 use super::host_report::{Host, ReportRequest};
 use super::question::Question;
 use super::remote::{Remote, in_parallel};
-use super::{access, gate, live, node_names, question, service};
+use super::{access, gate, live, node_names, question, service, source};
 
 /// Time for services that are starting or moving, before they count as a problem.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
@@ -43,6 +43,7 @@ impl Report<'_> {
     /// The first checks. Their findings explain those of later ones.
     fn add_causes(&mut self, hosts: &[Host], configured: &[String]) {
         self.add(diagnosis::programs(hosts));
+        self.add(Vec::from_iter(source::ignored_variable()));
         self.add(diagnosis::names::names(hosts, configured));
         self.add(diagnosis::disks(hosts));
         self.add(diagnosis::files::files(hosts));
@@ -130,6 +131,8 @@ pub(super) fn ready(
     conf: &Configuration,
 ) -> Vec<Finding> {
     let mut findings = diagnosis::programs(hosts);
+    let in_directory = hosts.iter().filter(|host| host.report.in_directory);
+    findings.extend(in_directory.map(|host| source::in_directory(&host.name)));
     findings.extend(diagnosis::names::names(hosts, nodes));
     findings.extend(diagnosis::disks(hosts));
     findings.extend(diagnosis::clocks(hosts));

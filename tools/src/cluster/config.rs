@@ -20,12 +20,13 @@ use serde_json::json;
 
 use super::command::{Checked, Plan, Status};
 use super::draft::Draft;
-use super::edit::{difference, without_secrets};
+use super::edit::difference;
 use super::finding::Finding;
 use super::flags::EditOptions;
-use super::gate;
+use super::gate::config::{Words, check};
 use super::outcome::Outcome;
-use super::source::{running, uses_directory};
+use super::redact::without_secrets;
+use super::source::running;
 use super::{CONF, Session, access};
 use crate::ccs::store::Store;
 use crate::loader::{Environment, read_complete, read_file};
@@ -87,7 +88,7 @@ impl Session<'_, '_, '_> {
     }
 
     fn show_version(&mut self, version: Option<u32>, passwords: bool) -> Status {
-        let (here, conf) = self.editable_host(&[])?;
+        let (here, conf) = self.readable_host(&[])?;
         let environment = Environment::from_env();
         let running = running();
         // Without a daemon, the file is the version that the node would use.
@@ -96,7 +97,7 @@ impl Session<'_, '_, '_> {
             |running| (running.version, running.text.to_vec()),
         );
         let version = version.map_or(used, u64::from);
-        let path = numbered(environment.file(), &version.to_string());
+        let path = numbered(environment.stored_file(), &version.to_string());
         let text = if version == used { text } else { read_copy(&path, &here.name)? };
         let document = Document::parse(CONF, &text).map_err(|_| io::Error::other("invalid XML"))?;
         let text = if passwords { document.text() } else { without_secrets(&document, None) };
@@ -109,9 +110,9 @@ impl Session<'_, '_, '_> {
     }
 
     fn list_versions(&mut self) -> Status {
-        self.editable_host(&[])?;
+        self.readable_host(&[])?;
         let environment = Environment::from_env();
-        let file = environment.file();
+        let file = environment.stored_file();
         let running = running().map_err(io::Error::other)?;
         let mut all = stored(file, &running.text);
         all.retain(|it| it.saved.is_none() || u64::from(it.version()) < running.version);
@@ -154,8 +155,7 @@ impl Session<'_, '_, '_> {
             let text = read_copy(&path, &draft.here.name)?;
             let text = access::with_list_of(draft.editor.original(), &text);
             draft.editor.replace(&path.display().to_string(), &text, LIST)?;
-            // A typo in a version that was in use has done no harm.
-            let plan = gate::config::check(draft, |it| it.misspelled && !is_version)?;
+            let plan = check(draft, if is_version { Words::Known } else { Words::New })?;
             Ok(plan.with_result(format!("{what} is restored")))
         })
     }
@@ -173,7 +173,7 @@ fn edit(draft: &mut Draft) -> Checked<Plan> {
         .map_err(|why| Finding::new(format!("the editor has failed: {why}"), "set EDITOR"))?;
     let text = access::with_list_of(draft.editor.original(), &text);
     let replaced = draft.editor.replace(CONF, &text, "correct it").map_err(Vec::from);
-    let planned = replaced.and_then(|()| gate::config::check(draft, |it| it.misspelled));
+    let planned = replaced.and_then(|()| check(draft, Words::New));
     let plan = planned.map_err(|mut problems| {
         if let Ok(path) = file.keep() {
             let path = path.display().to_string();
@@ -201,8 +201,9 @@ fn run_editor(text: &[u8]) -> io::Result<(tempfile::TempPath, Vec<u8>)> {
 /// The Unix time at which each stored version became active on this node, with its changes.
 pub(super) fn activations() -> Vec<(i64, String)> {
     let environment = Environment::from_env();
-    let all = stored(environment.file(), &read_complete(environment.file()).unwrap_or_default());
-    let written = fs::metadata(environment.file()).and_then(|it| it.modified()).ok();
+    let file = environment.stored_file();
+    let all = stored(file, &read_complete(file).unwrap_or_default());
+    let written = fs::metadata(file).and_then(|it| it.modified()).ok();
     let written = written.and_then(|time| Timestamp::try_from(time).ok());
     // A copy keeps the time at which its version was written.
     let activation = |pair: &[Stored]| {
@@ -218,7 +219,7 @@ pub(super) fn activations() -> Vec<(i64, String)> {
 fn restore_version_in_use(from: &str, dry_run: bool) -> io::Result<Option<Outcome>> {
     let environment = Environment::from_env();
     let running = running().ok().filter(|running| from.parse() == Ok(running.version));
-    let has_file = |text: &[u8]| !uses_directory(&environment) && !is_corosync(CONF, text);
+    let has_file = |text: &[u8]| !environment.uses_directory() && !is_corosync(CONF, text);
     let Some(running) = running.filter(|running| has_file(&running.text)) else {
         return Ok(None);
     };

@@ -12,7 +12,6 @@ use super::backend::RealCluster;
 use super::edit::Editor;
 use super::finding::Finding;
 use super::host_report::Host;
-use super::remote::hostname;
 use super::{CONF, Session, source};
 use crate::loader::{Environment, read_complete};
 
@@ -53,13 +52,6 @@ impl Session<'_, '_, '_> {
     /// Reads the configuration in use, for a change by this command.
     pub(super) fn draft(&self, force: bool) -> Result<Draft, Finding> {
         let environment = Environment::from_env();
-        if source::uses_directory(&environment) {
-            return Err(Finding::problem(
-                [hostname()],
-                "this cluster is configured in an LDAP directory",
-                "change it there and raise rhcsConfig-version, then run cman_tool version -r",
-            ));
-        }
         let (here, _) = self.editable_host(&[])?;
         let problem = |what: String, remedy: &str| Finding::problem([&here.name], what, remedy);
         let running = source::running().map_err(|why| {

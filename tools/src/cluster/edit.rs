@@ -8,8 +8,8 @@
 //! `cluster config restore` replaces the whole text instead. Then the file of this node is written,
 //! and all nodes load it.
 //!
-//! Each change sets the next version explicitly. If another administrator was faster, the daemon
-//! refuses the change, because the version is not new any more.
+//! Edits find their elements by position, so they fit only the text that they were made for. If
+//! another administrator was faster, the daemon refuses them, because their version is not new.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -18,7 +18,6 @@ use std::process::{Command, Stdio};
 
 use client::Connection;
 use client::confdb::Edit;
-use confdb::diff::is_secret;
 use confdb::edit::Document;
 use confdb::edit::batch::{PathEdit, apply_step};
 use confdb::load::configuration;
@@ -28,6 +27,8 @@ use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::CONF;
 use super::finding::Finding;
+use super::gate::approval::{self, Approval};
+use super::redact::without_secrets;
 use crate::ccs::store::Store;
 use crate::loader::{Environment, read_complete};
 use crate::retry::retry;
@@ -49,14 +50,25 @@ pub(super) struct Editor {
     edits: Vec<Edit>,
     /// The document is another text, and not the one in use with edits.
     is_replaced: bool,
+    /// The result of the gate, if the text has passed it.
+    approval: Option<Approval>,
+    /// Whether the edits are refused if the version in use has changed in the meantime.
+    is_exact: bool,
 }
 
 impl Editor {
     pub(super) fn new(version: u64, text: &[u8]) -> Result<Self, Finding> {
         let (original, document) =
             (text.to_vec(), parse(CONF, text, "make this change with a text editor")?);
-        let mut editor =
-            Self { version, original, document, edits: Vec::new(), is_replaced: false };
+        let mut editor = Self {
+            version,
+            original,
+            document,
+            edits: Vec::new(),
+            is_replaced: false,
+            approval: None,
+            is_exact: false,
+        };
         editor.set(ROOT, "config_version", &(version + 1).to_string())?;
         Ok(editor)
     }
@@ -182,23 +194,55 @@ impl Editor {
         difference(&old, &self.document, [self.version, self.next_version()])
     }
 
-    /// Activates the new text on all nodes. Nothing is changed if this fails.
-    pub(super) fn activate(&self, daemon: &mut Connection) -> Result<(), String> {
-        if self.is_replaced {
-            return self.load_file(daemon);
-        }
-        retry(|| daemon.tree_edit(&self.edits)).map(drop).map_err(|why| why.to_string())
+    pub(super) fn with_approval(self, approval: Approval) -> Self {
+        Self { approval: Some(approval), ..self.exact() }
+    }
+
+    pub(super) fn exact(self) -> Self {
+        Self { is_exact: true, ..self }
+    }
+
+    /// Fails if the text has a new service, fence device or alert that the gate has not seen.
+    pub(super) fn require_approval(&self) -> Result<(), String> {
+        let old = confdb::load::parse(CONF, &self.original).tree;
+        approval::require(&old, self.tree(), self.approval.as_ref())
+    }
+
+    /// Activates the new text on all nodes, and returns its version. Nothing is changed if this
+    /// fails.
+    pub(super) fn activate(&self, daemon: &mut Connection) -> Result<u64, String> {
+        self.require_approval()?;
+        let done = if self.is_replaced { self.load_file(daemon) } else { self.send(daemon) };
+        done.map_err(|why| match daemon.running() {
+            Ok(it) if it.version != self.version && *it.text != *self.text().as_bytes() => {
+                "another command has changed the configuration; repeat this one".to_owned()
+            }
+            Ok(_) | Err(_) => why,
+        })
+    }
+
+    fn send(&self, daemon: &mut Connection) -> Result<u64, String> {
+        // The daemon chooses the version itself, unless an edit changes it. Without this edit, it
+        // would do so if another command has just activated the next version. The changes of the
+        // nodes need that, because their earlier steps can change the access list.
+        let (path, key) = (ROOT.to_owned(), "config_version".to_owned());
+        let expected = Edit::Set { path, key, value: self.version.to_string() };
+        let expected = self.is_exact.then_some(expected);
+        let edits: Vec<Edit> = expected.into_iter().chain(self.edits.clone()).collect();
+        retry(|| daemon.tree_edit(&edits)).map(|it| it.version).map_err(|why| why.to_string())
     }
 
     /// Writes the file of this node, and lets all nodes load it. If they refuse, the file gets the
     /// text in use again.
-    fn load_file(&self, daemon: &mut Connection) -> Result<(), String> {
+    fn load_file(&self, daemon: &mut Connection) -> Result<u64, String> {
         let environment = Environment::from_env();
         let file = environment.file();
         let text = self.text();
         let store = Store::lock(file).map_err(|why| why.to_string())?;
         store.write_complete(&text).map_err(|why| why.to_string())?;
-        let Err(why) = retry(|| daemon.reload(self.next_version(), false)) else { return Ok(()) };
+        let Err(why) = retry(|| daemon.reload(self.next_version(), false)) else {
+            return Ok(self.next_version());
+        };
         // If another administrator was faster, the daemon has written that version.
         if read_complete(file).is_ok_and(|now| now == text.as_bytes()) {
             let running =
@@ -293,45 +337,24 @@ pub(super) fn difference(
     Ok(String::from_utf8_lossy(&ran.map_err(|why| format!("diff: {why}"))?.stdout).into_owned())
 }
 
-/// The text with hidden passwords. Those that `before` does not have are marked as new.
-pub(super) fn without_secrets(document: &Document, before: Option<&Document>) -> String {
-    let secrets = |document: &Document| {
-        let tree = document.tree();
-        let all = descendants(tree, Handle::ROOT).into_iter();
-        let keys = all.flat_map(|object| tree.keys(object).iter().map(move |key| (object, key)));
-        let keys = keys.filter(|(_, key)| is_secret(&key.name));
-        let name = |object| value(tree, object, "name");
-        keys.map(|(object, key)| (object, [key.name.clone(), key.value.to_string(), name(object)]))
-            .collect::<Vec<_>>()
-    };
-    let known = before.map(secrets);
-    let mut hidden = document.clone();
-    for (object, secret) in secrets(document) {
-        let is_old = known.as_ref().is_none_or(|known| known.iter().any(|it| it.1 == secret));
-        let shown = if is_old { "(hidden)" } else { "(hidden, new)" };
-        // Setting an attribute keeps the handles, and both names are valid.
-        let _ = hidden.set(object, &secret[0], shown);
-    }
-    hidden.text()
-}
-
-/// Converts new problems of the configuration: those that `refuses` selects prevent the change.
+/// Converts problems of a configuration: those that `refuses` selects prevent the change.
 pub(super) fn findings(
-    editor: &Editor,
+    tree: &Tree,
+    problems: Vec<Problem>,
     host: &str,
     refuses: impl Fn(&Problem) -> bool,
 ) -> Vec<Finding> {
     // These are no errors only so that a node with such a configuration still starts.
-    let excess = confdb::internal::excess_fencing(editor.tree()).into_iter();
-    let excess: Vec<String> = excess.map(|it| editor.tree().path(it).to_string()).collect();
+    let excess = confdb::internal::excess_fencing(tree).into_iter();
+    let excess: Vec<String> = excess.map(|it| tree.path(it).to_string()).collect();
     let finding = |problem: Problem| {
         let is_wrong = problem.severity == Severity::Error
             || refuses(&problem)
             || excess.contains(&problem.path);
-        let node = node_of(editor.tree(), &problem.path);
+        let node = node_of(tree, &problem.path);
         finding_of(problem, node.as_deref().unwrap_or(host), is_wrong)
     };
-    editor.new_problems().into_iter().map(finding).collect()
+    problems.into_iter().map(finding).collect()
 }
 
 /// Name of the node whose element contains a path, such as

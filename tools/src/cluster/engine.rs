@@ -25,7 +25,7 @@ use super::finding::{Finding, list};
 use super::host_report::{EngineReport, fingerprint};
 use super::inspect::daemon::corosync;
 use super::remote::hostname;
-pub(super) use super::source::{connects_hosts, defaults, uses_directory, variable};
+pub(super) use super::source::connects_hosts;
 use super::{EXIT_PROBLEM, Session};
 use crate::loader::Environment;
 
@@ -104,9 +104,7 @@ pub(super) fn unit() -> &'static str {
 
 /// Whether this host is configured with a `cluster.conf` or an LDAP directory.
 fn has_cluster_conf(environment: &Environment) -> bool {
-    let file = variable(&defaults(), "COROSYNC_CLUSTER_CONFIG_FILE");
-    let file = environment.file.clone().or_else(|| file.map(Into::into));
-    uses_directory(environment) || file.as_deref().unwrap_or(Path::new(super::CONF)).exists()
+    environment.uses_directory() || environment.file().exists()
 }
 
 /// Whether a service of Proxmox VE's HA manager runs on this host.

@@ -1,13 +1,12 @@
 //! `cluster fence`: adds, changes, removes and lists the fence devices of `cluster.conf`.
 //!
 //! Missing arguments follow from the metadata of the agent and from its own validation. They are
-//! asked for on a terminal. Before the change, the agent requests the power state of each node. A
-//! device that does not respond causes a warning, and a port that is off while its node runs is
-//! refused: it belongs to another machine.
+//! asked for on a terminal. The gate then tests the device ([`probe`]).
 
 mod agent;
 pub(super) mod options;
 mod plan;
+pub(super) mod probe;
 mod terminal;
 pub(super) mod verbs;
 
@@ -15,14 +14,13 @@ use std::io;
 use std::path::Path;
 
 use confdb::Tree;
-use confdb::cluster::fencing::port_conflicts;
 use confdb::cluster::fencing::trust::TRUST_STATUS;
-use confdb::error::MAX_VALUE_LEN;
 use confdb::internal::off::{self, Off};
 use serde_json::json;
+use text::internal::password;
 use text::quote;
 
-use self::agent::{Agent, Parameter, Status};
+use self::agent::{Agent, Parameter};
 use self::options::{DeviceOptions, FenceCommand};
 use self::plan::{Target, arguments, uses};
 use self::terminal::Terminal;
@@ -31,12 +29,9 @@ use super::command::{Checked, Plan, Step};
 use super::draft::Draft;
 use super::edit::{find, value};
 use super::finding::{Finding, list};
-use super::gate::config::check;
-use super::remote::{Remote, RemoteError, in_parallel};
+use super::gate::config::{Testers, Words, check};
+use super::remote::Remote;
 use super::service::resource::assignment;
-
-/// Seconds to find out whether an agent is installed on a node.
-const LOOK_TIMEOUT: u32 = 30;
 
 /// Questions to the user before the command gives up.
 const MAX_ROUNDS: u32 = 5;
@@ -63,7 +58,7 @@ impl Session<'_, '_, '_> {
             FenceCommand::Remove { name, options } => self.edit(*options, |draft| {
                 plan::release(&mut draft.editor, name, None)?;
                 draft.editor.delete(plan::require(&draft.editor, name)?)?;
-                Ok(check(draft, |_| false)?.with_result(format!("{name} is removed")))
+                Ok(check(draft, Words::Known)?.with_result(format!("{name} is removed")))
             }),
             FenceCommand::List => self.list_devices(),
             FenceCommand::Node { node, options } => self
@@ -80,7 +75,7 @@ impl Session<'_, '_, '_> {
     }
 
     fn list_devices(&mut self) -> super::Status {
-        let (_, conf) = self.editable_host(&[])?;
+        let (_, conf) = self.readable_host(&[])?;
         let tree = &conf.tree;
         let (mut objects, mut lines) = (Vec::new(), Vec::new());
         for device in find(tree, plan::DEVICE) {
@@ -108,19 +103,14 @@ fn used_ports(tree: &Tree, device: &str) -> Vec<Target> {
     uses(tree, device).into_iter().map(target).collect()
 }
 
-/// Tests the device, and activates the change.
+/// Activates the change. Without one, the device is still tested.
 fn activate(draft: &Draft, request: &Request<'_>) -> Checked<Plan> {
-    // With a shared port, one node would be switched off for another.
-    let tree = draft.editor.tree();
-    let shared = port_conflicts(tree).into_iter().map(|(device, _)| tree.path(device).to_string());
-    let shared: Vec<String> = shared.collect();
-    let refuses = |it: &confdb::Problem| {
-        let is_shared = shared.iter().any(|device| it.path.starts_with(device));
-        it.misspelled || it.severity == confdb::Severity::Schema || is_shared
-    };
-    let (mut plan, remote) = (check(draft, refuses)?, &draft.cluster.remote);
-    plan.findings.extend(test(remote, draft, request));
-    plan.findings.extend(missing_agents(remote, draft, request.agent.name()));
+    let mut plan = check(draft, Words::New)?;
+    if !draft.editor.is_changed() {
+        let (remote, members) = (&draft.cluster.remote, draft.here.members());
+        let testers = Testers { remote, here: &draft.here.name, members: &members };
+        plan.findings.extend(probe::device(testers, draft.editor.tree(), request.name));
+    }
     if !draft.here.report.fenced {
         let remedy = "apt install ./fenced_*.deb; systemctl start fenced";
         let what = "fenced does not run, so this node cannot fence others";
@@ -238,7 +228,6 @@ fn given(device: &DeviceOptions, agent: &Agent) -> Result<Vec<(String, String)>,
             let file = file.display();
             Finding::new(format!("cannot read {file}: {why}"), "name a file with one line")
         })?;
-        let text = text.lines().next().unwrap_or_default().to_owned();
         all.push(("password".to_owned(), text));
     }
     if device.trust_status && all.iter().any(|(name, _)| name == TRUST_STATUS) {
@@ -251,9 +240,10 @@ fn given(device: &DeviceOptions, agent: &Agent) -> Result<Vec<(String, String)>,
 
 fn read_password(file: &Path) -> io::Result<String> {
     if file == Path::new("-") {
-        return io::read_to_string(text::Limited::new(io::stdin(), MAX_VALUE_LEN));
+        password::read(io::stdin().lock())
+    } else {
+        password::read_file(file)
     }
-    io::read_to_string(text::Limited::open(file, MAX_VALUE_LEN)?)
 }
 
 /// Asks for missing arguments and ports on the terminal. Without one, lists them.
@@ -323,53 +313,4 @@ fn ask(
         target.port = Some(answer).filter(|answer| !answer.is_empty());
     }
     Ok(())
-}
-
-/// Requests the power state of each node from the device.
-fn test(remote: &Remote, draft: &Draft, request: &Request<'_>) -> Vec<Finding> {
-    let here = &draft.here.name;
-    let mut findings = Vec::new();
-    for Target { node, port } in &request.targets {
-        let mut arguments = request.arguments.clone();
-        arguments.push(("nodename".to_owned(), node.clone()));
-        let port_key = request.agent.port_key();
-        arguments.extend(port.iter().map(|port| (port_key.to_owned(), port.clone())));
-        let is_member = draft.here.members().contains(node);
-        let name = request.name;
-        match request.agent.test(remote, here, &arguments) {
-            Status::On | Status::Unknown => {}
-            Status::Off if is_member => findings.push(Finding::problem(
-                [node],
-                format!("{name} reports \"off\", and the node runs: this port is not its own"),
-                "correct the address or the port",
-            )),
-            Status::Off => {}
-            Status::Failed(why) => {
-                // The other nodes would fail for the same reason.
-                let what = format!("{name} does not work from here: {why}");
-                let remedy = "repeat cluster fence check until it succeeds";
-                findings.push(Finding::warning([here], what, remedy));
-                break;
-            }
-        }
-    }
-    findings
-}
-
-/// Members without the agent could not fence with this device.
-fn missing_agents(remote: &Remote, draft: &Draft, agent: &str) -> Vec<Finding> {
-    let others = draft.here.members();
-    let line = format!("command -v {} >/dev/null || exit 9", super::plan::shell_quote(agent));
-    let found = in_parallel(&others, |node| remote.run(node, &line, &[], LOOK_TIMEOUT));
-    let absent: Vec<&String> = others
-        .iter()
-        .zip(&found)
-        .filter(|(_, found)| matches!(found, Err(RemoteError::Failed(9, _))))
-        .map(|(node, _)| node)
-        .collect();
-    if absent.is_empty() {
-        return Vec::new();
-    }
-    let what = format!("{agent} is not installed, so the node cannot use this device");
-    vec![Finding::warning(absent, what, "apt install fence-agents")]
 }

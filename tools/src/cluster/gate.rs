@@ -3,7 +3,9 @@
 //!
 //! If the state of the services is unknown, that is an objection too.
 
+pub(super) mod approval;
 pub(crate) mod config;
+mod releases;
 
 use api::forecast::{Change, Effect, EffectKind, forecast};
 use api::{Code, Facts, Operation, Phase, ServiceView, Unknown};

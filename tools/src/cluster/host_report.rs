@@ -50,6 +50,8 @@ pub(super) struct HostReport {
     pub(super) conf: Option<String>,
     /// Path of `cluster.conf`. Older releases do not report it.
     pub(super) conf_path: Option<String>,
+    /// Whether it is the copy of an LDAP directory. Older releases report no such copy.
+    pub(super) in_directory: bool,
     /// Whether it has passwords, and every user may read it.
     pub(super) conf_exposed: bool,
     /// Whether the daemon uses exactly this content. Older releases do not report it.
@@ -262,6 +264,14 @@ impl Host {
         let own = self.report.names.get(&self.name).into_iter().flatten();
         let mut own = own.filter(|it| !it.is_loopback() && self.report.addresses.contains(it));
         own.next().copied()
+    }
+}
+
+/// The fingerprint of a key file. The daemon does not read a line end that an editor has added.
+pub(super) fn key_fingerprint(content: &[u8]) -> String {
+    match content.split_at_checked(crate::keygen::KEY_LENGTH) {
+        Some((key, b"\n" | b"\r\n")) => fingerprint(key),
+        Some(_) | None => fingerprint(content),
     }
 }
 

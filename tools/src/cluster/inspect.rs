@@ -17,11 +17,11 @@ use confdb::load::corosync;
 
 use super::access::ring::stored_keys;
 use super::host_report::{
-    HostReport, KeyFile, QdeviceState, ReportRequest, Unwritable, fingerprint,
+    HostReport, KeyFile, QdeviceState, ReportRequest, Unwritable, key_fingerprint,
 };
 use super::{KEY, engine};
 use crate::loader::exposure::has_readable_secrets;
-use crate::loader::{Environment, interfaces, read_complete, read_file};
+use crate::loader::{Environment, interfaces, read_file};
 
 /// Directories that the daemon writes: configuration, state and logs.
 const DIRECTORIES: [&str; 3] = ["/etc/cluster", "/var/lib/cluster", "/var/log/cluster"];
@@ -31,8 +31,8 @@ const MIN_FREE_SPACE: u64 = 1 << 20;
 
 /// The report of this host.
 pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> HostReport {
-    let file = read_complete(environment.file()).ok();
-    let other = Some(environment.file_in_use()).filter(|path| *path != environment.file());
+    let (path, file) = (environment.stored_file(), environment.stored_text().ok());
+    let other = Some(environment.file_in_use()).filter(|other| *other != path);
     let corosync_conf = other.and_then(|path| read_file(path).ok()).map(|text| utf8(&text));
     let (daemon, running) = daemon::clusterd(&environment.socket).unzip();
     let conf_in_use = file.is_some() && file == running.flatten();
@@ -41,7 +41,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
     let systemd = Path::new("/run/systemd/system").is_dir();
     let complaints = if daemon.is_some() { Vec::new() } else { last_warnings() };
     let managers = Managers::beside(&environment.socket);
-    let stored_keys = request.stored_keys.then(|| stored_keys(environment.file()));
+    let stored_keys = request.stored_keys.then(|| stored_keys(path));
     HostReport {
         release: env!("CARGO_PKG_VERSION").to_owned(),
         root: rustix::process::geteuid().is_root(),
@@ -53,10 +53,11 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         // The daemon also reads the key for each new version.
         key_changed: daemon.is_some()
             && is_newer(Path::new(&key_path), &environment.socket)
-            && !(conf_in_use && is_newer(environment.file(), Path::new(&key_path))),
-        conf_path: Some(environment.file().display().to_string()),
+            && !(conf_in_use && is_newer(path, Path::new(&key_path))),
+        conf_path: Some(path.display().to_string()),
+        in_directory: environment.uses_directory(),
         conf_exposed: conf.as_ref().is_some_and(|text| {
-            has_readable_secrets(&confdb::load::parse("", text.as_bytes()).tree, environment.file())
+            has_readable_secrets(&confdb::load::parse("", text.as_bytes()).tree, path)
         }),
         next_key: request.next_key.as_deref().map(|path| key_file(path).unwrap_or_default()),
         stored_keys: stored_keys.unwrap_or_default(),
@@ -128,7 +129,7 @@ fn is_newer(file: &Path, other: &Path) -> bool {
 fn key_file(path: &str) -> Option<KeyFile> {
     let content = fs::read(path).ok()?;
     let mode = fs::metadata(path).ok()?.permissions().mode();
-    Some(KeyFile { fingerprint: fingerprint(&content), open: mode & 0o077 != 0 })
+    Some(KeyFile { fingerprint: key_fingerprint(&content), open: mode & 0o077 != 0 })
 }
 
 /// The directory with the reason, if it is not writable.

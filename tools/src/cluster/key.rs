@@ -27,7 +27,7 @@ use super::host_report::{Host, ReportRequest};
 use super::inspect::daemon::now;
 use super::plan::{HostTask, KEY_MODE, STEP_TIMEOUT, shell_quote};
 use super::remote::{Remote, in_parallel};
-use super::{KEY, Session, collect, node_names, source};
+use super::{KEY, Session, collect, node_names};
 use crate::loader::Environment;
 
 /// Follows the name of the usual key file in the name of a temporary one.
@@ -83,11 +83,12 @@ impl Session<'_, '_, '_> {
 
     fn rotate(&mut self, force: bool, options: StepOptions) -> Status {
         let environment = Environment::from_env();
-        if source::uses_directory(&environment) || environment.file_in_use() != environment.file() {
+        if environment.file_in_use() != environment.file() {
             let remedy = "see \"Change the key\" in /usr/share/doc/clusterd/docs/operations.md";
-            return Err(
-                Finding::new("this cluster is not configured in cluster.conf", remedy).into()
-            );
+            let place =
+                if environment.uses_directory() { "an LDAP directory" } else { "corosync.conf" };
+            let what = format!("this cluster is not configured in cluster.conf, but in {place}");
+            return Err(Finding::new(what, remedy).into());
         }
         let (draft, (_, conf)) = (self.draft(force)?, self.local_host(&[])?);
         let file = usual_file(&conf.cluster, environment.file());

@@ -75,7 +75,7 @@ impl ModeChange {
     /// Edits a version of the configuration. The daemon refuses the result if another version is
     /// active by then, so the edit cannot reach another element.
     pub(super) fn edit(&self, version: u64, text: &[u8]) -> Result<Editor, Finding> {
-        let mut editor = Editor::new(version, text)?;
+        let mut editor = Editor::new(version, text)?.exact();
         if self.mode.is_on(editor.tree()) == self.on {
             return Ok(editor);
         }

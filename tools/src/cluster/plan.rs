@@ -11,7 +11,9 @@ pub(super) mod witness;
 
 use std::fmt;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
+
+use super::redact;
 
 /// Seconds.
 pub(super) const STEP_TIMEOUT: u32 = 120;
@@ -50,7 +52,12 @@ pub(super) enum Action {
         line: String,
     },
     /// Write a file. An existing one gets the suffix `.old`.
-    Write { path: String, mode: u32, text: String },
+    Write {
+        path: String,
+        mode: u32,
+        #[serde(serialize_with = "without_secrets")]
+        text: String,
+    },
     /// Write a file with the content of a file on another host.
     Copy {
         from: String,
@@ -59,6 +66,10 @@ pub(super) enum Action {
         path: String,
         mode: u32,
     },
+}
+
+fn without_secrets<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&redact::any_text(text))
 }
 
 impl HostTask {
@@ -83,7 +94,7 @@ impl fmt::Display for Action {
             Self::Script { purpose, .. } => f.write_str(purpose),
             Self::Write { path, mode, text } => {
                 write!(f, "write {path}, mode {mode:o}:")?;
-                text.lines().try_for_each(|line| write!(f, "\n    {line}"))
+                redact::any_text(text).lines().try_for_each(|line| write!(f, "\n    {line}"))
             }
             Self::Copy { from, source, path, mode } if source == path => {
                 write!(f, "write {path}, mode {mode:o}, as on {from}")

@@ -1,12 +1,11 @@
 //! `cluster report`: collects logs, configuration, status, history and links of all nodes into one
 //! archive for the support.
 //!
-//! Every node removes passwords and keys before it sends anything ([`secrets`]), and limits the
+//! Every node removes passwords and keys before it sends anything, and limits the
 //! size and the duration ([`node`]). A node that does not reply is named in the archive and on the
 //! terminal.
 
 pub(super) mod node;
-pub(super) mod secrets;
 
 use std::fs::{self, OpenOptions, Permissions};
 use std::io;

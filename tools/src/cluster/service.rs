@@ -14,7 +14,7 @@ use api::Operation;
 use confdb::{Handle, Tree};
 use serde_json::json;
 
-use self::options::{Parts, ServiceCommand};
+use self::options::ServiceCommand;
 use self::plan::Service;
 use self::verbs::Verb;
 use super::command::{Checked, Plan, Status, Step};
@@ -23,11 +23,8 @@ use super::draft::Draft;
 use super::edit::{descendants, value};
 use super::finding::Finding;
 use super::gate;
-use super::modes::managers_before;
+use super::gate::config::Words;
 use super::{Session, live};
-
-/// Version of the rules of `rgmanager` that introduced clones.
-const CLONE_RULES: u32 = 2;
 
 impl Session<'_, '_, '_> {
     pub(super) fn service(&mut self, command: &ServiceCommand) -> Status {
@@ -39,13 +36,13 @@ impl Session<'_, '_, '_> {
                     } else {
                         plan::add(&mut draft.editor, name, parts)
                     };
-                    activate(draft, &added?, parts)
+                    activate(draft, &added?)
                 });
             }
             ServiceCommand::Change { name, parts, also, without, options } => {
                 return self.edit(*options, |draft| {
                     let changed = plan::change(&mut draft.editor, name, parts, *also, without);
-                    activate(draft, &changed?, parts)
+                    activate(draft, &changed?)
                 });
             }
             ServiceCommand::Remove { name, options } => {
@@ -71,7 +68,7 @@ impl Session<'_, '_, '_> {
     }
 
     fn list_services(&mut self) -> Status {
-        let (_, conf) = self.editable_host(&[])?;
+        let (_, conf) = self.readable_host(&[])?;
         let (tree, mut objects, mut lines) = (&conf.tree, Vec::new(), Vec::new());
         for service in plan::all(tree) {
             let (kind, name) = (tree.name(service), value(tree, service, "name"));
@@ -87,8 +84,8 @@ impl Session<'_, '_, '_> {
 }
 
 /// Activates a new or changed service, and waits until it runs.
-fn activate(draft: &Draft, service: &Service, parts: &Parts) -> Checked<Plan> {
-    let mut plan = gate::config::check(draft, |it| it.path.starts_with("cluster.rm"))?;
+fn activate(draft: &Draft, service: &Service) -> Checked<Plan> {
+    let mut plan = gate::config::check(draft, Words::New)?;
     if let Err(why) = &draft.facts.services {
         let remedy = "systemctl start rgmanager; the service starts with it";
         plan.findings.push(Finding::warning(
@@ -97,7 +94,6 @@ fn activate(draft: &Draft, service: &Service, parts: &Parts) -> Checked<Plan> {
             remedy,
         ));
     }
-    plan.findings.extend(unsupported(draft, service, parts)?);
     plan.recovery = format!("{} explains its state", gate::show_command(&service.id()));
     if !draft.editor.is_changed() {
         let runs = Condition::Running(vec![service.id()]);
@@ -116,7 +112,7 @@ fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
     let primary = service.primary(draft.editor.tree());
     plan::remove(&mut draft.editor, &service)?;
     let (id, view) = (service.id(), live::services(&draft.facts)?);
-    let mut plan = gate::config::check(draft, |_| false)?;
+    let mut plan = gate::config::check(draft, Words::Known)?;
     let mut stops = vec![Step::Note(format!("stopping {id}"))];
     // The primary stops first.
     for name in primary.iter().chain([&service]).map(Service::id) {
@@ -129,22 +125,6 @@ fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
     plan.steps.splice(0..0, stops);
     plan.recovery = format!("{} explains its state", gate::show_command(&id));
     Ok(plan.with_result(format!("{id} is stopped and removed")))
-}
-
-/// Findings about settings that the resource manager of some node does not support.
-fn unsupported(draft: &Draft, service: &Service, parts: &Parts) -> Checked<Option<Finding>> {
-    let remedy = "upgrade it: cluster upgrade";
-    let tree = draft.editor.tree();
-    let with = service.require(tree).map(|it| value(tree, it, "with")).unwrap_or_default();
-    if service.is_clone() || parts.with.is_some() && with.starts_with("clone:") {
-        let old = managers_before(&draft.cluster, CLONE_RULES)?;
-        let what = "its rgmanager does not support clones, so none would run";
-        return Ok((!old.is_empty()).then(|| Finding::problem(&old, what, remedy)));
-    }
-    let old = managers_before(&draft.cluster, 1)?;
-    let what = "rgmanager of release 0.2 or earlier runs there, so that services do not run \
-                together or apart yet";
-    Ok((parts.has_colocation() && !old.is_empty()).then(|| Finding::warning(&old, what, remedy)))
 }
 
 /// Resources of a service, as `type:name`.

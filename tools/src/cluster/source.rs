@@ -1,34 +1,55 @@
-//! Where the configuration of this host comes from.
+//! Where the configuration of this host comes from. [`Environment`] decides that for all tools.
 
-use std::fs;
+use std::io::ErrorKind;
 
 use client::Connection;
 
-use crate::loader::{Environment, read_file};
+use super::NO_CLUSTER;
+use super::finding::Finding;
+use super::remote::hostname;
+use crate::loader::{Defaults, Environment, read_file};
 
 pub(super) fn uses_corosync_conf(environment: &Environment) -> bool {
     let text = read_file(environment.file_in_use()).unwrap_or_default();
     connects_hosts(&String::from_utf8_lossy(&text))
 }
 
-/// Whether the configuration of this host comes from an LDAP directory.
-pub(super) fn uses_directory(environment: &Environment) -> bool {
-    let loader = environment.loader.clone().or_else(|| variable(&defaults(), "CONFIG_LOADER"));
-    loader.is_some_and(|loader| loader.to_lowercase().starts_with("ldap"))
+/// The refusal of a change on a host that reads its configuration from an LDAP directory.
+pub(super) fn in_directory(host: &str) -> Finding {
+    let remedy = "change it there and raise rhcsConfig-version, then run cman_tool version -r";
+    Finding::problem([host], "this cluster is configured in an LDAP directory", remedy)
 }
 
-/// The environment variables that the units of this host set.
-pub(super) fn defaults() -> String {
-    let files = ["/etc/sysconfig/cman", "/etc/default/cman"];
-    files.map(|path| fs::read_to_string(path).unwrap_or_default()).concat()
+/// The remedy on a host that has no configuration.
+pub(super) fn no_cluster() -> String {
+    ignored_variable().map_or_else(|| NO_CLUSTER.to_owned(), |it| it.remedy)
 }
 
-/// The last value of a variable in a file for systemd; `None` if it is empty or not set.
-pub(super) fn variable(text: &str, name: &str) -> Option<String> {
-    let value = |line: &str| Some(line.trim().strip_prefix(name)?.strip_prefix('=')?.to_owned());
-    let value = text.lines().filter_map(value).next_back()?;
-    let value = value.trim().trim_matches(['"', '\'']);
-    (!value.is_empty()).then(|| value.to_owned())
+/// The warning about a variable that the units of this host do not get.
+pub(super) fn ignored_variable() -> Option<Finding> {
+    let defaults = Defaults::read();
+    let name = defaults.ignored()?;
+    let remedy = format!(
+        "in /etc/default/cman or /etc/sysconfig/cman, begin the line with {name}=, without export \
+         or a byte order mark"
+    );
+    Some(Finding::warning([hostname()], format!("systemd ignores the variable {name}"), remedy))
+}
+
+/// Why this host has no text of a configuration.
+pub(super) fn unreadable(environment: &Environment) -> Option<Finding> {
+    let (why, file) = (environment.stored_text().err()?, environment.stored_file().display());
+    let (what, remedy) = if why.kind() == ErrorKind::PermissionDenied {
+        (format!("cannot read {file}: {why}"), "run this as root".to_owned())
+    } else if environment.uses_directory() {
+        let what = format!("its LDAP directory cannot be read, and it has no copy: {why}");
+        (what, "correct the server, or the variables in /etc/default/cman".to_owned())
+    } else if environment.file_in_use() == environment.file() {
+        (format!("{file} is missing or unreadable on this host"), no_cluster())
+    } else {
+        return None;
+    };
+    Some(Finding::problem([hostname()], what, remedy))
 }
 
 /// Whether a `corosync.conf` connects this host with others. The one that Debian installs has only

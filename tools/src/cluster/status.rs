@@ -17,8 +17,8 @@ use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
 use super::inspect::is_disabled_at_boot;
-use super::source::{uses_corosync_conf, uses_directory};
-use super::{EXIT_PROBLEM, NAME, NO_CLUSTER, adopt, engine};
+use super::source::{no_cluster, uses_corosync_conf};
+use super::{EXIT_PROBLEM, NAME, adopt, engine};
 use crate::cman::cluster_view::{ClusterView, problem_lines};
 use crate::cman::{Environment, local_time, top};
 use crate::loader;
@@ -74,8 +74,8 @@ fn without_daemon(why: &Error) -> Vec<Problem> {
     let (environment, why) = (loader::Environment::from_env(), why.to_string());
     let mut problems = health::problems(&Facts { away: Some((&why, None)), ..Facts::default() });
     let is_node = environment.file().exists() || uses_corosync_conf(&environment);
-    if !is_node && !uses_directory(&environment) {
-        problems.iter_mut().for_each(|problem| NO_CLUSTER.clone_into(&mut problem.remedy));
+    if !is_node && !environment.uses_directory() {
+        problems.iter_mut().for_each(|problem| problem.remedy = no_cluster());
     }
     problems
 }

@@ -346,7 +346,7 @@ impl<'a> Steps<'a> {
         }
         let done = self.cluster.activate(editor);
         self.note_reply(done.is_err());
-        done.map_err(|why| self.failure(why))?;
+        let version = done.map_err(|why| self.failure(why))?;
         if !self.hides_versions || self.detail == Detail::Steps {
             self.print(format_args!("all nodes use version {version} of the configuration"));
         }
@@ -368,12 +368,12 @@ impl<'a> Steps<'a> {
                 break;
             }
             let editor = change.edit(version, &text).map_err(|why| self.failure(why.what))?;
-            let done = if editor.is_changed() { self.cluster.activate(&editor) } else { Ok(()) };
-            let Err(why) = done else {
+            let done = editor.is_changed().then(|| self.cluster.activate(&editor)).transpose();
+            let Err(why) = done.clone() else {
                 self.outcome.changed |= editor.is_changed();
                 self.was_refused = false;
-                if editor.is_changed() && self.detail > Detail::Result {
-                    self.print(format_args!("version {} of cluster.conf is active", version + 1));
+                if let (Ok(Some(new)), true) = (done, self.detail > Detail::Result) {
+                    self.print(format_args!("version {new} of cluster.conf is active"));
                 }
                 let is_managed = self.facts()?.services != Err(Unknown::NotRunning);
                 return self.all(is_managed.then_some(Step::Wait(Condition::Applied)));

@@ -22,9 +22,7 @@ use super::finding::{Finding, Level, list};
 use super::flags::{AbsenceOptions, Scope, StepOptions};
 use super::host_report::{Host, ReportRequest};
 use super::plan::{self, HostTask, join, witness};
-use super::source::uses_directory;
 use super::{Session, collect, gate, live, node_names};
-use crate::loader::Environment;
 
 /// Waits until `fenced` and `rgmanager` have started, if they start with the cluster.
 const START_MANAGERS: &str = "systemctl start cman.target && if systemctl -q is-enabled rgmanager; \
@@ -222,12 +220,6 @@ impl Session<'_, '_, '_> {
 
     /// The names of this node and of all, if `cman.target` starts them.
     fn nodes_with_units(&self) -> Result<(String, Vec<String>), Finding> {
-        if uses_directory(&Environment::from_env()) {
-            // Without a `cluster.conf`, only the daemon has the names.
-            let (_, facts) = self.connect()?;
-            let names = facts.picture.nodes.iter().map(|node| node.name.clone()).collect();
-            return Ok((facts.here().to_owned(), names));
-        }
         let (here, conf) = self.local_host(&[])?;
         if conf.tree.original().is_none() {
             return Ok((here.name, node_names(&conf)));

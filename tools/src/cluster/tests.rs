@@ -227,7 +227,8 @@ impl Backend for Model {
         Vec::new()
     }
 
-    fn activate(&self, editor: &Editor) -> Result<(), String> {
+    fn activate(&self, editor: &Editor) -> Result<u64, String> {
+        editor.require_approval()?;
         let mut world = self.0.borrow_mut();
         if !world.may_change() {
             return Err("interrupted".to_owned());
@@ -236,7 +237,7 @@ impl Backend for Model {
         if !world.managers.is_empty() {
             world.configure();
         }
-        Ok(())
+        Ok(editor.next_version())
     }
 
     fn operate(&self, names: &[String], it: Operation, _: u32) -> Vec<Result<Code, Unknown>> {

@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use confdb::cluster::ring::Key;
-use confdb::diff::is_secret;
 use confdb::{Handle, Problem, Severity, Tree};
+use text::internal::secrets::has_secret;
 
 use super::{Defaults, LoadedConfig};
 
@@ -53,6 +53,6 @@ pub(crate) fn restriction(file: &Path) -> String {
 
 /// Recursive; the depth of a tree is limited.
 fn has_secrets(tree: &Tree, object: Handle) -> bool {
-    tree.keys(object).iter().any(|key| is_secret(&key.name) && !key.value.to_string().is_empty())
+    tree.keys(object).iter().any(|key| has_secret(&key.name, &key.value.to_string()))
         || tree.children(object).iter().any(|child| has_secrets(tree, *child))
 }

@@ -22,7 +22,7 @@ const AGENTS: &str = "\
     wti xenapi xvm zvmip";
 
 /// Attributes of all fence agents.
-const ATTRIBUTES: &str = "\
+pub(crate) const ATTRIBUTES: &str = "\
     access_key action agent amttool_path api_path api_type api_version apikey apitimeout \
     apiversion aptpl auth auth_url baremetalsolution blade boot_option boto3_debug cacert cipher \
     cloud cmd_prompt command_prompt community compute_domain connect_retries connect_timeout \

@@ -1,8 +1,8 @@
 //! Attribute types and object classes of the LDAP schema.
 //!
 //! Append only: the position of a name or row is part of its OID. Names with a number have it from
-//! CMAN's schema. Attributes of custom agents can be added with a separate schema on the LDAP
-//! server. New resource types do not belong here, since they are taken from [`crate::resources`].
+//! CMAN's schema. New names do not belong here: the schema takes them from the tables of attributes
+//! and resource types.
 
 use super::{Class, class, own_class};
 
@@ -93,6 +93,11 @@ const SAP: &str = "\
 const ACTION: &str = "\
     depth interval timeout";
 
+/// The keys of `<net>`, which only `corosync-qdevice` reads.
+pub(super) const WITNESS: &str = "\
+    host port algorithm tls tie_breaker connect_timeout force_ip_version nss_db_dir \
+    keep_active_partition_tie_breaker";
+
 /// Keys, some with their number in CMAN's schema.
 pub(super) const ATTRIBUTES: &str = "\
     config_version=1 nodeid=2 cluster_id=3 votes=4 two_node=5 expected_votes=6 max_queued=7 \
@@ -147,7 +152,7 @@ pub(super) const CLASSES: &[Class] = &[
     class("cman", 3, "", &[CMAN]),
     class("totem", 4, "", &[TOTEM]),
     class("fencedevice", 5, "agent name", &[FENCE]),
-    class("device", 6, "name", &[FENCE]),
+    class("device", 6, "", &[FENCE]),
     class("method", 7, "name", &[]),
     class("multicast", 8, "addr", &[MULTICAST]),
     class("clusternode", 10, "nodeid name", &[NODE]),

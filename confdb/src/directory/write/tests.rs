@@ -63,16 +63,16 @@ fn unsupported_content_is_refused_with_lines() {
     );
     let base = "dc=de".parse().expect("valid DN");
     let problems = entries(&tree, cluster, &base).expect_err("unsupported content");
+    let other = "it is stored in rhcsOtherKey: server schema and nodes need release 0.5";
     let texts: Vec<String> = problems.iter().map(ToString::to_string).collect();
     assert_eq!(
         texts,
         [
-            "cluster.conf:2: cluster.rm[1].foo-bar: LDAP cannot represent the name foo-bar",
-            "cluster.conf:3: cluster.rm[2].log_level: \"ü\" is not ASCII, as the LDAP schema \
-             requires",
-            "cluster.conf:4: cluster.service.name: \" \" is not a valid name of an LDAP entry",
-            "cluster.conf:5: warning: cluster.bogus: the LDAP schema has no class rhcsBogus: add \
-             it to the server",
+            format!("cluster.conf:2: warning: cluster.rm[1].foo-bar: {other}"),
+            format!("cluster.conf:3: warning: cluster.rm[2].log_level: {other}"),
+            "cluster.conf:4: cluster.service.name: \" \" is not a valid name of an LDAP entry"
+                .into(),
+            format!("cluster.conf:5: warning: cluster.bogus.x: {other}"),
         ]
     );
 }

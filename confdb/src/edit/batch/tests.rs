@@ -30,6 +30,19 @@ fn refused(step: PathEdit) -> String {
 }
 
 #[test]
+fn a_version_that_an_edit_has_changed_is_not_incremented() {
+    let set = |number: &str| PathEdit::Set {
+        object: "cluster".parse().unwrap(),
+        key: VERSION.to_owned(),
+        value: number.to_owned(),
+        create: false,
+    };
+    let text = "<cluster config_version=\"13\"/>";
+    assert_eq!(apply("", text.as_bytes(), &[set("12"), set("13")]).unwrap(), text);
+    assert_eq!(apply("", text.as_bytes(), &[set("13")]).unwrap(), text.replace("13", "14"));
+}
+
+#[test]
 fn edit_changes_one_element_and_increments_the_version() {
     let one = |step: PathEdit| apply("f", TEXT.as_bytes(), &[step]).expect("valid edit");
     let node = "cluster.clusternodes.clusternode[2]";

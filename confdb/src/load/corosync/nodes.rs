@@ -120,6 +120,9 @@ fn node(
         .map(|(number, port)| (ADDRESSES.get(*number).copied().unwrap_or_default(), port))
         .map(|(key, port)| (key, it.text(object, key), port))
         .collect();
+    if it.text(object, "ring8_addr").is_some() {
+        it.excess(object, "ring8_addr", format!("at most {} links are used", ADDRESSES.len()));
+    }
     for (key, address, _) in &addresses {
         if let Some((address, _)) = address.as_ref().filter(|(address, _)| !is_node_name(address)) {
             let what = format!("{} is neither a name nor an address", quoted(address));

@@ -64,6 +64,9 @@ fn times(it: &mut Translation<'_>, totem: Option<Handle>) {
     };
     let nodes: u32 = it.sections(it.section("nodelist"), "node").iter().map(weight).sum();
     let (token, consensus) = (it.positive(totem, "token"), it.positive(totem, "consensus"));
+    if token > Some(MAX_TIMEOUT) {
+        it.excess(totem, "token", format!("at most {MAX_TIMEOUT} ms are used"));
+    }
     let each = it.number(totem, "token_coefficient", 0..=u32::MAX);
     let is_default = token.is_none() && consensus.is_none() && each.is_none();
     let more = each.unwrap_or(TOKEN_COEFFICIENT).saturating_mul(nodes.saturating_sub(2));

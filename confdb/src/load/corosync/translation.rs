@@ -255,6 +255,11 @@ impl<'w> Translation<'w> {
         self.note(Severity::Warning, section, key, what.into());
     }
 
+    /// A value above a limit. Validation fails, but a node starts with it, as Corosync does.
+    pub(super) fn excess(&mut self, section: Option<Handle>, key: &str, what: String) {
+        self.note(Severity::Schema, section, Some(key), what);
+    }
+
     fn refuse(&mut self, section: Handle, what: &str) {
         self.error(Some(section), None, what);
     }

@@ -7,13 +7,14 @@
 //! `corosync.base` beside it has the digest of the last text that this node shared with a cluster.
 //! A file with another digest was edited since.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use confdb::load::corosync::common_digest;
 use confdb::replica::version::{after, has_revision, name, number, parse, revised};
 use confdb::replica::{Digest, Edition};
+use host::internal::file;
 
 use crate::shell::disk::{DiskError, make_dir};
 
@@ -62,15 +63,8 @@ pub(in crate::shell) fn ensure_base(lib_dir: &Path, text: &[u8]) -> Result<(), D
 
 fn write(lib_dir: &Path, name: &str, line: &str) -> Result<(), DiskError> {
     make_dir(lib_dir)?;
-    let (path, new) = (lib_dir.join(name), lib_dir.join(format!("{name}.new")));
-    let write = || {
-        let mut file = File::create(&new)?;
-        writeln!(file, "{line}")?;
-        file.sync_all()?;
-        fs::rename(&new, &path)?;
-        File::open(lib_dir)?.sync_all()
-    };
-    write().map_err(fail(&path))
+    let path = lib_dir.join(name);
+    file::replace(&path, file::PUBLIC, format!("{line}\n").as_bytes()).map_err(fail(&path))
 }
 
 /// Reads the stored version. Without a valid one, the node starts with revision 0, and fetches the

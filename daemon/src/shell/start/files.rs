@@ -1,9 +1,9 @@
 //! Reads the configuration and key files at startup, and takes the lock that prevents a second
 //! daemon on this host. Reads are limited in size. The content of a key never appears in a message.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{Read, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use confdb::replica::MAX_TEXT_LEN;
@@ -73,14 +73,8 @@ impl Lock {
             fs::remove_file(&path).map_err(fail("remove"))?;
         }
         // The file is truncated only after it is locked, because it may contain the process id of
-        // the current owner. Every user who can open it can also lock it.
-        let file = OpenOptions::new()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .mode(0o600)
-            .open(&path)
-            .map_err(fail("open"))?;
+        // the current owner.
+        let file = host::internal::file::open_lock(&path).map_err(fail("open"))?;
         let mut lock = match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
             Ok(lock) => lock,
             Err((_, Errno::EWOULDBLOCK)) => return Err(StartError::Running(path)),

@@ -15,6 +15,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
+use host::internal::file;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::{Errno, FdFlags, fcntl_setfd};
 use rustix::process::{Pid, getpid, test_kill_process_group};
@@ -187,13 +188,8 @@ pub(crate) fn stored_number(state_dir: &Path) -> u64 {
 
 /// Stores the highest number of a grant.
 pub(crate) fn store_number(state_dir: &Path, number: u64) -> io::Result<()> {
-    let (path, new) = (state_dir.join(NUMBER_FILE), state_dir.join("lock-number.new"));
     fs::create_dir_all(state_dir)?;
-    let mut file = File::create(&new)?;
-    writeln!(file, "{number}")?;
-    file.sync_all()?;
-    fs::rename(new, path)?;
-    File::open(state_dir)?.sync_all()
+    file::replace(&state_dir.join(NUMBER_FILE), file::PUBLIC, format!("{number}\n").as_bytes())
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! Start of `qdiskd`: configuration, registration as a quorum device, threads.
 
 use std::error::Error as StdError;
-use std::fs::File;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -39,7 +38,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The cluster daemon is not running or has ended, or another `qdiskd` is running.
 pub async fn serve() -> Result<(), Box<dyn StdError>> {
     let paths = HostPaths::of_process();
-    let lock = File::create(paths.run_dir.join("qdiskd.lock"))?;
+    let lock = host::internal::file::open_lock(&paths.run_dir.join("qdiskd.lock"))?;
     flock(&lock, FlockOperation::NonBlockingLockExclusive)
         .map_err(|_| "qdiskd is already running, or its last access has not ended")?;
     let daemon = Arc::new(Daemon::open(&paths.socket, "qdiskd").await?);

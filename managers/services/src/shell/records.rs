@@ -1,11 +1,12 @@
 //! Stores the records of [`crate::promotion`] in the directory that survives a reboot, and connects
 //! them and the agents of promotable clones to the node agent.
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::Duration;
 
+use host::internal::file;
 use resources::internal::Primary;
 
 use super::journal::Journal;
@@ -33,13 +34,8 @@ fn load(lib_dir: &Path, me: u32, journal: &Journal) -> Records {
 }
 
 fn store(lib_dir: &Path, me: u32, records: &Records) -> io::Result<()> {
-    let new = lib_dir.join(FILE).with_extension("new");
     fs::create_dir_all(lib_dir)?;
-    let mut file = File::create(&new)?;
-    file.write_all(&serde_json::to_vec(&(me, records))?)?;
-    file.sync_all()?;
-    fs::rename(new, lib_dir.join(FILE))?;
-    File::open(lib_dir)?.sync_all()
+    file::replace(&lib_dir.join(FILE), file::PUBLIC, &serde_json::to_vec(&(me, records))?)
 }
 
 impl Manager {

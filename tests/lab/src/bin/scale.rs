@@ -182,10 +182,16 @@ fn validation(count: usize) -> Costs {
     let file = lab.home(0).dir().join("cluster.conf");
     let measure = |program: &'static str| {
         let before = ticks("self", 13);
-        (0..RUNS).for_each(|_| run(&lab, &format!("{program} {} >/dev/null", file.display())));
+        let line = match program {
+            // No daemon runs, which is a problem.
+            "cluster check --here" => format!("{program} | grep 'nodes checked'"),
+            _ => format!("{program} {} >/dev/null", file.display()),
+        };
+        (0..RUNS).for_each(|_| run(&lab, &line));
         (program, (ticks("self", 13) - before) / RUNS)
     };
-    let times = ["ccs_config_validate -f", "rg_test test"].map(measure).into();
+    let times =
+        ["ccs_config_validate -f", "rg_test test", "cluster check --here"].map(measure).into();
     Costs { times, is_within_limits: true }
 }
 

@@ -16,7 +16,7 @@ use ldap::text;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tools::ldif::{Streams, from_ldif, to_ldif};
 
-use super::server::{ADMIN, BASE, PASSWORD, Server};
+use super::server::{ADMIN, BASE, PASSWORD, Server, run};
 use super::{FULL, tool};
 
 fn ask(words: &[&str]) -> Result<String, String> {
@@ -185,8 +185,16 @@ fn the_server_certificate_is_verified() {
         let Some(_server) = loaded(&format!("tls-{kind}"), &more, &at) else { return };
         let ldaps = format!("ldaps://localhost:{tls}");
         let ldap = format!("ldap://localhost:{plain}");
-        let tries =
-            [vec!["--url", &ldaps, "--ca", &ca], vec!["--url", &ldap, "--ca", &ca, "--starttls"]];
+        let [bom, der] = ["bom", "der"].map(|format| format!("{ca}.{format}"));
+        let pem = fs::read_to_string(&ca).expect("it was written");
+        fs::write(&bom, format!("\u{feff}{pem}")).expect("the file is writable");
+        run(Command::new("openssl").args(["x509", "-in", &ca, "-outform", "DER", "-out", &der]));
+        let tries = [
+            vec!["--url", &ldaps, "--ca", &ca],
+            vec!["--url", &ldaps, "--ca", &bom],
+            vec!["--url", &ldaps, "--ca", &der],
+            vec!["--url", &ldap, "--ca", &ca, "--starttls"],
+        ];
         for words in tries {
             let words: Vec<&str> = ["--base", BASE].into_iter().chain(words).collect();
             match (ask(&words), refusal) {
@@ -311,4 +319,18 @@ fn the_tools_accept_a_fetched_configuration() {
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let words = ["confdb2ldif", BASE, "--from", &conf].map(Into::into).to_vec();
     assert_eq!(to_ldif(words, &mut Streams { out: &mut out, err: &mut err }), 0);
+}
+
+#[test]
+fn a_directory_above_the_size_limit_is_refused() {
+    let Some(mut server) = loaded("large", "", "") else { return };
+    let value = "a".repeat(64 << 10);
+    let entry = |n| {
+        format!(
+            "dn: cn=x{n},name=cluster,{BASE}\ncn: x{n}\nobjectClass: rhcsTotem\nrhcsKey: {value}\n\n"
+        )
+    };
+    server.add_offline(&(0..=256).map(entry).collect::<String>());
+    let why = ask(&["--base", BASE, "--url", &server.url()]).expect_err("it has 16 MiB and more");
+    assert!(why.contains("16777216 bytes"), "{why}");
 }

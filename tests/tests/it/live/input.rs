@@ -24,6 +24,7 @@ fn input_above_a_limit_is_refused_with_its_size() {
         "corosync-objctl -p",
         "cluster config restore",
         "clusterd --config",
+        "rg_test test",
     ] {
         for (file, why) in
             [(huge.to_str().unwrap(), "8589934592 bytes"), ("/dev/zero", "more than")]

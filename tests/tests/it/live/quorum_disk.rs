@@ -147,6 +147,8 @@ fn the_last_of_two_hosts_is_quorate_with_the_disk() {
 #[test]
 fn a_restart_of_qdiskd_does_not_cost_the_last_host_its_quorum() {
     let Some(mut pair) = Pair::with("tko=\"25\" tko_up=\"1\" master_wait=\"2\"") else { return };
+    // Every user who could open the lock file could keep the daemon from starting.
+    assert_eq!(pair.lab.run(0, "stat -c %a $CLUSTER_RUN_DIR/qdiskd.lock").stdout, "600\n");
     // The block of the failed master stays on the disk, and would delay a new election.
     let failed = pair.master();
     let last = 1 - failed;

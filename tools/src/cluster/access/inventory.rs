@@ -14,8 +14,8 @@ use crate::cluster::host_report::Host;
 use crate::cluster::key::usual_file;
 use crate::cluster::plan::witness::QDEVICE;
 use crate::cluster::plan::{Action, CONF_MODE, HostTask, Stages, shell_quote};
+use crate::cluster::redact;
 use crate::cluster::remote::Remote;
-use crate::cluster::report::secrets::without_secrets;
 
 /// Where a secret is stored.
 #[derive(Clone, Copy)]
@@ -122,7 +122,7 @@ pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool
     let task = |action| vec![HostTask { host: host.name.clone(), action }];
     let commands = SECRETS.map(|(location, _)| location.erase(host, cluster));
     let path = host.conf_path();
-    let text = without_secrets(host.report.conf.as_deref().unwrap_or_default());
+    let text = redact::any_text(host.report.conf.as_deref().unwrap_or_default());
     let copy = Action::Write { path: format!("{path}.removed"), mode: CONF_MODE, text };
     // `cluster-access.service` may have written its list again.
     let lines = ssh::script("write", &[""; 3]);

@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 
 use confdb::cluster::ring::Key;
-use confdb::diff::is_secret;
 use confdb::{Configuration, Handle};
+use text::internal::secrets::has_secret;
 
 use super::ssh::{self, Survey};
 use super::witness::{self, Witness};
@@ -338,8 +338,9 @@ pub(super) fn passwords(conf: &Configuration, of_fencing: bool) -> Vec<String> {
             let name = Some(value(tree, object, "name")).filter(|it| !it.is_empty());
             let name = name.unwrap_or_else(|| format!("<{}>", tree.name(object)));
             // The key of the ring changes.
-            let is_kept = move |key: &str| is_secret(key) && (of_fencing || key != "key");
+            let is_kept = move |key: &str| of_fencing || key != "key";
             let keys = tree.keys(object).iter().filter(move |key| is_kept(&key.name));
+            let keys = keys.filter(|key| has_secret(&key.name, &key.value.to_string()));
             keys.map(move |key| format!("{} of {name}", key.name))
         })
         .collect();

@@ -16,7 +16,7 @@ use super::{AccessList, LIST, REVOKED, State};
 use crate::cluster::command::Step;
 use crate::cluster::edit::{Editor, find, value};
 use crate::cluster::finding::Finding;
-use crate::cluster::host_report::{Host, ReportRequest, fingerprint};
+use crate::cluster::host_report::{Host, ReportRequest, key_fingerprint};
 use crate::cluster::plan::join::key_and_witness;
 use crate::cluster::remote::Remote;
 use crate::cluster::{KEY, collect};
@@ -26,7 +26,7 @@ use crate::loader::{kept_versions, read_file};
 const IN_TEXT: &str = "text";
 
 fn mark_of(file: &str) -> Option<String> {
-    read_file(Path::new(file)).ok().map(|key| fingerprint(&key))
+    read_file(Path::new(file)).ok().map(|key| key_fingerprint(&key))
 }
 
 /// Fingerprints of the default key file, and of those that any stored version of `conf` names.

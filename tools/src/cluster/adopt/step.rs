@@ -79,7 +79,8 @@ impl Step {
             Self::Restart(unit) => format!("systemctl restart {}", quote(unit)),
             Self::Select(engine) => format!("cluster engine {}", engine.name()),
         };
-        format!("flock {LOCK} sh -c {}", quote(&line))
+        // Every user who can open the file can also lock it.
+        format!("(umask 077; : >>{LOCK}) && flock {LOCK} sh -c {}", quote(&line))
     }
 
     /// The input of the command.

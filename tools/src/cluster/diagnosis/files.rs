@@ -177,6 +177,9 @@ pub(in crate::cluster) fn keys(hosts: &[Host]) -> Vec<Finding> {
                     "run corosync-keygen, copy /etc/corosync/authkey to all nodes, set \
                      crypto_cipher: aes256 and crypto_hash: sha256 in totem, and restart all nodes"
                         .to_owned()
+                } else if hosts.iter().any(|host| host.report.in_directory) {
+                    "see \"Change the key\" in /usr/share/doc/clusterd/docs/operations.md"
+                        .to_owned()
                 } else {
                     "create one: cluster key rotate".to_owned()
                 },
@@ -378,7 +381,7 @@ fn key_and_weight(host: &Host) -> Option<(Key, Weight)> {
 /// The command that copies key and configuration to these nodes and restarts their daemons.
 fn replace_command(holder: &Host, nodes: &[String]) -> String {
     let from = &holder.name;
-    if has_corosync_conf(holder) {
+    if has_corosync_conf(holder) || holder.report.in_directory {
         return format!(
             "copy the key file of {from} to it, and restart its cluster daemon unless it is a \
              member. If you are changing the key, copy the new file to all nodes, and reload"

@@ -108,7 +108,7 @@ fn findings_name_the_node() {
     let mut editor = editor();
     editor.set("cluster.clusternodes.clusternode[2]", "vtes", "1").expect("valid");
     editor.set("cluster.clusternodes", "nme", "1").expect("valid");
-    let found = findings(&editor, "here", |_| false);
+    let found = findings(editor.tree(), editor.new_problems(), "here", |_| false);
     let nodes: Vec<&str> = found.iter().flat_map(|it| &it.nodes).map(String::as_str).collect();
     assert_eq!(nodes, ["here", "b"], "{found:?}");
 }
@@ -117,8 +117,10 @@ fn findings_name_the_node() {
 fn every_command_refuses_a_ninth_fence_device_unless_it_was_there_before() {
     let method = format!("<method name='m'>{}</method>", "<device name='old'/>".repeat(9));
     let text = TEXT.replace("\"2\"/>", &format!("\"2\"><fence>{method}</fence></clusternode>"));
-    let is_refused =
-        |editor: &Editor| super::super::finding::any_problem(&findings(editor, "here", |_| false));
+    let is_refused = |editor: &Editor| {
+        let found = findings(editor.tree(), editor.new_problems(), "here", |_| false);
+        super::super::finding::any_problem(&found)
+    };
     let mut editor = Editor::new(7, text.as_bytes()).expect("valid XML");
     editor.set("cluster.clusternodes.clusternode[1]", "votes", "1").expect("valid");
     assert!(!is_refused(&editor));

@@ -148,10 +148,7 @@ fn sync_directories(path: &Path) -> io::Result<()> {
 /// renames it.
 fn replace(path: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    let beside = path.with_extension("new");
-    remove(&beside)?;
-    make(&beside)?;
-    fs::rename(&beside, path)?;
+    host::internal::file::replace_with(path, &path.with_extension("new"), make)?;
     sync_directories(path)
 }
 

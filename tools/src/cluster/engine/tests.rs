@@ -12,11 +12,3 @@ fn a_default_configuration_connects_no_hosts() {
     assert!(connects_hosts(&debian.replace("127.0.0.1", "node1")));
     assert!(connects_hosts("totem {\n interface {\n  bindnetaddr: 192.168.1.0\n }\n}\n"));
 }
-
-#[test]
-fn variables_are_read_like_systemd_reads_them() {
-    let text = "#CONFIG_LOADER=\"a\"\nCONFIG_LOADER=\"ldapconfig\"\nOTHER=\nCONFIG_LOADER_X=1\n";
-    assert_eq!(variable(text, "CONFIG_LOADER").as_deref(), Some("ldapconfig"));
-    assert_eq!(variable(text, "OTHER"), None);
-    assert_eq!(variable(text, "NONE"), None);
-}

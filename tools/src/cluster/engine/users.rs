@@ -5,7 +5,8 @@ use std::fs;
 use std::path::Path;
 
 use super::host::{is_active, is_enabled, property, run};
-use super::{PACEMAKER, QDEVICE, QUERY_TIMEOUT, SBD, variable};
+use super::{PACEMAKER, QDEVICE, QUERY_TIMEOUT, SBD};
+use crate::loader::Defaults;
 
 /// Libraries through which programs use the engine.
 const LIBRARIES: [&str; 5] =
@@ -93,12 +94,12 @@ pub(super) fn sbd_timeout() -> Option<u64> {
     is_active(SBD).then_some(())?;
     let files = ["/etc/sysconfig/sbd", "/etc/default/sbd"];
     let settings = files.map(|path| fs::read_to_string(path).unwrap_or_default()).join("\n");
-    let disks = variable(&settings, "SBD_DEVICE").unwrap_or_default();
+    let settings = Defaults::parse(&settings);
+    let disks = settings.get("SBD_DEVICE").unwrap_or_default();
     let of_disk = disks.split(';').find(|disk| !disk.is_empty()).and_then(|disk| {
         header_timeout(&run("sbd", &["-d", disk.trim(), "dump"], QUERY_TIMEOUT).ok()?)
     });
-    let configured =
-        || variable(&settings, "SBD_WATCHDOG_TIMEOUT")?.trim_end_matches('s').parse().ok();
+    let configured = || settings.get("SBD_WATCHDOG_TIMEOUT")?.trim_end_matches('s').parse().ok();
     Some(of_disk.or_else(configured).unwrap_or(SBD_TIMEOUT))
 }
 

@@ -243,7 +243,7 @@ impl Parameter {
     }
 
     pub(super) fn is_secret(&self) -> bool {
-        confdb::diff::is_secret(&self.name)
+        agents::is_secret(&self.name)
     }
 }
 

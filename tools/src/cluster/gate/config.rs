@@ -1,41 +1,59 @@
 //! The gate for a new version of the configuration, whether it comes from a command, an editor or a
-//! file. It validates the text, lets the nodes test new and changed services, and predicts the
-//! effect on services and fencing. The daemon checks the effect on quorum.
+//! file. It validates the text, lets the nodes test new and changed services, fence devices and
+//! alerts, and predicts the effect on services and fencing. The daemon checks the effect on quorum.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::path::Path;
 
-use api::forecast::{Change, Effect, policy};
+use api::forecast::{Change, Effect, EffectKind, policy};
 use api::{Facts, Goal, Operation};
 use client::{Connection, NodeState};
+use confdb::cluster::fencing::port_conflicts;
 use confdb::diff::restart_needed;
 use confdb::internal::is_check;
 use confdb::load::normalize::normalize;
 use confdb::load::{Configuration, configuration};
 use confdb::resources::TOP_LEVEL;
-use confdb::{Handle, Problem, Tree};
+use confdb::{Handle, Problem, Severity, Tree};
 
+use super::approval::Approval;
+use super::releases;
 use crate::cluster::access::{AccessList, ring};
 use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
 use crate::cluster::diagnosis::safety::unfenced;
 use crate::cluster::draft::Draft;
-use crate::cluster::edit::{descendants, find, finding_of, findings, value};
+use crate::cluster::edit::{descendants, find, finding_of, findings};
+use crate::cluster::fence::probe;
 use crate::cluster::finding::{Finding, Level, any_problem, suggest};
 use crate::cluster::flags::EditOptions;
-use crate::cluster::modes::managers_before;
 use crate::cluster::plan::join::key_and_witness;
 use crate::cluster::question::Question;
-use crate::cluster::remote::hostname;
-use crate::cluster::report::secrets::HIDDEN;
+use crate::cluster::redact::is_hidden;
+use crate::cluster::remote::{Remote, hostname};
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::service::promote::announce_new_clones;
-use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, live, node_names};
+use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, alert, live, node_names};
 
-/// Version of the rules of `rgmanager` that introduced health checks.
-const CHECK_RULES: u32 = 4;
+/// Whether a text may have names and values that were never in use.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::cluster) enum Words {
+    /// The operator has written some. Those without an effect are errors.
+    New,
+    /// A removal, or an earlier version. A typo that was in use has done no harm.
+    Known,
+}
+
+/// The hosts on which fence devices and alerts are tested.
+#[derive(Clone, Copy)]
+pub(in crate::cluster) struct Testers<'a> {
+    pub(in crate::cluster) remote: &'a Remote,
+    pub(in crate::cluster) here: &'a String,
+    /// The nodes that are known to run.
+    pub(in crate::cluster) members: &'a [String],
+}
 
 impl Session<'_, '_, '_> {
     /// Runs a command that edits a draft.
@@ -74,11 +92,8 @@ impl Session<'_, '_, '_> {
 }
 
 /// Plans the activation of a draft, and the wait for the services that it affects. The plan only
-/// waits if the draft changes nothing. `refuses` selects the new warnings that count as errors.
-pub(in crate::cluster) fn check(
-    draft: &Draft,
-    refuses: impl Fn(&Problem) -> bool,
-) -> Checked<Plan> {
+/// waits if the draft changes nothing.
+pub(in crate::cluster) fn check(draft: &Draft, words: Words) -> Checked<Plan> {
     let Draft { here, editor, cluster, facts, force } = draft;
     let result = NOTHING_TO_CHANGE.to_owned();
     let recovery = super::SHOW_SERVICES.to_owned();
@@ -87,7 +102,10 @@ pub(in crate::cluster) fn check(
         return Ok(Plan { steps: super::await_earlier_run(facts), ..plan });
     }
     let text = editor.text();
-    plan.findings = findings(editor, &here.name, refuses);
+    // A command that is given a wrong argument is simply repeated. A whole text may need to stay
+    // as it is, for example for a custom agent.
+    let is_lenient = *force && editor.is_replaced();
+    plan.findings = validate(editor.tree(), editor.new_problems(), &here.name, words, is_lenient);
     let parse = |text: &[u8]| configuration(CONF, text);
     let (old, new) = match (parse(editor.original()), parse(text.as_bytes())) {
         (Ok(old), Ok(new)) => (old, new),
@@ -101,20 +119,87 @@ pub(in crate::cluster) fn check(
     if any_problem(&plan.findings) {
         return Err(plan.findings);
     }
-    plan.steps.push(Step::Activate(Box::new(editor.clone())));
+    let members = here.members();
+    let testers = Testers { remote: &cluster.remote, here: &here.name, members: &members };
+    let (tested, starts) = test(testers, &old.tree, &new.tree, editor.is_replaced());
+    plan.findings.extend(accept(tested, is_lenient));
+    plan.findings.extend(releases::unsupported(cluster, &old.tree, &new.tree));
+    if any_problem(&plan.findings) {
+        return Err(plan.findings);
+    }
+    let approved = editor.clone().with_approval(Approval::of(editor.tree()));
+    plan.steps.push(Step::Activate(Box::new(approved)));
+    plan.steps.extend(starts);
     let proposal = Proposal::new(&old, &new, text);
     if !proposal.affects_services {
         return Ok(plan);
     }
-    let (effects, objections) = proposal.predict(cluster, facts, &here.members(), *force);
+    let (effects, objections) = proposal.predict(cluster, facts, &members, *force);
     plan.effects = effects;
     plan.findings.extend(objections);
     if any_problem(&plan.findings) {
         return Err(plan.findings);
     }
     plan.steps.splice(0..0, announce_new_clones(facts, &old, &new));
+    let stops = plan.effects.iter().filter(|it| matches!(it.kind, EffectKind::Stops));
+    plan.steps.extend(stops.filter(|_| editor.is_replaced()).map(|it| Step::Note(it.to_string())));
     plan.steps.extend(await_services(draft, &plan, &proposal.before, &proposal.after));
     Ok(plan)
+}
+
+/// Like [`check`], for the first version of a cluster. Returns the findings, and the steps to run
+/// after its start.
+pub(in crate::cluster) fn check_first(
+    testers: Testers<'_>,
+    conf: &Configuration,
+    text: &str,
+    force: bool,
+) -> (Vec<Finding>, Option<Step>) {
+    let mut findings = validate(&conf.tree, conf.warnings.clone(), testers.here, Words::New, force);
+    findings.retain(|it| it.level == Level::Problem);
+    if !findings.is_empty() {
+        return (findings, None);
+    }
+    let (mut findings, starts) = test(testers, &Tree::new(CONF), &conf.tree, true);
+    findings.extend(hosts::check(testers.remote, testers.members, &BTreeMap::new(), text));
+    (accept(findings, force), starts)
+}
+
+fn accept(findings: Vec<Finding>, force: bool) -> Vec<Finding> {
+    findings.into_iter().map(|it| if force { it.into_warning() } else { it }).collect()
+}
+
+/// Converts the problems of a text. With `is_lenient`, only errors and typos prevent the change.
+fn validate(
+    tree: &Tree,
+    problems: Vec<Problem>,
+    here: &str,
+    words: Words,
+    is_lenient: bool,
+) -> Vec<Finding> {
+    // With a shared port, one node would be switched off for another.
+    let shared = port_conflicts(tree).into_iter().map(|(device, _)| tree.path(device).to_string());
+    let shared: Vec<String> = shared.collect();
+    findings(tree, problems, here, |it| {
+        let is_shared = shared.iter().any(|device| it.path.starts_with(device));
+        let has_no_effect = it.severity == Severity::Schema || it.path.starts_with("cluster.rm");
+        let is_new = words == Words::New;
+        is_new && it.misspelled || !is_lenient && (is_shared || is_new && has_no_effect)
+    })
+}
+
+/// Tests the fence devices and alerts that differ from `old`. For a whole text, it also does the
+/// work of the commands that add them: it checks arguments, and returns the start of the alerts.
+fn test(
+    testers: Testers<'_>,
+    old: &Tree,
+    new: &Tree,
+    is_text: bool,
+) -> (Vec<Finding>, Option<Step>) {
+    let mut findings = probe::changed(testers, old, new, is_text);
+    let (unable, reached) = alert::check_new(testers, old, new);
+    findings.extend(unable);
+    (findings, (is_text && !reached.is_empty()).then(|| alert::start(&reached)))
 }
 
 /// The objections to a version that `cman_tool` is about to activate, one line each. That tool uses
@@ -128,6 +213,7 @@ pub(crate) fn objections(socket: &Path, daemon: &mut Connection, text: &[u8]) ->
     lost_fencing(&old.tree, &new.tree, &mut findings);
     let proposal = Proposal::new(&old, &new, String::from_utf8_lossy(&normalize(text)).into());
     let mut cluster = RealCluster::at(socket);
+    findings.extend(releases::unsupported(&cluster, &old.tree, &new.tree));
     // Without a daemon, the activation fails, too.
     if let Some(Ok(facts)) = proposal.affects_services.then(|| cluster.facts()) {
         cluster.remote = cluster.remote.with_own(facts.here());
@@ -159,19 +245,6 @@ impl Proposal {
         Self { text, change: Change::Configure(Box::new(next)), before, after, affects_services }
     }
 
-    /// Refuses new health checks while an older manager runs. It would take one for a resource
-    /// without an agent, and stop the service.
-    fn unsupported_checks(&self, cluster: &RealCluster) -> Option<Finding> {
-        let count = |it: &Definition| it.resources.iter().filter(|it| is_check(&it.0)).count();
-        let mut after = self.after.iter();
-        after.find(|(id, it)| count(it) > self.before.get(*id).map_or(0, count))?;
-        let what = "its rgmanager does not support health checks, and would stop the service";
-        let problem = |old: Vec<String>| {
-            (!old.is_empty()).then(|| Finding::problem(&old, what, "upgrade it: cluster upgrade"))
-        };
-        managers_before(cluster, CHECK_RULES).map_or_else(Some, problem)
-    }
-
     /// Lets the `testers` check new and changed services. Returns the effects and the objections.
     fn predict(
         &self,
@@ -180,9 +253,8 @@ impl Proposal {
         testers: &[String],
         force: bool,
     ) -> (Vec<Effect>, Vec<Finding>) {
-        let unable = hosts::check(&cluster.remote, testers, &self.before, &self.text).into_iter();
-        let unable = unable.map(|it| if force { it.into_warning() } else { it });
-        let unable = unable.chain(self.unsupported_checks(cluster));
+        let unable = hosts::check(&cluster.remote, testers, &self.before, &self.text);
+        let unable = accept(unable, force).into_iter();
         match super::check(cluster, facts, std::slice::from_ref(&self.change), force) {
             Ok(effects) => (effects, unable.collect()),
             Err(objections) => (Vec::new(), unable.chain(objections).collect()),
@@ -261,7 +333,7 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
     let mut found: Vec<Finding> =
         problems.into_iter().map(|it| finding_of(it, here, true)).collect();
     let mut objects = descendants(tree, Handle::ROOT).into_iter();
-    if objects.any(|it| tree.keys(it).iter().any(|key| value(tree, it, &key.name) == HIDDEN)) {
+    if objects.any(|it| tree.keys(it).iter().any(|key| is_hidden(&key.value.to_string()))) {
         let what = "the file is a copy without its passwords";
         found.push(Finding::problem([here], what, "insert them, or use another copy"));
     }

@@ -12,7 +12,6 @@ use crate::cluster::finding::{Finding, any_problem};
 use crate::cluster::host_report::{Host, HostReport, QdeviceState};
 use crate::cluster::plan::change;
 use crate::cluster::remote::hostname;
-use crate::cluster::source::uses_directory;
 use crate::loader::Environment;
 
 impl Session<'_, '_, '_> {
@@ -23,7 +22,7 @@ impl Session<'_, '_, '_> {
         node: Option<&String>,
     ) -> Result<(IpAddr, Configuration), Vec<Finding>> {
         let host = self.local_host(&Vec::from_iter(node.cloned()));
-        if uses_directory(&Environment::from_env()) {
+        if Environment::from_env().uses_directory() {
             return Err(in_directory(&host.map_or_else(|_| hostname(), |it| it.0.name)).into());
         }
         let (here, conf) = host?;

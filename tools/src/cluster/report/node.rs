@@ -13,8 +13,9 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use serde::{Deserialize, Serialize};
+use text::internal::password;
+use text::internal::secrets::Secrets;
 
-use super::secrets::Secrets;
 use crate::cluster::source;
 use crate::loader::Environment;
 
@@ -118,8 +119,8 @@ pub(in crate::cluster) fn gather(range: TimeRange, environment: &Environment) ->
         secrets.learn(&text);
         let password_files = text.lines().filter_map(|line| line.split_once(PASSWORD_FILE));
         for (_, path) in password_files {
-            let password = read_end(Path::new(path.trim().trim_matches(['"', '\''])));
-            secrets.add(password.unwrap_or_default().lines().next().unwrap_or_default());
+            let path = Path::new(path.trim().trim_matches(['"', '\'']));
+            secrets.add(&password::read_file(path).unwrap_or_default());
         }
     }
     configuration.values().for_each(|text| secrets.learn(text));

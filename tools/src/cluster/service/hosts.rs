@@ -21,7 +21,7 @@ use crate::cluster::remote::{Remote, RemoteError, in_parallel};
 /// Seconds.
 const TIMEOUT: u32 = 120;
 
-/// Number of services in one call.
+/// Number of services in one call over `ssh`, which has a timeout.
 const BATCH: usize = 50;
 
 /// An address that a service gets.
@@ -72,7 +72,7 @@ pub(in crate::cluster) fn definitions(tree: &Tree) -> BTreeMap<String, Definitio
         let service = Service::parse(&id);
         let own = (service.kind == "vm").then_some(element);
         let resources = own.into_iter().chain(descendants(tree, element)).map(resource).collect();
-        let (only, primary) = (plan::restricted_to(tree, &service), service.primary(tree));
+        let (only, primary) = (plan::restricted_to(tree, element), service.primary(tree));
         let it = Definition { service, resources, only };
         all.extend(primary.map(|service| (service.id(), Definition { service, ..it.clone() })));
         all.insert(id, it);
@@ -150,7 +150,9 @@ fn start_obstacles(
     text: &str,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for batch in all.chunks(BATCH) {
+    // Each call reads the whole configuration.
+    let size = if remote.is_this_process(node) { usize::MAX } else { BATCH };
+    for batch in all.chunks(size) {
         let services: Vec<String> = batch.iter().map(|it| it.service.id()).collect();
         let obstacles = match question::start_obstacles(remote, node, text, &services) {
             Ok(Some(obstacles)) => obstacles,

@@ -91,14 +91,6 @@ pub(in crate::cluster) struct Target {
     pub(super) options: AbsenceOptions,
 }
 
-impl Parts {
-    /// Whether other services restrict where this one runs.
-    pub(super) fn has_colocation(&self) -> bool {
-        let is_set = |name: &&String| !name.is_empty();
-        self.with.iter().chain(&self.apart_from).any(|name| is_set(&name))
-    }
-}
-
 /// Resources and attributes of a service.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Args)]
 pub(in crate::cluster) struct Parts {

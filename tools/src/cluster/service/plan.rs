@@ -48,7 +48,7 @@ impl Service {
 
     /// The primary of a promotable clone.
     pub(super) fn primary(&self, tree: &Tree) -> Option<Self> {
-        let promotable = value(tree, self.find(tree).filter(|_| self.is_clone())?, "promotable");
+        let promotable = value(tree, self.is_clone().then(|| self.find(tree))??, "promotable");
         let primary = Self { kind: "service", name: self.name.clone() };
         (parse_bool(&promotable) == Some(true)).then_some(primary)
     }
@@ -81,7 +81,7 @@ fn known_kind(text: &str) -> Option<&'static str> {
 }
 
 /// All services, clones and virtual machines, in the order of the configuration.
-pub(super) fn all(tree: &Tree) -> Vec<Handle> {
+pub(in crate::cluster) fn all(tree: &Tree) -> Vec<Handle> {
     let children = find(tree, RM).into_iter().flat_map(|rm| tree.children(rm));
     children.copied().filter(|it| known_kind(tree.name(*it)).is_some()).collect()
 }
@@ -332,8 +332,8 @@ fn is_domain_of(tree: &Tree, domain: Handle, restricted: &str, nodes: &[String])
 }
 
 /// The only nodes that may run the service; `None` if all nodes may.
-pub(super) fn restricted_to(tree: &Tree, service: &Service) -> Option<Vec<String>> {
-    let name = value(tree, service.find(tree)?, "domain");
+pub(super) fn restricted_to(tree: &Tree, service: Handle) -> Option<Vec<String>> {
+    let name = value(tree, service, "domain");
     let domain = find_named(tree, DOMAIN, &name)?;
     if parse_bool(&value(tree, domain, "restricted")) != Some(true) {
         return None;

@@ -187,7 +187,7 @@ fn alerts(hosts: &mut Hosts) {
     let warning = output.find("WARNING node3: there is no program /etc/notify");
     assert!(warning.is_some_and(|at| Some(at) < output.find("nodes use version")), "{output}");
     let _ = hosts.run(0, "cluster remove node3");
-    let _ = hosts.fine(0, "! grep node3 /etc/cluster/cluster.conf");
+    let _ = hosts.fine(0, "! grep 'node name=.node3' /etc/cluster/cluster.conf");
     let output = hosts.fine(1, "cluster alert remove /etc/notify");
     assert!(output.ends_with("/etc/notify receives no more events\n"), "{output}");
     // The other node uses the new version, and is about to write its file.

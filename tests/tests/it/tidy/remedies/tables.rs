@@ -169,7 +169,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         "cman_tool_version_activates_the_version_in_the_directory",
         &[
             ("api/objects.rs", "comes from a directory"),
-            ("draft.rs", "change it there and raise rhcsConfig-version"),
+            ("cluster/source.rs", "change it there and raise rhcsConfig-version"),
             ("cluster/modes.rs", "of the directory, raise rhcsConfig-version"),
             ("invite/plan.rs", "add an rhcsClusternode there"),
         ],
@@ -207,8 +207,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         "cluster_upgrade_installs_packages_on_one_node_after_the_other",
         &[
             ("cluster/modes.rs", "upgrade it first: cluster upgrade"),
-            ("service.rs", "upgrade it: cluster upgrade"),
-            ("gate/config.rs", "upgrade it: cluster upgrade"),
+            ("gate/releases.rs", "upgrade it: cluster upgrade"),
         ],
     ),
     (

@@ -37,7 +37,10 @@ fn preferred_nodes_become_a_failover_domain_of_the_service() {
     assert!(editor.text().contains(domain), "{}", editor.text());
     let policy = "<service name=\"www\" recovery=\"relocate\" domain=\"www\">";
     assert!(editor.text().contains(policy), "{}", editor.text());
-    assert_eq!(restricted_to(editor.tree(), &service), Some(words("b a")));
+    assert_eq!(
+        restricted_to(editor.tree(), service.require(editor.tree()).unwrap()),
+        Some(words("b a"))
+    );
     assert_eq!(editor.new_problems().iter().find(|it| it.path.contains("rm")), None);
     remove(&mut editor, &service).expect("it exists");
     assert!(!editor.text().contains("www"), "{}", editor.text());

@@ -1,39 +1,87 @@
-//! Removes passwords and keys from texts.
+//! The one definition of a secret, and its removal from texts (redaction).
 //!
-//! Values are found by their names, in any of the formats of a cluster: `cluster.conf`,
-//! `corosync.conf`, shell variables, and options inside of values such as mount options. The values
-//! found in the configuration are then removed from all other texts too, because a fence agent may
-//! have printed its password into a log. If in doubt, a value is removed.
+//! Secrets are found by their names, in any of the formats of a cluster: `cluster.conf`,
+//! `corosync.conf`, shell variables, and options inside of values such as mount options. If in
+//! doubt, a value is a secret.
 
 use std::collections::BTreeSet;
 
 /// Replaces a secret.
-pub(in crate::cluster) const HIDDEN: &str = "(hidden)";
+pub const HIDDEN: &str = "(hidden)";
 
-/// Parts of names of secrets.
+/// Parts of the names of secrets.
 const SECRET_PARTS: [&str; 8] =
     ["pass", "pwd", "secret", "community", "credential", "token", "key", "_kg"];
 
-/// Names with such a part whose values are no secrets.
-const HARMLESS: [&str; 3] = ["keyfile", "keyword", "bypass"];
+/// Endings of names whose values only describe a secret, such as `passwd_script` or `keyfile`.
+const HARMLESS_ENDINGS: [&str; 8] =
+    ["script", "file", "path", "dir", "type", "timeout", "bypass", "keyword"];
+
+/// Digits of the longest timeout of the ring.
+const MAX_TIMEOUT_DIGITS: usize = 8;
+
+/// Separators of a name and its value. Inside of a value, a colon rather precedes a port or a path.
+const ANY_FORMAT: &str = "=:";
+const INSIDE_VALUE: &str = "=";
+
+/// Whether a parameter with this name holds a secret.
+#[must_use]
+pub fn is_secret_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    // The address of a webhook often contains its password.
+    name == "url"
+        || SECRET_PARTS.iter().any(|part| name.contains(part))
+            && !HARMLESS_ENDINGS.iter().any(|ending| name.ends_with(ending))
+}
+
+fn is_secret(name: &str, value: &str) -> bool {
+    let is_number =
+        value.len() <= MAX_TIMEOUT_DIGITS && value.bytes().all(|it| it.is_ascii_digit());
+    let is_ring_setting = name.contains("token") && is_number;
+    // A script with arguments may be `echo PASSWORD`.
+    let name = name.strip_suffix("script").filter(|_| value.contains(' ')).unwrap_or(name);
+    is_secret_name(name) && !is_ring_setting
+}
+
+/// The value of an attribute or parameter as it may be shown.
+#[must_use]
+pub fn redact(name: &str, value: &str) -> String {
+    if is_secret(name, value) { HIDDEN.to_owned() } else { scan(value, INSIDE_VALUE, &mut |_| {}) }
+}
+
+/// Whether the value of an attribute is a secret, or contains one.
+#[must_use]
+pub fn has_secret(name: &str, value: &str) -> bool {
+    !value.is_empty() && redact(name, value) != value
+}
+
+/// The secrets inside of a value: options as in `ro,password=X` or `--password X`, and the password
+/// of a URL.
+#[must_use]
+pub fn inside(value: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    scan(value, INSIDE_VALUE, &mut |secret| found.push(secret.to_owned()));
+    found.retain(|secret| secret != HIDDEN);
+    found
+}
 
 /// Shorter values are removed only behind their name: they could be part of any word.
 const MIN_LEN: usize = 4;
 
-/// Secrets of this node.
+/// Known secrets, which are also removed where they stand without their name.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct Secrets(BTreeSet<String>);
+pub struct Secrets(BTreeSet<String>);
 
 impl Secrets {
     /// Adds the secrets of a configuration.
-    pub(super) fn learn(&mut self, text: &str) {
-        let _ = scan(text, &mut |value| {
+    pub fn learn(&mut self, text: &str) {
+        let _ = scan(text, ANY_FORMAT, &mut |value| {
             self.add(value);
         });
     }
 
     /// Adds a secret, in the spelling of XML as well as in its own.
-    pub(super) fn add(&mut self, value: &str) {
+    pub fn add(&mut self, value: &str) {
         let entities =
             [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&amp;", "&")];
         let plain =
@@ -46,8 +94,9 @@ impl Secrets {
     }
 
     /// The text without any secret.
-    pub(super) fn hide(&self, text: &str) -> String {
-        let mut text = scan(text, &mut |_| {});
+    #[must_use]
+    pub fn hide(&self, text: &str) -> String {
+        let mut text = scan(text, ANY_FORMAT, &mut |_| {});
         // The longest first: one secret may contain another one.
         let mut secrets: Vec<&String> = self.0.iter().collect();
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
@@ -60,24 +109,12 @@ impl Secrets {
     }
 }
 
-/// A configuration without its secrets.
-pub(in crate::cluster) fn without_secrets(text: &str) -> String {
-    scan(text, &mut |_| {})
-}
-
-fn is_secret(name: &str, value: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    let has = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
-    // The token timeout and similar settings of the ring are numbers.
-    let is_timeout = name.contains("token") && value.bytes().all(|byte| byte.is_ascii_digit());
-    // The address of a webhook often contains its password.
-    name == "url" || has(&SECRET_PARTS) && !has(&HARMLESS) && !is_timeout
-}
-
-/// Replaces the values of secrets in `NAME=VALUE` and `NAME: VALUE`, in options of commands,
+/// Replaces the values of secrets behind their name and one of the `marks`, in options of commands,
 /// private keys, and passwords in web addresses. Passes each value to `found`.
-fn scan(text: &str, found: &mut dyn FnMut(&str)) -> String {
-    let text = hide_options(&hide_attributes(text, found), found);
+fn scan(text: &str, marks: &str, found: &mut dyn FnMut(&str)) -> String {
+    let text = hide_options(&hide_attributes(&format!(" {text}"), found), found);
+    // The blank lets an option at the start look like all others.
+    let text = &text[1..];
     let mut clean = String::with_capacity(text.len());
     let mut in_key = false;
     for line in text.split_inclusive('\n') {
@@ -90,7 +127,7 @@ fn scan(text: &str, found: &mut dyn FnMut(&str)) -> String {
             }
             continue;
         }
-        scan_line(line, &mut clean, found);
+        scan_line(line, marks, &mut clean, found);
     }
     clean
 }
@@ -106,7 +143,8 @@ fn hide_attributes(text: &str, found: &mut dyn FnMut(&str)) -> String {
         let (blanks, quoted) = after.split_at(after.len() - after.trim_start().len());
         let Some(quote @ ('"' | '\'')) = quoted.chars().next() else { continue };
         // An attribute contains no `<`, so a quotation mark without its partner hides little.
-        let Some(end) = quoted[1..].find([quote, '<']).filter(|_| is_secret(name, "text")) else {
+        let Some(end) = quoted[1..].find([quote, '<']).filter(|_| is_secret(name, "any text"))
+        else {
             continue;
         };
         let (value, tail) = quoted[1..].split_at(end);
@@ -126,7 +164,7 @@ fn hide_options(text: &str, found: &mut dyn FnMut(&str)) -> String {
         let option = &rest[at + 1..];
         let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
         let name = &option[..option.find(|letter| !is_letter(letter)).unwrap_or(option.len())];
-        let is_attached = name.starts_with("-p") && !is_secret(name, "");
+        let is_attached = name.starts_with("-p") && !is_secret_name(name);
         let after = &option[if is_attached { "-p".len() } else { name.len() }..];
         let argument = if is_attached { after } else { after.trim_start_matches([' ', '\t']) };
         let (start, len) = argument_at(argument);
@@ -160,7 +198,7 @@ fn argument_at(text: &str) -> (usize, usize) {
     (0, word(text).unwrap_or(text.len()))
 }
 
-fn scan_line(line: &str, clean: &mut String, found: &mut dyn FnMut(&str)) {
+fn scan_line(line: &str, marks: &str, clean: &mut String, found: &mut dyn FnMut(&str)) {
     let mut rest = line;
     while let Some(at) = rest.find(['=', ':']) {
         let (before, after) = rest.split_at(at);
@@ -175,7 +213,7 @@ fn scan_line(line: &str, clean: &mut String, found: &mut dyn FnMut(&str)) {
         let value = value_at(&rest[blanks..]);
         let start = blanks + value.start;
         let text = &rest[start..start + value.len];
-        if !text.is_empty() && is_secret(name, text) {
+        if !text.is_empty() && marks.contains(mark) && is_secret(name, text) {
             found(text);
             clean.push_str(&rest[..start]);
             clean.push_str(HIDDEN);
@@ -207,58 +245,12 @@ fn value_at(text: &str) -> Value {
 /// Length of the password in `http://user:password@host`, behind the second colon.
 fn password_in_address(mark: &str, before: &str, after: &str) -> Option<usize> {
     let word = before.rsplit(char::is_whitespace).next()?;
-    let end = after.find(|it: char| it == '@' || it == '/' || it.is_whitespace())?;
-    let is_password = mark == ":" && word.starts_with("//") && after[end..].starts_with('@');
-    (is_password && end > 0).then_some(end)
+    if mark != ":" || !word.starts_with("//") {
+        return None;
+    }
+    let rest = after.split(|it: char| it.is_whitespace() || "\"<".contains(it)).next()?;
+    rest.rfind('@').filter(|end| *end > 0)
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Every secret contains "S3cret".
-    #[test]
-    fn secrets_of_all_sources_are_hidden() {
-        for text in [
-            r#"<fencedevice name="apc" agent="fence_apc" login="root" passwd="S3cret a,b"/>"#,
-            r#"<fencedevice snmp_priv_passwd='S3cret' community="S3cret" secret_key="S3cret"/>"#,
-            r#"<netfs name="a" options="user=x,password=S3cret,ro"/>"#,
-            r#"<!-- old: passwd="S3cret" --><totem token="3000" key="S3cret"/>"#,
-            r#"<run command="reload --password S3cret --fast"/><run command="mysql -pS3cret a"/>"#,
-            r#"<run command="a --api-key 'b S3cret' -passwd &quot;c S3cret&quot;"/>"#,
-            "<fencedevice passwd=\n  \"S3cret\" community\r\n= 'a\nS3cret'/>",
-            "totem {\n  key: S3cret\n}\n",
-            "COROSYNC_LDAP_BINDPWD=\"S3cret\"\nexport PASSWORD=S3cret\n",
-            "nodes { \"apiToken\": \"S3cret\" }",
-            "hook http://monitor:S3cret@192.0.2.1:80/x failed\n",
-            "a\n-----BEGIN PRIVATE KEY-----\nS3cret\nS3cret\n-----END PRIVATE KEY-----\nb\n",
-        ] {
-            let hidden = Secrets::default().hide(text);
-            assert!(!hidden.contains("S3cret") && hidden.contains(HIDDEN), "{hidden}");
-        }
-    }
-
-    #[test]
-    fn everything_else_is_kept() {
-        for text in [
-            r#"<cman keyfile="/etc/cluster/key" two_node="1"/><totem token="3000" consensus="1"/>"#,
-            "Nov 20 10:40:00 rgmanager service:www is started on http://192.0.2.1:80/\n",
-            "a: b = c\n\n",
-            "mkdir -p /srv/a; b --keyfile /etc/key --token 3000 --password --next -",
-        ] {
-            assert_eq!(Secrets::default().hide(text), text);
-        }
-    }
-
-    #[test]
-    fn known_secrets_are_removed_from_logs() {
-        let mut secrets = Secrets::default();
-        secrets
-            .learn(r#"<fencedevice passwd="red&amp;hat"/><fencedevice passwd="red&amp;hat123"/>"#);
-        secrets.learn("community=\"abc\"");
-        let log =
-            "fence_apc -a 192.0.2.1 -l root -p red&hat123 -x: abc, or red&hat, or red&amp;hat";
-        let clean = "fence_apc -a 192.0.2.1 -l root -p (hidden) -x: abc, or (hidden), or (hidden)";
-        assert_eq!(secrets.hide(log), clean);
-    }
-}
+mod tests;

@@ -1,0 +1,65 @@
+use super::*;
+
+/// Every secret contains "S3cret".
+#[test]
+fn secrets_of_all_sources_are_hidden() {
+    for text in [
+        r#"<fencedevice name="apc" agent="fence_apc" login="root" passwd="S3cret a,b"/>"#,
+        r#"<fencedevice snmp_priv_passwd='S3cret' community="S3cret" secret_key="S3cret"/>"#,
+        r#"<netfs name="a" options="user=x,password=S3cret,ro"/>"#,
+        r#"<!-- old: passwd="S3cret" --><totem token="3000" key="S3cret"/>"#,
+        r#"<run command="reload --password S3cret --fast"/><run command="mysql -pS3cret a"/>"#,
+        r#"<run command="a --api-key 'b S3cret' -passwd &quot;c S3cret&quot;"/>"#,
+        "<fencedevice passwd=\n  \"S3cret\" community\r\n= 'a\nS3cret'/>",
+        "totem {\n  key: S3cret\n}\n",
+        "COROSYNC_LDAP_BINDPWD=\"S3cret\"\nexport PASSWORD=S3cret\n",
+        "nodes { \"apiToken\": \"S3cret\" }",
+        "hook http://monitor:S3cret@192.0.2.1:80/x failed\n",
+        "a\n-----BEGIN PRIVATE KEY-----\nS3cret\nS3cret\n-----END PRIVATE KEY-----\nb\n",
+    ] {
+        let hidden = Secrets::default().hide(text);
+        assert!(!hidden.contains("S3cret") && hidden.contains(HIDDEN), "{hidden}");
+    }
+}
+
+#[test]
+fn everything_else_is_kept() {
+    for text in [
+        r#"<cman keyfile="/etc/cluster/key" two_node="1"/><totem token="3000" consensus="1"/>"#,
+        "Nov 20 10:40:00 rgmanager service:www is started on http://192.0.2.1:80/\n",
+        "a: b = c\n\n",
+        "mkdir -p /srv/a; b --keyfile /etc/key --token 3000 --password --next -",
+    ] {
+        assert_eq!(Secrets::default().hide(text), text);
+    }
+}
+
+#[test]
+fn known_secrets_are_removed_from_logs() {
+    let mut secrets = Secrets::default();
+    secrets.learn(r#"<fencedevice passwd="red&amp;hat"/><fencedevice passwd="red&amp;hat123"/>"#);
+    secrets.learn("community=\"abc\"");
+    let log = "fence_apc -a 192.0.2.1 -l root -p red&hat123 -x: abc, or red&hat, or red&amp;hat";
+    let clean = "fence_apc -a 192.0.2.1 -l root -p (hidden) -x: abc, or (hidden), or (hidden)";
+    assert_eq!(secrets.hide(log), clean);
+}
+
+#[test]
+fn a_value_keeps_everything_except_its_secrets() {
+    for (name, value, shown) in [
+        ("hexadecimal_kg", "0a1b", HIDDEN),
+        ("token", "123456789", HIDDEN),
+        ("token", "3000", "3000"),
+        ("incoming_password", "a", HIDDEN),
+        ("passwd_script", "echo a", HIDDEN),
+        ("passwd_script", "/etc/get", "/etc/get"),
+        ("next_keyfile", "/etc/key", "/etc/key"),
+        ("options", "ro,password=a,soft", "ro,password=(hidden),soft"),
+        ("options", "--password a -v", "--password (hidden) -v"),
+        ("source", "smb://me:a@b@host/c", "smb://me:(hidden)@host/c"),
+        ("address", "keycloak:8080", "keycloak:8080"),
+    ] {
+        assert_eq!(redact(name, value), shown);
+        assert_eq!(has_secret(name, value), shown != value);
+    }
+}

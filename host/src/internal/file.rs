@@ -1,0 +1,112 @@
+//! Lock files, and the atomic replacement of a file.
+
+use std::fs::{self, File, Permissions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{FlockOperation, flock};
+
+/// Mode of a file that only its owner can open.
+pub const PRIVATE: u32 = 0o600;
+
+/// Mode of a file that every user can read.
+pub const PUBLIC: u32 = 0o644;
+
+/// Opens or creates a file for `flock(2)`, and keeps its content. The file is private, because
+/// every user who can open it can also lock it.
+///
+/// An unlocked public file of an older release is replaced: another user may have it open.
+///
+/// # Errors
+/// The file cannot be created, or belongs to another user.
+pub fn open_lock(path: &Path) -> io::Result<File> {
+    let open = || File::options().create(true).truncate(false).write(true).mode(PRIVATE).open(path);
+    let file = open()?;
+    if file.metadata()?.mode() & 0o777 & !PRIVATE == 0 {
+        return Ok(file);
+    }
+    if flock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
+        file.set_permissions(Permissions::from_mode(PRIVATE))?;
+    } else if file.metadata()?.nlink() > 0 {
+        fs::remove_file(path)?;
+    }
+    open()
+}
+
+/// The path of another file in the same directory.
+#[must_use]
+pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
+}
+
+/// Replaces a file, or creates it. After a crash it has either the old or the new content.
+///
+/// # Errors
+/// The directory is not writable, or the disk is full.
+pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
+    replace_with(path, &with_suffix(path, ".new"), |new| {
+        let mut file = File::options().write(true).create_new(true).mode(mode).open(new)?;
+        file.write_all(content)?;
+        file.sync_all()
+    })
+}
+
+/// Like [`replace`], for a file or link that `create` makes and syncs at the path `temporary`.
+///
+/// # Errors
+/// As for [`replace`], or `create` fails.
+pub fn replace_with(
+    path: &Path,
+    temporary: &Path,
+    create: impl FnOnce(&Path) -> io::Result<()>,
+) -> io::Result<()> {
+    // An interrupted replacement leaves the file behind.
+    match fs::remove_file(temporary) {
+        Err(why) if why.kind() != ErrorKind::NotFound => return Err(why),
+        Ok(()) | Err(_) => {}
+    }
+    let replaced = create(temporary).and_then(|()| fs::rename(temporary, path));
+    replaced.inspect_err(|_| drop(fs::remove_file(temporary)))?;
+    let directory = path.parent().filter(|it| !it.as_os_str().is_empty());
+    File::open(directory.unwrap_or(Path::new(".")))?.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_public_lock_file_is_replaced_unless_it_is_locked() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("lock");
+        let lock = |file: &File| flock(file, FlockOperation::NonBlockingLockExclusive).is_ok();
+        let public = || {
+            let file = File::create(&path).unwrap();
+            file.set_permissions(Permissions::from_mode(PUBLIC)).unwrap();
+            file
+        };
+        let old_daemon = public();
+        assert!(lock(&old_daemon));
+        assert!(!lock(&open_lock(&path).unwrap()));
+        flock(&old_daemon, FlockOperation::Unlock).unwrap();
+
+        let other_user = public();
+        let new = open_lock(&path).unwrap();
+        assert!(lock(&other_user) && lock(&new));
+        assert_eq!(path.metadata().unwrap().mode() & 0o777, PRIVATE);
+    }
+
+    #[test]
+    fn a_failed_replacement_keeps_the_file_and_leaves_no_other() {
+        let directory = tempfile::tempdir().unwrap();
+        let [path, new] = ["file", "file.new"].map(|name| directory.path().join(name));
+        fs::write(&new, "left over").unwrap();
+        replace(&path, PRIVATE, b"old").unwrap();
+        let fail = |new: &Path| fs::write(new, "half").and(Err(ErrorKind::StorageFull.into()));
+        assert!(replace_with(&path, &new, fail).is_err());
+        assert_eq!((fs::read(&path).unwrap(), new.exists()), (b"old".to_vec(), false));
+    }
+}

@@ -1,0 +1,121 @@
+# shellcheck shell=sh
+# Cases for the first node of cluster.conf, separated by empty lines. Each one starts with that configuration.
+set -eu
+# gives STATUS TEXT COMMAND...: the command has this exit status, prints this text, and no secret.
+gives() {
+    wanted=$1 text=$2 status=0
+    shift 2
+    "$@" >output 2>&1 || status=$?
+    if [ "$status" != "$wanted" ] || ! grep -qF -- "$text" output || grep -q S3cret output; then
+        echo "$*: exit status $status, expected $wanted and: $text"
+        cat output
+        exit 1
+    fi
+}
+# refused TEXT SCRIPT: all commands that take a whole text refuse the one that sed makes.
+refused() {
+    sed "$2" first >changed
+    gives 3 "$1" cluster apply changed
+    gives 3 "$1" cluster config restore ./changed
+    gives 3 "$1" env EDITOR='cp changed' TMPDIR=. cluster config edit
+}
+test -e first || cp "$CLUSTER_CONF" first
+cluster config restore ./first --force >/dev/null 2>&1
+cluster service enable www >/dev/null
+
+# A port that is off belongs to another machine.
+gives 3 'this port is not its own' cluster fence change strip --node iscsi2:5 --force
+refused 'this port is not its own' 's/port="2"/port="5"/'
+gives 0 'WARNING iscsi2: strip reports "off"' cluster apply changed --force
+
+# Two nodes share a port.
+refused 'PROBLEM' 's/port="2"/port="1"/'
+
+# The password is wrong.
+echo other >password
+sed 's/password="S3cret"/password_file="password"/' first >changed
+gives 0 'strip does not work from here' cluster apply changed
+
+# The agent is missing, or does not get its arguments.
+refused 'there is no fence agent' 's/fence_strip/fence_other/'
+refused 'has no argument colour' 's/username=/colour="red" &/'
+refused 'needs password' 's/password="S3cret"//'
+
+# An alert has no program.
+refused 'PROBLEM iscsi1' 's,<rm>,<alerts><alert path="/no/program"/></alerts>&,'
+
+# Unknown words.
+refused 'cluster has no element RM' 's/<rm>/<RM><\/RM>&/'
+refused 'service has no attribute colour' 's/<service /&colour="red" /'
+gives 0 'the cluster matches' cluster apply changed --force
+
+# A description that drops autostart starts the service again.
+sed 's/<service /&autostart="0" /' first >changed
+gives 0 'service:www runs, and will not start' cluster apply changed
+clusvcadm -d www >/dev/null
+gives 0 '"changed":true' cluster apply first --json
+gives 0 'service:www: started' cluster service show www
+test "$(grep -c autostart "$CLUSTER_CONF")" = 0
+gives 0 'service:www is disabled' cluster service disable www
+gives 0 '"changed":false' cluster apply first --json
+
+# A service that stops is named.
+sed '/<service /d' first >changed
+gives 0 'service:www stops' cluster apply changed
+
+# Secrets.
+sed 's/username=/token="S3cret" hexadecimal_kg="S3cret" &/; s/<rm>/<!-- passwd="S3cret" -->&/
+    s,</rm>,<resources><netfs name="n" host="h" export="/" mountpoint="/n" options="password=S3cret"/></resources>&,' first >changed
+gives 0 'token="(hidden, new)"' cluster apply changed --dry-run
+gives 0 'hidden, new' cluster apply changed --json
+gives 0 'options="password=(hidden)"' cluster config show
+cp output shown
+gives 3 'a copy without its passwords' cluster config restore ./shown
+gives 0 'token "(hidden)"' cluster config list
+gives 0 'token "(hidden)"' cluster log
+
+# Password files.
+for content in '' '\nS3cret' 'S\00003\0000'; do
+    printf '%b' "$content" >password
+    gives 3 'cannot read password' cluster fence change strip --password-file password
+done
+for content in '\0357\0273\0277S3cret\n' 'S3cret\rother\r'; do
+    printf '%b' "$content" >password
+    gives 0 'nothing to change' cluster fence change strip --password-file password
+done
+
+# A command that another one has overtaken does not edit by old positions.
+cat >fence_slow <<'END'
+#!/bin/sh
+cd "${0%/*}"
+case "$*" in *metadata*) ! mkdir once 2>/dev/null || cluster maintenance on >&2 ;; esac
+exec ./fence_strip "$@"
+END
+chmod +x fence_slow
+gives 3 'another command has changed' cluster fence add slow --agent "$PWD/fence_slow" --node iscsi1:3 password=S3cret
+
+# systemd ignores a line of the defaults.
+gives 3 'begin the line with CONFIG_LOADER=' unshare -m sh -c 'mount -t tmpfs none /etc/default &&
+    echo export CONFIG_LOADER=ldapconfig >/etc/default/cman && CLUSTER_CONF=missing cluster check'
+
+# An editor has added a line end to the key.
+cman_keygen -f key && cp key edited && echo >>edited
+mark() { echo "{\"next_key\":\"$1\"}" | cluster look | grep -o '"next_key":{[^,]*'; }
+test "$(mark key)" = "$(mark edited)"
+
+# Other programs read passwords in the same way.
+gives 1 'first line has more than' sh -c 'ulimit -v 2000000; cluster-monitor password --file hash </dev/zero'
+gives 2 'first line has more than' clusterd directory --base dc=a --url ldapi:///none --password-file /dev/zero
+
+# Another user.
+chmod 600 "$CLUSTER_CONF"
+cp "$(command -v cluster)" .
+chmod 755 . "$CLUSTER_RUN_DIR"
+for command in check 'config show' 'service list'; do
+    # shellcheck disable=SC2086
+    gives 3 'run this as root' setpriv --reuid=nobody ./cluster $command
+done
+
+# Lock files are private.
+fence_node iscsi2 >/dev/null 2>&1 || :
+test "$(stat -c %a "$CLUSTER_RUN_DIR/fence_node.2")" = 600

@@ -1,0 +1,101 @@
+//! A configuration without its secrets, for `cluster config show`, differences and dry runs.
+
+use confdb::Handle;
+use confdb::edit::Document;
+use text::internal::secrets::{HIDDEN, Secrets, has_secret, inside, is_secret_name, redact};
+
+use super::CONF;
+use super::edit::{descendants, value};
+
+/// Replaces a secret that the previous version does not have.
+const HIDDEN_NEW: &str = "(hidden, new)";
+
+/// An attribute that is a secret, or contains some.
+#[derive(PartialEq, Eq)]
+struct Secret {
+    element_name: String,
+    attribute: String,
+    values: Vec<String>,
+}
+
+fn secrets(document: &Document) -> Vec<(Handle, Secret)> {
+    let (tree, mut found) = (document.tree(), Vec::new());
+    for object in descendants(tree, Handle::ROOT) {
+        for key in tree.keys(object) {
+            let (attribute, text) = (key.name.clone(), key.value.to_string());
+            if has_secret(&attribute, &text) {
+                let values = if is_secret_name(&attribute) { vec![text] } else { inside(&text) };
+                let element_name = value(tree, object, "name");
+                found.push((object, Secret { element_name, attribute, values }));
+            }
+        }
+    }
+    found
+}
+
+/// The text with hidden secrets. Those that `before` does not have are marked as new.
+pub(super) fn without_secrets(document: &Document, before: Option<&Document>) -> String {
+    let old = before.map(secrets);
+    let (mut hidden, mut known) = (document.clone(), Secrets::default());
+    for (object, secret) in secrets(document) {
+        let is_old = old.as_ref().is_none_or(|old| old.iter().any(|it| it.1 == secret));
+        let shown = redact(&secret.attribute, &value(document.tree(), object, &secret.attribute));
+        let shown = if is_old { shown } else { shown.replace(HIDDEN, HIDDEN_NEW) };
+        // Setting an attribute keeps the handles, and both names are valid.
+        let _ = hidden.set(object, &secret.attribute, &shown);
+        secret.values.iter().for_each(|it| known.add(it));
+    }
+    hide_in_declarations(&hidden.text(), &known)
+}
+
+/// Hides secrets in comments and in the definitions of entities.
+fn hide_in_declarations(text: &str, known: &Secrets) -> String {
+    let (mut clean, mut rest) = (String::new(), text);
+    while let Some((before, after)) = rest.split_once("<!") {
+        let end = after.find(if after.starts_with("--") { "-->" } else { "<" });
+        let (declaration, after) = after.split_at(end.unwrap_or(after.len()));
+        clean.extend([before, "<!", &known.hide(declaration)]);
+        rest = after;
+    }
+    clean + rest
+}
+
+/// Like [`without_secrets`], for a text that may be no valid XML.
+pub(super) fn any_text(text: &str) -> String {
+    let document = Document::parse(CONF, text.as_bytes());
+    document.map_or_else(|_| Secrets::default().hide(text), |it| without_secrets(&it, None))
+}
+
+/// Whether a value comes from the output of these functions.
+pub(super) fn is_hidden(value: &str) -> bool {
+    value.contains(HIDDEN) || value.contains(HIDDEN_NEW)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEXT: &str = r#"<!DOCTYPE cluster [<!ENTITY pw "S3cret-entity">]>
+<cluster name="c"><totem token="3000"/><cman keyfile="/etc/key"/><!-- passwd="S3cret-old" -->
+  <fencedevice name="a" hexadecimal_kg="S3cret" token="S3cret" passwd="&pw;"/>
+  <ocf name="b" test_passwd="S3cret" incoming_password="S3cret"/>
+  <netfs name="c" options="ro,password=S3cret"/><run command="load --password S3cret -v"/>
+</cluster>"#;
+
+    #[test]
+    fn all_secrets_are_hidden_and_nothing_else() {
+        let shown = any_text(TEXT);
+        assert_eq!(shown.matches(HIDDEN).count(), 9, "{shown}");
+        assert!(!shown.contains("S3cret") && shown.contains("token=\"3000\""), "{shown}");
+        assert!(shown.contains("/etc/key") && shown.contains("ro,password="), "{shown}");
+    }
+
+    #[test]
+    fn only_a_changed_secret_is_new() {
+        let parse = |text: &str| Document::parse(CONF, text.as_bytes()).unwrap();
+        let new = TEXT.replace("ro,", "rw,").replace("--password S3cret", "--password other");
+        let shown = without_secrets(&parse(&new), Some(&parse(TEXT)));
+        assert_eq!(shown.matches(HIDDEN_NEW).count(), 1, "{shown}");
+        assert!(shown.contains("--password (hidden, new) -v"), "{shown}");
+    }
+}
