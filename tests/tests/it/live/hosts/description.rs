@@ -2,15 +2,15 @@
 
 use super::Hosts;
 
-const ROLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/ansible/roles");
+const COLLECTION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/ansible");
 
 #[test]
 fn ansible_creates_a_cluster_and_its_second_run_changes_nothing() {
     let _alone = lab::alone();
     let Some(hosts) = Hosts::new() else { return };
-    let script = include_str!("description.sh");
+    let script = crate::live::script("hosts/description.sh");
     let (functions, parts) = script.split_once("\n\n").expect("it has parts");
     for part in parts.split("\n\n") {
-        let _ = hosts.fine(0, &format!("ROLES='{ROLES}'\n{functions}\n{part}"));
+        let _ = hosts.fine(0, &format!("COLLECTION='{COLLECTION}'\n{functions}\n{part}"));
     }
 }

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# On node1 of three blank hosts: a cluster from a description, by Ansible. ROLES is the directory
-# with the role.
+# On node1 of three blank hosts: a cluster from a description, by Ansible. COLLECTION is the
+# directory with the role.
 set -eu
 mkdir -p /run/play && cd /run/play
 cat >cluster.xml.j2 <<'END'
@@ -11,28 +11,44 @@ cat >cluster.xml.j2 <<'END'
 {% endfor %}
   </clusternodes>
   <fencedevices>
-    <fencedevice name="strip" agent="fence_dummy" password_file="strip.pw"/>
+    <fencedevice name="strip" agent="fence_dummy" password_file="strip.pw" token="hunter3"/>
   </fencedevices>
 </cluster>
 END
 cat >play.yml <<'END'
 - hosts: all
   gather_facts: false
-  roles: [clusterd]
+  roles: [clusterd.cluster.clusterd]
   vars: {count: 2, clusterd_passwords: {strip.pw: hunter2}, clusterd_directory: /run/description}
 END
+# play CHANGES [OPTION...]
 play() {
-    HOME=/run/play ANSIBLE_REMOTE_TMP=/run/play/tmp ANSIBLE_ROLES_PATH=$ROLES LC_ALL=C.UTF-8 \
-        ansible-playbook -i node1, -c local -e ansible_python_interpreter=/usr/bin/python3 \
-        play.yml </dev/null >output 2>&1 || { cat output; exit 1; }
-    grep -q "changed=$1 " output || { cat output; exit 1; }
+    changes=$1
+    shift
+    ansible-playbook -v --diff -i node1, -c local -e ansible_python_interpreter=/usr/bin/python3 \
+        play.yml "$@" </dev/null >output 2>&1 || { cat output; exit 1; }
+    { grep -q "changed=$changes " output && ! grep -q 'hunter[23]' output; } || { cat output; exit 1; }
 }
+export HOME=/run/play ANSIBLE_REMOTE_TMP=/run/play/tmp LC_ALL=C.UTF-8
+
+ansible-galaxy collection install --offline "$COLLECTION" </dev/null >output 2>&1 || { cat output; exit 1; }
+
+play 4 --check
+grep -q 'clusternode name=.*node2' output
+test ! -e /etc/cluster/cluster.conf && test ! -e /run/description
 
 play 4
 cluster status | grep '^OK      quorate, all 2 nodes'
 grep -q 'password="hunter2"' /etc/cluster/cluster.conf
 
 play 0
+
+# The role as such, as before the collection.
+sed -i 's/clusterd.cluster.clusterd/clusterd/' play.yml
+ANSIBLE_ROLES_PATH=$COLLECTION/roles play 2 --check -e '{"count": 3}'
+grep -q '"+ .*clusternode name=.*node3' output
+cluster status | grep '^OK      quorate, all 2 nodes'
+test -z "$(find /run -maxdepth 1 -name 'clusterd-ansible-*')"
 
 sed -i 's,</clusternodes>,<clusternode name="node3" nodeid="3"/>&,' /run/description/cluster.xml
 cluster apply /run/description/cluster.xml

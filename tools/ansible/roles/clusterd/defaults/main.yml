@@ -5,3 +5,7 @@ clusterd_description: cluster.xml.j2
 clusterd_passwords: {}
 # Directory for both on the nodes.
 clusterd_directory: /etc/cluster/description
+# Whether to accept the objections of cluster apply.
+clusterd_force: false
+# Hosts of the inventory that the first node has to reach with ssh. Add the witness.
+clusterd_ssh_hosts: "{{ ansible_play_hosts }}"

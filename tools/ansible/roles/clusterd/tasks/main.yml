@@ -18,10 +18,9 @@
     src: "{{ clusterd_description }}"
     dest: "{{ clusterd_directory }}/cluster.xml"
     mode: "0600"
+  # It may have passwords. The difference of the cluster is shown without them.
+  diff: false
 
-- name: Apply the description
-  ansible.builtin.command:
-    argv: [cluster, apply, --json, "{{ clusterd_directory }}/cluster.xml"]
-  register: clusterd_applied
-  changed_when: clusterd_applied.stdout != "" and (clusterd_applied.stdout | from_json).changed
+- name: Apply the description on the first node
+  ansible.builtin.import_tasks: apply.yml
   run_once: true
