@@ -74,7 +74,7 @@ fn apply_names_the_lines_of_the_administrator_that_let_a_dropped_host_in() {
     site.ok(1, "cluster setup web node1 node2 node3");
     site.switch_off(3);
     site.await_members(1, 2);
-    let text = format!("cluster config show >/run/two && {} /run/two", super::WITHOUT_NODE);
+    let text = "cluster config show | grep -v 'clusternode name=.node3' >/run/two";
     let output = site.ok(1, &format!("{text} && cluster apply /run/two"));
     let line = "WARNING node2: the old host of node3 can still log in there: /var/lib/root/.ssh/\
                 authorized_keys:2";
