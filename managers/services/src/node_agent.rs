@@ -407,6 +407,8 @@ impl NodeAgent {
                 self.local.insert(service.to_owned());
                 self.redefined.remove(service);
             }
+            // The report of an earlier check must not be sent with a later generation.
+            self.unanswered.remove(service);
             let task = if services.is_held(service) { task } else { self.first(service, task) };
             self.jobs.insert(service.to_owned(), Work { task, outcome: None });
             actions.push(Action::Run { service: service.to_owned(), job: task.job });

@@ -10,6 +10,7 @@ use client::NodeState;
 
 use self::packages::{Manager, QUERY_FORMAT};
 use super::command::{Status, Step};
+use super::condition::Condition;
 use super::drain::{await_return, vacate};
 use super::execute::FailedStep;
 use super::finding::{Finding, list};
@@ -97,6 +98,10 @@ fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'_>) -> Step
         new.lines().for_each(|line| steps.print(format_args!("{name}: {line}")));
     }
     let refused = |why: &[Finding]| FailedStep::refused(name, "taking it out of service", why);
+    // The gate does not know which instance may be promoted while an older manager is a member.
+    if !force && live::has_primary(&steps.facts()?) {
+        steps.step(Step::Wait(Condition::SecondariesReady))?;
+    }
     let facts = steps.facts()?;
     let node = live::node(&facts, Some(name)).map_err(|why| refused(&[why]))?;
     let (plan, manages) =

@@ -238,18 +238,16 @@ impl Services {
     }
 
     /// The services that have to settle before the next instance or node may stop without a risk
-    /// for a primary: those of clones that start or stop, and secondaries that are not confirmed.
+    /// for a primary: itself and those that it needs while they start or stop, and secondaries that
+    /// are not confirmed.
     pub(crate) fn unsettled(&self) -> BTreeSet<String> {
         let primaries = || self.primaries().map(|(_, it)| it).filter(|it| !self.is_held(it));
-        if primaries().next().is_none() {
-            return BTreeSet::new();
-        }
         // A probe may never end.
         let jobs = crate::forecast::jobs(self).into_iter().filter(|it| it.2 != Job::Look);
-        let names = jobs.map(|(_, name, ..)| name);
-        let mut unsettled: BTreeSet<String> = names
-            .filter(|it| self.is_primary(it) || self.policies.clone_of(it).is_some())
-            .collect();
+        let matters =
+            |name: &String| primaries().any(|it| it == name || self.policies.needs(it, name));
+        let mut unsettled: BTreeSet<String> =
+            jobs.map(|(_, name, ..)| name).filter(matters).collect();
         for (name, id) in primaries().flat_map(|name| self.present().map(move |id| (name, id))) {
             if self.follows(name, id)
                 && self.promotion_obstacle(name, id) == Some(Obstacle::Pending)
@@ -263,11 +261,9 @@ impl Services {
     /// The instances that do not run beside their primary: its name, and their node.
     pub(crate) fn absent_secondaries(&self) -> BTreeSet<(String, u32)> {
         let all = self.primaries().flat_map(|(_, name)| self.present().map(move |id| (name, id)));
-        let is_absent = |(name, id): &(&String, u32)| {
-            self.services.get(*name).is_some_and(|it| it.owner.is_some())
-                && !self.follows(name, *id)
-        };
-        all.filter(is_absent).map(|(name, id)| (name.clone(), id)).collect()
+        all.filter(|(name, id)| !self.follows(name, *id))
+            .map(|(name, id)| (name.clone(), id))
+            .collect()
     }
 
     /// The primary that runs with this instance or clone.

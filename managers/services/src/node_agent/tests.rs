@@ -5,7 +5,7 @@ use common::now::Now;
 use common::planted::plant;
 
 use super::{Action, Input, NodeAgent, START_BACKOFF, Standing};
-use crate::machine::{CheckReport, Job, Outcome, Services};
+use crate::machine::{CheckReport, Job, Outcome, RULES, Services};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy, Recovery};
 
 const WWW: &str = "service:www";
@@ -95,6 +95,19 @@ fn a_long_reason_of_a_check_without_a_result_is_sent_once() {
     assert_eq!(node.services.services()[WWW].unanswered, "ä".repeat(250));
     let later = Now { elapsed: Duration::from_secs(60), unix: 60 };
     assert_eq!(node.node_agent.step(later, &node.services, Standing::Acting, Input::Nothing), []);
+}
+
+#[test]
+fn the_report_of_a_check_is_not_repeated_for_a_later_job() {
+    let mut node = running(Recovery::Restart);
+    node.services.on_rules(RULES);
+    let report = CheckReport { words: "no answer".to_owned(), stopped: false };
+    node.step(Standing::Acting, Input::Unanswered { service: WWW.to_owned(), report });
+    let policies =
+        ClusterPolicy { version: 2, maintenance: true, ..node.services.policies().clone() };
+    node.step(Standing::Acting, Input::Configured(Box::new(policies)));
+    assert_eq!(node.ended(Standing::Acting, Outcome::Broken("down".to_owned())), [Job::Watch]);
+    assert_ne!(node.services.services()[WWW].unanswered, "no answer");
 }
 
 /// Otherwise a service with `recovery="disable"` would stay disabled after a loss of quorum.
