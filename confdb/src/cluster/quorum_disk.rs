@@ -234,19 +234,20 @@ fn is_enabled(reader: &mut Reader<'_>, object: Handle, key: &str) -> bool {
     })
 }
 
-/// Violations of limits. A node starts with them, but the disk cannot give it a vote.
+/// Limits above which the disk gives no vote. These are warnings, because with `CONFIG_VALIDATION`
+/// a violation would keep a node from starting that has started under release 0.4.
 fn check_limits(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, cluster: &Cluster) {
     let label = disk.label.as_deref().unwrap_or_default();
     for (key, text, max) in [("label", label, MAX_LABEL), ("cman_label", &disk.name, MAX_NAME)] {
         if text.len() > max {
             let fault = Fault::new(format!("the label has {} bytes", text.len()));
-            reader.violation(quorumd, Some(key), fault.expected(format!("up to {max} bytes")));
+            reader.warning(Some(quorumd), Some(key), fault.expected(format!("up to {max} bytes")));
         }
     }
     for node in cluster.nodes.iter().filter(|node| node.id.get() > MAX_NODE_ID) {
         let what = format!("{} cannot use the quorum disk: its id is {}", node.name, node.id);
         let fault = Fault::new(what).expected(format!("ids from 1 to {MAX_NODE_ID}"));
-        reader.violation(quorumd, None, fault);
+        reader.warning(Some(quorumd), None, fault);
     }
 }
 

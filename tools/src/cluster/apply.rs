@@ -22,6 +22,7 @@ use confdb::edit::{Document, EditError, Element};
 use confdb::load::{Configuration, configuration};
 use confdb::resources::TOP_LEVEL;
 use confdb::{Handle, Problem, Tree};
+use health::Remedy;
 use text::internal::password;
 use text::quote;
 
@@ -150,6 +151,10 @@ impl Session<'_, '_, '_> {
         }
         let mut plan = gate::config::check(draft, Words::New)?;
         follow_autostart(draft, &old.tree, &new.tree, &mut plan);
+        if !draft.editor.is_changed() && !alerts::read(&new.tree).is_empty() {
+            // An earlier run may have ended before their start.
+            plan.steps.push(alert::start(&draft.here.members()));
+        }
         let joins = self.plan_joins(draft, &old, &new, &mut plan.findings)?;
         // The cluster does not match while the lock-out of an earlier run is incomplete.
         self.follow_nodes(draft, &mut plan, joins, AccessList::of(&old).pending())?;
@@ -213,7 +218,14 @@ fn follow_autostart(draft: &Draft, old: &Tree, new: &Tree, plan: &mut Plan) {
         let mut parts = live::parts(view, &id);
         if starts && old.get(&id) == Some(&false) {
             disabled.extend(parts.filter(|it| it.1.goal == Goal::Off).map(|it| it.0.clone()));
-        } else if !starts && parts.any(|(name, it)| live::is_running(view, name, it)) {
+        } else if starts {
+            // An earlier run may have ended between the activation and the start.
+            let off = parts.filter(|it| it.1.goal == Goal::Off).map(|it| it.0.clone());
+            plan.findings.extend(off.map(|name| {
+                let what = format!("{name} is disabled, although it starts by itself");
+                Finding::warning([&draft.here.name], what, Remedy::Enable(name).to_string())
+            }));
+        } else if parts.any(|(name, it)| live::is_running(view, name, it)) {
             let what = format!("{id} runs, and will not start after a restart of all nodes");
             let remedy = "disable it, or remove autostart from its description";
             plan.findings.push(Finding::warning([&draft.here.name], what, remedy));

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use confdb::Cluster;
 use confdb::edit::own_file;
+use text::internal::secrets::Secrets;
 
 use super::ssh;
 use crate::cluster::KEY;
@@ -123,6 +124,8 @@ pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool
     let commands = SECRETS.map(|(location, _)| location.erase(host, cluster));
     let path = host.conf_path();
     let text = redact::any_text(host.report.conf.as_deref().unwrap_or_default());
+    // This also hides a value after a colon, as in the header of a request.
+    let text = Secrets::default().hide(&text);
     let copy = Action::Write { path: format!("{path}.removed"), mode: CONF_MODE, text };
     // `cluster-access.service` may have written its list again.
     let lines = ssh::script("write", &[""; 3]);
