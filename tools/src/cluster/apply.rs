@@ -151,9 +151,12 @@ impl Session<'_, '_, '_> {
         }
         let mut plan = gate::config::check(draft, Words::New)?;
         follow_autostart(draft, &old.tree, &new.tree, &mut plan);
-        if !draft.editor.is_changed() && !alerts::read(&new.tree).is_empty() {
-            // An earlier run may have ended before their start.
-            plan.steps.push(alert::start(&draft.here.members()));
+        if !draft.editor.is_changed() {
+            // An earlier run may have ended before the start of the alerts.
+            let (remote, members) = (&draft.cluster.remote, &draft.here.members());
+            let testers = Testers { remote, here: &draft.here.name, members };
+            let (_, able) = alert::check_new(testers, &Tree::new(CONF), &new.tree);
+            plan.steps.extend((!able.is_empty()).then(|| alert::start(&able)));
         }
         let joins = self.plan_joins(draft, &old, &new, &mut plan.findings)?;
         // The cluster does not match while the lock-out of an earlier run is incomplete.
