@@ -50,6 +50,7 @@ mod nodes;
 mod operation;
 mod options;
 mod outcome;
+mod pacemaker;
 mod pcs;
 mod plan;
 mod probe;

@@ -6,23 +6,19 @@
 use std::thread::{self, ScopedJoinHandle};
 
 use client::map::{FENCE_DEVICES, SERVICES};
-use client::picture::{Picture, is_there};
-use client::{Connection, Error, HistoryEvent, Node};
+use client::picture::Picture;
+use client::{Connection, Error, HistoryEvent};
 use confdb::cluster::modes::Modes;
-use fence::domain::FenceReason;
+use health::internal::{CodedProblem, MoreFacts, without_codes};
 use health::{
-    FencedNode, Headline, Kind, ManagerView, MissingProgram, Problem, Program, Programs, Service,
-    Times,
+    FencedNode, Headline, ManagerView, MissingProgram, Problem, Programs, Service, Times,
 };
 use services::machine::LocalState;
-use text::{printable, quote};
 
-use crate::{FenceRecord, FenceView, Managers, ServiceView, Unknown, failures};
+use crate::{FenceView, Managers, Proof, ServiceView, Unknown, problems};
 
-/// Longest time from a fencing by hand until the ring notices the loss, seconds.
-const FENCING_TO_LOSS: i64 = 60;
-
-const FIND_CAUSE: &str = "find the cause with: cluster check";
+/// Process group of Pacemaker's controller.
+const PACEMAKER_GROUP: &[u8] = b"crmd\0";
 
 /// Replies of the cluster daemon and the managers of one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -39,6 +35,8 @@ pub struct Facts {
     pub services: Result<ServiceView, Unknown>,
     /// Problems of `cluster-files`.
     pub files: Vec<Problem>,
+    /// Names of the members that run Pacemaker.
+    pub(crate) pacemaker: Vec<String>,
 }
 
 impl Facts {
@@ -53,6 +51,7 @@ impl Facts {
             fencing: Err(Unknown::NotRunning),
             services: Err(Unknown::NotRunning),
             files: Vec::new(),
+            pacemaker: Vec::new(),
         }
     }
 
@@ -85,7 +84,8 @@ impl Facts {
             (Err(_), Ok(view)) => modes(view),
             (Err(_), Err(_)) => Modes::default(),
         };
-        Ok(Self { picture, history, required: required(daemon)?, modes, fencing, services, files })
+        let (required, pacemaker) = (required(daemon)?, pacemaker(daemon, &picture)?);
+        Ok(Self { picture, history, required, modes, fencing, services, files, pacemaker })
     }
 
     /// Name of the node that has replied.
@@ -107,7 +107,7 @@ impl Facts {
             services: self.services.as_ref(),
             files: &self.files,
         };
-        Assessment::of(&sources, now)
+        Assessment::beside(&sources, &self.pacemaker, now)
     }
 }
 
@@ -119,6 +119,17 @@ fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
 fn required(daemon: &mut Connection) -> Result<Programs, Error> {
     let fenced = daemon.map_has_any(FENCE_DEVICES)?;
     Ok(Programs { fenced, rgmanager: daemon.map_has_any(SERVICES)? })
+}
+
+/// The members that run Pacemaker, whatever the source of the configuration is.
+fn pacemaker(daemon: &mut Connection, picture: &Picture) -> Result<Vec<String>, Error> {
+    let group = match daemon.group_members(PACEMAKER_GROUP) {
+        Ok(group) => group,
+        Err(why) if why.is_harmless() => Vec::new(),
+        Err(why) => return Err(why),
+    };
+    let nodes = picture.nodes.iter().filter(|node| group.iter().any(|it| it.node == node.id));
+    Ok(nodes.map(|node| node.name.clone()).collect())
 }
 
 /// The modes that the resource managers apply.
@@ -157,12 +168,19 @@ pub struct Assessment {
     /// Members that do not run a required manager.
     pub missing: Vec<MissingProgram>,
     pub times: Times,
+    /// The same problems with their codes.
+    pub(crate) coded: Vec<CodedProblem>,
 }
 
 impl Assessment {
     /// Judges replies at the Unix time `now`.
     #[must_use]
     pub fn of(sources: &Sources<'_>, now: i64) -> Self {
+        Self::beside(sources, &[], now)
+    }
+
+    /// `pacemaker` are the members that run Pacemaker.
+    pub(crate) fn beside(sources: &Sources<'_>, pacemaker: &[String], now: i64) -> Self {
         let fencing = sources.fencing.ok().map(|view| view.domain.facts());
         let services = sources.services.ok().map(services_of);
         let rgmanagers: Option<Vec<u32>> =
@@ -189,29 +207,37 @@ impl Assessment {
             standby: &sources.modes.standby,
             maintenance: sources.modes.maintenance,
         };
-        let mut problems = health::problems(&facts);
+        let more = more_facts(sources, services.as_deref().unwrap_or_default());
+        let mut coded = health::internal::problems(&facts, &more);
         if let Some(picture) = sources.picture.filter(|_| sources.away.is_none()) {
-            if let Ok(view) = sources.fencing {
-                problems.iter_mut().for_each(|problem| explain_fencing(problem, view, picture));
-            }
-            problems.extend(unknowns(sources, &picture.status.me, &missing));
-            problems.extend(sources.services.ok().and_then(|view| locks(view, picture)));
-            problems.extend(sources.services.into_iter().flat_map(unresponsive));
-            problems.extend(sources.services.into_iter().flat_map(vetoes));
-            problems
-                .extend(sources.services.into_iter().flat_map(|it| failures::problems(it, now)));
-            problems.extend_from_slice(sources.files);
-            problems.sort_by_key(|problem| (problem.severity, problem.kind));
+            problems::explain_fencings(&mut coded, sources);
+            coded.extend(problems::of_managers(sources, picture, &missing, now));
+            coded.extend(problems::pacemaker(sources, pacemaker));
+            coded.sort_by_key(|problem| (problem.severity, problem.kind));
         }
-        let (headline, times) = (health::headline(&facts, &problems), Times::of(&facts));
-        Self { headline, problems, fencing, services, missing, times }
+        let (headline, times) = (health::internal::headline(&facts, &coded), Times::of(&facts));
+        Self { headline, problems: without_codes(&coded), fencing, services, missing, times, coded }
     }
+}
+
+fn more_facts(sources: &Sources<'_>, services: &[Service]) -> MoreFacts {
+    let waiting = services.iter().filter(|it| !it.waits_for.is_empty() || !it.next.is_empty());
+    let wait = |it: &Service| {
+        Some((it.name.clone(), services::internal::wait(sources.services.ok()?, &it.name)))
+    };
+    let nodes = sources.fencing.into_iter().flat_map(|view| view.domain.nodes().values());
+    let fenced = nodes.filter(|node| {
+        let proofs = [Proof::Fenced, Proof::External, Proof::Acknowledged];
+        node.is_safe() && !node.member && node.safe.iter().any(|it| proofs.contains(&it.proof))
+    });
+    let fenced = fenced.map(|node| node.name.clone()).collect();
+    MoreFacts { waits: waiting.filter_map(wait).collect(), fenced }
 }
 
 /// The services as [`health`] judges them, with commands of `cluster` as their remedies.
 #[must_use]
 pub fn services_of(view: &ServiceView) -> Vec<Service> {
-    let mut services = view.facts();
+    let mut services = services::internal::service_facts(view);
     // A frozen service keeps its phase, even after its node was fenced.
     for service in services.iter_mut().filter(|it| it.frozen && it.is_running()) {
         let record = view.services.services().get(&service.name);
@@ -221,94 +247,5 @@ pub fn services_of(view: &ServiceView) -> Vec<Service> {
             service.last_owner = service.owner.take();
         }
     }
-    for service in services.iter_mut().filter(|it| !it.next.is_empty()) {
-        let Some(remedy) = view.services.remedy(&service.name, &view.members) else { continue };
-        if let Some(reason) = service.summary.strip_suffix(&service.next) {
-            service.summary = format!("{reason}{remedy}");
-        }
-        service.next = remedy.to_string();
-    }
     services
-}
-
-pub(crate) fn problem(kind: Kind, names: Vec<String>, [what, why, remedy]: [String; 3]) -> Problem {
-    let [what, why] = [what, why].map(|text| printable(&text).into_owned());
-    Problem { kind, severity: kind.severity(), names, what, why, remedy, since: None }
-}
-
-/// Replaces the cause of a missing node if an operator has fenced it: nothing has to be diagnosed.
-fn explain_fencing(problem: &mut Problem, view: &FenceView, picture: &Picture) {
-    let (Kind::NodeMissing, [name]) = (problem.kind, &problem.names[..]) else { return };
-    let has_left = |node: &Node| node.departure == Some(client::proto::Departure::Left);
-    if picture.nodes.iter().any(|node| node.name == *name && has_left(node)) {
-        return;
-    }
-    let last = view.domain.history().iter().rev().find(|it| it.name == *name);
-    let Some(last) = last.map(FenceRecord::with_reason) else { return };
-    let is_off = view.domain.nodes().get(&last.victim).is_some_and(|node| node.is_safe());
-    // An older record belongs to an earlier absence.
-    let at = i64::try_from(last.at).unwrap_or(i64::MAX).saturating_add(FENCING_TO_LOSS);
-    if is_off && last.stopped && last.why == FenceReason::Asked && problem.since <= Some(at) {
-        "an operator has fenced it".clone_into(&mut problem.why);
-        problem.remedy = format!("if it does not return by itself: cluster start {}", quote(name));
-    }
-}
-
-/// Managers whose state is required and unknown, unless they are reported as `missing`.
-fn unknowns(sources: &Sources<'_>, me: &Node, missing: &[MissingProgram]) -> Vec<Problem> {
-    let unknown = |subject: &str, program: Program, why: &Unknown| {
-        let (name, node) = (program.name(), quote(&me.name));
-        let remedy = match why {
-            Unknown::NotRunning => format!("if it does not start by itself: cluster start {node}"),
-            Unknown::NoReply | Unknown::Refused(_) | Unknown::Broken(_) => FIND_CAUSE.to_owned(),
-        };
-        let what = format!("the state of {subject} is unknown");
-        problem(Kind::ProgramMissing, Vec::new(), [what, format!("{name} {why}"), remedy])
-    };
-    let is_reported =
-        missing.iter().any(|it| it.node == me.name && it.program == Program::Rgmanager);
-    let fencing = sources.fencing.err().filter(|why| **why != Unknown::NotRunning);
-    let fencing = fencing.map(|why| unknown("fencing", Program::Fenced, why));
-    let services = match sources.services {
-        _ if !sources.required.rgmanager || is_reported => None,
-        Err(why) => Some(unknown("the services", Program::Rgmanager, why)),
-        Ok(view) if view.services.policies().nodes.is_empty() => {
-            let what = "the state of the services is unknown".to_owned();
-            let why = "rgmanager has not loaded the configuration yet".to_owned();
-            Some(problem(Kind::Waiting, Vec::new(), [what, why, String::new()]))
-        }
-        Ok(_) => None,
-    };
-    services.into_iter().chain(fencing).collect()
-}
-
-/// Other nodes whose `rgmanager` hangs.
-fn unresponsive(view: &ServiceView) -> impl Iterator<Item = Problem> {
-    view.services.unresponsive().iter().map(|id| {
-        let name = view.services.policies().name(*id).to_string();
-        let what = format!("the state of the services on {name} is unknown");
-        let [why, remedy] = ["rgmanager does not answer there", FIND_CAUSE].map(str::to_owned);
-        problem(Kind::ProgramMissing, vec![name], [what, why, remedy])
-    })
-}
-
-/// Instances of promotable clones that could not take over.
-fn vetoes(view: &ServiceView) -> impl Iterator<Item = Problem> {
-    services::internal::vetoed_instances(&view.services).into_iter().map(|(name, reason)| {
-        let what = format!("{name} runs, but must not be promoted");
-        let texts = [what, format!("its agent reports: {reason}"), String::new()];
-        problem(Kind::Waiting, vec![name.clone()], texts)
-    })
-}
-
-/// Members on which no service may start, because of `cluster stop --all` or `clusvcadm -l`.
-fn locks(view: &ServiceView, picture: &Picture) -> Option<Problem> {
-    let is_locked = |node: &&Node| view.services.nodes().get(&node.id).is_some_and(|it| it.locked);
-    let locked = picture.nodes.iter().filter(|node| is_there(node)).filter(is_locked);
-    let names: Vec<&str> = locked.map(|node| node.name.as_str()).collect();
-    let what = format!("no service may start on {}", client::picture::several(&names));
-    let why = "the lock of an unfinished stop of all nodes, or of an operator, is set".to_owned();
-    let texts = [what, why, "cluster start --all".to_owned()];
-    let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
-    (!names.is_empty()).then(|| problem(Kind::Waiting, names, texts))
 }

@@ -1,31 +1,47 @@
-//! Failed health checks and recent restarts of services, as problems and as text.
+//! Failed health checks, recent restarts and changes of services, as problems and as text.
 
-use health::{Kind, Problem, Severity, duration};
-use services::internal::{Restarts, Verdict, check_verdict, lost_gateway, recent_restarts};
+use health::duration;
+use health::internal::{Code, CodedProblem};
+use services::internal::{
+    Restarts, Verdict, check_verdict, is_changing, lost_gateway, recent_restarts,
+};
 use text::quote;
 
-use crate::facts::problem;
 use crate::{Phase, ServiceView};
 
 /// The problems of all services at the Unix time `now`.
-pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<Problem> {
+pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<CodedProblem> {
     let names = view.services.services().keys().filter(|_| view.acting);
-    let of = |name: &String| [check(view, name), restarts(view, name, now), gateway(view, name)];
+    let of = |name: &String| {
+        [change(view, name), check(view, name), restarts(view, name, now), gateway(view, name)]
+    };
     names.flat_map(of).flatten().collect()
 }
 
-fn check(view: &ServiceView, name: &str) -> Option<Problem> {
-    let (kind, what, why) = match check_verdict(&view.services, name)? {
+fn change(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+    is_changing(&view.services, name).then(|| {
+        let why = "its resources follow a new configuration, and may restart".to_owned();
+        let texts = [format!("{name} is being changed"), why, String::new()];
+        CodedProblem::new(Code::ResourcesChanging, vec![name.to_owned()], texts)
+    })
+}
+
+fn check(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+    let (code, what, why) = match check_verdict(&view.services, name)? {
         Verdict::Passes | Verdict::Pending => return None,
-        Verdict::Unknown(why) => (Kind::ServiceUnchecked, "checks give no result", why),
-        Verdict::Fails(why) => (Kind::ServiceDown, "its check fails", why),
+        Verdict::Unknown(why) => (Code::CheckUnknown, "checks give no result", why),
+        Verdict::Fails(why) => (Code::CheckFails, "its check fails", why),
     };
     let remedy = "repair the cause, or correct the check; the service is left running".to_owned();
-    Some(problem(kind, vec![name.to_owned()], [format!("{name} runs, but {what}"), why, remedy]))
+    Some(CodedProblem::new(
+        code,
+        vec![name.to_owned()],
+        [format!("{name} runs, but {what}"), why, remedy],
+    ))
 }
 
 /// A crash loop is a warning, and other restarts are a note.
-fn restarts(view: &ServiceView, name: &str, now: i64) -> Option<Problem> {
+fn restarts(view: &ServiceView, name: &str, now: i64) -> Option<CodedProblem> {
     view.services.services().get(name).filter(|it| it.phase != Phase::Idle)?;
     let Restarts { count, crash_loop, last_failure, .. } =
         recent_restarts(&view.services, name, now)?;
@@ -33,17 +49,16 @@ fn restarts(view: &ServiceView, name: &str, now: i64) -> Option<Problem> {
     let Some((count, first)) = crash_loop else {
         let times = if count == 1 { "once".to_owned() } else { format!("{count} times") };
         let texts = [format!("{name} was restarted {times} in the last 24 h"), why, String::new()];
-        let note = problem(Kind::Waiting, vec![name.to_owned()], texts);
-        return Some(Problem { severity: Severity::Note, ..note });
+        return Some(CodedProblem::new(Code::ServiceRestarted, vec![name.to_owned()], texts));
     };
     let what = format!("{name} was restarted {count} times in {}", age(first, now));
     let condition = "once the cause is repaired, this resets the count";
     let remedy = format!("{condition}: cluster service restart {}", quote(name));
-    Some(problem(Kind::Waiting, vec![name.to_owned()], [what, why, remedy]))
+    Some(CodedProblem::new(Code::CrashLoop, vec![name.to_owned()], [what, why, remedy]))
 }
 
 /// Other nodes that could not take over a running service, because they lack its gateway.
-fn gateway(view: &ServiceView, name: &str) -> Option<Problem> {
+fn gateway(view: &ServiceView, name: &str) -> Option<CodedProblem> {
     let services = &view.services;
     let owner = services.services().get(name)?.owner?;
     let is_able = |id: &u32| {
@@ -57,7 +72,7 @@ fn gateway(view: &ServiceView, name: &str) -> Option<Problem> {
     let why = (*reasons.first()?).to_owned();
     let what = format!("{name} would lack its gateway on {}", nodes.join(", "));
     let texts = [what, why, "repair the network there".to_owned()];
-    Some(problem(Kind::Waiting, vec![name.to_owned()], texts))
+    Some(CodedProblem::new(Code::GatewayLost, vec![name.to_owned()], texts))
 }
 
 fn age(at: u64, now: i64) -> String {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use common::control::{Answer, Question};
+use health::internal::{Code, CodedProblem};
 use health::{Kind, Problem, Severity};
 use serde::{Deserialize, Serialize};
 use text::printable;
@@ -68,6 +69,18 @@ fn problem(severity: Severity, node: &str, what: &str, why: &str) -> Problem {
     let [what, why] = [what, why].map(|text| printable(text).into_owned());
     let (names, remedy) = (vec![node.to_owned()], "cluster files status".to_owned());
     Problem { kind: Kind::Waiting, severity, names, what, why, remedy, since: None }
+}
+
+/// Adds the code to a problem of this module. The released [`crate::Sources`] cannot carry it.
+pub(crate) fn with_code(problem: &Problem) -> CodedProblem {
+    let code = if problem.names.is_empty() {
+        Code::FilesUnknown
+    } else if problem.severity == Severity::Note {
+        Code::FilesEdited
+    } else {
+        Code::FilesFailed
+    };
+    CodedProblem { code, problem: problem.clone() }
 }
 
 /// The problems in the result of a query.

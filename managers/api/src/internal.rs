@@ -3,10 +3,32 @@
 pub use common::replica::common_rules;
 pub use fence::internal::{FENCING_LOG, LogEntry, SERVICE_LOG, read_events};
 pub use fence::tools::HostPaths;
+use health::internal::CodedProblem;
 pub use services::internal::{
-    CONSENT, Verdict, accepts_consent, awaits_evidence, check_verdict, is_primary, log_entry,
-    primary_of, recent_restarts, unsettled,
+    CONSENT, Verdict, accepts_consent, addresses, awaits_evidence, check_verdict, is_primary,
+    log_entry, may_change, primary_of, recent_restarts, unsettled,
 };
+pub use services::machine::Job;
 
 pub use crate::failures::{checks_text, restarts_text};
 pub use crate::power::ignored_trust;
+pub use crate::resource_lists::resource_lists;
+use crate::{Assessment, Facts, Sources};
+
+/// The problems of an assessment, with their codes.
+#[must_use]
+pub fn problems(assessment: &Assessment) -> &[CodedProblem] {
+    &assessment.coded
+}
+
+/// Like [`Assessment::of`], with the result of [`pacemaker_nodes`].
+#[must_use]
+pub fn assess(sources: &Sources<'_>, pacemaker: &[String], now: i64) -> Assessment {
+    Assessment::beside(sources, pacemaker, now)
+}
+
+/// The names of the members that run Pacemaker.
+#[must_use]
+pub fn pacemaker_nodes(facts: &Facts) -> &[String] {
+    &facts.pacemaker
+}

@@ -18,7 +18,9 @@ pub mod files;
 pub mod internal;
 pub mod managers;
 mod power;
+mod problems;
 pub mod questions;
+mod resource_lists;
 
 pub use fence::domain::{Proof, Record as FenceRecord};
 pub use fence::shell::control::{

@@ -9,7 +9,6 @@ use std::sync::Arc;
 pub use fence::tools::check::Checked as DeviceCheck;
 use fence::tools::{HostPaths, check};
 pub use memroot::report::Problem as MemoryRootProblem;
-use resources::order::Layout;
 use resources::runner::Host;
 use resources::{Folders, Plan, Runner, Service, Types, rg_test};
 
@@ -54,11 +53,7 @@ async fn read_plan(text: &[u8]) -> (Plan, Vec<String>) {
 /// The resources of a service in a `cluster.conf`, each as `type:name`, in their start order.
 #[must_use]
 pub fn resources_of(text: &[u8], service: &str) -> Vec<String> {
-    let plan = Plan::read(&confdb::load::xml::load("cluster.conf", text).tree, &Types::new());
-    let Some(found) = plan.services.iter().find(|it| it.name == service) else { return Vec::new() };
-    let layout = Layout::new(&found.root);
-    let ids = layout.subtree(0).into_iter().map(|place| layout.resource(place).id());
-    ids.filter(|id| id != service).collect()
+    crate::resource_lists::resource_lists(text).remove(service).unwrap_or_default()
 }
 
 /// Tests whether these services of a `cluster.conf` could start on this host, and starts nothing.

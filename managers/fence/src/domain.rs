@@ -60,6 +60,9 @@ pub struct Domain {
     started: bool,
     /// Version of the rules that all daemons of the current view support: see [`common::replica`].
     rules: u32,
+    /// Nodes whose daemons hang, as the local one sees it. Always empty in the replicas themselves.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unresponsive: Vec<u32>,
 }
 
 /// Since this version of the rules, a proof covers one boot and expires ([`evidence`]), and the

@@ -5,3 +5,9 @@ pub use crate::event_log::{EventLog, FENCING_LOG, LogEntry, SERVICE_LOG, added, 
 pub use crate::power::trust::Trust;
 pub use crate::tools::lock::program::cluster_lock;
 pub use crate::tools::node::verdict::Verdict;
+
+/// The ids of the nodes whose `fenced` hangs, as the local one sees it.
+#[must_use]
+pub fn unresponsive(domain: &crate::domain::Domain) -> &[u32] {
+    &domain.unresponsive
+}

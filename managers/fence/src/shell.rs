@@ -116,6 +116,10 @@ impl Shared for Domain {
     const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
     const HAS_HEARTBEAT: bool = true;
 
+    fn show_unresponsive(&mut self, nodes: Vec<u32>) {
+        self.unresponsive = nodes;
+    }
+
     fn on_rules(&mut self, rules: u32) {
         Self::on_rules(self, rules);
     }

@@ -4,7 +4,7 @@
 use client::picture::Picture;
 use client::{NodeState, Status};
 
-use crate::{Found, Kind, List, Problem, Severity};
+use crate::{Code, CodedProblem, Found, List, Problem};
 
 const NO_KEY: &str = "the cluster has no key";
 const DANGER: &str = "any host on the network can become root on all nodes";
@@ -25,26 +25,19 @@ pub fn no_key_warning() -> String {
 
 /// The problem of a cluster without a key. It is a note, so that it neither hides the state of the
 /// services in the headline nor changes the exit status that monitoring scripts check.
-pub(crate) fn no_key(picture: &Picture) -> Option<Problem> {
+pub(crate) fn no_key(picture: &Picture) -> Option<CodedProblem> {
     has_no_key(&picture.status).then(missing_key)
 }
 
-fn missing_key() -> Problem {
-    Problem {
-        kind: Kind::Waiting,
-        severity: Severity::Note,
-        names: Vec::new(),
-        what: format!("{NO_KEY}: {DANGER}"),
-        why: String::new(),
-        remedy: REMEDY.to_owned(),
-        since: None,
-    }
+fn missing_key() -> CodedProblem {
+    let texts = [format!("{NO_KEY}: {DANGER}"), String::new(), REMEDY.to_owned()];
+    CodedProblem::new(Code::NoKey, Vec::new(), texts)
 }
 
 /// Whether this is the problem of a cluster without a key.
 #[must_use]
 pub fn is_no_key(problem: &Problem) -> bool {
-    *problem == missing_key()
+    *problem == missing_key().problem
 }
 
 /// Ids of the hosts in the ring that are not in the node table. They receive all
@@ -67,7 +60,7 @@ pub(crate) fn problems(picture: &Picture) -> List {
             remedy: format!("if it does not belong here, stop it and change the key: {REMEDY}"),
             since: None,
         };
-        (Kind::Waiting, found)
+        (Code::NonMember, found)
     };
     non_members(&picture.status, &picture.nodes).into_iter().map(problem).collect()
 }

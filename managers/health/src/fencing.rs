@@ -3,12 +3,13 @@
 use serde::{Deserialize, Serialize};
 use text::quote;
 
-use crate::{Found, Kind, List, Remedy};
+use crate::{Code, Found, List, Remedy};
 
 /// Condition for the command that confirms that a node is off. Only an operator can verify that.
 pub const MADE_SURE: &str = "once you have made sure that it is off";
 
-/// Problem of a node without a fence method.
+/// Problem of a node without a fence method. Daemons of all releases send exactly this value, so
+/// it is a constant of their protocol.
 pub const NO_METHOD: &str = "no fence method: when it is lost, its services stay where they are \
                              until an operator runs 'fence_tool confirm'";
 
@@ -43,12 +44,16 @@ pub struct FencedNode {
 }
 
 impl FencedNode {
+    fn has_no_method(&self) -> bool {
+        self.trouble == NO_METHOD
+    }
+
     /// Describes how the cluster is about to fence a lost node. `None` if an operator has to help:
     /// fencing has failed, or there is no fence method.
     pub(crate) fn pending_fencing(&self) -> Option<String> {
-        let Self { name, joined, lost, begun, failures, restart_grace, trouble, .. } = self;
+        let Self { name, joined, lost, begun, failures, restart_grace, .. } = self;
         // The fence domain may notice the loss later than the service managers.
-        if lost.is_empty() && !joined || *failures > 0 || trouble == NO_METHOD {
+        if lost.is_empty() && !joined || *failures > 0 || self.has_no_method() {
             return None;
         }
         Some(match restart_grace {
@@ -91,37 +96,39 @@ impl FencedNode {
 /// The problem of a node. `since` is the time when the node was lost.
 pub(crate) fn problem(node: &FencedNode, since: Option<i64>) -> List {
     let FencedNode { name, lost, begun, output, restart_grace, trouble, .. } = node;
-    let found = |kind: Kind, predicate: &str, why: String, remedy: String| {
+    let found = |code: Code, predicate: &str, why: String, remedy: String| {
         let (name, predicate) = (name.clone(), predicate.to_owned());
         let since = since.filter(|_| !lost.is_empty());
-        vec![(kind, Found { name, predicate, why, remedy, since })]
+        vec![(code, Found { name, predicate, why, remedy, since })]
     };
     if node.failures > 0 {
         let why = format!("it {lost} and may still run; fencing is tried again: {output}");
         let remedy = format!("{MADE_SURE}: {}", Remedy::Confirm(name.clone()));
-        return found(Kind::FencingFailed, "could not be fenced", why, remedy);
+        return found(Code::FencingFailed, "could not be fenced", why, remedy);
     }
     if !lost.is_empty() && *restart_grace > 0 && !begun {
         let why = format!("it is fenced if it does not join again within {restart_grace} s");
-        return found(Kind::DaemonRestarting, "restarts its cluster daemon", why, String::new());
+        return found(Code::DaemonRestarting, "restarts its cluster daemon", why, String::new());
     }
     if !lost.is_empty() {
         let why = format!("it {lost}, and may still run");
-        return found(Kind::FencingPending, "is being fenced", why, String::new());
+        return found(Code::FencingPending, "is being fenced", why, String::new());
     }
     if node.outside {
         let why = "its fenced is not in the fence domain".to_owned();
         let remedy = format!("on {}: systemctl restart fenced", quote(name));
-        return found(Kind::FencingWouldFail, "runs services without fencing", why, remedy);
+        return found(Code::OutsideFenceDomain, "runs services without fencing", why, remedy);
     }
     if node.joined && !trouble.is_empty() {
-        let remedy = if trouble == NO_METHOD {
-            command_to_add_device(name)
-        } else {
-            "repair the device, then test it with: cluster fence check".to_owned()
-        };
         let predicate = "could not be fenced if it were lost";
-        return found(Kind::FencingWouldFail, predicate, trouble.clone(), remedy);
+        if node.has_no_method() {
+            let why = "no fence method: when it is lost, its services stay where they are until an \
+                       operator confirms that it is off";
+            let remedy = command_to_add_device(name);
+            return found(Code::NoFenceMethod, predicate, why.to_owned(), remedy);
+        }
+        let remedy = "repair the device, then test it with: cluster fence check".to_owned();
+        return found(Code::FenceDeviceFails, predicate, trouble.clone(), remedy);
     }
     List::new()
 }

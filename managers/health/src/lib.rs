@@ -1,9 +1,9 @@
 //! Health of a cluster: a list of its problems, each with its severity, start time, cause and
 //! remedy.
 //!
-//! This is the only definition of a problem. `cluster status`, `clustat`, `cman_tool top` and the
-//! status page use it, so that they report the same problems in the same order. All functions are
-//! pure: callers collect the [`Facts`] and pass the time.
+//! This is the only definition of a problem, and `code.rs` lists all. The crate `api` adds those
+//! that need the state of a manager, and passes one list to all tools and to the monitor. All
+//! functions are pure: callers collect the [`Facts`] and pass the time.
 //!
 //! | module | problems of |
 //! |---|---|
@@ -17,6 +17,7 @@
 //! | [`times`] | when nodes and quorum were lost, and the text of a duration |
 
 pub mod access;
+mod code;
 pub mod fencing;
 #[doc(hidden)]
 pub mod internal;
@@ -26,6 +27,7 @@ pub mod programs;
 pub mod remedy;
 pub mod services;
 pub mod times;
+mod wait;
 
 use client::HistoryEvent;
 use client::picture::{Picture, several};
@@ -33,6 +35,7 @@ use serde::{Deserialize, Serialize};
 use text::{printable, quote};
 
 pub use self::fencing::FencedNode;
+use self::internal::{Code, CodedProblem, MoreFacts, Wait, without_codes};
 pub use self::programs::{ManagerView, MissingProgram, Program, Programs};
 pub use self::remedy::Remedy;
 pub use self::services::{Service, ServiceState};
@@ -157,7 +160,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Severity of the problems of this kind. Only the lack of a key is less serious than its kind.
+    /// Usual severity of the problems of this kind. [`Problem::severity`] may differ.
     #[must_use]
     pub const fn severity(self) -> Severity {
         match self {
@@ -224,13 +227,20 @@ pub(crate) struct Found {
     pub(crate) since: Option<i64>,
 }
 
-/// Problems in the order of detection, each with its kind.
-pub(crate) type List = Vec<(Kind, Found)>;
+/// Problems in the order of detection, each with its code.
+pub(crate) type List = Vec<(Code, Found)>;
 
 /// Lists all problems, the most serious first. Services or nodes with the same problem share one
 /// entry, so that a dead switch is one problem and not a hundred.
 #[must_use]
 pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
+    let fencing = facts.fencing.unwrap_or_default();
+    let wait = |it: &Service| (it.name.clone(), Wait::from_texts(it, fencing));
+    let waits = facts.services.unwrap_or_default().iter().map(wait).collect();
+    without_codes(&coded_problems(facts, &MoreFacts { waits, ..MoreFacts::default() }))
+}
+
+fn coded_problems(facts: &Facts<'_>, more: &MoreFacts) -> Vec<CodedProblem> {
     let times = Times::of(facts);
     let mut list = List::new();
     if let Some((why, since)) = facts.away {
@@ -241,9 +251,9 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
             since,
             ..Found::default()
         };
-        list.push((Kind::DaemonDown, found));
+        list.push((Code::DaemonDown, found));
     } else if let Some(picture) = facts.picture {
-        list.extend(nodes::problems(picture, &times));
+        list.extend(nodes::problems(picture, &times, &more.fenced));
         list.extend(access::problems(picture));
     }
     let missing = |name: &str| times.of_node(name);
@@ -251,9 +261,10 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
         list.extend(fencing::problem(node, missing(&node.name)));
     }
     for service in facts.services.unwrap_or_default() {
-        list.extend(services::problem(service, facts.fencing.unwrap_or_default(), &times));
+        let wait = more.waits.get(&service.name).cloned().unwrap_or_default();
+        list.extend(services::problem(service, &wait, facts.fencing.unwrap_or_default(), &times));
     }
-    if list.iter().all(|(kind, _)| kind.severity() > Severity::Critical) {
+    if list.iter().all(|(code, _)| code.severity() > Severity::Critical) {
         list.extend(services::none_runs(facts.services.unwrap_or_default()));
     }
     list.extend(facts.missing_programs.iter().map(programs::problem));
@@ -261,10 +272,10 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
     // A fencing problem of a node includes that the node is missing.
     let fenced: Vec<String> = list
         .iter()
-        .filter(|(kind, _)| matches!(kind, Kind::FencingFailed | Kind::FencingPending))
+        .filter(|(code, _)| matches!(code, Code::FencingFailed | Code::FencingPending))
         .map(|(_, found)| found.name.clone())
         .collect();
-    list.retain(|(kind, found)| *kind != Kind::NodeMissing || !fenced.contains(&found.name));
+    list.retain(|(code, found)| code.kind() != Kind::NodeMissing || !fenced.contains(&found.name));
     merge(list).into_iter().chain(facts.picture.and_then(access::no_key)).collect()
 }
 
@@ -280,25 +291,25 @@ fn visible(text: &str) -> String {
     printable(&text.replace(is_mark, "\u{fffd}")).into_owned()
 }
 
-fn merge(list: List) -> Vec<Problem> {
-    let mut merged: Vec<(Kind, Found, Vec<String>)> = Vec::new();
+fn merge(list: List) -> Vec<CodedProblem> {
+    let mut merged: Vec<(Code, Found, Vec<String>)> = Vec::new();
     // Remedies that differ only in the name count as the same.
     let text = |it: &Found| {
         (it.predicate.clone(), it.why.clone(), it.remedy.replace(&*quote(&it.name), "{}"))
     };
-    for (kind, found) in list {
+    for (code, found) in list {
         let same = merged.iter_mut().find(|(other, first, names)| {
-            *other == kind && text(first) == text(&found) && !names.is_empty()
+            *other == code && text(first) == text(&found) && !names.is_empty()
         });
         if let Some((_, first, names)) = same {
             first.since = first.since.into_iter().chain(found.since).min();
             names.push(found.name);
         } else {
             let names = Some(found.name.clone()).filter(|name| !name.is_empty());
-            merged.push((kind, found, names.into_iter().collect()));
+            merged.push((code, found, names.into_iter().collect()));
         }
     }
-    let problem = |(kind, found, names): (Kind, Found, Vec<String>)| {
+    let problem = |(code, found, names): (Code, Found, Vec<String>)| {
         let shown: Vec<&str> = names.iter().map(String::as_str).collect();
         let what = match (found.predicate.strip_prefix("is "), &names[..]) {
             (_, []) => found.predicate,
@@ -309,10 +320,11 @@ fn merge(list: List) -> Vec<Problem> {
         if names.len() > 1 && remedy.contains(&*quote(&name)) {
             remedy = format!("for each of them: {remedy}");
         }
-        let [what, why, remedy] = [what, why, remedy].map(|text| visible(&text));
-        Problem { kind, severity: kind.severity(), names, what, why, remedy, since }
+        let mut coded = CodedProblem::new(code, names, [what, why, remedy]);
+        coded.problem.since = since;
+        coded
     };
-    let mut problems: Vec<Problem> = merged.into_iter().map(problem).collect();
+    let mut problems: Vec<CodedProblem> = merged.into_iter().map(problem).collect();
     // The sort is stable: problems of the same kind keep their order.
     problems.sort_by_key(|problem| problem.kind);
     problems

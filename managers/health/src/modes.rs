@@ -2,7 +2,7 @@
 
 use text::quote;
 
-use crate::{Found, Kind, List};
+use crate::{Code, Found, List};
 
 /// The modes that are on, each with the command that ends it. `standby` contains node names.
 pub(crate) fn problems(maintenance: bool, standby: &[String]) -> List {
@@ -19,16 +19,16 @@ pub(crate) fn problems(maintenance: bool, standby: &[String]) -> List {
         remedy: format!("cluster unstandby {}", quote(node)),
         since: None,
     });
-    let maintenance = maintenance.into_iter().map(|found| (Kind::Maintenance, found));
-    maintenance.chain(standby.map(|found| (Kind::NodeStandby, found))).collect()
+    let maintenance = maintenance.into_iter().map(|found| (Code::Maintenance, found));
+    maintenance.chain(standby.map(|found| (Code::NodeStandby, found))).collect()
 }
 
 /// The same modes for `clustat`, one line each.
 #[must_use]
 pub fn hints(maintenance: bool, standby: &[String]) -> Vec<String> {
-    let hint = |(kind, found): (Kind, Found)| {
+    let hint = |(code, found): (Code, Found)| {
         let Found { name, predicate, why, remedy, .. } = found;
-        if kind == Kind::Maintenance {
+        if code == Code::Maintenance {
             format!("maintenance mode: {why}; to end it: {remedy}")
         } else {
             format!("{name} {predicate}, {why}; to end it: {remedy}")

@@ -1,14 +1,17 @@
 //! Problems that the cluster daemon reports: quorum, nodes, links and configuration.
 
-use client::picture::{Picture, is_there};
+use client::picture::{Condition, Picture, is_there};
 use client::proto::Departure;
 use client::{Link, Node, NodeState};
 use text::quote;
 
-use crate::{Found, Kind, List, Severity, Times};
+use crate::{Code, Found, List, Severity, Times};
 
 /// Remedy for everything that has several possible causes.
 const CHECK: &str = "find the cause with: cluster check";
+
+const FOREIGN_PACKETS: &str = "; packets with another key or of another cluster have arrived, so \
+                               the other nodes may run without this one";
 
 /// State of a node as text, and how serious it is. A missing node is a warning: whether its
 /// services run elsewhere is their state.
@@ -48,9 +51,13 @@ fn state_and_cause(node: &Node) -> (&'static str, &'static str) {
     }
 }
 
-pub(crate) fn problems(picture: &Picture, times: &Times) -> List {
+/// `fenced` are the names of the nodes that are proven to be off.
+pub(crate) fn problems(picture: &Picture, times: &Times, fenced: &[String]) -> List {
     let mut list = List::new();
-    if let Some(condition) = picture.condition() {
+    // Nobody has to find out why such a node has not joined since the start of this one.
+    let is_explained = |node: &Node| node.incarnation == 0 && fenced.contains(&node.name);
+    let others: Vec<Node> = picture.nodes.iter().filter(|it| !is_explained(it)).cloned().collect();
+    if let Some(condition) = Condition::of(&picture.status, &others) {
         list.extend(quorum(picture, times, condition.remedy));
         list.extend(condition.waits.into_iter().map(|wait| {
             let found = Found {
@@ -59,12 +66,12 @@ pub(crate) fn problems(picture: &Picture, times: &Times) -> List {
                 remedy: CHECK.to_owned(),
                 ..Found::default()
             };
-            (Kind::Waiting, found)
+            (Code::NodeWaits, found)
         }));
     }
-    list.extend(missing_votes(picture).map(|found| (Kind::Waiting, found)));
+    list.extend(missing_votes(picture).map(|found| (Code::VotesMissing, found)));
     let gone = picture.nodes.iter().filter(|node| node.state == NodeState::Dead);
-    list.extend(gone.map(|node| (Kind::NodeMissing, missing(node, times))));
+    list.extend(gone.map(|node| missing(node, times, is_explained(node))));
     list.extend(picture.nodes.iter().filter(|it| is_there(it)).flat_map(|it| paths(it, picture)));
     if let Some(why) = &picture.status.copy {
         let found = Found {
@@ -73,12 +80,12 @@ pub(crate) fn problems(picture: &Picture, times: &Times) -> List {
             remedy: CHECK.to_owned(),
             ..Found::default()
         };
-        list.push((Kind::OldConfiguration, found));
+        list.push((Code::OldConfiguration, found));
     }
     list
 }
 
-fn quorum(picture: &Picture, times: &Times, remedy: Option<String>) -> Option<(Kind, Found)> {
+fn quorum(picture: &Picture, times: &Times, remedy: Option<String>) -> Option<(Code, Found)> {
     let quorum = &picture.status.quorum;
     if quorum.quorate {
         return None;
@@ -86,19 +93,23 @@ fn quorum(picture: &Picture, times: &Times, remedy: Option<String>) -> Option<(K
     let start = "start the missing nodes";
     let command = remedy.map(|it| format!("{start}; or, only if no missing node is running: {it}"));
     // Other nodes may be running while this one cannot join them.
-    let is_held_up = !picture.status.waits.is_empty();
+    let hears_foreign = picture.counter("foreign_packets").is_some_and(|count| count > 0);
+    let is_held_up = !picture.status.waits.is_empty() || hears_foreign;
     let command = if is_held_up { Some(CHECK.to_owned()) } else { command };
     let found = Found {
         predicate: "no quorum here, so no service runs here".to_owned(),
         why: format!(
-            "{} of {} needed votes are here ({})",
-            quorum.present, quorum.needed, quorum.why
+            "{} of {} needed votes are here ({}){}",
+            quorum.present,
+            quorum.needed,
+            quorum.why,
+            if hears_foreign { FOREIGN_PACKETS } else { "" }
         ),
         remedy: command.unwrap_or_else(|| start.to_owned()),
         since: times.quorum,
         ..Found::default()
     };
-    Some((Kind::NotQuorate, found))
+    Some((Code::NotQuorate, found))
 }
 
 /// Expected votes that no missing node explains: those of a quorum disk or a witness.
@@ -115,24 +126,28 @@ fn missing_votes(picture: &Picture) -> Option<Found> {
     })
 }
 
-fn missing(node: &Node, times: &Times) -> Found {
-    let (_, why) = state_and_cause(node);
-    let remedy = match node.departure {
-        Some(Departure::Left) => format!("to bring it back: cluster start {}", quote(&node.name)),
+fn missing(node: &Node, times: &Times, is_fenced: bool) -> (Code, Found) {
+    let (why, name) = (state_and_cause(node).1, &node.name);
+    let start = format!("if it does not return by itself: cluster start {}", quote(name));
+    let (code, predicate, why, remedy) = match node.departure {
+        _ if is_fenced => {
+            (Code::NodeFenced, "is missing", "it was fenced, or confirmed to be off", start)
+        }
+        Some(Departure::Left) => (
+            Code::NodeLeft,
+            "is down",
+            why,
+            format!("to bring it back: cluster start {}", quote(name)),
+        ),
         // Its host may have been fenced or rebooted by an operator.
         Some(Departure::Refused | Departure::Restarted) => {
-            format!("if it does not return by itself: cluster start {}", quote(&node.name))
+            (Code::NodeMissing, "is missing", why, start)
         }
-        _ => CHECK.to_owned(),
+        _ => (Code::NodeMissing, "is missing", why, CHECK.to_owned()),
     };
-    let predicate = if node.departure == Some(Departure::Left) { "is down" } else { "is missing" };
-    Found {
-        name: node.name.clone(),
-        predicate: predicate.to_owned(),
-        why: why.to_owned(),
-        remedy,
-        since: times.of_node(&node.name),
-    }
+    let [predicate, why] = [predicate, why].map(str::to_owned);
+    let since = times.of_node(&node.name);
+    (code, Found { name: name.clone(), predicate, why, remedy, since })
 }
 
 /// Whether a link to a member has failed since that joined. Before its first answer to a probe, the
@@ -158,10 +173,10 @@ fn paths(node: &Node, picture: &Picture) -> List {
             since: Some(since).filter(|since| *since > 0),
             ..Found::default()
         };
-        return vec![(Kind::NodeSilent, found)];
+        return vec![(Code::NodeSilent, found)];
     }
     for link in links().filter(|link| link.dead) {
-        list.push((Kind::LinkDown, dead_link(link, node, picture)));
+        list.push((Code::LinkDown, dead_link(link, node, picture)));
     }
     let path = picture.way(node.id);
     if path.is_some_and(|path| path.copies || path.unheard) {
@@ -172,7 +187,7 @@ fn paths(node: &Node, picture: &Picture) -> List {
             remedy: CHECK.to_owned(),
             since: None,
         };
-        list.push((Kind::NoMulticast, found));
+        list.push((Code::NoMulticast, found));
     }
     list
 }

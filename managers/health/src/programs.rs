@@ -3,7 +3,7 @@
 use client::picture::{Picture, is_there};
 use text::quote;
 
-use crate::{FencedNode, Found, Kind};
+use crate::{Code, FencedNode, Found};
 
 /// Time for a new member to start its programs, seconds. `fenced` of a two-node cluster may wait 45
 /// seconds for the other node.
@@ -122,7 +122,7 @@ impl ManagerView<'_> {
     }
 }
 
-pub(crate) fn problem(missing: &MissingProgram) -> (Kind, Found) {
+pub(crate) fn problem(missing: &MissingProgram) -> (Code, Found) {
     let MissingProgram { node, program } = missing;
     let found = Found {
         name: node.clone(),
@@ -131,5 +131,5 @@ pub(crate) fn problem(missing: &MissingProgram) -> (Kind, Found) {
         remedy: format!("on {}: {}", quote(node), program.installation()),
         since: None,
     };
-    (Kind::ProgramMissing, found)
+    (Code::ProgramMissing, found)
 }

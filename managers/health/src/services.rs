@@ -3,9 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::fencing::MADE_SURE;
-use crate::internal::ACCEPT_LOSS;
-use crate::{FencedNode, Found, Kind, Remedy, Severity, Times};
+use crate::{Code, FencedNode, Found, Remedy, Severity, Times, Wait};
 
 /// Reason why a node cannot start a service while its manager probes the node.
 pub const STILL_CHECKING: &str = "its manager still checks what runs there";
@@ -136,8 +134,8 @@ impl Service {
     /// Severity of the state. A service that an operator has stopped is a [`Severity::Note`].
     #[must_use]
     pub fn severity(&self) -> Severity {
-        let kind = self.kind().map(Kind::severity);
-        kind.unwrap_or(if self.is_running() { Severity::Good } else { Severity::Note })
+        let code = self.code().map(Code::severity);
+        code.unwrap_or(if self.is_running() { Severity::Good } else { Severity::Note })
     }
 
     /// Start of the current state, Unix time. A loss of the node or of quorum does not change the
@@ -166,28 +164,30 @@ impl Service {
             };
             return Some(format!("{name} {what}: {unanswered}"));
         }
-        let kind = self.kind()?;
-        let waits = kind != Kind::ServiceChanging && !self.next.is_empty();
-        (waits || kind == Kind::ServiceMisplaced).then(|| format!("{name}: {summary}"))
+        let code = self.code()?;
+        let waits = code != Code::ServiceChanging && !self.next.is_empty();
+        (waits || code == Code::ServiceMisplaced).then(|| format!("{name}: {summary}"))
     }
 
-    fn kind(&self) -> Option<Kind> {
+    fn code(&self) -> Option<Code> {
         use ServiceState::{
             Checking, Disabled, Failed, Recovering, Started, Starting, Stopped, Stopping, Unknown,
         };
         match ServiceState::of(&self.state) {
-            Failed => Some(Kind::ServiceFailed),
-            Started if self.frozen => Some(Kind::ServiceFrozen),
-            // The manager of its node has gone, or its checks give no result.
-            Started if !self.unanswered.is_empty() || !self.next.is_empty() => {
-                Some(Kind::ServiceUnchecked)
+            Failed => Some(Code::ServiceFailed),
+            Started if self.frozen => Some(Code::ServiceFrozen),
+            Started if !self.unanswered.is_empty() && self.stopped => {
+                Some(Code::ServiceUnrecovered)
             }
+            Started if !self.unanswered.is_empty() => Some(Code::ServiceUnchecked),
+            // The manager of its node has gone.
+            Started if !self.next.is_empty() => Some(Code::ServiceUnwatched),
             // The configuration forbids its node, and no other node can run it.
-            Started if !self.waits_for.is_empty() => Some(Kind::ServiceMisplaced),
+            Started if !self.waits_for.is_empty() => Some(Code::ServiceMisplaced),
             Started | Disabled => None,
             _ if !self.wanted => None,
-            Starting | Stopping | Checking => Some(Kind::ServiceChanging),
-            Stopped | Recovering | Unknown => Some(Kind::ServiceDown),
+            Starting | Stopping | Checking => Some(Code::ServiceChanging),
+            Stopped | Recovering | Unknown => Some(Code::ServiceDown),
         }
     }
 }
@@ -195,21 +195,18 @@ impl Service {
 /// The problem of a service, if there is one. `fencing` are the nodes of the fence domain.
 pub(crate) fn problem(
     service: &Service,
+    wait: &Wait,
     fencing: &[FencedNode],
     times: &Times,
-) -> Option<(Kind, Found)> {
-    let kind = service.kind()?;
+) -> Option<(Code, Found)> {
+    let code = service.code()?;
     let Service { state, owner, unanswered, next, .. } = service;
-    let split = |end| Some((service.waits_for.strip_suffix(end)?.trim_end_matches("; "), end));
-    let found = [MADE_SURE, ACCEPT_LOSS].into_iter().find_map(split);
-    let (waits, condition) = found.unwrap_or((&service.waits_for, ""));
+    let waits = &wait.event;
+    let condition = wait.precondition.map(|it| it.to_string()).unwrap_or_default();
     let reason = service.reason.strip_prefix(NOT_RUNNING).unwrap_or(&service.reason);
     let mut why = reason.replace('\n', "; ");
-    let mut remedy = command(condition, next);
-    let is_awaited = |node: &&FencedNode| {
-        let confirm = Remedy::Confirm(node.name.clone());
-        *next == confirm.to_string() || *next == confirm.for_cman()
-    };
+    let mut remedy = command(&condition, next);
+    let is_awaited = |node: &&FencedNode| wait.remedy == Some(Remedy::Confirm(node.name.clone()));
     let lost = fencing.iter().filter(|_| !next.is_empty()).find(is_awaited);
     if let Some(pending) = lost.and_then(FencedNode::pending_fencing) {
         (why, remedy) = (format!("{why}; {pending}"), String::new());
@@ -224,40 +221,40 @@ pub(crate) fn problem(
         // A new service has no time yet.
         since: Some(service.since(times)).filter(|since| *since > 0),
     };
-    if kind == Kind::ServiceFailed {
+    if code == Code::ServiceFailed {
         let owner = owner.as_deref().unwrap_or("its node");
         let condition = format!("once you have made sure that nothing of it runs on {owner}");
         found.predicate = format!("could not be stopped, and may still run on {owner}");
         found.why = reason.replace('\n', "; ");
         found.remedy = command(&condition, next);
-    } else if kind == Kind::ServiceFrozen {
+    } else if code == Code::ServiceFrozen {
         found.predicate = "is frozen".to_owned();
         found.why = "an operator froze it: it is neither checked nor recovered".to_owned();
-    } else if kind == Kind::ServiceUnchecked && unanswered.is_empty() {
+    } else if code == Code::ServiceUnwatched {
         found.predicate = "runs unwatched".to_owned();
         found.why = format!("it waits for {waits}");
-    } else if kind == Kind::ServiceUnchecked {
+    } else if matches!(code, Code::ServiceUnchecked | Code::ServiceUnrecovered) {
         found.predicate = "runs, but checks give no result".to_owned();
         found.why = unanswered.replace('\n', "; ");
         found.since = Some(service.unanswered_since).filter(|since| *since > 0);
-        if service.stopped {
+        if code == Code::ServiceUnrecovered {
             found.predicate = "is not running".to_owned();
             found.why = format!("{}; it is left alone during the maintenance", found.why);
         }
-    } else if kind == Kind::ServiceMisplaced {
+    } else if code == Code::ServiceMisplaced {
         let owner = owner.as_deref().unwrap_or("its node");
         found.predicate = format!("runs on {owner}, which the configuration forbids");
         found.why = "it moves as soon as another node can run it".to_owned();
         found.since = None;
-    } else if kind == Kind::ServiceChanging {
+    } else if code == Code::ServiceChanging {
         found.predicate = format!("is {state}");
     }
-    Some((kind, found))
+    Some((code, found))
 }
 
 /// The problem of a cluster whose services are all disabled or stopped. It may be intended, but
 /// such a cluster serves nobody.
-pub(crate) fn none_runs(services: &[Service]) -> Option<(Kind, Found)> {
+pub(crate) fn none_runs(services: &[Service]) -> Option<(Code, Found)> {
     let first = services.first().filter(|_| services.iter().all(|it| !it.is_running()))?;
     let found = Found {
         predicate: format!("0 of {} services run", services.len()),
@@ -265,7 +262,7 @@ pub(crate) fn none_runs(services: &[Service]) -> Option<(Kind, Found)> {
         remedy: command("to start the first one", &first.next),
         ..Found::default()
     };
-    services.iter().all(|it| it.kind().is_none()).then_some((Kind::Waiting, found))
+    services.iter().all(|it| it.code().is_none()).then_some((Code::NoServiceRuns, found))
 }
 
 fn command(condition: &str, next: &str) -> String {

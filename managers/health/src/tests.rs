@@ -341,3 +341,36 @@ fn names_cannot_reverse_the_text_behind_them() {
     assert_eq!(one.what, "service:\u{fffd}www is not running");
     assert_eq!(one.names, ["service:\u{202e}www"]);
 }
+
+/// This node has started, and has fenced the other one of two.
+#[test]
+fn a_node_that_was_fenced_before_it_joined_needs_no_diagnosis() {
+    let mut picture = picture(|_, nodes| {
+        (nodes[1].state, nodes[1].incarnation) = (NodeState::Dead.into(), 0);
+    });
+    picture.nodes.pop();
+    picture.status.ring_members = vec![1];
+    let facts = Facts { picture: Some(&picture), ..Facts::default() };
+    let found = |fenced| internal::problems(&facts, &MoreFacts { fenced, ..MoreFacts::default() });
+    let codes = |problems: &[CodedProblem]| Vec::from_iter(problems.iter().map(|it| it.code));
+    assert_eq!(codes(&found(Vec::new())), [Code::NodeMissing, Code::NodeWaits]);
+    let problems = found(vec!["iscsi2".to_owned()]);
+    assert_eq!(codes(&problems), [Code::NodeFenced]);
+    assert_eq!(internal::node_state(&picture.nodes[1], &problems).1, "missing: it is off");
+}
+
+/// The others run with a new key.
+#[test]
+fn a_node_that_gets_foreign_packets_is_not_advised_to_continue_alone() {
+    for (packets, advises) in [(0, true), (9, false)] {
+        let picture = picture(|status, nodes| {
+            lose(&mut nodes[1..]);
+            let quorum = status.quorum.as_mut().expect("it has one");
+            (quorum.quorate, quorum.present) = (false, 1);
+            let name = "foreign_packets".to_owned();
+            status.counters = vec![proto::Counter { name, value: packets, meaning: String::new() }];
+        });
+        let first = &problems(&Facts { picture: Some(&picture), ..Facts::default() })[0];
+        assert_eq!(first.remedy.contains("cman_tool expected"), advises, "{first:?}");
+    }
+}

@@ -77,6 +77,13 @@ groups:
     annotations:
       summary: 'Link {{ $labels.link }} to {{ $labels.node }} does not work'
       description: 'All paths: cman_tool links'
+  # Every other warning and problem of "cluster status". The label severity is that of the metric.
+  - alert: ClusterProblem
+    expr: max by (job, code, severity, name) (clusterd_problem{severity!="note",code!~"daemon_down|not_quorate|service_(down|failed)|check_fails|crash_loop|fencing_(failed|pending)|node_(missing|left|fenced)|no_fence_method|fence_device_fails|link_down"})
+    for: 2m
+    annotations:
+      summary: '{{ $labels.code }} {{ $labels.name }}'
+      description: 'Reason and remedy: cluster status --full'
   - alert: ClusterMulticastBlocked
     expr: max by (job, node) (clusterd_way_copies) == 1
     for: 10m

@@ -13,12 +13,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use agents::{Call, User};
+use health::internal::Code;
 use hyper::Uri;
 use serde_json::json;
 use tokio::sync::mpsc;
 use tracing::{info, warn};
 
 use crate::event::Event;
+use crate::problem_events::code_of;
 use crate::webhook::Webhook;
 
 /// Maximum number of events that wait for one hook. Further ones are dropped.
@@ -126,11 +128,19 @@ impl Hooks {
     /// Queues an event for all hooks. `cluster` and `by` are the names of the cluster and of this
     /// node.
     pub fn notify(&self, event: &Event, cluster: &str, by: &str) {
+        self.notify_of(event, code_of(event), cluster, by);
+    }
+
+    /// `code` is that of the problem that begins or ends with the event.
+    pub(crate) fn notify_of(&self, event: &Event, code: Option<Code>, cluster: &str, by: &str) {
         let Event { at, kind, trouble, nodes, text } = event;
-        let json = json!({
+        let mut json = json!({
             "text": text, "kind": kind, "trouble": trouble, "nodes": nodes,
             "cluster": cluster, "seen_by": by, "time": at,
         });
+        if let Some(code) = code {
+            json["code"] = json!(code);
+        }
         let sent = Arc::new(HookEvent { kind, text: text.clone(), json: json.to_string() });
         for (hook, queue) in &*self.queues() {
             if queue.try_send(Arc::clone(&sent)).is_err() {

@@ -165,10 +165,10 @@ async fn answer(server: &Server, visit: &Visit, request: Request<Incoming>) -> R
         "/service" => service(server, visit, address.query().unwrap_or_default()).await,
         "/status.json" => {
             watcher.refresh().await;
-            let summary = Summary::of(&watcher.state(), unix_time());
-            // Serialization of texts and numbers cannot fail.
-            let json = serde_json::to_string(&summary).unwrap_or_default();
-            respond(StatusCode::OK, "application/json", json)
+            let (summary, code) = Summary::with_code(&watcher.state(), unix_time());
+            let mut json = serde_json::json!(summary);
+            json["code"] = serde_json::json!(code);
+            respond(StatusCode::OK, "application/json", json.to_string())
         }
         "/metrics" => {
             let begun = Instant::now();

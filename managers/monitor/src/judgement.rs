@@ -2,7 +2,8 @@
 //! the monitors of other clusters query its summary.
 
 use api::{Assessment, Sources};
-use health::{Headline, Problem, Service, Times};
+use health::internal::Code;
+use health::{Headline, Problem, Service, Severity, Times};
 
 use crate::state::ClusterState;
 pub use crate::summary::Summary;
@@ -19,23 +20,32 @@ pub struct Judgement {
     pub times: Times,
 }
 
+/// Evaluates the state at the Unix time `now`.
+pub(crate) fn assess(state: &ClusterState, now: i64) -> Assessment {
+    let modes = state.services().map(api::facts::modes).unwrap_or_default();
+    let [no_fencing, no_services] = state.unknown();
+    let sources = Sources {
+        away: state.away().map(|away| (away.why.as_str(), Some(away.since))),
+        picture: state.picture(),
+        history: state.history(),
+        required: state.required(),
+        modes: &modes,
+        fencing: state.fencing().ok_or(no_fencing),
+        services: state.services().ok_or(no_services),
+        files: state.file_problems(),
+    };
+    api::internal::assess(&sources, state.pacemaker_nodes(), now)
+}
+
 impl Judgement {
     /// Evaluates the state at the Unix time `now`.
     #[must_use]
     pub fn of(state: &ClusterState, now: i64) -> Self {
-        let modes = state.services().map(api::facts::modes).unwrap_or_default();
-        let [no_fencing, no_services] = state.unknown();
-        let sources = Sources {
-            away: state.away().map(|away| (away.why.as_str(), Some(away.since))),
-            picture: state.picture(),
-            history: state.history(),
-            required: state.required(),
-            modes: &modes,
-            fencing: state.fencing().ok_or(no_fencing),
-            services: state.services().ok_or(no_services),
-            files: state.file_problems(),
-        };
-        let Assessment { headline, problems, services, times, .. } = Assessment::of(&sources, now);
+        Self::of_assessment(assess(state, now))
+    }
+
+    pub(crate) fn of_assessment(assessment: Assessment) -> Self {
+        let Assessment { headline, problems, services, times, .. } = assessment;
         let mut services = services.unwrap_or_default();
         services.sort_by_key(Service::severity);
         Self { headline, problems, services, times }
@@ -45,15 +55,22 @@ impl Judgement {
 impl Summary {
     #[must_use]
     pub fn of(state: &ClusterState, now: i64) -> Self {
-        let Judgement { headline, problems, .. } = Judgement::of(state, now);
-        let Headline { severity, text, since } = headline;
-        let first = problems.into_iter().find(|problem| problem.what == text);
-        Self {
+        Self::with_code(state, now).0
+    }
+
+    /// Also returns the code of the problem in the headline.
+    pub(crate) fn with_code(state: &ClusterState, now: i64) -> (Self, Option<Code>) {
+        let assessment = assess(state, now);
+        let Headline { severity, text, since } = assessment.headline.clone();
+        let problems = api::internal::problems(&assessment);
+        let first = problems.first().filter(|it| it.severity < Severity::Note);
+        let summary = Self {
             cluster: state.picture().map_or_else(String::new, |it| it.status.cluster.clone()),
             severity,
             headline: text,
             since,
-            remedy: first.map_or_else(String::new, |problem| problem.remedy),
-        }
+            remedy: first.map_or_else(String::new, |problem| problem.remedy.clone()),
+        };
+        (summary, first.map(|problem| problem.code))
     }
 }

@@ -41,6 +41,7 @@ pub mod operators;
 pub mod options;
 pub mod page;
 pub mod password;
+mod problem_events;
 pub mod service_events;
 pub mod state;
 mod summary;

@@ -223,6 +223,11 @@ const LATER_METRICS: &[Metric] = &[
         "1 for a service with 3 such restarts in the last 15 minutes",
     ),
     gauge("clusterd_service_check_failed", "service", "1 for a service whose health check fails"),
+    gauge(
+        "clusterd_problem",
+        "code severity name",
+        "1 for each present problem; label name is its service or node, or empty",
+    ),
 ];
 
 /// All metrics except the counters of the ring.

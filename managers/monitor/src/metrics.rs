@@ -5,7 +5,7 @@
 
 mod exporter;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use api::internal::{Verdict, check_verdict, recent_restarts};
@@ -18,6 +18,7 @@ use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricT
 use services::machine::{Goal, Phase};
 use services::shell::control::View as ServiceView;
 
+use crate::judgement;
 use crate::metric_table::{self, Kind};
 use crate::state::ClusterState;
 
@@ -78,10 +79,23 @@ pub fn text(state: &ClusterState, took: Duration, hooks: [(&str, u64); 3]) -> St
         values.add("clusterd_files_edited", &[name], size(group.edited));
         values.flag("clusterd_files_current", &[name], group.is_current);
     }
+    problems(&mut values, state);
     let mut families = families(values);
     families.extend(picture.into_iter().flat_map(ring));
     // Encoding fails only for a metric without samples, and there is none.
     TextEncoder::new().encode_to_string(&families).unwrap_or_default()
+}
+
+/// One sample for each problem and each of its services or nodes.
+fn problems(values: &mut Values, state: &ClusterState) {
+    let assessment = judgement::assess(state, jiff::Timestamp::now().as_second());
+    let mut samples = BTreeSet::new();
+    for problem in api::internal::problems(&assessment) {
+        let names = problem.names.iter().map(String::as_str);
+        let names = names.chain(problem.names.is_empty().then_some(""));
+        samples.extend(names.map(|name| [problem.code.name(), problem.severity.class(), name]));
+    }
+    samples.iter().for_each(|labels| values.add("clusterd_problem", labels, 1.0));
 }
 
 fn cluster(values: &mut Values, picture: &Picture) {

@@ -15,7 +15,7 @@ mod operator;
 mod renamed;
 mod services;
 
-use client::picture::Picture;
+use client::picture::{Kind, Picture};
 use fence::shell::control::View;
 use health::{Headline, Problem, Severity, duration};
 use jiff::Timestamp;
@@ -34,6 +34,9 @@ pub const STYLE: &str = include_str!("page/page.css");
 pub const SCRIPT: &str = include_str!("page/page.js");
 
 const SHOWN_EVENTS: usize = 50;
+
+/// Number of events that are visible at once. The others are folded.
+const OPEN_EVENTS: usize = 8;
 
 const SHOWN_FENCINGS: usize = 10;
 
@@ -88,7 +91,9 @@ pub fn render(
     // Nobody operates a wall.
     let access = if layout == Layout::Wall { &Permission::Off } else { access };
     let acts = access.is_operator();
-    let judgement = Judgement::of(state, now);
+    let assessment = crate::judgement::assess(state, now);
+    let problems = api::internal::problems(&assessment).to_vec();
+    let judgement = Judgement::of_assessment(assessment);
     let severity = judgement.headline.severity;
     let cluster = state.picture().map_or("cluster", |picture| &picture.status.cluster);
     let markup = html! {
@@ -118,28 +123,32 @@ pub fn render(
                     (services::section(state.services(), &judgement, now, &clock, acts))
                     (clusters::section(state, now))
                     (attention(state, &judgement, now, &clock))
-                    @if let Some(picture) = state.picture() {
-                        (nodes::section(picture, state, &judgement.services, &clock, acts))
-                        (votes(picture))
-                    }
+                    (nodes::section(state, &problems, &judgement.services, &clock, acts))
+                    @if let Some(picture) = state.picture() { (votes(picture)) }
                     (events(state, &clock))
                     (fence_history(state.fencing(), &clock))
                     @if let Some(picture) = state.picture() { (ring(picture)) }
                 }
-                footer {
-                    p #time { "As of " (clock.show(now)) " (" (zone_name(now, zone)) ")" }
-                    @if let Some(picture) = state.picture() {
-                        p {
-                            "Seen by " bdi { (picture.status.me.name) }
-                            ", configuration version " (picture.status.config_version) "."
-                        }
-                    }
-                    p { a href="metrics" { "Metrics for Prometheus" } }
-                }
+                (footer(state, now, &clock))
             }
         }
     };
     markup.into_string()
+}
+
+fn footer(state: &ClusterState, now: i64, clock: &LocalTime<'_>) -> Markup {
+    html! {
+        footer {
+            p #time { "As of " (clock.show(now)) " (" (zone_name(now, clock.0)) ")" }
+            @if let Some(picture) = state.picture() {
+                p {
+                    "Seen by " bdi { (picture.status.me.name) }
+                    ", configuration version " (picture.status.config_version) "."
+                }
+            }
+            p { a href="metrics" { "Metrics for Prometheus" } }
+        }
+    }
 }
 
 fn zone_name(now: i64, zone: &TimeZone) -> String {
@@ -223,11 +232,15 @@ fn votes(picture: &Picture) -> Markup {
 }
 
 fn events(state: &ClusterState, clock: &LocalTime<'_>) -> Markup {
-    let events: Vec<&Event> = state.events().take(SHOWN_EVENTS).collect();
-    html! {
-        section #events {
-            h2 { "Events" }
-            @if events.is_empty() { p { "None since the monitor started." } }
+    // Each command makes a version of the configuration. Only the newest one is of interest.
+    let is_version = |event: &Event| event.kind == Kind::Configuration.name();
+    let newest = state.events().position(is_version);
+    let events =
+        state.events().enumerate().filter(|(at, it)| !is_version(it) || Some(*at) == newest);
+    let events: Vec<&Event> = events.map(|(_, event)| event).take(SHOWN_EVENTS).collect();
+    let (open, folded) = events.split_at(events.len().min(OPEN_EVENTS));
+    let list = |events: &[&Event]| {
+        html! {
             ol {
                 @for event in events {
                     li.critical[event.trouble] {
@@ -237,6 +250,20 @@ fn events(state: &ClusterState, clock: &LocalTime<'_>) -> Markup {
                         }
                         (event.text)
                     }
+                }
+            }
+        }
+    };
+    let troubles = folded.iter().filter(|event| event.trouble).count();
+    html! {
+        section #events {
+            h2 { "Events" }
+            @if events.is_empty() { p { "None since the monitor started." } }
+            (list(open))
+            @if !folded.is_empty() {
+                details #earlier_events {
+                    summary { (folded.len()) " earlier events, " (troubles) " of them problems" }
+                    (list(folded))
                 }
             }
         }

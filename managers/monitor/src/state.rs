@@ -11,12 +11,14 @@ use client::HistoryEvent;
 use client::picture::{News, Picture};
 use fence::shell::control::View;
 use files::control::Summary;
+use health::internal::Code;
 use health::{Problem, Programs};
 use services::shell::control::View as ServiceView;
 
 pub use crate::event::{Event, KINDS};
+use crate::problem_events::OpenProblems;
 use crate::summary::OtherCluster;
-use crate::{fence_events, service_events};
+use crate::{fence_events, judgement, service_events};
 
 const MAX_EVENTS: usize = 200;
 
@@ -35,6 +37,9 @@ pub struct ClusterState {
     away: Option<Away>,
     /// Pacemaker or another manager for Corosync was seen in this cluster.
     has_other_managers: bool,
+    /// Names of the members that run Pacemaker now.
+    pacemaker_nodes: Vec<String>,
+    open_problems: OpenProblems,
     fencing: Option<View>,
     /// Last state from `rgmanager`.
     received: Option<ServiceView>,
@@ -99,12 +104,26 @@ impl ClusterState {
     /// Stores the result of a query, and returns the new events. The views of the managers come
     /// from their subscriptions, which miss no change.
     pub(crate) fn update_facts(&mut self, at: i64, facts: Facts, first: bool) -> Vec<Event> {
+        self.pacemaker_nodes = api::internal::pacemaker_nodes(&facts).to_vec();
+        self.has_other_managers |= !self.pacemaker_nodes.is_empty();
         let Facts { picture, history, required, fencing, services, files, .. } = facts;
         let runs = |why: &Unknown| *why != Unknown::NotRunning;
         (self.fencing_error, self.services_error) =
             (fencing.err().filter(runs), services.err().filter(runs));
         (self.history, self.required, self.file_problems) = (history, required, files);
         self.update(at, picture, first)
+    }
+
+    pub(crate) fn pacemaker_nodes(&self) -> &[String] {
+        &self.pacemaker_nodes
+    }
+
+    /// Returns the events for problems that have begun or ended, with their codes.
+    pub(crate) fn update_problems(&mut self, at: i64) -> Vec<(Event, Code)> {
+        let assessment = judgement::assess(self, at);
+        let new = self.open_problems.update(at, api::internal::problems(&assessment));
+        self.record(new.iter().map(|(event, _)| event.clone()).collect());
+        new
     }
 
     /// Identical files; `None` if `cluster-files` does not run on this node.

@@ -14,11 +14,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use api::{Facts, FenceRequest, Managers, ServiceRequest};
+use client::Error;
 use client::corosync::CorosyncState;
-use client::picture::Picture;
 use client::tasks::Daemon;
-use client::{Connection, Error};
 use common::control::Question;
+use health::internal::Code;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::{mpsc, oneshot};
@@ -26,6 +26,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tracing::info;
 
 use crate::hooks::Hooks;
+use crate::problem_events::code_of;
 use crate::state::{ClusterState, Event};
 
 /// Delay before the next connection attempt.
@@ -39,15 +40,12 @@ const BATCH_DELAY: Duration = Duration::from_millis(50);
 /// A state that is not older is served without another query.
 const MAX_AGE: Duration = Duration::from_millis(500);
 
-/// The daemon sends no notice when a link fails, so clusters with several networks are polled at
-/// this interval.
-const LINK_POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// No notice reports a link that fails or a local manager that hangs, so the daemon and the
+/// managers are polled at this interval.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Interval between queries of Corosync, which needs four processes for each.
 const COROSYNC_POLL_INTERVAL: Duration = Duration::from_secs(5);
-
-/// Process group of Pacemaker's daemons.
-const PACEMAKER_GROUP: &[u8] = b"pacemakerd";
 
 /// Maximum length of a line from a manager, bytes.
 const MAX_LINE: u64 = 16 << 20;
@@ -89,24 +87,24 @@ impl Watcher {
         }
     }
 
-    fn update(&self, Reply { facts, has_pacemaker }: Reply, first: bool) {
-        self.record(|state, at| {
-            if has_pacemaker {
-                state.see_pacemaker();
-            }
-            state.update_facts(at, facts, first)
-        });
+    fn update(&self, facts: Facts, first: bool) {
+        self.record(|state, at| state.update_facts(at, facts, first));
+        let mut state = self.state();
+        let new = state.update_problems(unix_time());
+        new.iter().for_each(|(event, code)| self.send(&state, event, Some(*code)));
     }
 
     fn record(&self, change: impl FnOnce(&mut ClusterState, i64) -> Vec<Event>) {
         let mut state = self.state();
         let new = change(&mut state, unix_time());
+        new.iter().for_each(|event| self.send(&state, event, code_of(event)));
+    }
+
+    fn send(&self, state: &ClusterState, event: &Event, code: Option<Code>) {
         let status = state.picture().map(|picture| &picture.status);
         let (cluster, by) = status.map_or(("", ""), |status| (&status.cluster, &status.me.name));
-        for event in &new {
-            info!(kind = event.kind, node = ?event.nodes, "{}", event.text.escape_debug());
-            self.hooks.notify(event, cluster, by);
-        }
+        info!(kind = event.kind, node = ?event.nodes, "{}", event.text.escape_debug());
+        self.hooks.notify_of(event, code, cluster, by);
     }
 }
 
@@ -158,19 +156,6 @@ async fn query_corosync(watcher: &Watcher) -> bool {
     true
 }
 
-/// Replies of the cluster daemon and the managers.
-struct Reply {
-    facts: Facts,
-    has_pacemaker: bool,
-}
-
-fn query(daemon: &mut Connection, managers: &Managers) -> Result<Reply, Error> {
-    let facts = Facts::collect(daemon, managers)?;
-    let members = daemon.group_members(PACEMAKER_GROUP);
-    let has_pacemaker = members.is_ok_and(|members| !members.is_empty());
-    Ok(Reply { facts, has_pacemaker })
-}
-
 /// Queries the daemon after each change and on request. Returns when the connection fails, or when
 /// all senders of requests are gone.
 async fn follow_connection(
@@ -189,9 +174,9 @@ async fn follow_connection(
     let mut waiting: Vec<oneshot::Sender<()>> = Vec::new();
     loop {
         let managers = managers.clone();
-        match daemon.ask(move |daemon| query(daemon, &managers)).await {
-            Ok(reply) => {
-                watcher.update(reply, first);
+        match daemon.ask(move |daemon| Facts::collect(daemon, &managers)).await {
+            Ok(facts) => {
+                watcher.update(facts, first);
                 first = false;
             }
             Err(why) if why.is_harmless() => {
@@ -204,11 +189,7 @@ async fn follow_connection(
             let _ = request.send(());
         }
         let updated = Instant::now();
-        let (is_away, has_links) = {
-            let state = watcher.state();
-            let has_links = |it: &Picture| it.status.links.iter().any(|link| link.number > 0);
-            (state.away().is_some(), state.picture().is_some_and(has_links))
-        };
+        let is_away = watcher.state().away().is_some();
         loop {
             tokio::select! {
                 change = daemon.change() => {
@@ -228,7 +209,7 @@ async fn follow_connection(
                     let _ = request.send(());
                 }
                 () = sleep_until(updated + RETRY_DELAY), if is_away => break,
-                () = sleep_until(updated + LINK_POLL_INTERVAL), if has_links => break,
+                () = sleep_until(updated + POLL_INTERVAL) => break,
             }
         }
     }

@@ -47,6 +47,8 @@ enum Target {
 pub enum CheckResult {
     Passed,
     Failed(String),
+    /// The attempt has failed, because there was no answer within this time.
+    Overdue(Duration),
     /// The check could not be made, for this reason.
     Unknown(String),
 }
@@ -124,8 +126,12 @@ impl Counter {
             }
             CheckResult::Passed => (self.has_passed, self.failed) = (true, 0),
             CheckResult::Unknown(_) => self.failed = 0,
-            CheckResult::Failed(_) if !self.has_passed && age < check.grace => return None,
-            CheckResult::Failed(_) => self.failed = self.failed.saturating_add(1),
+            CheckResult::Failed(_) | CheckResult::Overdue(_) => {
+                if !self.has_passed && age < check.grace {
+                    return None;
+                }
+                self.failed = self.failed.saturating_add(1);
+            }
         }
         if self.failed >= check.failures && check.is_gateway() {
             self.stable_at = age + 2 * (check.interval + check.timeout);

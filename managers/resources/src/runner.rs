@@ -6,6 +6,7 @@
 
 mod check_script;
 mod guest;
+mod hang;
 mod host;
 mod job;
 mod link;

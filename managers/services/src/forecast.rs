@@ -116,7 +116,15 @@ pub fn forecast(view: &ServiceView, changes: &[Change]) -> Forecast {
     let mut refusal = None;
     // No node has the id 0, but the view may be the result of another forecast.
     let tickets = (0..).map(|number| Ticket { node: 0, number }).filter(|it| !before.knows(*it));
-    for (change, ticket) in changes.iter().zip(tickets) {
+    // Each round of jobs reads all services. Stops do not compete, so they share their rounds.
+    let groups = changes.chunk_by(|one, other| stopped(one).and(stopped(other)).is_some());
+    for (group, ticket) in groups.zip(tickets) {
+        let [change] = group else {
+            let refused = services.assume_stops(group.iter().filter_map(stopped));
+            refusal = refusal.or(refused);
+            complete_jobs(&mut services, &hanging, &late);
+            continue;
+        };
         apply(&mut services, view.me, change, ticket);
         complete_jobs(&mut services, &hanging, &late);
         if !std::mem::take(&mut late).is_empty() {
@@ -134,6 +142,11 @@ pub fn forecast(view: &ServiceView, changes: &[Change]) -> Forecast {
         before.services().keys().chain(after.services.services().keys()).collect();
     let effects = names.into_iter().filter_map(|name| effect(name, &before, &after)).collect();
     Forecast { effects, refusal, after }
+}
+
+/// The service that a change stops.
+const fn stopped(change: &Change) -> Option<&String> {
+    if let Change::Operate(name, Operation::Stop) = change { Some(name) } else { None }
 }
 
 fn apply(services: &mut Services, me: u32, change: &Change, ticket: Ticket) {
@@ -201,7 +214,9 @@ fn complete_jobs(
         }
         for (node, service, job, generation) in due {
             let Some(record) = services.services().get(&service) else { continue };
-            let runs = record.local_states.get(&node) == Some(&LocalState::Runs);
+            // The checks of the maintenance mode have found that it has stopped.
+            let has_stopped = record.stopped && record.owner == Some(node);
+            let runs = record.local_states.get(&node) == Some(&LocalState::Runs) && !has_stopped;
             let result = match job {
                 Job::Start => Outcome::Started,
                 Job::Stop => Outcome::Stopped,

@@ -1,5 +1,8 @@
 //! Items for the other crates of this project. They may change in any release.
 
+use health::internal::Wait;
+
+pub use crate::machine::changes::ChangeReport;
 pub use crate::machine::promotion::{CONSENT, Message};
 pub use crate::machine::recovery::{CheckStatus, HealthReport, Restarts, Verdict};
 use crate::machine::{Phase, Services};
@@ -7,6 +10,7 @@ pub use crate::node_agent::fencing::set_fenced_in_vain;
 pub use crate::node_agent::promotion::{Promotions, Records};
 pub use crate::promotion::Record;
 use crate::promotion::{Obstacle, Presence};
+use crate::shell::control::View;
 pub use crate::shell::events::log_entry;
 pub use crate::shell::replicated::Replicated;
 
@@ -73,4 +77,34 @@ pub fn check_verdict(services: &Services, name: &str) -> Option<Verdict> {
 #[must_use]
 pub fn lost_gateway<'s>(services: &'s Services, name: &str, node: u32) -> Option<&'s str> {
     services.lost_gateway(name, node)
+}
+
+/// Whether the owner of a running service is changing its resources.
+#[must_use]
+pub fn is_changing(services: &Services, name: &str) -> bool {
+    services.is_changing(name)
+}
+
+/// Like [`is_changing`], and also while the owner has not read the active configuration.
+#[must_use]
+pub fn may_change(services: &Services, name: &str) -> bool {
+    services.may_change(name)
+}
+
+/// Like [`View::facts`], with commands of `cluster` as the remedies.
+#[must_use]
+pub fn service_facts(view: &View) -> Vec<health::Service> {
+    view.services.facts_in(&view.members, view.acting, ToString::to_string)
+}
+
+/// The event that a service waits for.
+#[must_use]
+pub fn wait(view: &View, name: &str) -> Wait {
+    view.services.wait(name, &view.members)
+}
+
+/// The addresses of a service. Managers up to release 0.4 report none.
+#[must_use]
+pub fn addresses<'s>(services: &'s Services, name: &str) -> &'s [String] {
+    services.addresses.get(name).map(Vec::as_slice).unwrap_or_default()
 }

@@ -8,6 +8,7 @@
 //! The jobs of a node follow from the state alone ([`Services::duty`]). Results for an older
 //! generation of a service are ignored.
 
+pub(crate) mod changes;
 mod clones;
 mod command;
 mod explain;
@@ -27,6 +28,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use common::planted;
 use serde::{Deserialize, Serialize};
 
+use self::changes::ChangeReport;
 use self::index::LazyIndex;
 use self::recovery::Health;
 use self::worklist::Worklist;
@@ -82,6 +84,12 @@ pub struct Services {
     /// Results of health checks and recent restarts, by service.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     health: BTreeMap<String, Health>,
+    /// The new definitions that each manager applies.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    changes: BTreeMap<u32, ChangeReport>,
+    /// The addresses of each service. Only in the copy of the state that clients get.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) addresses: BTreeMap<String, Vec<String>>,
     /// See [`Services::unresponsive`]. Always empty in the replicas themselves.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) unresponsive: Vec<u32>,
@@ -166,6 +174,7 @@ impl Services {
         if rules.min(before) < RULES_4 {
             self.evidence.clear();
             self.health.clear();
+            self.changes.clear();
         }
         if rules < RULES_3 {
             self.outages.clear();
@@ -204,6 +213,7 @@ impl Services {
         let present = self.present.clone();
         self.expire_evidence(|id| before.get(&id) == present.get(&id));
         self.expire_checks(|id| before.get(&id) == present.get(&id));
+        self.changes.retain(|id, _| before.get(id) == present.get(id));
         if !before.keys().eq(self.present.keys()) {
             for service in self.services.values_mut().filter(|it| !it.frozen) {
                 service.tried.clear();
@@ -523,12 +533,17 @@ impl Services {
 
     fn log_event(&mut self, name: &str, why: &str) {
         let Some(service) = self.services.get(name) else { return };
+        self.log_state(name, service.state().0, why);
+    }
+
+    fn log_state(&mut self, name: &str, state: &str, why: &str) {
+        let Some(service) = self.services.get(name) else { return };
         self.replied += 1;
         self.events.push_back(Event {
             number: self.replied,
             at: self.clock,
             service: name.to_owned(),
-            state: service.state().0.to_owned(),
+            state: state.to_owned(),
             node: service.owner.or(service.last_owner),
             why: why.to_owned(),
         });

@@ -4,6 +4,7 @@
 //! manager stops all services on this node and exits. After a crash of the daemon, it first waits
 //! for the restart ([`outage`]).
 
+mod changes;
 mod checks;
 pub mod control;
 pub(crate) mod events;
@@ -27,6 +28,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use client::tasks::Daemon;
 use client::{Change, Error};
 use common::now::Now;
+use common::outbox::Outbox;
 use common::replica::Shared;
 use common::runtime::{Event, Sources, boot_id};
 use common::service_marker;
@@ -46,7 +48,8 @@ use self::replicated::Replicated;
 use self::requests::Requests;
 pub use self::serve::{ClusterDown, serve};
 pub use self::settings::cluster_policy;
-use self::settings::{Settings, Text};
+use self::settings::{Settings, Text, text};
+use crate::machine::changes::ChangeReport;
 use crate::machine::promotion::Message;
 use crate::machine::recovery::HealthReport;
 use crate::machine::{Code, Operation, Request, Ticket};
@@ -89,6 +92,7 @@ pub struct Manager {
     version: u64,
     jobs: Jobs,
     checks: Checks,
+    changes: Outbox<ChangeReport>,
     events: EventLog,
     chores: JoinSet<Chore>,
     /// Whether a chore is writing the records of the primaries.
@@ -194,6 +198,7 @@ impl Manager {
             vetoes: jobs.shared().vetoes(),
             jobs,
             checks: Checks::default(),
+            changes: Outbox::default(),
             events: EventLog::open(paths.lib_dir.join(SERVICE_LOG)),
             daemon,
             paths,
@@ -290,8 +295,8 @@ impl Manager {
         self.step_at.unwrap_or_else(|| {
             let now = Instant::now();
             let settled = Some(self.changed + SETTLED).filter(|at| *at > now);
-            let agent = self.checks.deadlines().chain(self.node_agent.deadline()).min();
-            let agent = agent.map(|at| self.began + at);
+            let agent = self.checks.deadlines().chain(self.changes.deadlines());
+            let agent = agent.chain(self.node_agent.deadline()).min().map(|at| self.began + at);
             let times = [agent, settled, self.guard_at, self.requests.deadline()];
             times.into_iter().flatten().fold(now + Duration::from_secs(3600), Instant::min)
         })
@@ -332,8 +337,8 @@ impl Manager {
         match news {
             News::Ended(service, outcome) => self.defer(Input::Ended { service, outcome }),
             News::Unanswered(service, report) => self.defer(Input::Unanswered { service, report }),
-            // The next step resumes the health checks.
-            News::Applied => {}
+            // The step resumes the health checks, and reports the end of the change.
+            News::Applied => self.defer(Input::Nothing),
             News::Repaired(service, words) => {
                 let report = HealthReport::Repaired(words);
                 self.replica.send(Message::Health(service, report, unix_millis() / 1000));
@@ -439,6 +444,7 @@ impl Manager {
         let acting = (standing == Standing::Acting).then_some(&**services);
         let reports = self.checks.step(now, self.me, acting, |name| self.jobs.is_changing(name));
         reports.into_iter().for_each(|it| self.replica.send(it));
+        self.report_changes(now, acting);
         self.prepare_promotions();
         let actions = self.node_agent.step(now, &services, standing, input);
         self.flush_promotions();
@@ -447,7 +453,7 @@ impl Manager {
                 Action::Send(command) => self.replica.send(Message::Command(command)),
                 Action::Run { service, job } => {
                     let ran = services.services().get(&service).is_some_and(|it| it.ran);
-                    self.jobs.run(&service, job, ran);
+                    self.jobs.run(&service, job, ran, self.checks.take_hang(&service));
                 }
                 Action::Abort(service) => self.jobs.abort(&service),
                 Action::Fence(node) => {
@@ -537,6 +543,7 @@ impl Manager {
         let members = nodes.filter(|(_, node)| node.member).map(|(id, _)| *id).collect();
         let mut services = (**self.state.shared).clone();
         services.show_suspended_checks(self.checks.names());
+        services.addresses = self.jobs.addresses();
         View { me: self.me, members, acting, services }
     }
 
@@ -586,15 +593,4 @@ async fn runner(paths: &HostPaths, journal: Journal) -> Runner {
 fn unix_millis() -> u64 {
     let millis = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     u64::try_from(millis).unwrap_or_default()
-}
-
-/// Reads the active configuration of the cluster.
-async fn text(daemon: &Daemon) -> Result<Text, Error> {
-    let ask = |daemon: &mut client::Connection| {
-        let (running, status, nodes) = (daemon.running()?, daemon.status()?, daemon.nodes()?);
-        let nodes = nodes.into_iter().map(|node| (node.id, node.name)).collect();
-        let (version, contest) = (status.config_version, status.two_node);
-        Ok(Text { version, text: running.text.to_vec(), me: status.me.id, nodes, contest })
-    };
-    daemon.ask(ask).await
 }

@@ -6,6 +6,7 @@
 mod clones;
 pub mod clustat;
 pub mod clusvcadm;
+mod problems;
 mod show;
 mod xml;
 

@@ -19,7 +19,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use confdb::load::{Configuration, configuration};
-use health::{Kind, Problem, Severity};
+use health::internal::{Code, CodedProblem};
 use nix::sys::signal::{SigSet, Signal};
 use rustix::fs::FlockOperation::NonBlockingLockExclusive;
 use rustix::fs::flock;
@@ -62,16 +62,11 @@ pub(super) fn findings(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
 }
 
 /// The problem for `cluster status` if this host has the journal of a switch.
-pub(super) fn unfinished_here() -> Option<Problem> {
-    Path::new(JOURNAL).exists().then(|| Problem {
-        kind: Kind::Maintenance,
-        severity: Severity::Critical,
-        names: vec![hostname()],
-        what: UNFINISHED.to_owned(),
-        why: "the switch is still running, or was interrupted".to_owned(),
-        remedy: HOW_TO_FINISH.to_owned(),
-        since: None,
-    })
+pub(super) fn unfinished_here() -> Option<CodedProblem> {
+    let why = "the switch is still running, or was interrupted";
+    let texts = [UNFINISHED, why, HOW_TO_FINISH].map(str::to_owned);
+    let problem = || CodedProblem::new(Code::AdoptionUnfinished, vec![hostname()], texts);
+    Path::new(JOURNAL).exists().then(problem)
 }
 
 fn with_journal(hosts: &[Host]) -> Vec<&String> {

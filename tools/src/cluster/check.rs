@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use api::Unknown;
 use confdb::load::Configuration;
+use health::internal::hang_remedy;
 
 use super::backend::{Backend, Inspect, RealCluster};
 use super::collect::{self, Unreached, apply_corosync_conf, request};
@@ -175,12 +176,16 @@ fn hanging_managers(remote: &Remote, hosts: &[Host]) -> Vec<Finding> {
         // For this host, `stopped_services` reports that.
         hanging.retain(|it| it != "rgmanager" || Some(name) != remote.own());
         let finding = |it: String| {
-            let remedy = format!("its log may show the cause: /var/log/cluster/{it}.log");
-            Finding::problem([name], format!("{it} does not answer there"), remedy)
+            Finding::problem([name], format!("{it} does not answer there"), end_hang(&it, name))
         };
         hanging.into_iter().map(finding).collect()
     });
     found.concat()
+}
+
+fn end_hang(program: &str, node: &str) -> String {
+    let cause = format!("its log may show the cause: /var/log/cluster/{program}.log");
+    format!("{cause}; to replace it, {}", hang_remedy(program, node))
 }
 
 /// Services that are down, hosts that could not start a service, and hosts that would not start the
@@ -220,7 +225,7 @@ pub(super) fn stopped_services(cluster: &dyn Backend) -> Vec<Finding> {
         Ok(_) | Err(Unknown::NotRunning) => return Vec::new(),
         Err(why) => {
             let what = format!("the state of the services is unknown: rgmanager {why}");
-            let remedy = "its log may show the cause: /var/log/cluster/rgmanager.log";
+            let remedy = end_hang("rgmanager", facts.here());
             return vec![Finding::problem([facts.here()], what, remedy)];
         }
     };

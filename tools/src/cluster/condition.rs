@@ -2,14 +2,15 @@
 //!
 //! A wait for services fails as soon as `rgmanager` has no job left that could start them.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
-use api::internal::{Verdict, check_verdict};
+use api::internal::{Job, Verdict, check_verdict, may_change};
 use api::{Facts, Goal, Phase, ServiceRecord, ServiceView, Unknown};
 use client::NodeState;
 
 use super::finding::list;
-use super::live::{describe, is_due, is_running, parts, reason};
+use super::live::{describe, is_due, is_running, parts, progress, reason};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Condition {
@@ -28,6 +29,8 @@ pub(super) enum Condition {
     },
     /// These services and clones run, unless they are disabled.
     Running(Vec<String>),
+    /// These services were probed after a maintenance, and run again if they had been stopped.
+    Resumed(Vec<String>),
     /// A service runs on a node.
     RunsOn(String, String),
     /// All services run that should.
@@ -54,7 +57,9 @@ impl fmt::Display for Condition {
             Self::Settled(_) => f.write_str("no service is starting or stopping"),
             Self::SecondariesReady => f.write_str("the secondaries are ready"),
             Self::Moved { node, .. } => write!(f, "the services of {node} have moved"),
-            Self::Running(_) | Self::AllRunning => f.write_str("the services run"),
+            Self::Running(_) | Self::Resumed(_) | Self::AllRunning => {
+                f.write_str("the services run")
+            }
             Self::RunsOn(service, node) => write!(f, "{service} runs on {node}"),
             Self::Managed(nodes) => write!(f, "rgmanager runs on {}", list(nodes)),
             Self::Member(node) => write!(f, "{node} is a member"),
@@ -98,6 +103,7 @@ impl Condition {
                 pending_if(view.acting && !unsettled.is_empty(), list(&unsettled))
             }
             Self::Running(names) => running(facts, view()?, names),
+            Self::Resumed(names) => resumed(facts, view()?, names),
             Self::RunsOn(service, node) => runs_on(facts, view()?, service, node),
             Self::AllRunning => {
                 let view = view()?;
@@ -129,11 +135,15 @@ fn is_managed(view: &ServiceView, node: &str) -> bool {
 }
 
 fn settled(view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
-    let jobs = api::forecast::jobs(&view.services).into_iter().map(|(_, name, ..)| name);
-    let mut busy: Vec<String> = jobs.filter(|it| names.is_empty() || names.contains(it)).collect();
-    busy.sort();
-    busy.dedup();
-    pending_if(view.acting && !busy.is_empty(), list(&busy))
+    let names: BTreeSet<&String> = names.iter().collect();
+    let jobs = api::forecast::jobs(&view.services).into_iter();
+    let busy = jobs.filter(|(_, name, ..)| names.is_empty() || names.contains(name));
+    let lines = busy.map(|(node, name, job, _)| match job {
+        Job::Look => format!("{} probes {name}", view.services.policies().name(node)),
+        Job::Start | Job::Stop | Job::Watch => progress(view, &name),
+    });
+    let lines = Vec::from_iter(lines.collect::<BTreeSet<String>>());
+    pending_if(view.acting && !lines.is_empty(), lines.join("; "))
 }
 
 fn moved(view: &ServiceView, node: &str, leaves: bool) -> Result<(), Unmet> {
@@ -146,7 +156,7 @@ fn moved(view: &ServiceView, node: &str, leaves: bool) -> Result<(), Unmet> {
             && record.phase != Phase::Failed
     };
     let left = view.services.services().iter().filter(is_left);
-    let left: Vec<String> = left.map(|(name, _)| describe(view, name)).collect();
+    let left: Vec<String> = left.map(|(name, _)| progress(view, name)).collect();
     // A resource manager that ends gives up services that it cannot stop.
     pending_if(!left.is_empty() && (!leaves || is_managed(view, node)), left.join("; "))?;
     pending_if(leaves && is_managed(view, node), "rgmanager stops")
@@ -164,6 +174,10 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
             return Err(Unmet::Pending(format!("rgmanager does not answer on {node}")));
         }
         let mut all = names.iter().flat_map(|name| parts(view, name));
+        if let Some((name, _)) = all.find(|(name, _)| may_change(&view.services, name)) {
+            return Err(Unmet::Pending(format!("the resources of {name} are being changed")));
+        }
+        let mut all = names.iter().flat_map(|name| parts(view, name));
         all.try_for_each(|(name, it)| passes_checks(view, name, it))?;
         // Other instances of a clone may still stop.
         let instances = names.iter().flat_map(|name| view.services.instances(name));
@@ -177,11 +191,21 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
         Phase::Failed => false,
     };
     if down.iter().any(may_start) {
-        let lines: Vec<String> = down.iter().map(|(name, _)| describe(view, name)).collect();
+        let lines: Vec<String> = down.iter().map(|(name, _)| progress(view, name)).collect();
         return Err(Unmet::Pending(lines.join("; ")));
     }
     let lines = down.iter().map(|(name, _)| format!("{name} does not run: {}", reason(view, name)));
     Err(Unmet::Failed(lines.collect::<Vec<_>>().join("; ")))
+}
+
+/// A check with a lasting failure is not awaited: the end of a maintenance does not change it.
+fn resumed(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
+    settled(view, names)?;
+    let is_open = |name: &&String| {
+        check_verdict(&view.services, name) == Some(Verdict::Pending)
+            || parts(view, name).any(|(name, it)| !is_running(view, name, it))
+    };
+    running(facts, view, &names.iter().filter(is_open).cloned().collect::<Vec<_>>())
 }
 
 /// A service with a failed check that is still running will not be recovered.

@@ -14,7 +14,7 @@ use super::backend::Inspect;
 use super::command::{Checked, Detail, Plan, Step};
 use super::condition::Condition;
 use super::finding::Finding;
-use super::{gate, live};
+use super::{gate, live, pacemaker};
 
 /// Prints the state of the unit, or that the host has no units.
 const MANAGER_STATE: &str =
@@ -65,7 +65,8 @@ pub(super) fn vacate(
     if facts.services.as_ref().is_ok_and(has_left) && node.name != facts.here() && !force {
         steps.extend(gate::await_earlier_run(facts));
     }
-    Ok((Plan { steps, effects, detail: Detail::Waits, ..Plan::default() }, manages))
+    let findings = Vec::from_iter(pacemaker::stop(facts, host));
+    Ok((Plan { steps, findings, effects, detail: Detail::Waits, ..Plan::default() }, manages))
 }
 
 /// Waits until a node is a member of the quorate cluster, and its resource manager runs if it

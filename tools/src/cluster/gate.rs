@@ -11,6 +11,7 @@ use api::forecast::{Change, Effect, EffectKind, forecast};
 use api::{Code, Facts, Operation, Phase, ServiceView, Unknown};
 use client::{Node, NodeState};
 use health::Remedy;
+use health::internal::hang_remedy;
 use text::quote;
 
 use super::backend::Inspect;
@@ -45,6 +46,7 @@ pub(super) fn check(
     let mut effects = Vec::new();
     match known_services(cluster, facts, vacated) {
         Ok(Some(view)) => {
+            objections.extend(hanging(view, changes));
             let predicted = forecast(view, changes);
             if let Some((service, code)) = &predicted.refusal {
                 return Err(refusal(facts, &predicted.after, service, *code).into());
@@ -90,6 +92,20 @@ pub(super) fn known_services<'f>(
     let what = format!("the effect on the services is unknown, because rgmanager {why}");
     let remedy = format!("run this {place}, or accept that with --force");
     Err(Finding::problem([facts.here()], what, remedy))
+}
+
+/// Other nodes whose `rgmanager` hangs, unless a change fences them. The forecast assumes that they
+/// do their jobs.
+pub(super) fn hanging(view: &ServiceView, changes: &[Change]) -> Vec<Finding> {
+    let finding = |id: &u32| {
+        let node = view.services.policies().name(*id);
+        let what = "the effect on the services is unknown, because rgmanager does not answer there";
+        let (kill, fence) = (hang_remedy("rgmanager", &node), Remedy::Fence(node.clone()));
+        let remedy = format!("{kill}; or {fence}; or accept that with --force");
+        Finding::problem([node], what, remedy)
+    };
+    let ids = view.services.unresponsive().iter();
+    ids.filter(|id| !changes.contains(&Change::Fence(**id))).map(finding).collect()
 }
 
 fn stranded(effect: &Effect) -> Finding {

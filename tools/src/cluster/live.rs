@@ -156,6 +156,25 @@ pub(super) fn describe(view: &ServiceView, name: &str) -> String {
     format!("{name} is {}: {}", view.condition(name).state, reason(view, name))
 }
 
+/// The same for the progress of a wait. A start or stop needs no further explanation.
+pub(super) fn progress(view: &ServiceView, name: &str) -> String {
+    let shown = view.condition(name);
+    let Some(owner) = shown.owner else { return describe(view, name) };
+    let (node, phase) =
+        (view.services.policies().name(owner), view.services.services()[name].phase);
+    if view.services.unresponsive().contains(&owner) {
+        format!("{name} is {} on {node}, where rgmanager does not answer", shown.state)
+    } else if view.services.remedy(name, &view.members).is_some() {
+        describe(view, name)
+    } else if phase == Phase::Starting {
+        format!("{name} is starting on {node}")
+    } else if phase == Phase::Stopping {
+        format!("{name} is stopping on {node}: {}", shown.why.replace('\n', "; "))
+    } else {
+        format!("{name} still runs on {node}")
+    }
+}
+
 /// Where a service or a clone runs, or else its state.
 pub(super) fn location(facts: &Facts, name: &str) -> String {
     let view = facts.services.as_ref().ok();

@@ -11,10 +11,13 @@ use super::command::{Checked, Detail, Plan, Step};
 use super::condition::Condition;
 use super::finding::Finding;
 use super::mode::{Mode, ModeChange};
-use super::{gate, live};
+use super::{gate, live, pacemaker};
 
 const RECOVERY: &str =
     "to continue, run the command again; cluster service show explains the services";
+
+/// Follows the result of a command that has no effect on Pacemaker.
+const ONLY_RGMANAGER: &str = " for rgmanager only";
 
 impl ModeChange {
     /// The step that makes the change; `None` if the configuration has it already.
@@ -90,13 +93,20 @@ pub(super) fn standby(
     let mut steps = Vec::from_iter(change.plan(cluster, facts.here())?);
     // The end of a standby only allows more.
     let effects = gate::check(cluster, facts, &[Change::Standby(node.id, on)], force || !on)?;
-    let mut findings = Vec::new();
     let mut result = format!("{name} is {}in standby", if on { "" } else { "not " });
+    let mut findings = Vec::new();
+    if let Some(objection) = on.then(|| pacemaker::standby(cluster, facts, node)).flatten() {
+        if !force {
+            return Err(objection.into());
+        }
+        findings.push(objection.into_warning());
+        result.push_str(ONLY_RGMANAGER);
+    }
     if let Ok(view) = &facts.services {
         let moving = if force { Vec::new() } else { gate::expected(&effects) };
         if steps.is_empty() && !force {
             steps = gate::await_earlier_run(facts);
-            findings = gate::failed_starts(facts, view);
+            findings.extend(gate::failed_starts(facts, view));
         }
         if !on {
             steps.extend(gate::await_running(moving));
@@ -123,7 +133,7 @@ pub(super) fn standby(
 pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Checked<Plan> {
     let set = ModeChange { mode: Mode::Maintenance, on }.plan(cluster, facts.here())?;
     // A service that is moving would stay stopped.
-    let waits = on && set.is_some() && facts.services.is_ok();
+    let (waits, ends) = (on && set.is_some() && facts.services.is_ok(), !on && set.is_some());
     let settled = waits.then_some(Step::Wait(Condition::Settled(Vec::new())));
     // Both changes are the way out of trouble, so the gate only predicts.
     let effects = gate::check(cluster, facts, &[Change::Maintenance(on)], true)?;
@@ -131,11 +141,20 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
         Some(set) => settled.into_iter().chain([set]).collect(),
         None => gate::await_earlier_run(facts),
     };
+    if let Some(view) = facts.services.as_ref().ok().filter(|view| ends && view.acting) {
+        let all = view.services.services().iter();
+        let running = all.filter(|(name, it)| live::is_running(view, name, it));
+        let running: Vec<String> = running.map(|(name, _)| name.clone()).collect();
+        steps.extend((!running.is_empty()).then_some(Step::Wait(Condition::Resumed(running))));
+    }
     steps.extend(gate::await_running(gate::expected(&effects)));
+    let findings = Vec::from_iter(pacemaker::maintenance(facts).filter(|_| on));
+    let scope = if findings.is_empty() { "" } else { ONLY_RGMANAGER };
     Ok(Plan {
         steps,
+        findings,
         effects,
-        result: format!("maintenance mode is {}", if on { "on" } else { "off" }),
+        result: format!("maintenance mode is {}{scope}", if on { "on" } else { "off" }),
         recovery: RECOVERY.to_owned(),
         detail: Detail::Waits,
         ..Plan::default()

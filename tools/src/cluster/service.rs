@@ -7,6 +7,7 @@ pub(super) mod hosts;
 pub(super) mod options;
 pub(super) mod plan;
 pub(super) mod promote;
+mod reload;
 pub(super) mod resource;
 pub(super) mod verbs;
 
@@ -14,7 +15,7 @@ use api::Operation;
 use confdb::{Handle, Tree};
 use serde_json::json;
 
-use self::options::ServiceCommand;
+use self::options::{Parts, ServiceCommand, Target};
 use self::plan::Service;
 use self::verbs::Verb;
 use super::command::{Checked, Plan, Status, Step};
@@ -54,6 +55,9 @@ impl Session<'_, '_, '_> {
                 return self.command(target.options.steps, |cluster, facts| {
                     promote::plan(cluster, facts, target, node)
                 });
+            }
+            ServiceCommand::Reload(Target { name, options }) => {
+                return self.command(options.steps, |_, facts| reload::plan(facts, name));
             }
             ServiceCommand::Move { target, node } => (target, Verb::Move(node.as_deref())),
             ServiceCommand::Enable(target) => (target, Verb::Enable),

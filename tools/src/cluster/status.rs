@@ -9,9 +9,10 @@ use std::io::{self, Write};
 
 use client::picture::{is_there, several};
 use client::{Connection, Error, Link};
-use health::access::{is_no_key, no_key_warning};
+use health::access::no_key_warning;
+use health::internal::{Code, CodedProblem, MoreFacts, headline, node_state};
 use health::nodes::has_failed;
-use health::{Facts, FencedNode, Headline, Kind, Problem, Service, Severity, Times, duration};
+use health::{Facts, FencedNode, Headline, Service, Severity, Times, duration};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
@@ -19,7 +20,7 @@ use serde_json::{Value, json};
 use super::inspect::is_disabled_at_boot;
 use super::source::{no_cluster, uses_corosync_conf};
 use super::{EXIT_PROBLEM, NAME, adopt, engine};
-use crate::cman::cluster_view::{ClusterView, problem_lines};
+use crate::cman::cluster_view::{ClusterView, Overview, problem_lines};
 use crate::cman::{Environment, local_time, top};
 use crate::loader;
 
@@ -31,21 +32,34 @@ const MAX_ROWS: usize = 4;
 
 const BY_PACEMAKER: &str = "not checked here; Pacemaker shows its state: crm_mon -1";
 
+const OF_PACEMAKER: &str = "those of Pacemaker are not checked here: crm_mon -1";
+
+/// The parts of the screen that the problems do not decide.
+#[derive(Clone, Copy, Default)]
+struct Screen {
+    /// Whether long lists are complete.
+    full: bool,
+    has_pacemaker: bool,
+}
+
 /// Prints the state. The exit status is 1 if something is wrong.
 pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8> {
     let socket = Environment::from_env().socket();
     let view = Connection::open(&socket, NAME)
-        .and_then(|mut daemon| ClusterView::with_problems(&mut daemon, &socket));
-    let (view, mut problems) = match view.or_else(|why| corosync().ok_or(why)) {
-        Ok((view, problems)) => (Some(view), problems),
-        Err(why) => (None, without_daemon(&why)),
+        .and_then(|mut daemon| Overview::query(&mut daemon, &socket));
+    let (view, mut problems, has_pacemaker) = match view.or_else(|why| corosync().ok_or(why)) {
+        Ok(Overview { view, problems, has_pacemaker }) => (Some(view), problems, has_pacemaker),
+        Err(why) => (None, without_daemon(&why), false),
     };
     problems.splice(..0, adopt::unfinished_here());
     if json {
         writeln!(out, "{}", object(view.as_ref(), &problems))?;
     } else {
         let (zone, now) = (TimeZone::system(), Timestamp::now().as_second());
-        out.write_all(text(view.as_ref(), &problems, full, &zone, now).as_bytes())?;
+        // Corosync does not list Pacemaker, and it may not have joined yet.
+        let has_pacemaker = has_pacemaker || engine::will_run(engine::PACEMAKER);
+        let screen = Screen { full, has_pacemaker };
+        out.write_all(text(view.as_ref(), &problems, screen, &zone, now).as_bytes())?;
         if !uses_corosync_conf(&loader::Environment::from_env()) && is_disabled_at_boot() {
             writeln!(
                 out,
@@ -53,41 +67,41 @@ pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8>
             )?;
         }
     }
-    Ok(if health::any_wrong(&problems) { EXIT_PROBLEM } else { 0 })
+    Ok(if works(&problems) { 0 } else { EXIT_PROBLEM })
+}
+
+fn works(problems: &[CodedProblem]) -> bool {
+    problems.iter().all(|it| it.severity >= Severity::Note)
 }
 
 /// The state of Corosync, unless it runs the example that Debian installs, which has one node.
-fn corosync() -> Option<(ClusterView, Vec<Problem>)> {
-    let is_cluster = |(view, _): &(ClusterView, _)| {
-        let status = &view.picture.status;
+fn corosync() -> Option<Overview> {
+    let is_cluster = |it: &Overview| {
+        let status = &it.view.picture.status;
         status.cluster != "debian" || uses_corosync_conf(&loader::Environment::from_env())
     };
-    ClusterView::corosync_with_problems().filter(is_cluster)
+    Overview::corosync().filter(is_cluster)
 }
 
-/// Whether Pacemaker takes the place of `rgmanager` and `fenced`.
-fn is_pacemaker_host() -> bool {
-    uses_corosync_conf(&loader::Environment::from_env()) && engine::will_run(engine::PACEMAKER)
-}
-
-fn without_daemon(why: &Error) -> Vec<Problem> {
+fn without_daemon(why: &Error) -> Vec<CodedProblem> {
     let (environment, why) = (loader::Environment::from_env(), why.to_string());
-    let mut problems = health::problems(&Facts { away: Some((&why, None)), ..Facts::default() });
+    let facts = Facts { away: Some((&why, None)), ..Facts::default() };
+    let mut problems = health::internal::problems(&facts, &MoreFacts::default());
     let is_node = environment.file().exists() || uses_corosync_conf(&environment);
     if !is_node && !environment.uses_directory() {
-        problems.iter_mut().for_each(|problem| problem.remedy = no_cluster());
+        problems.iter_mut().for_each(|it| it.problem.remedy = no_cluster());
     }
     problems
 }
 
-fn object(view: Option<&ClusterView>, problems: &[Problem]) -> Value {
+fn object(view: Option<&ClusterView>, problems: &[CodedProblem]) -> Value {
     let facts = view.map(ClusterView::facts).unwrap_or_default();
     let mut object = match view {
         Some(view) => top::object(view, problems),
         None => json!({ "problems": problems }),
     };
-    let Headline { severity, text, .. } = health::headline(&facts, problems);
-    object["works"] = (!health::any_wrong(problems)).into();
+    let Headline { severity, text, .. } = headline(&facts, problems);
+    object["works"] = works(problems).into();
     object["severity"] = json!(severity);
     object["headline"] = text.into();
     object
@@ -96,27 +110,27 @@ fn object(view: Option<&ClusterView>, problems: &[Problem]) -> Value {
 /// The whole screen. Without a view, it shows only the problems.
 fn text(
     view: Option<&ClusterView>,
-    problems: &[Problem],
-    full: bool,
+    problems: &[CodedProblem],
+    screen: Screen,
     zone: &TimeZone,
     now: i64,
 ) -> String {
     let facts = view.map(ClusterView::facts).unwrap_or_default();
-    let headline = health::headline(&facts, problems);
+    let headline = headline(&facts, problems);
     // A missing key is always shown with its remedy, however many other problems there are.
-    let (no_key, problems): (Vec<_>, Vec<_>) = problems.iter().partition(|it| is_no_key(it));
-    let (mut lines, mut more) = (Vec::new(), problems.into_iter().peekable());
-    match more.next_if(|_| headline.severity != Severity::Good) {
+    let (no_key, others): (Vec<_>, Vec<_>) = problems.iter().partition(|it| it.code == Code::NoKey);
+    let (mut lines, mut more) = (Vec::new(), others.into_iter().peekable());
+    match more.next_if(|_| headline.severity < Severity::Note) {
         Some(first) => lines.extend(problem_lines(first, now).into_iter().map(|line| line.text)),
         None => lines.push(format!("{:<7} {}", headline.severity.word(), headline.text)),
     }
-    if full {
+    if screen.full {
         lines.extend(more.by_ref().flat_map(|it| problem_lines(it, now)).map(|line| line.text));
     }
     for problem in more.clone().take(MAX_PROBLEMS) {
         lines.push(format!("{:<7} {}", problem.severity.word(), problem.headline(now)));
         // A service may wait for this device, and only its error message tells what to repair.
-        if problem.kind == Kind::FencingFailed {
+        if problem.code == Code::FencingFailed {
             lines.push(format!("        {}", problem.why));
         }
     }
@@ -131,11 +145,16 @@ fn text(
         let cluster = format!("{}, as {} sees it", status.cluster, status.me.name);
         lines.push(String::new());
         lines.extend(section("Cluster", vec![cluster]));
-        lines.extend(section("Services", services(view, &times, now)));
-        lines.extend(section("Nodes", nodes(view, &times, now, full)));
+        let is_beside = problems.iter().any(|it| it.code == Code::PacemakerUnchecked);
+        let has_own = view.managers.services.is_some() || is_beside || !screen.has_pacemaker;
+        let mut rows = if has_own { services(view, &times, now) } else { Vec::new() };
+        let others = if has_own { OF_PACEMAKER } else { BY_PACEMAKER };
+        rows.extend(screen.has_pacemaker.then(|| others.to_owned()));
+        lines.extend(section("Services", rows));
+        lines.extend(section("Nodes", nodes(view, problems, &times, now, screen.full)));
         lines.extend(section("Votes", vec![votes(view)]));
         lines.extend(section("Links", vec![links(view)]));
-        lines.extend(section("Fencing", fencing(view, zone)));
+        lines.extend(section("Fencing", fencing(view, screen, zone)));
     }
     lines.iter().map(|line| format!("{}\n", top::Line::new(line, false).text)).collect()
 }
@@ -171,9 +190,6 @@ fn rows(mut rows: Vec<(Severity, [String; 4])>, max: usize) -> Vec<String> {
 
 fn services(view: &ClusterView, times: &Times, now: i64) -> Vec<String> {
     let Some(services) = &view.managers.services else {
-        if is_pacemaker_host() {
-            return vec![BY_PACEMAKER.to_owned()];
-        }
         let state = if engine::will_run("rgmanager.service") {
             "does not answer yet"
         } else {
@@ -196,17 +212,32 @@ fn services(view: &ClusterView, times: &Times, now: i64) -> Vec<String> {
         let worst = parts.iter().min_by_key(|it| it.severity())?;
         let (severity, mut cells) = row(worst);
         if let Some(clone) = worst.clone_name() {
-            let running = parts.iter().filter(|it| it.is_running()).count();
-            (cells[0], cells[2]) = (clone.to_owned(), format!("{running} of {} run", parts.len()));
+            let running: Vec<&Service> = parts.iter().filter(|it| it.is_running()).collect();
+            // A clone that serves is not stopped, whatever its other instances do.
+            if let Some(first) = running.first().filter(|_| !worst.is_running()) {
+                if severity < Severity::Note {
+                    "degraded".clone_into(&mut cells[1]);
+                } else {
+                    cells = row(first).1;
+                }
+            }
+            let count = format!("{} of {} run", running.len(), parts.len());
+            (cells[0], cells[2]) = (clone.to_owned(), count);
         }
         Some((severity, cells))
     };
     rows(services.chunk_by(is_same_clone).filter_map(group).collect(), usize::MAX)
 }
 
-fn nodes(view: &ClusterView, times: &Times, now: i64, full: bool) -> Vec<String> {
+fn nodes(
+    view: &ClusterView,
+    problems: &[CodedProblem],
+    times: &Times,
+    now: i64,
+    full: bool,
+) -> Vec<String> {
     let row = |node: &client::Node| {
-        let (severity, state) = health::nodes::state(node);
+        let (severity, state) = node_state(node, problems);
         let since = node.joined.or_else(|| times.of_node(&node.name));
         let lasts = since.map(|since| duration(now - since)).unwrap_or_default();
         (severity, [node.name.clone(), state.to_owned(), lasts, String::new()])
@@ -256,11 +287,11 @@ fn links(view: &ClusterView) -> String {
     }
 }
 
-fn fencing(view: &ClusterView, zone: &TimeZone) -> Vec<String> {
+fn fencing(view: &ClusterView, screen: Screen, zone: &TimeZone) -> Vec<String> {
     let managers = &view.managers;
     let mut rows = Vec::new();
     match &managers.fencing {
-        None if is_pacemaker_host() => rows.push(BY_PACEMAKER.to_owned()),
+        None if screen.has_pacemaker => rows.push(BY_PACEMAKER.to_owned()),
         None => rows.push("fenced does not answer here".to_owned()),
         Some(nodes) => {
             let joined = nodes.iter().filter(|node| node.joined).count();

@@ -20,7 +20,7 @@ use super::edit::Editor;
 use super::execute::{FailedStep, write_command};
 use super::finding::{self, Finding, any_problem, list};
 use super::flags::StepOptions;
-use super::live::{describe, location};
+use super::live::{describe, location, progress};
 use super::mode::ModeChange;
 use super::outcome::{Outcome, UNCHANGED};
 use super::plan::{Action, HostTask, lines};
@@ -410,11 +410,23 @@ impl<'a> Steps<'a> {
                     let state = view.map(|view| format!(" ({})", describe(&view, name)));
                     format!("{}{}", gate::explain(*code), state.unwrap_or_default())
                 }
-                Err(why) => format!("rgmanager {why}"),
+                Err(why) => self.explain_missing_reply(name, why),
             };
             return Err(self.failure(format!("cannot {} {name}: {why}", verb(operation))));
         }
         Ok(())
+    }
+
+    /// The reply to a request comes after the agents have ended, so it may only be late.
+    fn explain_missing_reply(&self, service: &str, why: &Unknown) -> String {
+        let view = || self.cluster.facts().ok()?.services.ok();
+        match (*why == Unknown::NoReply).then(view).flatten() {
+            Some(view) => {
+                let (seconds, state) = (self.seconds, progress(&view, service));
+                format!("timed out after {seconds} s, and the request remains in effect: {state}")
+            }
+            None => format!("rgmanager {why}"),
+        }
     }
 
     /// Waits until `missing` returns `None`. Until then it returns what is missing.

@@ -22,7 +22,7 @@ use super::finding::{Finding, Level, list};
 use super::flags::{AbsenceOptions, Scope, StepOptions};
 use super::host_report::{Host, ReportRequest};
 use super::plan::{self, HostTask, join, witness};
-use super::{Session, collect, gate, live, node_names};
+use super::{Session, collect, gate, live, node_names, pacemaker};
 
 /// Waits until `fenced` and `rgmanager` have started, if they start with the cluster.
 const START_MANAGERS: &str = "systemctl start cman.target && if systemctl -q is-enabled rgmanager; \
@@ -61,6 +61,7 @@ pub(super) fn stop_all(cluster: &dyn Inspect, facts: &Facts, force: bool) -> Che
         let what = "this command does not stop it, and it may have quorum";
         plan.findings.push(Finding::warning(others, what, "if it runs, repeat the command there"));
     }
+    plan.findings.extend(pacemaker::stop(facts, &members));
     plan.steps.extend(UNITS.map(|unit| Step::run(&members, &stop(unit))));
     Ok(Plan { result: format!("the cluster is stopped on {}", list(&members)), ..plan })
 }
@@ -74,7 +75,7 @@ fn stop_services(cluster: &dyn Inspect, facts: &Facts, force: bool) -> Checked<P
         Err(unknown) if !force => return Err(unknown.into()),
         Ok(None) | Err(_) => return Ok(plan),
     };
-    let objections = gate::left_behind(view, None);
+    let objections = [gate::hanging(view, &[]), gate::left_behind(view, None)].concat();
     if !objections.is_empty() && !force {
         return Err(objections);
     }

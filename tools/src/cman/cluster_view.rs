@@ -6,6 +6,7 @@ use std::path::Path;
 use client::corosync::CorosyncState;
 use client::picture::Picture;
 use client::{Connection, Error, HistoryEvent};
+use health::internal::{CodedProblem, MoreFacts, without_codes};
 use health::{Facts, Problem, Severity};
 use jiff::Timestamp;
 
@@ -18,6 +19,34 @@ pub struct ClusterView {
     /// Recent changes of membership and quorum. Empty with a daemon of release 0.1.0.
     pub history: Vec<HistoryEvent>,
     pub managers: Managers,
+}
+
+/// A view with all problems.
+pub(crate) struct Overview {
+    pub(crate) view: ClusterView,
+    pub(crate) problems: Vec<CodedProblem>,
+    /// Whether a member is known to run Pacemaker.
+    pub(crate) has_pacemaker: bool,
+}
+
+impl Overview {
+    /// Queries the daemon at `socket`, and the managers.
+    pub(crate) fn query(daemon: &mut Connection, socket: &Path) -> Result<Self, Error> {
+        let facts = api::Facts::collect(daemon, &api::Managers::beside(socket))?;
+        let assessment = facts.assess(Timestamp::now().as_second());
+        let managers = Managers::of(&facts, &assessment, managers::warnings(daemon));
+        let problems = api::internal::problems(&assessment).to_vec();
+        let has_pacemaker = !api::internal::pacemaker_nodes(&facts).is_empty();
+        let view = ClusterView { picture: facts.picture, history: facts.history, managers };
+        Ok(Self { view, problems, has_pacemaker })
+    }
+
+    /// See [`ClusterView::corosync`].
+    pub(crate) fn corosync() -> Option<Self> {
+        let view = ClusterView::corosync()?;
+        let problems = health::internal::problems(&view.facts(), &MoreFacts::default());
+        Some(Self { view, problems, has_pacemaker: false })
+    }
 }
 
 impl ClusterView {
@@ -42,18 +71,13 @@ impl ClusterView {
         daemon: &mut Connection,
         socket: &Path,
     ) -> Result<(Self, Vec<Problem>), Error> {
-        let facts = api::Facts::collect(daemon, &api::Managers::beside(socket))?;
-        let assessment = facts.assess(Timestamp::now().as_second());
-        let managers = Managers::of(&facts, &assessment, managers::warnings(daemon));
-        Ok((Self { picture: facts.picture, history: facts.history, managers }, assessment.problems))
+        Overview::query(daemon, socket).map(|it| (it.view, without_codes(&it.problems)))
     }
 
     /// Like [`ClusterView::corosync`], with all problems.
     #[must_use]
     pub fn corosync_with_problems() -> Option<(Self, Vec<Problem>)> {
-        let view = Self::corosync()?;
-        let problems = health::problems(&view.facts());
-        Some((view, problems))
+        Overview::corosync().map(|it| (it.view, without_codes(&it.problems)))
     }
 
     /// The state of a host that runs Corosync, as far as its tools report it. `None` if it does

@@ -9,10 +9,12 @@ pub struct Line {
 }
 
 impl Line {
-    /// Replaces control characters and removes blanks at the end.
+    /// Replaces control characters, escapes those that reorder a line, and removes blanks at the
+    /// end.
     #[must_use]
     pub fn new(text: &str, trouble: bool) -> Self {
         let clean = |letter: char| if letter.is_control() { '\u{fffd}' } else { letter };
-        Self { text: text.trim_end().chars().map(clean).collect(), trouble }
+        let text: String = text.trim_end().chars().map(clean).collect();
+        Self { text: text::printable(&text).into_owned(), trouble }
     }
 }

@@ -10,12 +10,13 @@ use std::process::Command;
 
 use client::picture::{Picture, is_there};
 use client::{Node, NodeState};
+use health::internal::{CodedProblem, without_codes};
 use health::{Problem, Service, Severity};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
-use super::cluster_view::{ClusterView, problem_lines};
+use super::cluster_view::{ClusterView, Overview, problem_lines};
 use super::failure::Failure;
 pub use super::line::Line;
 use super::managers::FenceRecord;
@@ -37,14 +38,15 @@ pub(super) fn run(
     if !options.json && !options.once && io::stdout().is_terminal() {
         return Err(exec_cman_top(context));
     }
-    let (view, problems) = match context.connect() {
-        Ok(mut daemon) => ClusterView::with_problems(&mut daemon, &context.socket)?,
-        Err(why) => ClusterView::corosync_with_problems().ok_or(why)?,
+    let Overview { view, problems, .. } = match context.connect() {
+        Ok(mut daemon) => Overview::query(&mut daemon, &context.socket)?,
+        Err(why) => Overview::corosync().ok_or(why)?,
     };
     if options.json {
         return Ok(print_json(out, &object(&view, &problems))?);
     }
-    let shown = lines_with(&view, &problems, &context.zone, Timestamp::now().as_second());
+    let shown =
+        lines_with(&view, &without_codes(&problems), &context.zone, Timestamp::now().as_second());
     Ok(shown.iter().try_for_each(|line| writeln!(out, "{}", line.text))?)
 }
 
@@ -55,7 +57,7 @@ fn exec_cman_top(context: &Context) -> Failure {
     Failure::Message(format!("cannot start {}: {why}; --once does not need it", program.display()))
 }
 
-pub(crate) fn object(view: &ClusterView, problems: &[Problem]) -> Value {
+pub(crate) fn object(view: &ClusterView, problems: &[CodedProblem]) -> Value {
     let ClusterView { picture, managers, .. } = view;
     let path = |path: &client::Way| {
         json!({

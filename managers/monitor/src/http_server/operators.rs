@@ -97,7 +97,10 @@ fn unencrypted(server: &Server, visit: &Visit) -> String {
 
 async fn fields(body: Incoming) -> Option<Fields> {
     let body = Limited::new(body, MAX_FORM).collect().await.ok()?.to_bytes();
-    Some(parse(&body).into_owned().collect())
+    let mut fields: Fields = parse(&body).into_owned().collect();
+    let encoded = fields.remove(forms::ENCODED_FIELDS).unwrap_or_default();
+    fields.extend(parse(encoded.as_bytes()).into_owned());
+    Some(fields)
 }
 
 fn login_form(server: &Server, refusal: Option<&str>) -> Reply {

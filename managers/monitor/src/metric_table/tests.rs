@@ -1,6 +1,8 @@
 use std::collections::BTreeSet;
 use std::fs;
+use std::sync::Mutex;
 
+use health::internal::Code;
 use serde_json::json;
 
 use super::*;
@@ -27,16 +29,32 @@ fn metric_names_are_unique_and_valid() {
 /// `tests/regenerate` updates the table.
 #[test]
 fn documentation_has_the_metric_table() {
+    compare_table(&document());
+}
+
+#[test]
+fn documentation_has_the_codes() {
+    let row =
+        |code: Code| format!("| `{code}` | {} | {} |\n", code.severity().word(), code.meaning());
+    let names: BTreeSet<&str> = Code::all().map(Code::name).collect();
+    assert_eq!(names.len(), Code::all().count());
+    let rows: String = Code::all().map(row).collect();
+    compare_table(&format!("| code | level | meaning |\n|---|---|---|\n{rows}"));
+}
+
+/// Compares a table with the one in the page that has the same first line, or replaces that.
+fn compare_table(table: &str) {
+    static PAGE_LOCK: Mutex<()> = Mutex::new(());
+    let _alone = PAGE_LOCK.lock();
     let page = fs::read_to_string(PAGE).expect("the page is there");
-    let begin = page.find("| metric | labels | meaning |").expect("it has the table");
+    let begin = page.find(table.lines().next().unwrap()).expect("it has the table");
     let rest = &page[begin..];
     let end = begin + rest.find("\n\n").map_or(rest.len(), |end| end + 1);
-    let table = document();
     if std::env::var_os("REGENERATE").is_some() {
-        let text = [&page[..begin], table.as_str(), &page[end..]].concat();
+        let text = [&page[..begin], table, &page[end..]].concat();
         fs::write(PAGE, text).expect("the source tree is writable");
     } else {
-        assert!(page[begin..end] == table, "run tests/regenerate");
+        assert!(&page[begin..end] == table, "run tests/regenerate");
     }
 }
 

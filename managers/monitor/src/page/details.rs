@@ -13,6 +13,7 @@ use super::forms::form_page;
 use super::operator::{self, Permission};
 use super::{LocalTime, labelled};
 use crate::judgement::Judgement;
+use crate::service_events::is_due_to_start;
 use crate::state::ClusterState;
 use crate::task::Task;
 
@@ -42,6 +43,7 @@ pub(crate) fn render(
     let clone = policies.clones.get(name).map(|clone| &clone.instance);
     let policy = clone.or(policies.services.get(&first.name));
     let events = view.services.events().iter().rev().filter(|it| is_part(&it.service));
+    let events = events.filter(|it| !is_due_to_start(view, it));
     let content = html! {
         @for service in &parts {
             @if clone.is_some() { h2 { bdi { (service.name) } } }
@@ -49,16 +51,12 @@ pub(crate) fn render(
             (failures(view, &service.name, now))
             @if permission.is_operator() { (operator::buttons(&Task::for_service(view, service))) }
         }
-        h2 { "Resources" }
-        @if let Some(resources) = resources {
-            ul #resources { @for resource in resources { li { bdi { (resource) } } } }
-        } @else if *permission == Permission::Visitor {
-            p { a href="login" { "Log in" } " to see its addresses, units and other resources." }
-        } @else if *permission == Permission::Off {
-            p { "Unknown: only root can read them. On a node: cluster service list" }
-        } @else {
-            p { "Unknown: the configuration cannot be read now." }
+        @if clone.is_some() && permission.is_operator() {
+            h2 { "All instances" }
+            (operator::buttons(&Task::for_clone(view, name, &parts)))
         }
+        h2 { "Resources" }
+        (resource_list(resources, permission))
         @if let Some(policy) = policy { h2 { "Rules" } (rules(view, policy)) }
         @if clone.is_none() {
             h2 { "Nodes" }
@@ -87,6 +85,20 @@ pub(crate) fn render(
         p { a.button href="./" { "Back to the cluster" } }
     };
     Some(form_page(name, &content))
+}
+
+fn resource_list(resources: Option<&[String]>, permission: &Permission) -> Markup {
+    html! {
+        @if let Some(resources) = resources {
+            ul #resources { @for resource in resources { li { bdi { (resource) } } } }
+        } @else if *permission == Permission::Visitor {
+            p { a href="login" { "Log in" } " to see its units and other resources." }
+        } @else if *permission == Permission::Off {
+            p { "Unknown: only root can read them. On a node: cluster service list" }
+        } @else {
+            p { "Unknown: the configuration cannot be read now." }
+        }
+    }
 }
 
 fn failures(view: &ServiceView, name: &str, now: i64) -> Markup {

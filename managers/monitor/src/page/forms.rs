@@ -3,12 +3,16 @@
 
 use api::forecast::{Change, EffectKind, forecast};
 use api::{Operation, Phase};
+use form_urlencoded::Serializer;
 use maud::{DOCTYPE, Markup, html};
 use services::shell::control::View as ServiceView;
 
 use crate::action::{Action, targets};
 use crate::state::ClusterState;
 use crate::task::Task;
+
+/// The field of a form that contains the fields of its action, encoded as a query.
+pub(crate) const ENCODED_FIELDS: &str = "fields";
 
 /// A page with this title and content.
 pub(super) fn form_page(title: &str, content: &Markup) -> String {
@@ -63,10 +67,12 @@ pub fn question(state: &ClusterState, action: &Action) -> String {
 }
 
 pub(crate) fn question_of(state: &ClusterState, action: &Task) -> String {
+    let encoded = Serializer::new(String::new()).extend_pairs(action.fields()).finish();
     let content = html! {
         (consequences(state, action))
         form method="post" action="act" {
-            @for (name, value) in action.fields() { input type="hidden" name=(name) value=(value); }
+            // A browser would change the line breaks in the value of a field.
+            input type="hidden" name=(ENCODED_FIELDS) value=(encoded);
             @if let Task::Action(action) = action { (choice(state, action)) }
             button { (action.sentence()) }
             a href="./" { "Cancel" }

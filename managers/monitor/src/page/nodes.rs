@@ -4,6 +4,7 @@
 use client::Node;
 use client::picture::{Picture, is_there};
 use fence::shell::control::View;
+use health::internal::{CodedProblem, node_state};
 use health::{Service, Severity};
 use maud::{Markup, html};
 
@@ -12,12 +13,13 @@ use crate::state::ClusterState;
 use crate::task::Task;
 
 pub(super) fn section(
-    picture: &Picture,
     state: &ClusterState,
+    problems: &[CodedProblem],
     services: &[Service],
     clock: &LocalTime<'_>,
     acts: bool,
 ) -> Markup {
+    let Some(picture) = state.picture() else { return Markup::default() };
     let view = state.fencing();
     let action = |node| if acts { Task::for_node(state, node) } else { None };
     let has_paths = !picture.status.ways.is_empty();
@@ -43,7 +45,7 @@ pub(super) fn section(
                 tbody {
                     @for node in nodes {
                         tr {
-                            (identity(node, picture))
+                            (identity(node, picture, problems))
                             @if !services.is_empty() {
                                 td data-label="Services" { div { (hosted(node, state, services)) } }
                             }
@@ -64,9 +66,9 @@ pub(super) fn section(
     }
 }
 
-fn identity(node: &Node, picture: &Picture) -> Markup {
+fn identity(node: &Node, picture: &Picture, problems: &[CodedProblem]) -> Markup {
     let own = node.id == picture.status.me.id;
-    let (severity, state) = health::nodes::state(node);
+    let (severity, state) = node_state(node, problems);
     html! {
         th scope="row" {
             bdi { (node.name) } " " small { "id " (node.id) @if own { ", this node" } }

@@ -1,9 +1,12 @@
 //! The services as large tiles, those with a problem first. A clone has one tile, after the other
-//! services. Without quorum, a note says that the states are old.
+//! services, and a promotable one shares it with its primary. Without quorum, a note says that the
+//! states are old.
 
 use std::collections::BTreeMap;
 
-use api::internal::{Verdict, check_verdict, recent_restarts, restarts_text};
+use api::internal::{
+    Verdict, addresses, check_verdict, is_primary, recent_restarts, restarts_text,
+};
 use health::{Service, Severity, duration};
 use maud::{Markup, html};
 use services::shell::control::View;
@@ -32,14 +35,25 @@ pub(super) fn section(
     for service in &judgement.services {
         if let Some(clone) = service.clone_name() {
             clones.entry(clone).or_default().push(service);
-            continue;
         }
+    }
+    for service in judgement.services.iter().filter(|it| it.clone_name().is_none()) {
         let since = service.since(&judgement.times);
         let lasts = html! { time title=(clock.text(since)) { (duration(now - since)) } };
         let (reason, tasks) =
             (reason(service, explained, now - since), Task::for_service(view, service));
-        let (severity, failures) = failures(view, service, now);
-        let footer = html! { (failures) (operator::buttons(&offered(tasks))) };
+        let (mut severity, failures) = failures(view, service, now);
+        let short = service.name.strip_prefix("service:");
+        let clone = short.filter(|_| is_primary(&view.services, &service.name));
+        let clone = clone.and_then(|it| clones.remove_entry(format!("clone:{it}").as_str()));
+        let roles = clone.map(|(name, instances)| roles(view, service, name, &instances, now));
+        let (of_instances, roles) = roles.unwrap_or((Severity::Good, Markup::default()));
+        severity = severity.min(of_instances);
+        let addresses = addresses(&view.services, &service.name);
+        let footer = html! {
+            @if !addresses.is_empty() { p.addresses { bdi { (addresses.join(", ")) } } }
+            (roles) (failures) (operator::buttons(&offered(tasks)))
+        };
         tiles.push((severity, tile(service, severity, &lasts, reason, &footer)));
     }
     for (name, instances) in &clones {
@@ -60,6 +74,41 @@ pub(super) fn section(
             (operator::buttons(&offered(Vec::from_iter(Task::for_cluster(view)))))
         }
     }
+}
+
+/// The primary and the secondaries of a promotable clone, with their severity.
+fn roles(
+    view: &View,
+    primary: &Service,
+    clone: &str,
+    instances: &[&Service],
+    now: i64,
+) -> (Severity, Markup) {
+    let running = instances.iter().filter(|it| it.is_running() && it.owner != primary.owner);
+    let secondaries: Vec<&str> = running.filter_map(|it| it.owner.as_deref()).collect();
+    let is_alone = primary.is_running() && secondaries.is_empty();
+    let due = instances.iter().filter(|it| !view.services.is_due_later(&it.name));
+    let worst = due.map(|it| (failures(view, it, now), it)).min_by_key(|(it, _)| it.0);
+    let severity = worst.as_ref().map_or(Severity::Good, |(it, _)| it.0);
+    let lines = html! {
+        p {
+            @if let Some(node) = primary.owner.as_ref().filter(|_| primary.is_running()) {
+                "primary: " bdi { (node) } "; "
+            } @else {
+                "no primary; "
+            }
+            @if secondaries.is_empty() { "no secondary" }
+            @else { "secondary: " bdi { (secondaries.join(", ")) } }
+            " (" (details::link(clone)) ")"
+        }
+        @if let Some(((_, failures), instance)) = worst {
+            @if instance.severity() != Severity::Good {
+                p.why { bdi { (instance.name) } ": " (instance.summary) }
+            }
+            (failures)
+        }
+    };
+    (if is_alone { severity.min(Severity::Warning) } else { severity }, lines)
 }
 
 /// The tile of a clone, with its severity. The instances with a problem come first.

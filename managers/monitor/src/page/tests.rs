@@ -296,3 +296,53 @@ fn a_clone_has_one_tile_and_questions_name_the_other_services() {
     let page = details::render(&state, "vm:build", None, &operator, now).unwrap();
     assert!(page.contains("Unknown: the configuration cannot be read"), "{page}");
 }
+
+#[test]
+fn a_promotable_clone_has_one_tile_with_its_roles() {
+    use ::services::clones::ClonePolicy;
+    use ::services::policy::Policy;
+    use api::forecast::{Change, forecast};
+    let mut state = crate::state::tests::scenes::with_clone();
+    let mut change = |change: &dyn Fn(&ServiceView) -> Change| {
+        let view = state.services().unwrap();
+        let after = forecast(view, &[change(view)]).after;
+        let events = state.update_services(NOW, Some(after));
+        let page = shown(&state);
+        let tile = parts(&page)[1].split("<li").find(|it| it.contains("<bdi>db<")).unwrap();
+        assert!(!parts(&page)[1].contains("<h3><a href=\"service?name=clone%3Adb"), "{page}");
+        (tile.to_owned(), Vec::from_iter(events.into_iter().map(|it| it.text)))
+    };
+    let (tile, events) = change(&|view| {
+        let mut policy = view.services.policies().clone();
+        let primary = Policy { with: Some("clone:db".to_owned()), ..Policy::default() };
+        let primary = Some(("service:db".to_owned(), primary));
+        policy.clones.insert("clone:db".to_owned(), ClonePolicy { primary, ..Default::default() });
+        Change::Configure(Box::new(policy))
+    });
+    assert!(tile.contains("tile good") && tile.contains("primary: <bdi>iscsi"), "{tile}");
+    assert!(tile.contains("secondary: <bdi>iscsi"), "{tile}");
+    assert!(events.iter().any(|it| it.starts_with("service:db started")), "{events:?}");
+    assert!(!events.iter().any(|it| it.contains("stopped: it starts by itself")), "{events:?}");
+    let (tile, _) = change(&|_| Change::Standby(2, true));
+    assert!(tile.contains("tile warning") && tile.contains("no secondary"), "{tile}");
+}
+
+#[test]
+fn older_events_are_folded_and_older_versions_left_out() {
+    let mut state = ClusterState::default();
+    for version in 1..30 {
+        let seen = picture(|status, nodes| {
+            status.config_version = version;
+            if version % 2 == 0 {
+                loss(status, nodes);
+            }
+        });
+        let _ = state.update(NOW, seen, version == 1);
+    }
+    let page = shown(&state);
+    let (open, folded) =
+        page.split_once("id=\"events\"").unwrap().1.split_once("<details").unwrap();
+    assert_eq!(open.matches("<li").count(), OPEN_EVENTS, "{open}");
+    assert!(open.contains("version 29 ") && !page.contains("version 28 "), "{page}");
+    assert!(folded.contains("earlier events"), "{folded}");
+}

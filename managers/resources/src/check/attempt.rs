@@ -65,8 +65,8 @@ impl Check {
         }
     }
 
-    fn overdue(&self) -> CheckResult {
-        CheckResult::Failed(format!("no answer within {} s", self.timeout.as_secs_f64()))
+    const fn overdue(&self) -> CheckResult {
+        CheckResult::Overdue(self.timeout)
     }
 
     fn result_of(&self, outcome: &Outcome) -> CheckResult {

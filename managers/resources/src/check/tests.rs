@@ -111,7 +111,7 @@ async fn a_check_without_an_answer_has_failed() {
         "check_command command=\"sleep 100\"".to_owned(),
     ] {
         let result = attempt(&format!("{element} timeout=\"200ms\"")).await;
-        assert_eq!(result, failed("no answer within 0.2 s"), "{element}");
+        assert_eq!(result, CheckResult::Overdue(Duration::from_millis(200)), "{element}");
     }
 }
 

@@ -5,6 +5,7 @@
 //! and the metrics.
 
 use health::Remedy;
+use health::internal::{Precondition, Wait};
 use serde::{Deserialize, Serialize};
 
 use super::{Goal, LocalState, Phase, Service, Services};
@@ -12,8 +13,8 @@ use super::{Goal, LocalState, Phase, Service, Services};
 /// Recorded reason of a service in backoff after a start has failed on every node.
 pub(super) const NOT_STARTED: &str = "no node could start it";
 
-/// The event that a service waits for, and the command that causes it.
-type Wait = (String, Option<Remedy>);
+/// Prints a remedy for the tools of CMAN, or for `cluster`.
+pub(crate) type Dialect = fn(&Remedy) -> String;
 
 /// Explanation of the state of a service.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -68,7 +69,9 @@ impl Services {
         let Service { owner, last_owner, .. } = *service;
         let mut why = service.why.clone();
         let error = service.tried.values().find(|error| !error.is_empty());
-        if let Some(error) = error.filter(|_| why == NOT_STARTED) {
+        if let Some(error) =
+            error.filter(|_| (service.phase, service.goal) == (Phase::Idle, Goal::Pause))
+        {
             why = format!("{why}: {}", error.replace('\n', "; "));
         }
         let shown = Condition { state, number, owner, last_owner, why };
@@ -91,6 +94,10 @@ impl Services {
     /// Explains the state of a service. `members` are the ids of the cluster members.
     #[must_use]
     pub fn explain(&self, name: &str, members: &[u32]) -> Explanation {
+        self.explain_in(name, members, Remedy::for_cman)
+    }
+
+    fn explain_in(&self, name: &str, members: &[u32], dialect: Dialect) -> Explanation {
         let Some(service) = self.services.get(name) else { return Explanation::default() };
         let judged = self.judge(name);
         let only = self.policies.node_of(name);
@@ -103,29 +110,49 @@ impl Services {
             (self.policies.name(*id), why.map(text).unwrap_or_default())
         });
         let nodes = nodes.collect();
-        if let Some((waits, next)) = self.waits_for_consent(name) {
-            return Explanation { waits, nodes, next };
+        if let Some((wait, next)) = self.waits_for_consent(name) {
+            return Explanation { waits: wait.to_string(), nodes, next };
         }
         let free = judged.iter().find(|it| it.1.is_ok()).map(|it| it.0);
-        let (waits, next) = self.waits(name, free, members);
-        Explanation { waits, nodes, next: next.map(|it| it.for_cman()).unwrap_or_default() }
+        let wait = self.waits(name, free, members);
+        let next = wait.remedy.as_ref().map(dialect).unwrap_or_default();
+        Explanation { waits: wait.to_string(), nodes, next }
+    }
+
+    /// The event that a service waits for.
+    pub(crate) fn wait(&self, name: &str, members: &[u32]) -> Wait {
+        if let Some((wait, _)) = self.waits_for_consent(name) {
+            return wait;
+        }
+        let free = self.judge(name).into_iter().find(|it| it.1.is_ok()).map(|it| it.0);
+        self.waits(name, free, members)
     }
 
     /// The command that an operator should run next for a service, if one is needed. Only
     /// [`Services::explain`] has the command that consents to a promotion.
     #[must_use]
     pub fn remedy(&self, name: &str, members: &[u32]) -> Option<Remedy> {
-        let free = self.judge(name).into_iter().find(|it| it.1.is_ok()).map(|it| it.0);
-        self.waits(name, free, members).1.filter(|_| self.waits_for_consent(name).is_none())
+        self.wait(name, members).remedy
     }
 
     /// The services as [`health`] judges them.
     #[must_use]
     pub fn facts(&self, members: &[u32], acting: bool) -> Vec<health::Service> {
+        self.facts_in(members, acting, Remedy::for_cman)
+    }
+
+    pub(crate) fn facts_in(
+        &self,
+        members: &[u32],
+        acting: bool,
+        dialect: Dialect,
+    ) -> Vec<health::Service> {
         let named = |id: Option<u32>| id.map(|id| self.policies.name(id));
         let facts = |(name, service): (&String, &Service)| {
             let shown = self.condition(name, members, acting);
-            let Explanation { waits, next, .. } = self.explain(name, members);
+            let explained = self.explain_in(name, members, dialect);
+            let summary = self.summarize(name, shown.why.clone(), &explained);
+            let Explanation { waits, next, .. } = explained;
             // Otherwise the maintenance mode is reported once, with the command that ends it.
             let has_next = service.frozen || !self.policies.maintenance;
             health::Service {
@@ -138,7 +165,7 @@ impl Services {
                 reason: shown.why,
                 waits_for: waits,
                 next: if has_next { next } else { String::new() },
-                summary: self.summary(name, members, acting),
+                summary,
                 frozen: service.frozen,
                 unanswered: service.unanswered.clone(),
                 unanswered_since: i64::try_from(service.unanswered_since).unwrap_or_default(),
@@ -161,8 +188,12 @@ impl Services {
     /// next command if an operator must act.
     #[must_use]
     pub fn summary(&self, name: &str, members: &[u32], acting: bool) -> String {
-        let mut text = self.condition(name, members, acting).why;
-        let Explanation { waits, next, .. } = self.explain(name, members);
+        let why = self.condition(name, members, acting).why;
+        self.summarize(name, why, &self.explain(name, members))
+    }
+
+    fn summarize(&self, name: &str, mut text: String, explained: &Explanation) -> String {
+        let Explanation { waits, next, .. } = explained;
         if !waits.is_empty() {
             text.push_str(&format!("; waits for {waits}"));
         }
@@ -180,20 +211,17 @@ impl Services {
     }
 
     fn waits(&self, name: &str, free: Option<u32>, members: &[u32]) -> Wait {
-        let Some(service) = self.services.get(name) else { return Default::default() };
+        let Some(service) = self.services.get(name) else { return Wait::default() };
         let owner = service.owner.map(|owner| (owner, self.policies.name(owner)));
-        let plain = |text: &str| (text.to_owned(), None);
+        let plain = |text: &str| Wait::new(text, None);
         if service.frozen {
-            return (
-                "the operator who froze it".to_owned(),
-                Some(Remedy::Unfreeze(name.to_owned())),
-            );
+            return Wait::new("the operator who froze it", Some(Remedy::Unfreeze(name.to_owned())));
         }
         let is_lost = owner.as_ref().is_some_and(|(id, _)| !self.present.contains_key(id));
         if self.policies.maintenance {
             let waits = is_lost || service.phase != Phase::Started;
             let event = if waits { "the end of the maintenance mode" } else { "" };
-            return (event.to_owned(), Some(Remedy::EndMaintenance));
+            return Wait::new(event, Some(Remedy::EndMaintenance));
         }
         if let Some((id, node)) = &owner
             && !self.present.contains_key(id)
@@ -205,14 +233,14 @@ impl Services {
                 let looking = self.nodes.iter().filter(|(_, node)| node.here);
                 let looking = looking.filter(|(id, _)| !service.looked.contains(id));
                 let names: Vec<String> = looking.map(|(id, _)| self.policies.name(*id)).collect();
-                (format!("{} still look whether it runs there", names.join(", ")), None)
+                Wait::new(format!("{} still look whether it runs there", names.join(", ")), None)
             }
-            (Phase::Idle, Goal::Off) => (String::new(), self.enabling(name, members)),
+            (Phase::Idle, Goal::Off) => Wait::new("", self.enabling(name, members)),
             (Phase::Idle, Goal::Rest) => {
-                ("a node that comes or goes".to_owned(), self.enabling(name, members))
+                Wait::new("a node that comes or goes", self.enabling(name, members))
             }
-            (Phase::Idle, Goal::Pause) => (
-                "another try, in a minute or when a node comes or goes".to_owned(),
+            (Phase::Idle, Goal::Pause) => Wait::new(
+                "another try, in a minute or when a node comes or goes",
                 self.enabling(name, members),
             ),
             (Phase::Idle, Goal::Run) => self.waits_to_start(name, free, members),
@@ -221,19 +249,19 @@ impl Services {
                 let words = self.nodes.get(&id).map_or("", |node| node.words.as_str());
                 let failed = if words.is_empty() { "" } else { ", which fails: " };
                 let text = format!("{node} to be fenced, since it could not be stopped there");
-                (format!("{text}{failed}{words}"), Some(Remedy::Fence(node)))
+                Wait::new(format!("{text}{failed}{words}"), Some(Remedy::Fence(node)))
             }
             (Phase::Starting, _) => plain("its agents, which start it"),
             (Phase::Stopping, _) => plain("its agents, which stop it"),
             (Phase::Started, _) if self.forbidden(name).is_some() => {
                 let node = owner.unwrap_or_default().1;
                 let event = "another node that may run it";
-                (format!("{event}, since the configuration forbids {node}"), None)
+                Wait::new(format!("{event}, since the configuration forbids {node}"), None)
             }
             (Phase::Started, _) => plain(""),
             (Phase::Failed, _) => {
                 let node = owner.unwrap_or_default().1;
-                (
+                Wait::new(
                     format!("somebody who makes sure that nothing of it runs on {node}"),
                     Some(Remedy::Recover(name.to_owned())),
                 )
@@ -243,10 +271,10 @@ impl Services {
 
     fn waits_to_start(&self, name: &str, free: Option<u32>, members: &[u32]) -> Wait {
         if let Some(event) = self.absence(name) {
-            return (event, None);
+            return Wait::new(event, None);
         }
         if let Some(instance) = self.awaited_instance(name, &self.judge(name)) {
-            return (format!("{instance}, on the node that it prefers"), None);
+            return Wait::new(format!("{instance}, on the node that it prefers"), None);
         }
         if let Some(needed) = self.lacks(name) {
             let missing = if !self.providers(needed).is_empty() {
@@ -256,10 +284,13 @@ impl Services {
             } else {
                 " and which is not in cluster.conf"
             };
-            return (format!("{needed}, which it needs{missing}"), self.enabling(name, members));
+            return Wait::new(
+                format!("{needed}, which it needs{missing}"),
+                self.enabling(name, members),
+            );
         }
         let Some(free) = free else {
-            return ("a node that may run it".to_owned(), None);
+            return Wait::new("a node that may run it", None);
         };
         let doubts = self.doubts(name, free);
         let lost = doubts.iter().find(|id| !self.present.contains_key(id));
@@ -274,7 +305,7 @@ impl Services {
             )
         };
         let doing = if doubts.iter().any(|id| stuck(&id)) { "stop it" } else { "look" };
-        (format!("{} to {doing}", names.join(", ")), None)
+        Wait::new(format!("{} to {doing}", names.join(", ")), None)
     }
 
     /// Command that enables a service. As long as a service that it needs is not running,
@@ -300,20 +331,17 @@ impl Services {
         if members.contains(&id) {
             let text =
                 format!("the resource manager of {node}: what runs there is not looked after");
-            return (text, Some(Remedy::StartManager(node.to_owned())));
+            return Wait::new(text, Some(Remedy::StartManager(node.to_owned())));
         }
         let fenced = self.policies.nodes.get(&id).is_some_and(|node| node.fenced);
         let how = if fenced { "the cluster fences it" } else { "it has no fence method" };
-        (
-            format!(
-                "proof that {node} has stopped, where it may still run; {how}; once you have made \
-                 sure that it is off"
-            ),
-            // The fence domain still contains a node that was removed from the configuration.
-            match self.policies.nodes.get(&id) {
-                Some(node) => Some(Remedy::Confirm(node.name.clone())),
-                None => Some(Remedy::Confirm(id.to_string())),
-            },
-        )
+        // The fence domain still contains a node that was removed from the configuration.
+        let name =
+            self.policies.nodes.get(&id).map_or_else(|| id.to_string(), |it| it.name.clone());
+        Wait {
+            event: format!("proof that {node} has stopped, where it may still run; {how}"),
+            precondition: Some(Precondition::NodeIsOff),
+            remedy: Some(Remedy::Confirm(name)),
+        }
     }
 }

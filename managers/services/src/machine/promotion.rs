@@ -6,10 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use common::replica::common_rules;
-use health::internal::ACCEPT_LOSS;
+use health::internal::{Precondition, Wait};
 use serde::{Deserialize, Deserializer, Serialize};
 use text::quote;
 
+use super::changes::ChangeReport;
 use super::recovery::HealthReport;
 use super::{
     Command, Goal, Job, LocalState, Operation, Phase, RULES_4, Request, Service, Services,
@@ -29,6 +30,8 @@ pub enum Message {
     Report(String, Report),
     /// The health of this service on the sender, and the Unix time.
     Health(String, HealthReport, u64),
+    /// The new definitions that the sender applies, and the Unix time.
+    Changes(ChangeReport, u64),
     #[serde(untagged)]
     Command(Command),
 }
@@ -45,7 +48,12 @@ impl<'de> Deserialize<'de> for Message {
             (None, Some(fields)) => {
                 Deserialize::deserialize(fields).map(|(name, it, at)| Self::Health(name, it, at))
             }
-            (None, None) => Command::deserialize(&value).map(Self::Command),
+            (None, None) => match value.get("changes") {
+                Some(fields) => {
+                    Deserialize::deserialize(fields).map(|(it, at)| Self::Changes(it, at))
+                }
+                None => Command::deserialize(&value).map(Self::Command),
+            },
         };
         message.map_err(serde::de::Error::custom)
     }
@@ -57,6 +65,7 @@ impl Services {
         match message {
             Message::Command(command) => self.on_command(from, command),
             Message::Health(name, report, at) => self.on_health(from, &name, report, at),
+            Message::Changes(report, at) => self.on_changes(from, report, at),
             Message::Report(name, report) => {
                 let evidence = self.evidence.entry(name.clone()).or_default();
                 let had_veto = evidence.reports.get(&from).is_some_and(|it| it.veto.is_some());
@@ -210,7 +219,7 @@ impl Services {
     }
 
     /// The wait of a primary that only an operator's consent can start now, and the command for it.
-    pub(super) fn waits_for_consent(&self, name: &str) -> Option<(String, String)> {
+    pub(super) fn waits_for_consent(&self, name: &str) -> Option<(Wait, String)> {
         let evidence = self.evidence.get(name).filter(|_| !self.is_held(name))?;
         let is_due = |it: &&Service| matches!(it.goal, Goal::Run | Goal::Pause);
         self.services.get(name).filter(is_due).filter(|it| it.phase == Phase::Idle)?;
@@ -226,8 +235,9 @@ impl Services {
         let best = evidence.best(held.keys().copied())?;
         let node = self.policies.name(best);
         let event = "an instance that is known to have the newest data";
-        let waits = format!("{event} ({node}: {}); {ACCEPT_LOSS}", held[&best]);
-        Some((waits, format!("cluster service promote {} {}", quote(name), quote(&node))))
+        let event = format!("{event} ({node}: {})", held[&best]);
+        let wait = Wait { event, precondition: Some(Precondition::LossIsAccepted), remedy: None };
+        Some((wait, format!("cluster service promote {} {}", quote(name), quote(&node))))
     }
 
     /// Whether the managers are about to report evidence on which a primary waits.
@@ -306,6 +316,7 @@ fn messages_with_node_ids_as_keys_are_decoded() {
     for message in [
         Message::Command(Command::Configure(Box::new(policy), 7)),
         Message::Health("service:db".to_owned(), HealthReport::Checks(None), 7),
+        Message::Changes(ChangeReport { version: 2, services: ["vm:a".to_owned()].into() }, 7),
         Message::Report("service:db".to_owned(), Report { record, confirmed, ..Report::default() }),
     ] {
         let json = serde_json::to_vec(&message).expect("it can be serialised");

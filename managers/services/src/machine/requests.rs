@@ -62,6 +62,24 @@ impl Services {
         }
     }
 
+    /// Applies [`Operation::Stop`] to many services for a forecast, and returns the first refusal.
+    /// Requests would wait for their replies, and each command would examine all of them.
+    pub(crate) fn assume_stops<'n>(
+        &mut self,
+        names: impl Iterator<Item = &'n String>,
+    ) -> Option<(String, Code)> {
+        let mut refusal = None;
+        for name in names {
+            let is_held = self.is_held(name);
+            let decided = if is_held { Err(Code::Frozen) } else { self.rest(name, Goal::Rest) };
+            let code = decided.err().filter(|code| *code != Code::Success);
+            refusal = refusal.or_else(|| Some((name.clone(), code?)));
+            self.touch(name);
+        }
+        self.settle();
+        refusal
+    }
+
     fn freeze(&mut self, name: &str, frozen: bool) -> Code {
         let Some(service) = self.services.get_mut(name) else { return Code::NoService };
         if frozen && !matches!(service.phase, Phase::Idle | Phase::Started) {

@@ -36,6 +36,8 @@ struct Checked {
     gateway: Running,
     /// The `others` while the service runs here, with its generation.
     server: Option<(u64, Running)>,
+    /// The timeout of one of them that got no answer when they last ran.
+    hang: Option<Duration>,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -49,15 +51,18 @@ struct Definition {
 
 /// Checks that run until this is dropped.
 struct Running {
-    verdicts: Vec<watch::Receiver<Verdict>>,
+    verdicts: Vec<watch::Receiver<Finding>>,
     _tasks: JoinSet<()>,
 }
+
+/// The verdict of a check, and its timeout if it fails for lack of an answer.
+type Finding = (Verdict, Option<Duration>);
 
 impl Running {
     fn start(checks: &[Definition], generation: u64, changed: &Arc<Notify>) -> Self {
         let (mut tasks, mut verdicts) = (JoinSet::new(), Vec::new());
         for it in checks.iter().cloned() {
-            let (sender, receiver) = watch::channel(Verdict::Pending);
+            let (sender, receiver) = watch::channel((Verdict::Pending, None));
             verdicts.push(receiver);
             tasks.spawn(run(it, generation, sender, Arc::clone(changed)));
         }
@@ -65,27 +70,40 @@ impl Running {
     }
 
     fn verdict(&self) -> Verdict {
-        self.verdicts.iter().map(|it| it.borrow().clone()).max().unwrap_or(Verdict::Passes)
+        self.verdicts.iter().map(|it| it.borrow().0.clone()).max().unwrap_or(Verdict::Passes)
+    }
+
+    fn hang(&self) -> Option<Duration> {
+        self.verdicts.iter().filter_map(|it| it.borrow().1).max()
     }
 }
 
-async fn run(it: Definition, generation: u64, to: watch::Sender<Verdict>, changed: Arc<Notify>) {
+async fn run(it: Definition, generation: u64, to: watch::Sender<Finding>, changed: Arc<Notify>) {
     let mut is_new = it.added_in == Some(generation);
     let text = |why: String| format!("{}: {}", it.id, shorten(why).replace('\n', "; "));
     let mut report = |result: Option<CheckResult>| {
         is_new &= result != Some(CheckResult::Passed);
+        let fails = |why: String| {
+            if is_new {
+                Verdict::Unknown(format!("{}; it is new, and has never passed", text(why)))
+            } else {
+                Verdict::Fails(text(why))
+            }
+        };
+        let mut hang = None;
         let verdict = match result {
             None => Verdict::Pending,
             Some(CheckResult::Passed) => Verdict::Passes,
-            Some(CheckResult::Failed(why)) if is_new => {
-                Verdict::Unknown(format!("{}; it is new, and has never passed", text(why)))
+            Some(CheckResult::Failed(why)) => fails(why),
+            Some(CheckResult::Overdue(timeout)) => {
+                hang = Some(timeout).filter(|_| !is_new);
+                fails(format!("no answer within {} s", timeout.as_secs_f64()))
             }
-            Some(CheckResult::Failed(why)) => Verdict::Fails(text(why)),
             Some(CheckResult::Unknown(why)) => Verdict::Unknown(text(why)),
         };
         // The first reason stays: the output of a command may differ each time.
-        if std::mem::discriminant(&*to.borrow()) != std::mem::discriminant(&verdict) {
-            to.send_replace(verdict);
+        if std::mem::discriminant(&to.borrow().0) != std::mem::discriminant(&verdict) {
+            to.send_replace((verdict, hang));
             changed.notify_one();
         }
     };
@@ -104,6 +122,11 @@ impl Checks {
     /// The services that have checks.
     pub(super) fn names(&self) -> impl Iterator<Item = &String> {
         self.services.keys()
+    }
+
+    /// The timeout of a check that has got no answer from a service, for the job that follows.
+    pub(super) fn take_hang(&mut self, name: &str) -> Option<Duration> {
+        self.services.get_mut(name)?.hang.take()
     }
 
     /// Waits until the result of a check changes.
@@ -163,7 +186,8 @@ impl Checks {
             return None;
         }
         let gateway = Running::start(&gateways, 0, &self.changed);
-        Some(Checked { definition: Arc::clone(definition), others, gateway, server: None })
+        let definition = Arc::clone(definition);
+        Some(Checked { definition, others, gateway, server: None, hang: None })
     }
 
     /// Starts and ends checks, and returns the reports that the state lacks. `state` is `None`
@@ -190,6 +214,9 @@ impl Checks {
             if it.server.as_ref().map(|(generation, _)| *generation) != generation {
                 it.server =
                     generation.map(|at| (at, Running::start(&it.others, at, &self.changed)));
+            }
+            if let Some((_, running)) = &it.server {
+                it.hang = running.hang();
             }
             let server = it.server.as_ref().map(|(at, running)| (*at, running.verdict()));
             if matches!(server, Some((_, Verdict::Passes))) {

@@ -5,8 +5,8 @@
 //! lists the resources to probe.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use resources::delta::Delta;
@@ -52,8 +52,10 @@ pub(super) struct Jobs {
     /// Whether the cluster is in maintenance mode: running services are only checked.
     maintenance: Arc<AtomicBool>,
     clone_locks: CloneLocks,
-    /// Services with a job that applies a new definition. The job holds the value until it has.
-    changes: BTreeMap<String, Weak<()>>,
+    /// Services whose last job applies a new definition, and whether it has succeeded in that.
+    changes: BTreeMap<String, Arc<AtomicBool>>,
+    /// Services that the last configuration has changed while parts of them may have been running.
+    redefined: BTreeSet<String>,
 }
 
 /// Notifications for the manager.
@@ -91,6 +93,7 @@ impl Jobs {
             maintenance: Arc::default(),
             clone_locks: CloneLocks::default(),
             changes: BTreeMap::new(),
+            redefined: BTreeSet::new(),
         }
     }
 
@@ -99,9 +102,31 @@ impl Jobs {
         &self.services
     }
 
+    /// The addresses of the configured services that have some.
+    pub(super) fn addresses(&self) -> BTreeMap<String, Vec<String>> {
+        let of = |(name, service): (&String, &Arc<Service>)| {
+            let addresses = service.root.all().into_iter().filter(|it| it.kind == "ip");
+            let addresses: Vec<String> = addresses.map(|it| it.name.clone()).collect();
+            (!addresses.is_empty()).then(|| (name.clone(), addresses))
+        };
+        self.services.iter().filter_map(of).collect()
+    }
+
     /// Whether resources of a running service may restart, because its definition has changed.
     pub(super) fn is_changing(&self, name: &str) -> bool {
-        self.changes.get(name).is_some_and(|it| it.strong_count() > 0)
+        self.changes.get(name).is_some_and(|is_done| !is_done.load(Ordering::Relaxed))
+    }
+
+    /// The services whose new definitions are being applied, or have to be.
+    pub(super) fn unchanged(&self) -> impl Iterator<Item = &String> {
+        let changing = self.changes.keys().filter(|name| self.is_changing(name));
+        changing.chain(self.redefined.iter().filter(|name| self.definitions_of(name).is_some()))
+    }
+
+    /// The definition in use and the configured one, if they differ.
+    fn definitions_of(&self, name: &str) -> Option<(&Arc<Service>, &Arc<Service>)> {
+        let (old, new) = (self.had.get(name)?.first()?, self.services.get(name)?);
+        (!Arc::ptr_eq(old, new) && old.root != new.root).then_some((old, new))
     }
 
     pub(super) fn shared(&self) -> &Shared {
@@ -113,8 +138,10 @@ impl Jobs {
         self.maintenance.store(on, Ordering::Relaxed);
     }
 
-    /// Starts a job. `ran` is whether the service ran until now, here or on another node.
-    pub(super) fn run(&mut self, name: &str, job: Job, ran: bool) {
+    /// Starts a job. `ran` is whether the service ran until now, here or on another node. `hang` is
+    /// the timeout of a health check that has got no answer from it.
+    pub(super) fn run(&mut self, name: &str, job: Job, ran: bool, hang: Option<Duration>) {
+        self.changes.remove(name);
         if job == Job::Watch && self.change(name) {
             return;
         }
@@ -144,7 +171,7 @@ impl Jobs {
                 Job::Start => started(&runner.start(&service).await),
                 Job::Stop => match demote(&runner, &primaries).await {
                     Some(words) => Outcome::NotStopped(words),
-                    None => stop(&runner, &all).await,
+                    None => stop(&runner, &all, hang).await,
                 },
                 Job::Watch => watch(&runner, &service, &maintenance, &journal, &reports).await,
             }
@@ -204,6 +231,7 @@ impl Jobs {
     /// Aborts a job. Its result is discarded.
     pub(super) fn abort(&mut self, name: &str) {
         self.pending.remove(name);
+        self.changes.remove(name);
         if let Some(work) = self.works.get_mut(name) {
             work.handle.abort();
             work.number = 0;
@@ -270,6 +298,8 @@ impl Jobs {
                 Some(_) => {}
             }
         }
+        let redefined = self.had.keys().filter(|name| self.definitions_of(name).is_some());
+        self.redefined = redefined.cloned().collect();
         self.restore_triggers();
         let watched = |(name, work): (&String, &Work)| {
             (work.job == Job::Watch && work.number > 0).then(|| name.clone())
@@ -282,7 +312,7 @@ impl Jobs {
         let (ready, pending) = waited.into_iter().partition(|(name, _)| known(name));
         self.pending = pending;
         let ready: BTreeMap<String, Job> = ready;
-        ready.iter().for_each(|(name, job)| self.run(name, *job, false));
+        ready.iter().for_each(|(name, job)| self.run(name, *job, false, None));
     }
 
     /// Adds definitions that earlier managers of this node have used, the newest ones first. Parts
@@ -299,11 +329,9 @@ impl Jobs {
     /// Applies a changed definition to a running service, and watches it. Returns `false` if there
     /// is no change, or the cluster is in maintenance mode. It is applied afterwards then.
     fn change(&mut self, name: &str) -> bool {
-        let old = self.had.get(name).and_then(|had| had.first()).cloned();
-        let (Some(old), Some(new)) = (old, self.services.get(name).cloned()) else { return false };
-        if old.root == new.root || self.maintenance.load(Ordering::Relaxed) {
-            return false;
-        }
+        let is_held = self.maintenance.load(Ordering::Relaxed);
+        let Some((old, new)) = self.definitions_of(name).filter(|_| !is_held) else { return false };
+        let (old, new) = (Arc::clone(old), Arc::clone(new));
         self.had(name, &new);
         let (runner, journal) = (Arc::clone(&self.runner), self.journal.clone());
         let (reports, maintenance) = (self.reports.0.clone(), Arc::clone(&self.maintenance));
@@ -311,16 +339,17 @@ impl Jobs {
         let locked = self.clone_locks.queue(&new);
         let stops = !Delta::between(&Layout::new(&old.root), &Layout::new(&new.root)).is_quiet();
         let primaries = if stops { self.primaries(&old) } else { Vec::new() };
-        let changing = Arc::new(());
-        self.changes.retain(|_, it| it.strong_count() > 0);
-        self.changes.insert(name.to_owned(), Arc::downgrade(&changing));
+        let is_done = Arc::<AtomicBool>::default();
+        self.changes.insert(name.to_owned(), Arc::clone(&is_done));
         self.spawn(name, Job::Watch, async move {
             let alone = locked.await;
             if let Some(words) = demote(&runner, &primaries).await {
                 return Outcome::Broken(words);
             }
             let applied = runner.apply(&old, &new).await;
-            drop((alone, changing));
+            drop(alone);
+            // After a failure, the service does not count as running before its recovery.
+            is_done.store(applied.outcome.is_good(), Ordering::Relaxed);
             // A full queue wakes the manager too.
             let _ = reports.try_send(News::Applied);
             journal.log_service(&new.name, &applied.delta.to_string());
@@ -389,9 +418,9 @@ fn started(came: &Came) -> Outcome {
 }
 
 /// Stops the service with all definitions that it may have been started with.
-async fn stop(runner: &Runner, all: &[Arc<Service>]) -> Outcome {
+async fn stop(runner: &Runner, all: &[Arc<Service>], hang: Option<Duration>) -> Outcome {
     for service in all {
-        if let Some(words) = broken(&runner.stop(service).await) {
+        if let Some(words) = broken(&resources::internal::stop(runner, service, hang).await) {
             return Outcome::NotStopped(host_name::quote_own(&words));
         }
     }

@@ -82,7 +82,8 @@ fn dropped(before: &Services, after: &Services, last: u64) -> Vec<Event> {
 pub(crate) fn text(services: &Services, event: &Event) -> String {
     let Event { service, state, node, why, .. } = event;
     let node = node.map_or_else(String::new, |node| {
-        let runs = ["starting", "started", "stopping", "failed"].contains(&state.as_str());
+        let runs =
+            ["starting", "started", "changing", "stopping", "failed"].contains(&state.as_str());
         let word = if runs { "on" } else { "(last on" };
         format!(" {word} {}{}", services.policies().name(node), if runs { "" } else { ")" })
     });

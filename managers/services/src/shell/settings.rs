@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use client::Error;
+use client::tasks::Daemon;
 use confdb::cluster::modes::Modes;
 use confdb::tree::{Handle, Tree};
 use fence::plan::Plan as FencePlan;
@@ -30,6 +32,17 @@ impl Text {
     pub(super) fn former(text: Vec<u8>, me: &client::Node) -> Self {
         Self { version: 0, text, me: me.id, nodes: vec![(me.id, me.name.clone())], contest: false }
     }
+}
+
+/// Reads the active configuration of the cluster.
+pub(super) async fn text(daemon: &Daemon) -> Result<Text, Error> {
+    let ask = |daemon: &mut client::Connection| {
+        let (running, status, nodes) = (daemon.running()?, daemon.status()?, daemon.nodes()?);
+        let nodes = nodes.into_iter().map(|node| (node.id, node.name)).collect();
+        let (version, contest) = (status.config_version, status.two_node);
+        Ok(Text { version, text: running.text.to_vec(), me: status.me.id, nodes, contest })
+    };
+    daemon.ask(ask).await
 }
 
 /// Parsed configuration.

@@ -13,7 +13,7 @@ use fence::tools::HostPaths;
 use lexopt::prelude::*;
 
 use super::clones::selects;
-use super::{full_name, show, xml};
+use super::{full_name, problems, show, xml};
 use crate::shell::control::{Answer, Asker, ControlRequest, View};
 
 const USAGE: &str = "\
@@ -59,6 +59,8 @@ pub(super) struct ClusterView {
     pub(super) device: Option<(String, bool)>,
     /// `None` if `rgmanager` is not running on this node.
     pub(super) view: Option<View>,
+    /// Those of `cluster status --json`. `None` if they are unknown.
+    pub(super) problems: Option<Vec<serde_json::Value>>,
 }
 
 /// Runs the program and returns its exit status.
@@ -162,7 +164,8 @@ fn execute(
             }
             Some(_) | None => None,
         };
-        let code = once(options, &ClusterView { status, nodes, device, view }, out, err)?;
+        let problems = (options.word.is_none() && !options.xml).then(problems::query).flatten();
+        let code = once(options, &ClusterView { status, nodes, device, view, problems }, out, err)?;
         let Some(interval) = options.interval else { return Ok(code) };
         out.flush()?;
         let Some(manager) = &mut manager else { return Ok(code) };
@@ -206,8 +209,12 @@ fn once(
         for hint in show::hints(sight).iter().filter(|_| !options.long) {
             writeln!(err, "clustat: {hint}")?;
         }
+        let is_terminal = io::stderr().is_terminal();
+        for line in problems::lines(sight.problems.as_deref(), is_terminal) {
+            writeln!(err, "clustat: {line}")?;
+        }
         // Scripts get the output of rgmanager from a healthy cluster, with or without a key.
-        if health::access::has_no_key(&sight.status) && io::stderr().is_terminal() {
+        if health::access::has_no_key(&sight.status) && is_terminal {
             writeln!(err, "clustat: {}", health::access::no_key_warning())?;
         }
     }

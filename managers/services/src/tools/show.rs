@@ -180,5 +180,6 @@ pub(super) fn json(sight: &ClusterView) -> Value {
         "maintenance": sight.view.as_ref().is_some_and(|view| view.services.policies().maintenance),
         "config_version": sight.view.as_ref().map(|view| view.services.policies().version),
         "members": sight.nodes.iter().map(member).collect::<Vec<_>>(), "services": list,
+        "problems": sight.problems,
     })
 }

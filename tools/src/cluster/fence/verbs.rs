@@ -48,10 +48,11 @@ pub(in crate::cluster) fn fence(
     })
 }
 
-/// Confirms that a lost node is off. A node that is no longer configured is given by its id.
+/// Confirms that a lost node is off. A node that is no longer configured may be given by its id.
 pub(super) fn confirm(cluster: &dyn Inspect, facts: &Facts, name: &str) -> Checked<Plan> {
     let view = live::require(facts, "fenced", &facts.fencing)?;
-    let removed = name.parse().ok().filter(|id| view.domain.nodes().contains_key(id));
+    let mut known = view.domain.nodes().iter();
+    let removed = known.find(|(id, it)| it.name == name || id.to_string() == name).map(|it| *it.0);
     let id = live::node(facts, Some(name)).map(|it| it.id).or_else(|why| removed.ok_or(why))?;
     let Some(node) = view.domain.nodes().get(&id) else {
         let what = "the fence domain has no record of it, because this node has not joined yet";

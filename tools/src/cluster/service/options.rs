@@ -76,6 +76,8 @@ pub(in crate::cluster) enum ServiceCommand {
     Disable(Target),
     /// Restart a service on its node.
     Restart(Target),
+    /// Let the systemd units of a running service read their configuration again.
+    Reload(Target),
     /// Leave a service as it is: it is neither checked nor recovered.
     Freeze(Target),
     /// Check and recover a frozen service again.
@@ -130,6 +132,12 @@ pub(in crate::cluster) struct Parts {
     /// The only nodes that can run the service, in the order of preference. "" allows all nodes.
     #[arg(long, value_name = "NODE,...", value_delimiter = ',', conflicts_with = "prefer")]
     pub(super) only: Vec<String>,
+    /// With --prefer or --only: move back when a node that comes earlier in the list joins.
+    #[arg(long)]
+    pub(super) failback: bool,
+    /// Time between two status checks of each resource, such as 10 or 2m. "" restores the defaults.
+    #[arg(long, value_name = "TIME")]
+    pub(super) status_interval: Option<String>,
     /// Name of an existing failover domain.
     #[arg(long, conflicts_with_all = ["prefer", "only"])]
     pub(super) domain: Option<String>,

@@ -123,6 +123,10 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
     if service.name.trim().is_empty() {
         return Err(Finding::new("the name is empty", "choose another name"));
     }
+    if service.name.trim() != service.name {
+        let what = format!("the name {} begins or ends with a blank", quote(&service.name));
+        return Err(Finding::new(what, "choose another name"));
+    }
     // A clone and a service cannot have the same name.
     let named = if service.is_clone() { format!("service:{}", service.name) } else { service.id() };
     if Service::resolve(editor.tree(), &named).find(editor.tree()).is_some() {
@@ -141,6 +145,7 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
     let path = editor.add(RM, service.kind, &attributes)?;
     resources.sort_by_key(|it| it.kind != "drbd");
     resources.iter().try_for_each(|it| add_resource(editor, &path, &service, it))?;
+    set_status_interval(editor, &service, parts)?;
     Ok(service)
 }
 
@@ -195,7 +200,36 @@ pub(super) fn change(
     // The domain may have been added before the service.
     let own = path(editor)?;
     attributes.iter().try_for_each(|(key, value)| editor.set(&own, key, value))?;
+    set_status_interval(editor, &service, parts)?;
     Ok(service)
+}
+
+/// Writes `--status-interval` into an `<action>` of each resource. Health checks have their own.
+fn set_status_interval(
+    editor: &mut Editor,
+    service: &Service,
+    parts: &Parts,
+) -> Result<(), Finding> {
+    let Some(interval) = &parts.status_interval else { return Ok(()) };
+    let (tree, element) = (editor.tree(), service.require(editor.tree())?);
+    let all =
+        (service.kind == "vm").then_some(element).into_iter().chain(descendants(tree, element));
+    let has_status =
+        |it: &Handle| tree.name(*it) != "action" && !confdb::internal::is_check(tree.name(*it));
+    let paths: Vec<String> = all.filter(has_status).map(|it| tree.path(it).to_string()).collect();
+    for path in paths {
+        let tree = editor.tree();
+        let actions =
+            find(tree, &path).into_iter().flat_map(|it| tree.children_named(it, "action"));
+        let actions = actions.filter(|it| value(tree, *it, "name") == "status");
+        let actions: Vec<String> = actions.map(|it| tree.path(it).to_string()).collect();
+        if actions.is_empty() && !interval.is_empty() {
+            let attributes = [("name", "status"), ("depth", "*"), ("interval", interval.as_str())];
+            editor.add(&path, "action", &attributes)?;
+        }
+        actions.iter().try_for_each(|it| editor.set(it, "interval", interval))?;
+    }
+    Ok(())
 }
 
 /// Removes a service, and the failover domain that was made for it.
@@ -288,6 +322,12 @@ fn domain(
     parts: &Parts,
 ) -> Result<Option<String>, Finding> {
     let nodes = if parts.only.is_empty() { &parts.prefer } else { &parts.only };
+    if parts.failback && nodes.iter().all(String::is_empty) {
+        return Err(Finding::new(
+            "--failback needs an order of the nodes",
+            "add --prefer or --only",
+        ));
+    }
     if nodes.is_empty() {
         return Ok(None);
     }
@@ -301,7 +341,8 @@ fn domain(
         return Err(Finding::no_such("node", unknown, &known, ""));
     }
     let restricted = if parts.only.is_empty() { "0" } else { "1" };
-    if old.is_some_and(|old| is_domain_of(editor.tree(), old, restricted, nodes)) {
+    let stays = if parts.failback { "0" } else { "1" };
+    if old.is_some_and(|old| is_domain_of(editor.tree(), old, [restricted, stays], nodes)) {
         return Ok(Some(service.name.clone()));
     }
     old.map_or(Ok(()), |old| editor.delete(old))?;
@@ -313,7 +354,7 @@ fn domain(
         ("name", name.as_str()),
         ("ordered", "1"),
         ("restricted", restricted),
-        ("nofailback", "1"),
+        ("nofailback", stays),
     ];
     let path = editor.add(DOMAINS, "failoverdomain", &attributes)?;
     for (node, priority) in nodes.iter().zip(1..) {
@@ -324,11 +365,16 @@ fn domain(
 }
 
 /// Whether a failover domain is the one that [`domain`] writes for these nodes.
-fn is_domain_of(tree: &Tree, domain: Handle, restricted: &str, nodes: &[String]) -> bool {
+fn is_domain_of(
+    tree: &Tree,
+    domain: Handle,
+    [restricted, stays]: [&str; 2],
+    nodes: &[String],
+) -> bool {
     let flags = ["ordered", "restricted", "nofailback"].map(|key| value(tree, domain, key));
     let entry = |it: &Handle| ["name", "priority"].map(|key| value(tree, *it, key));
     let wanted = nodes.iter().zip(1..).map(|(node, at)| [node.clone(), i32::to_string(&at)]);
-    flags == ["1", restricted, "1"] && tree.children(domain).iter().map(entry).eq(wanted)
+    flags == ["1", restricted, stays] && tree.children(domain).iter().map(entry).eq(wanted)
 }
 
 /// The only nodes that may run the service; `None` if all nodes may.

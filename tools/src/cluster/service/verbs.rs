@@ -4,7 +4,9 @@
 //! service, and all others that the request has affected.
 
 use api::forecast::Change;
-use api::internal::{checks_text, primary_of, recent_restarts, restarts_text};
+use api::internal::{
+    checks_text, is_primary, primary_of, recent_restarts, resource_lists, restarts_text,
+};
 use api::{Facts, Goal, Operation, Phase, ServiceRecord, ServiceView};
 use health::duration;
 use jiff::Timestamp;
@@ -16,7 +18,7 @@ use crate::cluster::condition::Condition;
 use crate::cluster::finding::Finding;
 use crate::cluster::live::{self, parts, whole};
 use crate::cluster::mode::{Mode, ModeChange};
-use crate::cluster::{Session, gate};
+use crate::cluster::{Session, gate, source};
 
 /// An operation on a running cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -171,9 +173,15 @@ impl Session<'_, '_, '_> {
         let now = Timestamp::now().as_second();
         let assessment = facts.assess(now);
         let mut services = assessment.services.unwrap_or_default();
-        services.retain(|it| {
-            name.as_ref().is_none_or(|name| [&it.name, whole(&it.name)].contains(&&**name))
-        });
+        if let Some(name) = &name {
+            // A primary is shown with the instances of its clone.
+            let short = name.strip_prefix("service:").filter(|_| is_primary(&view.services, name));
+            let clone = short.map_or_else(|| name.clone(), |it| format!("clone:{it}"));
+            services.retain(|it| it.name == *name || whole(&it.name) == clone);
+            services.sort_by_key(|it| it.name != *name);
+        }
+        // Only root may read the configuration.
+        let resources = source::running().map(|it| resource_lists(&it.text)).unwrap_or_default();
         let (mut objects, mut lines) = (Vec::new(), Vec::new());
         for service in &services {
             let (nodes, mut object) = (view.explain(&service.name).nodes, json!(service));
@@ -183,12 +191,15 @@ impl Session<'_, '_, '_> {
                 (checks_text(view, &service.name), restarts_text(view, &service.name, now));
             object["checks"] = json!(checks);
             object["recent_restarts"] = json!(recent_restarts(&view.services, &service.name, now));
+            let resources = resources.get(whole(&service.name));
+            object["resources"] = json!(resources);
             objects.push(object);
             lines.extend(describe(
                 service,
                 &duration(now - service.since(&assessment.times)),
                 &nodes,
-                [checks, restarts].map(Option::unwrap_or_default),
+                [resources.map(|it| it.join(", ")), checks, restarts]
+                    .map(Option::unwrap_or_default),
             ));
         }
         lines.extend(services.is_empty().then(|| "no service is configured".to_owned()));
@@ -200,7 +211,7 @@ fn describe(
     service: &health::Service,
     lasts: &str,
     nodes: &[(String, String)],
-    [checks, restarts]: [String; 2],
+    [resources, checks, restarts]: [String; 3],
 ) -> Vec<String> {
     let place = service.owner.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
     let frozen = if service.frozen { ", frozen" } else { "" };
@@ -209,6 +220,7 @@ fn describe(
     let reason = if service.is_running() { String::new() } else { service.reason.clone() };
     let mut rows = vec![
         ("reason", reason),
+        ("resources", resources),
         ("last check", service.unanswered.clone()),
         ("checks", checks),
         ("restarts", restarts),

@@ -1,4 +1,5 @@
 use client::{Connection, HistoryEvent};
+use health::internal::{Precondition, Wait};
 
 use super::*;
 use crate::cman::managers::FenceRecord;
@@ -49,7 +50,14 @@ fn service(name: &str, state: &str, next: &str) -> Service {
 }
 
 fn shown(view: &ClusterView) -> String {
-    text(Some(view), &health::problems(&view.facts()), false, &TimeZone::UTC, NOW)
+    let wait = Wait {
+        event: "proof that iscsi3 has stopped".to_owned(),
+        precondition: Some(Precondition::NodeIsOff),
+        remedy: Some(health::Remedy::Confirm("iscsi3".to_owned())),
+    };
+    let more = MoreFacts { waits: [("service:www".to_owned(), wait)].into(), fenced: Vec::new() };
+    let problems = health::internal::problems(&view.facts(), &more);
+    text(Some(view), &problems, Screen::default(), &TimeZone::UTC, NOW)
 }
 
 #[test]
@@ -121,6 +129,28 @@ fn a_clone_has_one_line() {
 }
 
 #[test]
+fn a_clone_that_serves_is_not_stopped() {
+    for (wanted, state) in [(false, "started"), (true, "degraded")] {
+        let mut view = cluster(3, false);
+        let instance = |node: u32, state| Service {
+            name: format!("clone:db@iscsi{node}"),
+            wanted,
+            ..service("", state, "")
+        };
+        view.managers.services = Some(vec![instance(1, "started"), instance(2, "stopped")]);
+        let row = format!("Services  clone:db  {state}  1 of 2 run  3 days\n");
+        assert!(shown(&view).contains(&row), "{}", shown(&view));
+    }
+}
+
+#[test]
+fn no_name_reverses_a_line() {
+    let mut view = cluster(3, false);
+    view.managers.services = Some(vec![service("a\u{202e}b", "started", "")]);
+    assert!(shown(&view).contains("service:a\\u{202e}b  started"), "{}", shown(&view));
+}
+
+#[test]
 fn links_of_a_new_member_are_not_down() {
     let mut view = cluster(3, false);
     view.picture.status.links[1].way.answers = false;
@@ -154,8 +184,10 @@ fn a_large_cluster_shows_all_services_and_the_rest_on_one_screen() {
 
 #[test]
 fn without_a_daemon_the_problem_is_shown() {
-    let problems = health::problems(&Facts { away: Some(("gone", None)), ..Facts::default() });
-    let text = text(None, &problems, false, &TimeZone::UTC, NOW);
+    let facts = Facts { away: Some(("gone", None)), ..Facts::default() };
+    let problems = health::internal::problems(&facts, &MoreFacts::default());
+    assert_eq!(object(None, &problems)["problems"][0]["code"], "daemon_down");
+    let text = text(None, &problems, Screen::default(), &TimeZone::UTC, NOW);
     let expected = "PROBLEM the cluster daemon of this node does not answer\n        gone\n        \
                     To do: cluster start, or find the cause with: cluster check --here\n";
     assert_eq!(text, expected);

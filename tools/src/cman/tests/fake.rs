@@ -308,6 +308,7 @@ impl<'a> Session<'a> {
             request::What::SetDebug(proto::SetDebug { on }) => world.set_debug(*on),
             request::What::SetExpected(asked) => world.set(0, asked.votes, asked.force),
             request::What::SetVotes(asked) => world.set(asked.node, asked.votes, asked.force),
+            request::What::GroupMembers(_) => no_members(),
             request::What::History(_) => world.history(),
             request::What::Links(_) => world.links(),
             request::What::Device(_) => world.device(),
@@ -327,7 +328,6 @@ impl<'a> Session<'a> {
             | request::What::JoinGroup(_)
             | request::What::LeaveGroup(_)
             | request::What::GroupMulticast(_)
-            | request::What::GroupMembers(_)
             | request::What::Groups(_)
             | request::What::WatchRing(_)
             | request::What::Tree(_)
@@ -369,4 +369,8 @@ fn welcome() -> reply::What {
         permitted: true,
         key: vec![7; 16].into(),
     })
+}
+
+fn no_members() -> reply::What {
+    reply::What::GroupMembers(proto::GroupMembers::default())
 }

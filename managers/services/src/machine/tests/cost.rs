@@ -1,10 +1,12 @@
-//! The processor time for starting, failing over and showing services grows about linearly.
+//! The processor time for starting, failing over and showing services, and for the forecast of
+//! their stop, grows about linearly.
 
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
 use super::*;
+use crate::forecast::{Change, forecast};
 
 fn thread_time() -> Duration {
     clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap()
@@ -69,6 +71,10 @@ fn cost(count: u32, limit: Duration) -> Duration {
     services.on_command(1, Command::Off { node: 3, boot, how, at: 3 });
     finish_jobs(&mut services, &[1, 2], began + limit);
     assert!(services.facts(&[1, 2], true).iter().all(health::Service::is_running));
+    let stop = |name: &String| Change::Operate(name.clone(), Operation::Stop);
+    let stops: Vec<Change> = services.services().keys().map(stop).collect();
+    let view = crate::shell::control::View { me: 1, members: vec![1, 2], acting: true, services };
+    assert_eq!(forecast(&view, &stops).effects.len(), stops.len());
     thread_time() - began
 }
 

@@ -1,6 +1,7 @@
 //! Health checks and remembered failures, with HAProxy and a client.
 
 mod long;
+mod status;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -75,7 +75,7 @@ fn all_tools_show_the_same_state_of_a_service_on_a_lost_node() {
     let shown = lab.run(0, "clustat");
     let row = format!(" {:<30} {:<30} {:<14}\n", "service:www", "(iscsi2)", "recovering");
     assert!(shown.stdout.ends_with(&row), "{shown:?}");
-    assert_eq!(shown.stderr, format!("clustat: service:www: {LOST}\n"));
+    assert!(shown.stderr.starts_with(&format!("clustat: service:www: {LOST}\n")), "{shown:?}");
     let long = lab.run(0, "clustat -l").stdout;
     for line in ["State   : recovering (118)", "Reason          : not running: iscsi2 is lost"] {
         assert!(long.contains(line), "{long}");

@@ -18,6 +18,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         "a_node_that_was_off_locks_the_removed_host_out_by_itself",
         &[("cluster/remote.rs", "cluster replace {}")],
     ),
+    (
+        "a_manager_that_hangs_is_reported_and_replaced_by_the_remedy",
+        &[("health/src/internal.rs", "systemctl kill")],
+    ),
     ("a_removed_node_is_erased_or_locked_out", &[("cluster/key.rs", "cluster replace {}")]),
     (
         "an_incomplete_lock_out_is_reported_and_completed",
@@ -292,6 +296,7 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("plan/setup.rs", "cman_keygen"),
     ("plan/witness.rs", "systemctl"),
     ("replace/adoption.rs", "systemctl "),
+    ("service/reload.rs", "systemctl reload"),
     ("steps.rs", "--no-block reboot"),
     ("stop.rs", "if systemctl -q"),
     ("stop.rs", "clusvcadm -"),

@@ -209,3 +209,26 @@ fn resources_start_on_top_of_drbd() {
     let kinds: Vec<&str> = inner.map(|it| editor.tree().name(*it)).collect();
     assert_eq!(kinds, ["fs", "ip", "systemd"]);
 }
+
+#[test]
+fn failback_and_the_status_interval_are_options() {
+    let mut editor = with_service();
+    let alone = Parts { failback: true, ..Parts::default() };
+    assert!(change(&mut editor, "www", &alone, false, &[]).is_err());
+    for interval in ["10", "2m"] {
+        let status_interval = Some(interval.to_owned());
+        let parts = Parts { prefer: words("b a"), status_interval, ..alone.clone() };
+        change(&mut editor, "www", &parts, false, &[]).expect("valid");
+    }
+    let text = editor.text();
+    assert!(text.contains("nofailback=\"0\""), "{text}");
+    let action = "<action name=\"status\" depth=\"*\" interval=\"2m\"/>";
+    assert_eq!([action, "<action"].map(|it| text.matches(it).count()), [2, 2], "{text}");
+    assert_eq!(editor.new_problems().iter().find(|it| it.path.contains("rm")), None);
+}
+
+#[test]
+fn a_name_with_a_blank_at_its_end_is_refused() {
+    let refusal = add(&mut editor(), "www ", &www()).unwrap_err();
+    assert_eq!(refusal.what, "the name 'www ' begins or ends with a blank");
+}

@@ -170,3 +170,23 @@ fn the_rule_holds_beside_a_manager_of_release_0_4() {
         site.until_primary(1);
     });
 }
+
+#[test]
+fn a_change_of_the_agent_returns_after_the_restart_of_all_instances() {
+    with_site(true, |site| {
+        site.rack.on(&[0, 1, 2]);
+        site.until_healthy(0);
+        site.actions();
+        // The same directory under another name is a new parameter.
+        let change =
+            format!("cluster service change db --resource ocf:type=test:db,dir={}/.", site.dir);
+        let watch = "until cluster status --json | grep -q resources_changing; do :; done";
+        site.ok(0, &format!("{change} --force & {watch}; wait $!"));
+        let actions = site.actions();
+        for action in ["start iscsi1", "start iscsi2", "promote iscsi1"] {
+            assert!(actions.iter().any(|it| it == action), "{action}: {actions:?}");
+        }
+        site.ok(1, "cluster log | grep 'clone:db@iscsi2 changing (iscsi2): its resources follow'");
+        site.ok(1, "cluster service show db | grep '^clone:db@iscsi2: started'");
+    });
+}

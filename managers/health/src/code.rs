@@ -1,0 +1,183 @@
+//! The stable identifiers of problems, for JSON, metrics and alerts. A name keeps its meaning in
+//! all releases, while texts may change.
+
+use std::fmt;
+use std::ops::Deref;
+
+use serde::{Serialize, Serializer};
+
+use crate::{Kind, Problem, Severity, visible};
+
+macro_rules! codes {
+    ($($variant:ident, $name:literal, $kind:ident, $severity:ident, $meaning:literal;)*) => {
+        /// Identifies a problem. Several codes share a [`Kind`], which cannot grow.
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+        pub enum Code { $(#[doc = $meaning] $variant,)* }
+
+        const ROWS: &[Row] = &[$(Row {
+            code: Code::$variant,
+            name: $name,
+            kind: Kind::$kind,
+            severity: Severity::$severity,
+            meaning: $meaning,
+        },)*];
+    };
+}
+
+struct Row {
+    code: Code,
+    name: &'static str,
+    kind: Kind,
+    severity: Severity,
+    meaning: &'static str,
+}
+
+codes! {
+    DaemonDown, "daemon_down", DaemonDown, Critical,
+        "the cluster daemon of this node does not answer";
+    NotQuorate, "not_quorate", NotQuorate, Critical, "this node has no quorum";
+    ServiceFailed, "service_failed", ServiceFailed, Critical, "a service could not be stopped";
+    ServiceDown, "service_down", ServiceDown, Critical, "a service should run, and does not";
+    CheckFails, "check_fails", ServiceDown, Critical, "a service runs, and its health check fails";
+    FencingFailed, "fencing_failed", FencingFailed, Critical, "a lost node could not be fenced";
+    StopUnfinished, "stop_unfinished", Waiting, Critical,
+        "services are stopped and nodes are locked, as after an interrupted stop of all nodes";
+    AdoptionUnfinished, "adoption_unfinished", Maintenance, Critical,
+        "this host has not finished a switch of the engine; only in the status of that host";
+    NodeSilent, "node_silent", NodeSilent, Warning, "no link reaches a member";
+    FencingPending, "fencing_pending", FencingPending, Warning, "a lost node is being fenced";
+    NodeMissing, "node_missing", NodeMissing, Warning, "a node was lost, or has not joined";
+    NodeLeft, "node_left", NodeMissing, Warning, "a node has left cleanly";
+    NodeFenced, "node_fenced", NodeMissing, Warning,
+        "a node is off, because it was fenced on request or before it joined";
+    ServiceUnchecked, "service_unchecked", ServiceUnchecked, Warning,
+        "the agents of a service give no status";
+    CheckUnknown, "check_unknown", ServiceUnchecked, Warning, "a health check gives no result";
+    ServiceUnwatched, "service_unwatched", ServiceUnchecked, Warning,
+        "the node of a service has no `rgmanager`";
+    ServiceUnrecovered, "service_unrecovered", ServiceUnchecked, Warning,
+        "a service has stopped, and the maintenance mode prevents its recovery";
+    ServiceMisplaced, "service_misplaced", ServiceMisplaced, Warning,
+        "a service runs on a node that the configuration forbids";
+    ServiceChanging, "service_changing", ServiceChanging, Warning,
+        "a service is being probed, started or stopped";
+    ResourcesChanging, "resources_changing", ServiceChanging, Warning,
+        "a new configuration is being applied to the resources of a running service";
+    LinkDown, "link_down", LinkDown, Warning, "a network to a member does not work";
+    NoFenceMethod, "no_fence_method", FencingWouldFail, Warning, "a node has no fence method";
+    FenceDeviceFails, "fence_device_fails", FencingWouldFail, Warning,
+        "the fence devices of a node have failed their test";
+    OutsideFenceDomain, "outside_fence_domain", FencingWouldFail, Warning,
+        "a node runs services, and is not in the fence domain";
+    ProgramMissing, "program_missing", ProgramMissing, Warning,
+        "a member does not run `fenced` or `rgmanager`";
+    ServicesUnknown, "services_unknown", ProgramMissing, Warning,
+        "`rgmanager` does not answer on this node";
+    FencingUnknown, "fencing_unknown", ProgramMissing, Warning,
+        "`fenced` does not answer on this node";
+    RgmanagerHangs, "rgmanager_hangs", ProgramMissing, Warning, "`rgmanager` hangs on another node";
+    FencedHangs, "fenced_hangs", ProgramMissing, Warning, "`fenced` hangs on another node";
+    OldConfiguration, "old_configuration", OldConfiguration, Warning,
+        "no LDAP server replies, so this node uses its last good copy";
+    NodeWaits, "node_waits", Waiting, Warning,
+        "this node waits, for example for a network or for other nodes";
+    VotesMissing, "votes_missing", Waiting, Warning, "the quorum disk or the witness does not vote";
+    NonMember, "non_member", Waiting, Warning, "a host is in the ring without being a member";
+    ServicesLoading, "services_loading", Waiting, Warning,
+        "`rgmanager` has not loaded the configuration yet";
+    NoServiceRuns, "no_service_runs", Waiting, Warning, "all services are disabled or stopped";
+    NodesLocked, "nodes_locked", Waiting, Warning, "no service may start on some members";
+    PromotionVetoed, "promotion_vetoed", Waiting, Warning,
+        "the agent of an instance forbids its promotion";
+    CrashLoop, "crash_loop", Waiting, Warning, "a service was restarted 3 times in 15 minutes";
+    GatewayLost, "gateway_lost", Waiting, Warning, "another node lacks the gateway of a service";
+    FilesFailed, "files_failed", Waiting, Warning, "a group of files needs attention on a node";
+    FilesUnknown, "files_unknown", Waiting, Warning, "`cluster-files` does not answer on this node";
+    NoKey, "no_key", Waiting, Note, "the cluster has no key";
+    PacemakerUnchecked, "pacemaker_unchecked", Waiting, Note,
+        "Pacemaker runs beside `rgmanager`, and its resources are not checked";
+    ServiceRestarted, "service_restarted", Waiting, Note,
+        "a service was restarted after a failure in the last 24 hours";
+    FilesEdited, "files_edited", Waiting, Note, "a node has changes that it has not pushed";
+    Maintenance, "maintenance", Maintenance, Note, "the maintenance mode is on";
+    NodeStandby, "node_standby", NodeStandby, Note, "a node is in standby";
+    NoMulticast, "no_multicast", NoMulticast, Note, "a member gets unicast copies";
+    DaemonRestarting, "daemon_restarting", DaemonRestarting, Note,
+        "a node restarts its cluster daemon, and its services keep running";
+    ServiceFrozen, "service_frozen", ServiceFrozen, Note, "an operator has frozen a service";
+}
+
+impl Code {
+    pub fn all() -> impl Iterator<Item = Self> {
+        ROWS.iter().map(|row| row.code)
+    }
+
+    fn row(self) -> &'static Row {
+        ROWS.iter().find(|row| row.code == self).expect("the macro gives each code a row")
+    }
+
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        self.row().name
+    }
+
+    #[must_use]
+    pub fn kind(self) -> Kind {
+        self.row().kind
+    }
+
+    #[must_use]
+    pub fn severity(self) -> Severity {
+        self.row().severity
+    }
+
+    /// The description in the manual.
+    #[must_use]
+    pub fn meaning(self) -> &'static str {
+        self.row().meaning
+    }
+}
+
+impl fmt::Display for Code {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl Serialize for Code {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(self.name())
+    }
+}
+
+/// The successor of [`Problem`]. Programs decide by the code, and only print the texts.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct CodedProblem {
+    pub code: Code,
+    #[serde(flatten)]
+    pub problem: Problem,
+}
+
+impl CodedProblem {
+    /// A problem of these services or nodes, whose start is unknown.
+    #[must_use]
+    pub fn new(code: Code, names: Vec<String>, texts: [String; 3]) -> Self {
+        let [what, why, remedy] = texts.map(|text| visible(&text));
+        let (kind, severity) = (code.kind(), code.severity());
+        Self { code, problem: Problem { kind, severity, names, what, why, remedy, since: None } }
+    }
+}
+
+impl Deref for CodedProblem {
+    type Target = Problem;
+
+    fn deref(&self) -> &Problem {
+        &self.problem
+    }
+}
+
+/// The problems in their released form.
+#[must_use]
+pub fn without_codes(problems: &[CodedProblem]) -> Vec<Problem> {
+    problems.iter().map(|it| it.problem.clone()).collect()
+}

@@ -1,0 +1,49 @@
+//! Stops a server that hangs. It may never handle the signal of its stop, and systemd would wait
+//! for the `TimeoutStopSec` of its unit, by default 90 seconds.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::unit::{QUERY_TIMEOUT, property, systemctl};
+use super::{Outcome, Runner, unit_of};
+use crate::plan::Service;
+
+/// Interval of the queries whether the unit has got the signal of its stop.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// State of a unit whose `ExecStop` has ended, and whose processes have got their signal.
+const SIGNALLED: &str = "stop-sigterm";
+
+impl Runner {
+    /// Stops a service whose health check has got no answer. The main process of its unit has
+    /// `grace` to handle its signal, and is then killed. Of several units, it is unknown which one
+    /// hangs, so none is killed early.
+    pub(crate) async fn stop_hung(&self, service: &Service, grace: Duration) -> Outcome {
+        let units = service.root.all().into_iter().filter_map(|it| unit_of(it, &self.host));
+        let units: Vec<String> = units.collect();
+        let mut stop = std::pin::pin!(self.stop(service));
+        if let [unit] = &units[..] {
+            tokio::select! {
+                outcome = &mut stop => return outcome,
+                () = self.kill_after(unit, grace) => {}
+            }
+        }
+        stop.await
+    }
+
+    /// The commands of `ExecStop` and `ExecStopPost` always finish: the service may depend on them
+    /// to end a container, or to release a disk.
+    async fn kill_after(&self, unit: &str, grace: Duration) {
+        let property = |name| property(&self.host, unit, name);
+        while property("SubState").await != SIGNALLED {
+            sleep(POLL_INTERVAL).await;
+        }
+        sleep(grace).await;
+        if property("SendSIGKILL").await == "yes" && property("SubState").await == SIGNALLED {
+            (self.log)(&format!("{unit} answers neither its check nor its stop, killing it"));
+            let arguments = ["kill", "--signal=KILL", "--kill-who=main", "--", unit];
+            systemctl(&self.host, &arguments, QUERY_TIMEOUT).await;
+        }
+    }
+}

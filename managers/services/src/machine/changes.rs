@@ -1,0 +1,70 @@
+//! Running services whose resources are being changed.
+//!
+//! The owner applies a new definition without a step of the service, and may restart resources for
+//! that. Each manager reports these services, so that the status and waiting commands do not take
+//! them for running.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Phase, RULES_4, Services};
+
+/// The state of a service in its event for a change.
+const CHANGING: &str = "changing";
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ChangeReport {
+    /// Version of the configuration that the manager has read.
+    pub version: u64,
+    /// Its running services that do not match this version yet.
+    pub services: BTreeSet<String>,
+}
+
+impl Services {
+    pub(super) fn on_changes(&mut self, from: u32, report: ChangeReport, at: u64) {
+        if self.rules < RULES_4 {
+            return;
+        }
+        self.clock = at;
+        let before = self.changes.remove(&from).map(|it| it.services).unwrap_or_default();
+        for name in report.services.difference(&before) {
+            self.log_state(name, CHANGING, "its resources follow the new configuration");
+        }
+        self.changes.insert(from, report);
+    }
+
+    /// The report that the manager of `node` has to send; `None` if the state has it already.
+    /// `names` are the services that the manager has not changed completely.
+    pub(crate) fn due_changes<'n>(
+        &self,
+        node: u32,
+        version: u64,
+        names: impl Iterator<Item = &'n String>,
+    ) -> Option<ChangeReport> {
+        let services = names.filter(|name| self.changer(name) == Some(node)).cloned().collect();
+        let report = ChangeReport { version, services };
+        (self.rules >= RULES_4 && self.changes.get(&node) != Some(&report)).then_some(report)
+    }
+
+    /// The node that would apply a new definition to a service now.
+    fn changer(&self, name: &str) -> Option<u32> {
+        let service = self.services.get(name).filter(|it| it.phase == Phase::Started)?;
+        service.owner.filter(|_| !self.is_held(name))
+    }
+
+    fn change_report(&self, name: &str) -> Option<&ChangeReport> {
+        self.changes.get(&self.changer(name)?)
+    }
+
+    /// Whether the owner of a running service is changing its resources.
+    pub(crate) fn is_changing(&self, name: &str) -> bool {
+        self.change_report(name).is_some_and(|it| it.services.contains(name))
+    }
+
+    /// Whether the owner is changing the resources, or has not read the active configuration yet.
+    pub(crate) fn may_change(&self, name: &str) -> bool {
+        let is_behind = |it: &ChangeReport| it.version < self.policies.version;
+        self.is_changing(name) || self.change_report(name).is_some_and(is_behind)
+    }
+}
