@@ -8,6 +8,7 @@ mod founding;
 mod history;
 mod kit;
 mod leaders;
+mod limits;
 mod planted;
 mod replicas;
 mod returns;

@@ -154,7 +154,11 @@ impl Metadata {
         // `Output` keeps one half for the beginning and one for the end.
         let outcome = run(&Call { limit: METADATA_TIMEOUT, keep: 2 * MAX_METADATA, ..call }).await;
         if outcome.is_success() {
-            return Self::parse(&outcome.stdout.text());
+            let text = outcome.stdout.text();
+            if text.len() > MAX_METADATA {
+                return Err(MetadataError::Silent(format!("more than {MAX_METADATA} bytes")));
+            }
+            return Self::parse(&text);
         }
         Err(MetadataError::Silent(outcome.full_output()))
     }

@@ -35,6 +35,7 @@ mod invalid_clients;
 mod keys;
 mod large;
 mod life;
+mod limits;
 mod links;
 mod load;
 mod locks;

@@ -9,7 +9,7 @@ use self::arrows::{Crate, crates};
 mod arrows;
 mod language;
 mod layers;
-mod limits;
+pub(crate) mod limits;
 mod remedies;
 
 /// A source file with its path relative to the workspace.

@@ -120,3 +120,14 @@ async fn all_fence_agents_of_debian_have_metadata() {
         assert!(automatic.iter().any(|it| it == agent), "{agent}: {automatic:?}");
     }
 }
+
+#[tokio::test]
+async fn metadata_above_the_size_limit_is_refused() {
+    let [start, end] =
+        ["<resource-agent><parameters><parameter name='", "'/></parameters></resource-agent>"];
+    let name = super::MAX_METADATA + 1 - start.len() - end.len();
+    let script = format!("printf \"{start}\"; yes a | head -c {name}; printf \"{end}\"");
+    let call =
+        crate::Call { arguments: vec!["-c".into(), script.into()], ..crate::Call::new("sh") };
+    assert!(Metadata::answer(call).await.is_err());
+}

@@ -139,3 +139,11 @@ async fn an_unknown_user_is_an_error() {
     let hook = Hook::Program { path: "/bin/true".into(), user };
     assert_eq!(notify(hook, Duration::from_secs(30)).await, [0, 1, 0]);
 }
+
+#[tokio::test]
+async fn a_full_queue_drops_events() {
+    // The task of the hook does not run before this one waits.
+    let hooks = Hooks::start(vec![program_hook("/bin/true")], Duration::from_secs(1));
+    (0..=MAX_QUEUE).for_each(|_| hooks.notify(&event(), "alpha", "iscsi1"));
+    assert_eq!(hooks.calls()[2], ("dropped", 1));
+}

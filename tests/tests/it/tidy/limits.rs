@@ -1,5 +1,6 @@
 //! The table in `docs/limits.md` has the values of the constants that its rows name.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -55,6 +56,16 @@ fn check(row: &str) -> Option<String> {
     let is_true =
         matches!(&found[..], [one] if stated(value).is_some_and(|it| evaluate(one) == Some(it)));
     (!is_true).then(|| format!("{row}: the source has {found:?}"))
+}
+
+/// The stated limits by the comments of their rows, such as `totem/src/wire MAX_MEMBERS`.
+pub(crate) fn all() -> BTreeMap<String, u64> {
+    let page = fs::read_to_string(root().join("docs/limits.md")).expect("the page exists");
+    let limit = |row: &str| {
+        let (value, comment) = row.rsplit('|').nth(1)?.split_once("<!--")?;
+        Some((comment.replace("-->", "").trim().to_owned(), stated(value)?))
+    };
+    page.lines().filter_map(limit).collect()
 }
 
 #[test]
