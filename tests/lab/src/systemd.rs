@@ -66,6 +66,8 @@ pub struct Image {
     pub tutorial: bool,
     /// Whether PostgreSQL and its agent for Pacemaker are installed in addition to these.
     pub postgresql: bool,
+    /// Whether OpenLDAP and Ansible are installed in addition to those of the tutorial.
+    pub provisioning: bool,
     /// Whether each host has a file system of its own, which can be frozen.
     pub disks: bool,
     /// Path below `/`, content and permissions of each file.

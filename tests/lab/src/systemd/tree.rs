@@ -32,6 +32,9 @@ const TUTORIAL: &str = "corosync-qnetd fence-agents ipmitool iputils-arping ngin
 /// Packages of the section about PostgreSQL in `docs/pacemaker.md`.
 const POSTGRESQL: &str = "crmsh postgresql resource-agents-paf";
 
+/// Packages that distribute a configuration.
+const PROVISIONING: &str = "slapd ldap-utils ansible-core";
+
 /// Script that builds a tree, or an additional layer on top of one.
 const MAKE: &str = include_str!("make.sh");
 
@@ -86,6 +89,7 @@ impl Trees {
             (rpm, "rpm", RPM),
             (tutorial, "tutorial", TUTORIAL),
             (tutorial && image.postgresql, "postgresql", POSTGRESQL),
+            (tutorial && image.provisioning, "provisioning", PROVISIONING),
         ];
         for (_, name, packages) in more.into_iter().filter(|(is_wanted, ..)| *is_wanted) {
             let layer = dir.join(format!("{release}-{name}"));

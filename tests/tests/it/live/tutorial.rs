@@ -3,14 +3,14 @@
 //!
 //! The real `fence_ipmilan` calls a script in place of `ipmitool`, which resets the hosts.
 
+mod ansible;
 mod long;
+mod week;
 
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
 use lab::systemd::{Image, Machines};
-use testbed::scratch::Scratch;
 
 use super::packages::{SOURCE, with_all_packages};
 
@@ -20,7 +20,7 @@ const HOSTS: [&str; 4] = ["node1", "node2", "witness", "node3"];
 /// Time for one command. Some of them wait for several hosts.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Stands for any number of lines of output.
+/// Stands for any number of lines of output, or for the rest of a line.
 const OMISSION: &str = "…";
 
 const PROMPT: &str = "password:";
@@ -41,6 +41,18 @@ struct Command<'t> {
     line: &'t str,
     /// Empty if the text does not show the output.
     output: Vec<&'t str>,
+    /// The reason of its refusal on a cluster with LDAP, or `-` if it does not apply there.
+    with_ldap: Option<&'t str>,
+}
+
+/// What is expected of the commands of a page.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Expect {
+    Output,
+    /// The page describes another cluster.
+    Success,
+    /// The output, or the refusals that the page states for LDAP.
+    Ldap,
 }
 
 /// The content of the fenced blocks of one kind.
@@ -52,7 +64,11 @@ fn commands(page: &str) -> Vec<Command<'_>> {
     let mut commands: Vec<Command<'_>> = Vec::new();
     for line in blocks(page, "console\n").flat_map(str::lines) {
         let Some((names, line)) = line.strip_prefix('[').and_then(|it| it.split_once("]# ")) else {
-            commands.last_mut().expect("output follows a command").output.push(line);
+            let command = commands.last_mut().expect("output follows a command");
+            match line.strip_prefix("LDAP: ") {
+                Some(reason) => command.with_ldap = Some(reason),
+                None => command.output.push(line),
+            }
             continue;
         };
         let index = |name| HOSTS.iter().position(|it| *it == name).expect("it is a host");
@@ -61,6 +77,7 @@ fn commands(page: &str) -> Vec<Command<'_>> {
             hosts: names.split(", ").map(index).collect(),
             line,
             output: Vec::new(),
+            with_ldap: None,
         });
     }
     commands
@@ -81,7 +98,8 @@ fn matches(output: &[&str], expected: &[&str]) -> bool {
     match (output, expected) {
         (_, [OMISSION, rest @ ..]) => (0..=output.len()).any(|at| matches(&output[at..], rest)),
         ([line, output @ ..], [wanted, rest @ ..]) => {
-            words(line) == words(wanted) && matches(output, rest)
+            let start = wanted.strip_suffix(OMISSION).filter(|start| line.starts_with(start));
+            (start.is_some() || words(line) == words(wanted)) && matches(output, rest)
         }
         (_, _) => output.is_empty() && expected.is_empty(),
     }
@@ -109,15 +127,23 @@ fn typed(Command { line, output, .. }: &Command<'_>) -> String {
 }
 
 fn play(hosts: &mut Machines, page: &str) {
+    play_with(hosts, page, Expect::Output);
+}
+
+fn play_with(hosts: &mut Machines, page: &str, expect: Expect) {
     for command in commands(page) {
-        for host in &command.hosts {
+        let refusal = command.with_ldap.filter(|_| expect == Expect::Ldap);
+        for host in command.hosts.iter().filter(|_| refusal != Some("-")) {
             let Command { line, output, .. } = &command;
             println!("[{}]# {line}", HOSTS[*host]);
             let script = format!("cd /root/1; ({}) 2>&1", typed(&command));
             let ran = hosts.run_within(*host, &script, COMMAND_TIMEOUT);
             let lines: Vec<&str> = ran.stdout.lines().collect();
+            let is_shown =
+                expect == Expect::Success || output.is_empty() || matches(&lines, output);
+            let is_refused = |reason| ran.code == Some(3) && ran.stdout.contains(reason);
             assert!(
-                ran.code == Some(0) && (output.is_empty() || matches(&lines, output)),
+                refusal.map_or(ran.code == Some(0) && is_shown, is_refused),
                 "{line}: {:?}\n{}\n{}",
                 ran.code,
                 ran.stdout,
@@ -165,18 +191,4 @@ fn prepared(image: Image, page: &str, scratch: &Path) -> Option<Machines> {
         let _ = hosts.run_ok(0, &format!("answer-yes ssh {} true", HOSTS[host]));
     }
     Some(hosts)
-}
-
-#[test]
-fn the_tutorial_and_a_week_of_operation_work_as_written() {
-    let page = fs::read_to_string(Path::new(SOURCE).join("docs/first-cluster.md"));
-    let page = page.expect("it is checked in");
-    let scratch = Scratch::new("cluster-tutorial").expect("the temporary directory is writable");
-    let Some(mut hosts) = prepared(Image::default(), &page, scratch.path()) else { return };
-    for Command { line, .. } in commands(&page) {
-        let programs = ["cluster ", "apt install ", "curl ", "echo ", "systemctl ", "sed "];
-        assert!(programs.iter().any(|it| line.starts_with(it)), "another program: {line}");
-    }
-    play(&mut hosts, &page);
-    play(&mut hosts, include_str!("tutorial/week.txt"));
 }

@@ -1,0 +1,117 @@
+//! The tutorial and `week.txt`, on each kind of cluster.
+
+use std::fs;
+use std::path::Path;
+
+use lab::systemd::{Image, Machines};
+use testbed::scratch::Scratch;
+
+use super::{Command, Expect, SOURCE, blocks, commands, play_with, prepared};
+use crate::live::script;
+
+/// Entries of the LDAP server besides the configuration.
+const BASE: &str = "dn: dc=tuxgeek,dc=de\nobjectClass: dcObject\n\
+                    objectClass: organization\no: x\n\n\
+                    dn: cn=node,dc=tuxgeek,dc=de\nobjectClass: person\n\
+                    sn: x\nuserPassword: a\"b\n\n";
+
+const SERVER: &str = "include /etc/ldap/schema/core.schema\ninclude /shared/schema\n\
+                      modulepath /usr/lib/ldap\nmoduleload back_mdb\ndatabase mdb\n\
+                      suffix dc=tuxgeek,dc=de\nrootdn cn=admin,dc=tuxgeek,dc=de\nrootpw secret\n\
+                      directory /root\n";
+
+/// Both systemd and the tools have to understand this syntax.
+const DEFAULTS: &str = "CONFIG_LOADER = ldapconfig\nCOROSYNC_LDAP_URL=ldap://\\\nwitness\n\
+                        COROSYNC_LDAP_BASEDN='dc=tuxgeek,dc=de'\n\
+                        COROSYNC_LDAP_BINDDN=cn=node,dc=tuxgeek,dc=de\n\
+                        COROSYNC_LDAP_BINDPWD=\"a\\\"b\"\n";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Witness,
+    TwoNode,
+    OtherPath,
+    Ldap,
+}
+
+pub(super) fn read(page: &str) -> String {
+    fs::read_to_string(Path::new(SOURCE).join("docs").join(page)).expect("it is checked in")
+}
+
+/// The text of the tutorial for this kind of cluster.
+fn tutorial(kind: Kind) -> String {
+    let page = read("first-cluster.md");
+    let set_path = |hosts: &str, next: &str| {
+        let line = "echo COROSYNC_CLUSTER_CONFIG_FILE=/etc/ha/my.conf >>/etc/default/cman";
+        format!("[{hosts}]# {line} && mkdir /etc/ha\n{next}")
+    };
+    let [setup, invite] = ["[node1]# cluster setup ", "[node1]# cluster invite "];
+    match kind {
+        Kind::Witness | Kind::Ldap => page,
+        Kind::TwoNode => page.replace(" --witness witness", ""),
+        Kind::OtherPath => page
+            .replace(setup, &set_path("node1, node2", setup))
+            .replace(invite, &set_path("node3", invite)),
+    }
+}
+
+fn move_to_ldap(hosts: &mut Machines) {
+    let page = read("ldap.md");
+    let rules = blocks(&page, "text\n").next().expect("the page has access rules");
+    let server = format!("{SERVER}{rules}");
+    for (name, text) in [("slapd.conf", &*server), ("base.ldif", BASE), ("defaults", DEFAULTS)] {
+        hosts.write(0, &format!("/shared/{name}"), text);
+    }
+    play_with(hosts, script("tutorial/ldap.txt"), Expect::Ldap);
+}
+
+fn run(kind: Kind) {
+    let (page, mut image) = (tutorial(kind), Image::default());
+    image.provisioning = kind == Kind::Ldap;
+    let scratch = Scratch::new("cluster-tutorial").expect("the temporary directory is writable");
+    let Some(mut hosts) = prepared(image, &page, scratch.path()) else { return };
+    let (two_nodes, invitation) = page.split_once("\n## Add, remove").expect("it has the section");
+    let [_, every_day, third_node, end] =
+        script("tutorial/week.txt").split("\n## ").collect::<Vec<_>>()[..]
+    else {
+        panic!("the week has three parts");
+    };
+    let of_page = if kind == Kind::Witness { Expect::Output } else { Expect::Success };
+    play_with(&mut hosts, two_nodes, of_page);
+    if kind != Kind::Ldap {
+        play_with(&mut hosts, every_day, Expect::Output);
+    }
+    play_with(&mut hosts, invitation, of_page);
+    play_with(&mut hosts, third_node, Expect::Output);
+    let mut expect = Expect::Output;
+    if kind == Kind::Ldap {
+        move_to_ldap(&mut hosts);
+        expect = Expect::Ldap;
+    }
+    play_with(&mut hosts, every_day, expect);
+    play_with(&mut hosts, end, expect);
+}
+
+#[test]
+fn the_tutorial_and_a_week_of_operation_work_as_written() {
+    for Command { line, .. } in commands(&tutorial(Kind::Witness)) {
+        let programs = ["cluster ", "apt install ", "curl ", "echo ", "systemctl ", "sed "];
+        assert!(programs.iter().any(|it| line.starts_with(it)), "another program: {line}");
+    }
+    run(Kind::Witness);
+}
+
+#[test]
+fn the_week_works_without_a_witness() {
+    run(Kind::TwoNode);
+}
+
+#[test]
+fn the_week_works_with_another_path() {
+    run(Kind::OtherPath);
+}
+
+#[test]
+fn each_command_of_the_week_works_with_ldap_or_names_it() {
+    run(Kind::Ldap);
+}
