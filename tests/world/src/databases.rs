@@ -58,6 +58,8 @@ pub(crate) struct Database {
     frozen: BTreeSet<u32>,
     /// Hosts with a manager of release 0.4.
     pub(crate) release_0_4: BTreeSet<u32>,
+    /// The primary has run only beside such managers, so the next start counts as the first one.
+    is_unrecorded: bool,
     /// Such a manager has promoted old data.
     is_spoiled: bool,
     /// Evidence was destroyed or overruled, so that the end may need an operator.
@@ -139,8 +141,10 @@ impl World {
             ids.clone().filter(|_| seed % 4 == 3 && self.rng.bool()).collect();
         let disks = ids.map(|id| (id, Disk::default())).collect();
         let may_need_consent = !release_0_4.is_empty();
+        let is_unrecorded = may_need_consent;
+        let rest = Database::default();
         self.database =
-            Some(Database { disks, release_0_4, may_need_consent, ..Database::default() });
+            Some(Database { disks, release_0_4, is_unrecorded, may_need_consent, ..rest });
     }
 
     fn pass(&mut self, millis: u64) {
@@ -290,6 +294,7 @@ impl World {
                     let is_new = !database.release_0_4.contains(id);
                     is_new && self.known(*id).is_some() && self.is_steady(*id)
                 };
+                database.is_unrecorded &= !acts(id);
                 if acts(id) && acts(primary) {
                     disk.witnessed = self.now;
                 }
@@ -356,7 +361,7 @@ impl World {
         if database.release_0_4.contains(&id) {
             database.is_spoiled |= is_old;
         }
-        let holds = !is_old || database.is_spoiled;
+        let holds = !is_old || database.is_spoiled || database.is_unrecorded;
         // The loss is accepted from here on.
         database.disks.entry(id).and_modify(|disk| disk.data = newest);
         self.require(holds, format_args!("{id} is promoted with the data of {data}, not {newest}"));
