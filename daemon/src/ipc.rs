@@ -22,6 +22,7 @@ mod naming;
 mod notice_frame;
 mod notice_routes;
 pub mod session;
+mod subsystems;
 pub mod translate;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -44,6 +45,7 @@ use self::log_limit::log_limited;
 use self::notice_frame::NoticeFrame;
 use self::notice_routes::NoticeRoutes;
 use self::session::Key;
+use self::subsystems::Subsystems;
 use self::translate::Origin;
 use self::translate::context::{ReplyContext, ShellStatus};
 use self::translate::history::LinkEvent;
@@ -152,6 +154,7 @@ pub struct Ipc {
     /// Requests that a session sent in one batch, oldest first.
     requests: VecDeque<(SessionId, DelayedRequest)>,
     sessions: BTreeMap<SessionId, SendQueue>,
+    subsystems: Subsystems,
     routes: NoticeRoutes,
     stalled: DelayedRequests,
     listener: JoinHandle<()>,
@@ -197,6 +200,7 @@ impl Ipc {
             events,
             requests: VecDeque::new(),
             sessions: BTreeMap::new(),
+            subsystems: Subsystems::default(),
             routes: NoticeRoutes::default(),
             stalled: DelayedRequests::default(),
             listener: tokio::spawn(listener.run(direct, sender)),
@@ -248,7 +252,7 @@ impl Ipc {
                 return queue.into_iter().for_each(|queue| queue.finish(to.number));
             }
         }
-        let sessions = if matches!(reply, Reply::Status(_)) { self.sessions() } else { 0 };
+        let sessions = if matches!(reply, Reply::Status(_)) { self.count_sessions() } else { 0 };
         let mut what = translate::reply(reply, &self.context, sessions);
         if let reply::What::Status(status) = &mut what {
             status.counters.extend(self.flags.iter().map(|&(name, meaning)| proto::Counter {
@@ -316,10 +320,17 @@ impl Ipc {
     /// programs that need no library. A pair of sessions counts as one.
     #[must_use]
     pub fn sessions(&self) -> usize {
-        let counts = |&(session, queue): &(&SessionId, &SendQueue)| {
-            !self.routes.receives_notices(*session) && queue.is_subsystem()
-        };
-        self.sessions.iter().filter(counts).count()
+        self.subsystems.count(&self.sessions)
+    }
+
+    fn count_sessions(&mut self) -> usize {
+        self.subsystems.classify(&self.sessions);
+        self.sessions()
+    }
+
+    fn remove(&mut self, session: SessionId) -> Option<SendQueue> {
+        self.subsystems.remove(session);
+        self.sessions.remove(&session)
     }
 
     /// Connected programs, and the number of earlier ones.
@@ -398,6 +409,7 @@ impl Ipc {
         match event {
             Event::Arrived { session, queue, key, uid } => {
                 self.sessions.insert(session, queue);
+                self.subsystems.add(session);
                 self.routes.arrived(session, key, uid);
                 None
             }
@@ -407,7 +419,7 @@ impl Ipc {
             }
             Event::CaughtUp => Some(Incoming::CaughtUp),
             Event::Subsystems(request) => {
-                let count = translate::subsystems(self.sessions());
+                let count = translate::subsystems(self.count_sessions());
                 self.answer(request, count);
                 None
             }
@@ -449,11 +461,11 @@ impl Ipc {
 
     /// Removes a session that has ended, and the session that carried its notices.
     fn forget(&mut self, session: SessionId) {
-        self.sessions.remove(&session);
+        self.remove(session);
         self.closed += 1;
         debug!(target: "ipc", "session {} has ended", session.0);
         let other = self.routes.remove_session(session);
-        if let Some(queue) = other.and_then(|other| self.sessions.remove(&other)) {
+        if let Some(queue) = other.and_then(|other| self.remove(other)) {
             queue.cut(None);
         }
     }
@@ -461,12 +473,15 @@ impl Ipc {
     /// Lets a session carry the notices of another one, or replies with the reason and ends it.
     fn pair(&mut self, request: RequestId, key: &[u8]) {
         match self.routes.listen(request.session, key) {
-            Ok(()) => self.answer(request, reply::What::Done(proto::Done {})),
+            Ok(()) => {
+                self.subsystems.remove(request.session);
+                self.answer(request, reply::What::Done(proto::Done {}));
+            }
             Err(text) => {
                 log_limited!(info, "session {} cannot get notices: {text}", request.session.0);
                 self.answer(request, translate::refused(Reason::Invalid, text));
                 // Frames that are already queued are still sent.
-                self.sessions.remove(&request.session);
+                self.remove(request.session);
             }
         }
     }
@@ -486,7 +501,7 @@ impl Ipc {
     fn cut(&mut self, session: SessionId, why: &Overrun) {
         log_limited!(warn, "session {} disconnected: {why}", session.0);
         for half in [Some(session), self.routes.other(session)].into_iter().flatten() {
-            if let Some(queue) = self.sessions.remove(&half) {
+            if let Some(queue) = self.remove(half) {
                 queue.cut(Some(why.to_string()));
             }
         }

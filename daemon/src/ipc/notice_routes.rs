@@ -99,12 +99,6 @@ impl NoticeRoutes {
     pub(super) fn other(&self, session: SessionId) -> Option<SessionId> {
         self.sessions.get(&session)?.pair.map(|(other, _)| other)
     }
-
-    /// Whether this connection receives the notices of another one.
-    pub(super) fn receives_notices(&self, session: SessionId) -> bool {
-        let pair = self.sessions.get(&session).and_then(|connection| connection.pair);
-        pair.is_some_and(|(_, role)| role == Role::Notices)
-    }
 }
 
 #[cfg(test)]

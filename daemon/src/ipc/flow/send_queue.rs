@@ -185,6 +185,11 @@ impl SendQueue {
         self.holds += 1;
     }
 
+    /// Whether the client has sent its name.
+    pub(in crate::ipc) fn has_name(&self) -> bool {
+        !self.statistics.client_name().is_empty()
+    }
+
     /// Whether CMAN would count this client as a subsystem.
     pub(in crate::ipc) fn is_subsystem(&self) -> bool {
         naming::is_subsystem(self.statistics.client_name())

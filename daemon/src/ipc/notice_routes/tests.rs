@@ -24,12 +24,12 @@ fn notices_go_to_the_connection_that_presents_the_key() {
     assert_eq!(routes.listen(NOTICES, &key(REQUESTS)), Ok(()));
     assert_eq!((routes.receiver(REQUESTS), routes.receiver(THIRD)), (NOTICES, THIRD));
     assert_eq!(
-        [REQUESTS, NOTICES, THIRD].map(|one| routes.receives_notices(one)),
-        [false, true, false]
+        [REQUESTS, NOTICES, THIRD].map(|one| routes.other(one)),
+        [Some(NOTICES), Some(REQUESTS), None]
     );
     assert_eq!(routes.remove_session(REQUESTS), Some(NOTICES));
     assert_eq!(routes.remove_session(NOTICES), None, "the end is reported once");
-    assert_eq!([REQUESTS, NOTICES, THIRD].map(|one| routes.receives_notices(one)), [false; 3]);
+    assert_eq!([REQUESTS, NOTICES, THIRD].map(|one| routes.other(one)), [None; 3]);
 }
 
 #[test]
