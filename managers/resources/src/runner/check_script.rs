@@ -5,6 +5,15 @@
 //! nothing, or run the same code as `status`, the script owns nothing that could run twice. Every
 //! node runs `status` anyway. Any construct that is not understood here counts against the script.
 
+use std::fs::File;
+use std::io::Read;
+use std::iter::Peekable;
+use std::path::Path;
+use std::str::Chars;
+
+/// A longer script is not examined, bytes.
+const MAX_SIZE: usize = 64 * 1024;
+
 const SHELLS: [&str; 3] = ["sh", "bash", "dash"];
 
 /// Words that can read the arguments, or run code that is not in the text.
@@ -15,12 +24,25 @@ const OPAQUE: [&str; 10] =
 const IDLE: [&str; 7] = ["", ":", "true", "/bin/true", "exit", "exit 0", "exit $?"];
 
 /// Whether `start` and `stop` of this script provably do nothing that `status` does not.
-pub(super) fn only_checks(text: &str) -> bool {
-    let (first, body) = text.split_once('\n').unwrap_or_default();
-    let program = first.strip_prefix("#!").and_then(|it| it.trim().rsplit(['/', ' ']).next());
-    let Some(words) = words(body).filter(|_| program.is_some_and(|it| SHELLS.contains(&it))) else {
-        return false;
+pub(super) fn is_check(file: &Path) -> bool {
+    let mut text = Vec::new();
+    let size = File::open(file).and_then(|it| it.take(MAX_SIZE as u64).read_to_end(&mut text));
+    size.is_ok_and(|it| it < MAX_SIZE) && only_checks(&String::from_utf8_lossy(&text))
+}
+
+/// Whether the first line selects a shell, with no other options than those for errors and traces.
+fn is_shell(line: &str) -> bool {
+    let mut words = line.strip_prefix("#!").unwrap_or_default().split_whitespace();
+    let program = words.find(|it| !it.ends_with("/env")).and_then(|it| it.rsplit('/').next());
+    let is_option = |it: &str| {
+        it.strip_prefix('-').is_some_and(|it| it.trim_matches(['e', 'u', 'x']).is_empty())
     };
+    program.is_some_and(|it| SHELLS.contains(&it)) && words.all(is_option)
+}
+
+fn only_checks(text: &str) -> bool {
+    let (first, body) = text.split_once('\n').unwrap_or_default();
+    let Some(words) = words(body).filter(|_| is_shell(first)) else { return false };
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let is_switch = |it: &[&str]| matches!(it, ["case", "$1" | "\"$1\"" | "\"${1}\"", "in"]);
     let Some(begin) = words.windows(3).position(is_switch) else { return ignores_action(&words) };
@@ -65,7 +87,8 @@ fn is_idle(words: &[&str]) -> bool {
 fn ignores_action(words: &[&str]) -> bool {
     let is_variable = |rest: &str| {
         let name = rest.strip_prefix('{').unwrap_or(rest);
-        rest.starts_with('?') || name.starts_with(|it: char| it.is_ascii_alphabetic() || it == '_')
+        rest.starts_with(['?', '0'])
+            || name.starts_with(|it: char| it.is_ascii_alphabetic() || it == '_')
     };
     words.iter().all(|word| {
         let is_opaque = OPAQUE.contains(&word.replace(['"', '\'', '\\'], "").as_str());
@@ -74,10 +97,10 @@ fn ignores_action(words: &[&str]) -> bool {
 }
 
 /// Splits shell code into words and operators. Quotes stay, comments are dropped, and a line break
-/// becomes `;`. `None` for unbalanced quotes, command substitutions, here-documents and branches
-/// that fall through.
+/// becomes `;`. `None` for unbalanced quotes, quotes with escapes, here-documents and branches that
+/// fall through.
 fn words(code: &str) -> Option<Vec<String>> {
-    if ["`", "$(", "$'", "<<", ";&"].iter().any(|it| code.contains(it)) {
+    if ["<<", ";&"].iter().any(|it| code.contains(it)) {
         return None;
     }
     let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
@@ -88,6 +111,11 @@ fn words(code: &str) -> Option<Vec<String>> {
                 '\n' => {}
                 escaped => word.extend([letter, escaped]),
             },
+            (None, '$') if letters.peek() == Some(&'\'') => return None,
+            (None | Some('"'), '$') if letters.next_if_eq(&'(').is_some() => {
+                word.push_str(substitution(&mut letters, ')')?);
+            }
+            (None | Some('"'), '`') => word.push_str(substitution(&mut letters, '`')?),
             (Some(open), _) => {
                 word.push(letter);
                 quote = quote.filter(|_| letter != open);
@@ -114,6 +142,16 @@ fn words(code: &str) -> Option<Vec<String>> {
     quote.is_none().then_some(words)
 }
 
+/// Reads a command substitution up to its `end`, and returns a variable in its place: `$1` if it
+/// may depend on the action. `None` if its end is uncertain.
+fn substitution(letters: &mut Peekable<Chars<'_>>, end: char) -> Option<&'static str> {
+    let code: String = std::iter::from_fn(|| letters.next_if(|it| *it != end)).collect();
+    letters.next().filter(|_| !code.contains(['(', '`', '#', '\\']))?;
+    let words = words(&code)?;
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    Some(if ignores_action(&words) { "${output}" } else { "$1" })
+}
+
 #[cfg(test)]
 mod tests {
     use std::process::Command;
@@ -121,7 +159,9 @@ mod tests {
     use super::only_checks;
 
     /// Scripts that only check. `run` stands for any program.
-    const CHECKS: [&str; 5] = [
+    const CHECKS: [&str; 7] = [
+        "# Calls `curl`.\nrun test \"$(run curl -w '%{http_code}' \"$URL\")\" = 200",
+        "code=`run curl a`; case $1 in status) run test \"$code\" $0;; esac",
         "case $1 in start|status) run ping -q -c1 -W1 10.0.0.1;; esac",
         "run ping 10.0.0.1",
         "GW=10.0.0.1 # the router's address\ncase \"$1\" in\n  start | stop) exit 0 ;;\n  status)\n \
@@ -131,7 +171,10 @@ mod tests {
     ];
 
     /// Scripts whose start or stop does something of its own.
-    const SERVERS: [&str; 12] = [
+    const SERVERS: [&str; 15] = [
+        "run ctl \"$(echo \"$1\")\"",
+        "run ctl `eval 'echo $'1`",
+        "run ctl \"$(echo ')' \"#\" $1)\"",
         "case $1 in start) run daemon;; status) run pidof;; esac",
         "case $1 in start|status) run pidof;; stop) run kill;; esac",
         "case $1 in start|status) run ctl $1;; esac",
@@ -160,7 +203,9 @@ mod tests {
         let cases = CHECKS.map(|it| (it, true)).into_iter().chain(SERVERS.map(|it| (it, false)));
         for (code, expected) in cases {
             assert_eq!(behaves_as_a_check(code), expected, "{code}");
-            assert_eq!(only_checks(&format!("#!/bin/sh\n{code}")), expected, "{code}");
+            for shell in ["/bin/sh", " /bin/bash -eu", "/usr/bin/env bash"] {
+                assert_eq!(only_checks(&format!("#!{shell}\n{code}")), expected, "{code}");
+            }
         }
     }
 

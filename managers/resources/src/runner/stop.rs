@@ -26,6 +26,9 @@ pub(super) const STILL_RUNNING: &str = "its agent said that it stopped, and it s
 impl Runner {
     /// Stops a resource. `ran` is whether it may have been started on this node.
     pub(super) async fn halt(&self, resource: &Resource, ran: bool) -> Answer {
+        if self.only_checks(resource) {
+            return Answer::Done;
+        }
         let id = resource.id();
         let until = Instant::now() + resource.limit("stop");
         for tries in 1.. {
@@ -114,14 +117,18 @@ impl Runner {
     /// Many scripts always report a running service. The status of a script that only checks never
     /// tells whether something runs here.
     pub(super) fn has_reliable_status(&self, resource: &Resource) -> bool {
-        let ResourceBackend::Script(file) = &resource.means else { return false };
-        let only_checks = || match script::find(file, &self.host) {
-            Ok(script::Found::File(file)) => {
-                std::fs::read_to_string(file).is_ok_and(|text| check_script::only_checks(&text))
-            }
-            Ok(script::Found::Unit(_)) | Err(_) => false,
-        };
         let has_stopped = self.memory().truthful.contains(&resource.id());
-        has_stopped && !only_checks()
+        has_stopped
+            && matches!(resource.means, ResourceBackend::Script(_))
+            && !self.only_checks(resource)
+    }
+
+    /// Whether a resource is a script that owns nothing, so that there is nothing to stop.
+    fn only_checks(&self, resource: &Resource) -> bool {
+        let ResourceBackend::Script(file) = &resource.means else { return false };
+        match script::find(file, &self.host) {
+            Ok(script::Found::File(file)) => check_script::is_check(&file),
+            Ok(script::Found::Unit(_)) | Err(_) => false,
+        }
     }
 }

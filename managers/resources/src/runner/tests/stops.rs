@@ -102,6 +102,19 @@ async fn a_script_that_only_checks_stops_after_its_alarm_as_before_it() {
     }
 }
 
+/// As `curl` does for a server that refuses the connection.
+#[tokio::test]
+async fn a_script_that_fails_all_actions_during_its_alarm_stops() {
+    let lab = Lab::new("curl");
+    let dir = lab.dir.display().to_string();
+    lab.program("curl", &format!("#!/bin/sh -e\ntest -e {dir}/up || exit 7\n"));
+    let service = lab.service(&format!("<script name=\"c\" file=\"{dir}/curl\"/>")).await;
+    let server = lab.mark("up");
+    assert_eq!(lab.runner.start(&service).await, Outcome::Done);
+    fs::remove_file(server).unwrap();
+    assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
+}
+
 #[tokio::test]
 async fn a_health_check_neither_starts_nor_stops() {
     let lab = Lab::new("check");
