@@ -130,9 +130,9 @@ fn locks(view: &ServiceView, picture: &Picture) -> Option<CodedProblem> {
 }
 
 /// Pacemaker on these `nodes`, if the status would otherwise speak for all resources. Without
-/// services of `rgmanager`, it speaks only of nodes and votes.
+/// `rgmanager`, it speaks only of nodes and votes.
 pub(crate) fn pacemaker(sources: &Sources<'_>, nodes: &[String]) -> Option<CodedProblem> {
-    if nodes.is_empty() || !sources.required.rgmanager {
+    if nodes.is_empty() || !sources.required.rgmanager && sources.services.is_err() {
         return None;
     }
     let names: Vec<&str> = nodes.iter().map(String::as_str).collect();

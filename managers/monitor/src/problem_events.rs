@@ -1,6 +1,6 @@
 //! Turns problems into events, so that alerts cover everything that `cluster status` warns of.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use health::Severity;
 use health::internal::{Code, CodedProblem};
@@ -39,9 +39,9 @@ pub(crate) fn code_of(event: &Event) -> Option<Code> {
     REPORTED.iter().find(|(kind, _)| *kind == event.kind).map(|(_, code)| *code)
 }
 
-/// The present problems that have no event of their own, by code and names.
+/// The present problems that have no event of their own, by code and name.
 #[derive(Debug, Default)]
-pub(crate) struct OpenProblems(BTreeMap<(Code, Vec<String>), Open>);
+pub(crate) struct OpenProblems(BTreeMap<(Code, String), Open>);
 
 #[derive(Debug)]
 struct Open {
@@ -57,25 +57,41 @@ impl OpenProblems {
         let (mut before, mut events) = (std::mem::take(&mut self.0), Vec::new());
         let event = |kind, trouble, text| Event { at, kind, trouble, nodes: Vec::new(), text };
         for problem in problems.iter().filter(|it| needs_event(it)) {
-            let key = (problem.code, problem.names.clone());
-            let known = before.remove(&key).unwrap_or(Open { first_seen: at, reported: None });
-            let open = self.0.entry(key).or_insert(known);
-            if open.reported.is_none() && at - open.first_seen >= MIN_DURATION {
-                open.reported = Some(problem.what.clone());
+            // The names are separate, because a problem that spreads to another node has not ended.
+            let (mut begins, whole) = (false, [String::new()]);
+            for name in if problem.names.is_empty() { &whole[..] } else { &problem.names } {
+                let key = (problem.code, name.clone());
+                let known = before.remove(&key).unwrap_or(Open { first_seen: at, reported: None });
+                let open = self.0.entry(key).or_insert(known);
+                if open.reported.is_none() && at - open.first_seen >= MIN_DURATION {
+                    (begins, open.reported) = (true, Some(problem.what.clone()));
+                }
+            }
+            if begins {
                 let text = format!("{}: {}", problem.what, problem.why);
                 events.push((event("problem_began", true, text), problem.code));
             }
         }
-        for ((code, _), open) in before {
-            let text = open.reported.map(|what| format!("no longer reported: {what}"));
-            events.extend(text.map(|text| (event("problem_ended", false, text), code)));
+        let mut ended: BTreeSet<_> = before.into_iter().filter_map(summary).collect();
+        // One event has reported several names. Its problem ends with the last of them.
+        for ((code, _), open) in &self.0 {
+            open.reported.iter().for_each(|what| _ = ended.remove(&(*code, what.clone())));
+        }
+        for (code, what) in ended {
+            events.push((event("problem_ended", false, format!("no longer reported: {what}")), code));
         }
         events
     }
 }
 
+fn summary(((code, _), open): ((Code, String), Open)) -> Option<(Code, String)> {
+    Some((code, open.reported?))
+}
+
 fn needs_event(problem: &CodedProblem) -> bool {
-    let is_reported = REPORTED.iter().any(|(_, code)| *code == problem.code);
+    // A service that no node may run is down without a recovery.
+    let is_reported =
+        problem.code != Code::ServiceDown && REPORTED.iter().any(|(_, it)| *it == problem.code);
     problem.severity < Severity::Note && !is_reported && !IMPLIED.contains(&problem.code)
 }
 
@@ -95,5 +111,19 @@ mod tests {
         assert_eq!(kinds(20, &all), [("problem_began", Code::CrashLoop)]);
         assert_eq!(kinds(30, &all), []);
         assert_eq!(kinds(40, &[]), [("problem_ended", Code::CrashLoop)]);
+    }
+
+    #[test]
+    fn a_problem_ends_when_its_last_node_has_recovered() {
+        let mut open = OpenProblems::default();
+        let mut kinds = |at, names: &str| -> Vec<&'static str> {
+            let texts = [names, "", ""].map(str::to_owned);
+            let nodes = names.split(' ').map(str::to_owned).collect();
+            let problem = CodedProblem::new(Code::ProgramMissing, nodes, texts);
+            open.update(at, &[problem]).into_iter().map(|(it, _)| it.kind).collect()
+        };
+        assert_eq!([kinds(0, "a b"), kinds(10, "a b")].concat(), ["problem_began"]);
+        assert_eq!([kinds(11, "a b c"), kinds(12, "b c")].concat(), [""; 0]);
+        assert_eq!(kinds(21, "c"), ["problem_began", "problem_ended"]);
     }
 }

@@ -203,6 +203,7 @@ fn resumed(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     settled(view, names)?;
     let is_open = |name: &&String| {
         check_verdict(&view.services, name) == Some(Verdict::Pending)
+            || may_change(&view.services, name)
             || parts(view, name).any(|(name, it)| !is_running(view, name, it))
     };
     running(facts, view, &names.iter().filter(is_open).cloned().collect::<Vec<_>>())

@@ -7,23 +7,28 @@ use tokio::time::sleep;
 
 use super::unit::{QUERY_TIMEOUT, property, systemctl};
 use super::{Outcome, Runner, unit_of};
+use crate::backend::ResourceBackend;
 use crate::plan::Service;
 
 /// Interval of the queries whether the unit has got the signal of its stop.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Types of resources that answer no check.
+const PASSIVE: [&str; 6] = ["ip", "fs", "netfs", "clusterfs", "lvm", "drbd"];
 
 /// State of a unit whose `ExecStop` has ended, and whose processes have got their signal.
 const SIGNALLED: &str = "stop-sigterm";
 
 impl Runner {
     /// Stops a service whose health check has got no answer. The main process of its unit has
-    /// `grace` to handle its signal, and is then killed. Of several units, it is unknown which one
+    /// `grace` to handle its signal, and is then killed. Of several servers, it is unknown which one
     /// hangs, so none is killed early.
     pub(crate) async fn stop_hung(&self, service: &Service, grace: Duration) -> Outcome {
-        let units = service.root.all().into_iter().filter_map(|it| unit_of(it, &self.host));
-        let units: Vec<String> = units.collect();
+        let mut servers = service.root.all();
+        servers.retain(|it| it.means != ResourceBackend::Nothing && !PASSIVE.contains(&&*it.kind));
+        let units: Vec<_> = servers.into_iter().map(|it| unit_of(it, &self.host)).collect();
         let mut stop = std::pin::pin!(self.stop(service));
-        if let [unit] = &units[..] {
+        if let [Some(unit)] = &units[..] {
             tokio::select! {
                 outcome = &mut stop => return outcome,
                 () = self.kill_after(unit, grace) => {}
@@ -40,7 +45,11 @@ impl Runner {
             sleep(POLL_INTERVAL).await;
         }
         sleep(grace).await;
-        if property("SendSIGKILL").await == "yes" && property("SubState").await == SIGNALLED {
+        // Systemd must be allowed to kill the unit, and must wait for its other processes.
+        let may_kill = property("SendSIGKILL").await == "yes"
+            && property("TimeoutStopUSec").await != "infinity"
+            && ["control-group", "mixed"].contains(&&*property("KillMode").await);
+        if may_kill && property("SubState").await == SIGNALLED {
             (self.log)(&format!("{unit} answers neither its check nor its stop, killing it"));
             let arguments = ["kill", "--signal=KILL", "--kill-who=main", "--", unit];
             systemctl(&self.host, &arguments, QUERY_TIMEOUT).await;
