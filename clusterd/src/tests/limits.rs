@@ -14,7 +14,7 @@ fn input_above_the_limits_is_refused() {
         let maps: [Map<u32, String>; 3] =
             [open(1, 48).await, open(2, 48).await, open(3, 48).await].map(Result::unwrap);
         assert!(node.lead(&"a".repeat(256), lease).await.is_err());
-        node.lead(&"a".repeat(255), lease).await.unwrap();
+        drop(node.lead(&"a".repeat(255), lease).await.unwrap());
         assert!(maps[0].put(1, "a".repeat(512 << 10)).await.is_err());
         maps[0].put(1, "a".repeat(511 << 10)).await.unwrap();
     });

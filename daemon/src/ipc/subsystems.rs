@@ -33,7 +33,7 @@ impl Subsystems {
     }
 
     pub(super) fn count(&self, sessions: &BTreeMap<SessionId, SendQueue>) -> usize {
-        let counts = |it: &&SessionId| sessions.get(it).is_some_and(SendQueue::is_subsystem);
+        let counts = |it: &&SessionId| sessions.get(*it).is_some_and(SendQueue::is_subsystem);
         self.counted.len() + self.new.iter().filter(counts).count()
     }
 }

@@ -15,7 +15,7 @@ use api::Operation;
 use confdb::{Handle, Tree};
 use serde_json::json;
 
-use self::options::{Parts, ServiceCommand, Target};
+use self::options::{ServiceCommand, Target};
 use self::plan::Service;
 use self::verbs::Verb;
 use super::command::{Checked, Plan, Status, Step};

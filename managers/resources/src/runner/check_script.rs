@@ -12,7 +12,7 @@ use std::path::Path;
 use std::str::Chars;
 
 /// A longer script is not examined, bytes.
-const MAX_SIZE: usize = 64 * 1024;
+const MAX_SIZE: u16 = u16::MAX;
 
 const SHELLS: [&str; 3] = ["sh", "bash", "dash"];
 
@@ -26,8 +26,8 @@ const IDLE: [&str; 7] = ["", ":", "true", "/bin/true", "exit", "exit 0", "exit $
 /// Whether `start` and `stop` of this script provably do nothing that `status` does not.
 pub(super) fn is_check(file: &Path) -> bool {
     let mut text = Vec::new();
-    let size = File::open(file).and_then(|it| it.take(MAX_SIZE as u64).read_to_end(&mut text));
-    size.is_ok_and(|it| it < MAX_SIZE) && only_checks(&String::from_utf8_lossy(&text))
+    let size = File::open(file).and_then(|it| it.take(MAX_SIZE.into()).read_to_end(&mut text));
+    size.is_ok_and(|it| it < usize::from(MAX_SIZE)) && only_checks(&String::from_utf8_lossy(&text))
 }
 
 /// Whether the first line selects a shell, with no other options than those for errors and traces.
