@@ -12,7 +12,7 @@ pub use services::machine::Job;
 
 pub use crate::failures::{checks_text, restarts_text};
 pub use crate::power::ignored_trust;
-pub use crate::resource_lists::resource_lists;
+pub use crate::resource_lists::{fence_device_lines, resource_lines, resource_lists};
 use crate::{Assessment, Facts, Sources};
 
 /// The problems of an assessment, with their codes.

@@ -96,12 +96,13 @@ pub struct Session {
     pub records: Vec<Entry>,
 }
 
-/// Query for the resources of a service, which only root can read in the configuration. The reply
+/// Query for resources or fence devices, which only root can read in the configuration. The reply
 /// is a list of texts, or `null` without a valid session or a daemon.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ResourceQuery {
     pub(crate) session: String,
-    pub(crate) service: String,
+    /// `None` selects the fence devices.
+    pub(crate) service: Option<String>,
 }
 
 /// Sends a request to the service.
@@ -113,7 +114,7 @@ pub async fn send(run_dir: &Path, request: &Request) -> io::Result<Reply> {
     exchange(run_dir, request, if is_slow { LOG_IN_TIMEOUT } else { REPLY_TIMEOUT }).await
 }
 
-/// The resources of a service; `None` if they cannot be read.
+/// The resources of a service, or the fence devices; `None` if they cannot be read.
 pub(crate) async fn resources(run_dir: &Path, query: &ResourceQuery) -> Option<Vec<String>> {
     exchange(run_dir, query, REPLY_TIMEOUT).await.unwrap_or_default()
 }
@@ -196,7 +197,10 @@ impl ActionService {
             let socket = HostPaths::of_process().socket;
             let daemon = Connection::open_within(&socket, "cluster-actions", Some(REPLY_TIMEOUT));
             let running = daemon.and_then(|mut daemon| daemon.running()).ok()?;
-            Some(api::questions::resources_of(&running.text, &service))
+            Some(match service {
+                Some(service) => api::internal::resource_lines(&running.text, &service),
+                None => api::internal::fence_device_lines(&running.text),
+            })
         };
         tokio::task::spawn_blocking(read).await.ok().flatten()
     }

@@ -163,6 +163,12 @@ async fn answer(server: &Server, visit: &Visit, request: Request<Incoming>) -> R
             respond(StatusCode::OK, "text/html; charset=utf-8", page)
         }
         "/service" => service(server, visit, address.query().unwrap_or_default()).await,
+        "/fencing" => {
+            let permission = operators::access(server, visit).await;
+            let devices = configured(server, visit, None).await;
+            let page = page::details::fence_devices(devices.as_deref(), &permission);
+            respond(StatusCode::OK, "text/html; charset=utf-8", page)
+        }
         "/status.json" => {
             watcher.refresh().await;
             let (summary, code) = Summary::with_code(&watcher.state(), unix_time());
@@ -188,19 +194,22 @@ async fn service(server: &Server, visit: &Visit, query: &str) -> Reply {
     let service = name.map(|(_, name)| name.into_owned()).unwrap_or_default();
     server.watcher.refresh().await;
     let permission = operators::access(server, visit).await;
-    let query = ResourceQuery { session: visit.session.clone().unwrap_or_default(), service };
-    let resources = action_service::resources(&server.run_dir, &query).await;
+    let resources = configured(server, visit, Some(service.clone())).await;
     let state = server.watcher.state();
-    match page::details::render(
-        &state,
-        &query.service,
-        resources.as_deref(),
-        &permission,
-        unix_time(),
-    ) {
+    match page::details::render(&state, &service, resources.as_deref(), &permission, unix_time()) {
         Some(page) => respond(StatusCode::OK, "text/html; charset=utf-8", page),
         None => text(StatusCode::NOT_FOUND, "there is no such service, or its state is unknown\n"),
     }
+}
+
+/// The resources of a service, or else the fence devices. Only operators get them.
+async fn configured(
+    server: &Server,
+    visit: &Visit,
+    service: Option<String>,
+) -> Option<Vec<String>> {
+    let query = ResourceQuery { session: visit.session.clone().unwrap_or_default(), service };
+    action_service::resources(&server.run_dir, &query).await
 }
 
 fn text(status: StatusCode, text: &'static str) -> Reply {

@@ -132,6 +132,7 @@ async fn operators_log_in_act_and_log_out() {
     };
     let page = send("GET /", "", "").await;
     assert!(page.contains(">Log in</a>") && !page.contains("act?do="), "{page}");
+    assert!(send("GET /fencing", "", "").await.contains("Only operators who have logged in"));
     let standby = "do=standby&node=iscsi3";
     assert!(send("POST /act", "", standby).await.contains("Your session has ended"));
     assert!(send("POST /login", "", "password=wrong").await.contains("wrong password"));
@@ -153,6 +154,7 @@ async fn operators_log_in_act_and_log_out() {
     for part in ["Log out", "act?do=restart&amp;service=", "act?do=standby&amp;node=iscsi3"] {
         assert!(page.contains(part), "{part}: {page}");
     }
+    assert!(page.contains("href=\"fencing\""), "{page}");
     let question = send("GET /act?do=standby&node=iscsi3", cookie, "").await;
     assert!(question.contains("Put iscsi3 in standby?"), "{question}");
     let impossible = send("GET /act?do=confirm&node=iscsi3&incarnation=1", cookie, "").await;

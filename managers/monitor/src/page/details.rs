@@ -1,4 +1,5 @@
 //! The page of one service or clone: its state, resources, rules, possible nodes and events.
+//! The page of the fence devices shares the list of resources.
 
 use api::ServiceView;
 use api::internal::{checks_text, restarts_text};
@@ -85,6 +86,21 @@ pub(crate) fn render(
         p { a.button href="./" { "Back to the cluster" } }
     };
     Some(form_page(name, &content))
+}
+
+/// Renders the page of the fence devices. `devices` is `None` if they cannot be read.
+pub(crate) fn fence_devices(devices: Option<&[String]>, permission: &Permission) -> String {
+    let content = html! {
+        @if devices.is_some_and(<[String]>::is_empty) {
+            p { "No node has a fence device in cluster.conf." }
+        } @else if devices.is_none() && !permission.is_operator() {
+            p { "Only operators who have logged in can see them." }
+        } @else {
+            (resource_list(devices, permission))
+        }
+        p { a.button href="./" { "Back to the cluster" } }
+    };
+    form_page("Fence devices", &content)
 }
 
 fn resource_list(resources: Option<&[String]>, permission: &Permission) -> Markup {

@@ -62,6 +62,7 @@ pub(super) fn section(
                     }
                 }
             }
+            @if acts { p { a href="fencing" { "Fence devices" } } }
         }
     }
 }

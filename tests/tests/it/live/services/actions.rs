@@ -73,7 +73,8 @@ fn an_operator_runs_all_actions_in_the_browser() {
     for (on, mode) in [(true, "on"), (false, "off")] {
         act(&hosts, &format!("do=maintenance&on={on}"), &format!("Turn maintenance mode {mode}"));
     }
-    hosts.until(0, "browse GET '/service?name=service:www' | grep -F '<bdi>systemd:page'");
+    hosts.until(0, "browse GET '/service?name=service:www' | grep '<bdi>systemd:page.* unit='");
+    hosts.until(0, "browse GET /fencing | grep 'No node has a fence device'");
 
     let signal = |name: &str| hosts.run_ok(0, &format!("kill -{name} $(pidof rgmanager)"));
     let _ = signal("STOP");
