@@ -81,7 +81,7 @@ pub(super) fn read(files: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, Finding>
 }
 
 /// Upgrades one node, unless it has the newest packages.
-fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'_>) -> StepResult {
+pub(super) fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'_>) -> StepResult {
     let host = [name.to_owned()];
     let manager = Manager::of(&steps.query(name, QUERY_FORMAT)?);
     if files.is_empty() {

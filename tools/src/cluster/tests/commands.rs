@@ -3,17 +3,21 @@
 
 use clap::Parser;
 use health::{ServiceState, Severity};
+use serde_json::json;
+use services::policy::Policy;
 
 use super::*;
 use crate::cluster::command::{Checked, Plan};
+use crate::cluster::condition::{Condition, Unmet};
 use crate::cluster::flags::StepOptions;
 use crate::cluster::host_report::{Daemon, Host, HostReport};
 use crate::cluster::options::Options;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::remote::Remote;
+use crate::cluster::remote::tests::with_ssh;
 use crate::cluster::service::verbs::{self, Verb};
 use crate::cluster::steps::Steps;
-use crate::cluster::{EXIT_REFUSED, check, gate, modes, stop};
+use crate::cluster::{EXIT_REFUSED, check, gate, modes, stop, upgrade};
 use crate::cman::tests::fake::{FakeCluster, FakeDaemon, node};
 
 const HOSTILE: &str = "service:it's $(false); `id` *";
@@ -272,4 +276,67 @@ fn remedies_can_be_pasted_into_a_shell() {
         assert_eq!(words.lines().last(), Some(HOSTILE), "{remedy}");
         assert!(Options::try_parse_from(words.lines()).is_ok(), "{remedy}");
     }
+}
+
+#[test]
+fn the_end_of_a_maintenance_waits_for_the_result_of_a_check_but_not_for_its_success() {
+    let (model, name) = (cluster(), "service:only3");
+    let state = model.world().state;
+    let (version, generation) = (state.policies().version, state.services()[name].generation);
+    let check = |verdict: serde_json::Value| {
+        let server = json!([generation, verdict]);
+        let status = json!({ "version": version, "gateway": "passes", "server": server });
+        let mut state = json!(state);
+        state["health"][name]["checks"]["3"] = status;
+        model.0.borrow_mut().state = serde_json::from_value(state).unwrap();
+        let (names, facts) = (vec![name.to_owned()], model.facts().unwrap());
+        [Condition::Running(names.clone()), Condition::Resumed(names)].map(|it| it.check(&facts))
+    };
+    assert!(matches!(check(json!("pending")), [_, Err(Unmet::Pending(_))]));
+    for verdict in [json!({ "fails": "no answer" }), json!({ "unknown": "no program" })] {
+        let results = check(verdict);
+        assert!(matches!(results, [Err(Unmet::Failed(_)), Ok(())]), "{results:?}");
+    }
+}
+
+#[test]
+fn an_upgrade_waits_for_a_secondary_that_restarts() {
+    let model = cluster();
+    let mut world = model.world();
+    let mut policies = world.state.policies().clone();
+    let primary = Policy { with: Some("clone:cache".to_owned()), ..Policy::default() };
+    let clone = policies.clones.get_mut("clone:cache").unwrap();
+    clone.primary = Some(("service:cache".to_owned(), primary));
+    world.state.on_command(HERE, Command::Configure(Box::new(policies), 0));
+    world.settle();
+    let node = if world.running["service:cache"] == 1 { "n2" } else { "n1" };
+    let secondary = format!("clone:cache@{node}");
+    world.request(HERE, &secondary, Operation::Restart);
+    model.0.replace(world);
+    let ready = || Condition::SecondariesReady.check(&model.facts().unwrap());
+    assert_eq!(ready(), Err(Unmet::Pending(secondary)));
+
+    // The gate then refuses because of service:only3, so only that wait lets time pass.
+    let ssh = "printf '\\036'; case \"$*\" in *only-upgrade*) echo clusterd;; esac";
+    let upgraded = with_ssh(ssh, |remote| {
+        let (options, mut out) = (StepOptions { dry_run: false, seconds: 15 }, Vec::new());
+        let mut steps = Steps::new(&model, remote, options, &mut out);
+        upgrade::one("n3", &[], false, &mut steps)
+    });
+    assert!(upgraded.is_err() && model.world().managers.contains(&3), "{upgraded:?}");
+    assert_eq!(ready(), Ok(()));
+}
+
+#[test]
+fn a_progress_line_names_the_job_and_its_node_once() {
+    let (model, name) = (cluster(), "service:only3");
+    model.0.borrow_mut().request(HERE, name, Operation::Restart);
+    let mut lines = Vec::new();
+    let settled = Condition::Settled(vec![name.to_owned()]);
+    while let Err(Unmet::Pending(line)) = settled.check(&model.facts().unwrap()) {
+        lines.push(line);
+        assert!(model.0.borrow_mut().tick(), "{lines:?}");
+    }
+    assert!(lines[0].starts_with("service:only3 is stopping on n3"), "{lines:?}");
+    assert!(lines.iter().any(|it| it == "service:only3 is starting on n3"), "{lines:?}");
 }

@@ -58,7 +58,9 @@ cluster apply /run/description/cluster.xml --json | grep '"changed":false'
 status=0
 cluster destroy other || status=$?
 test $status = 3
+install -D -m 600 /run/description/strip.pw /etc/cluster/description/strip.pw
 cluster destroy san | tail -n 1 | grep 'cluster san is destroyed on node1, node2 and node3'
+test ! -e /etc/cluster/description
 for node in node1 node2 node3; do
     $CLUSTER_SSH $node '! cman_tool status && ! ls /etc/cluster/* | grep -v lock' 2>/dev/null
 done

@@ -43,7 +43,9 @@ fn haproxy_returns_from_a_freeze_a_crash_and_a_lost_gateway() {
         let monitor = "timeout 50 cluster-monitor >/dev/null 2>&1 & until curl -s -m 5 \
                        http://127.0.0.1:9664/metrics | grep 'recent_restarts.*www.* 3$'; do sleep \
                        0.2; done; curl -s http://127.0.0.1:9664/; kill $!";
-        assert!(site.ok(1, monitor).contains("Restarts: 3 in 24 h"));
+        let page = site.ok(1, monitor);
+        assert!(page.contains("Restarts: 3 in 24 h"), "{page}");
+        assert!(page.contains("class=\"addresses\"><bdi>192.168.10.101"), "{page}");
         site.ok(1, "cluster status --full | grep ': cluster service restart service:www$'");
         site.ok(1, "cluster service restart service:www");
         site.until(1, "! cluster status --full | grep service:www | grep -v ' started '");
@@ -64,6 +66,7 @@ fn a_wrong_check_never_stops_a_service() {
         site.until(0, "cluster status | grep 'PROBLEM service:www runs, but its check fails'");
         site.until_served_by(1);
         site.ok(0, "cluster service show www | grep 'restarts *2 in 24 h'");
+        site.ok(0, "cluster maintenance on && cluster maintenance off -t 30");
         site.ok(0, "cluster service change www --without check_command");
         site.ok(0, "! cluster service show www | grep checks");
     });

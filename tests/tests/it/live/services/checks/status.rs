@@ -8,6 +8,7 @@ use super::with_site;
 fn all_views_have_the_codes_of_the_problems() {
     with_site(|site| {
         site.add("");
+        site.ok(1, "cluster service show www | grep 'resources .*ip:192.168.10.101'");
         site.ok(0, "clusvcadm -l && clusvcadm -s www");
         let codes = |line: &str| {
             let json: serde_json::Value =

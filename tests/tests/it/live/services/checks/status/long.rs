@@ -82,6 +82,7 @@ fn a_removed_node_is_confirmed_by_the_name_that_the_status_prints() {
     let _ = site.rack.crash(2);
     let remedy = "cluster fence confirm iscsi3";
     site.until(0, &format!("cluster status | grep '{remedy}$'"));
+    site.ok(0, "! cluster status --full | grep 'fence_tool confirm'");
     site.ok(0, "cluster remove iscsi3 --ssh false --force; ! cman_tool nodes | grep iscsi3");
     site.ok(0, &format!("cluster status | grep '{remedy}$' && {remedy}"));
     site.until(0, "! cluster status | grep 'could not be fenced,\\|could not be fenced$'");
