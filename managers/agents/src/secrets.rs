@@ -77,30 +77,8 @@ impl Secrets {
 /// The secrets of one parameter: its value, or parts of it.
 fn secret_values(name: &str, value: &str) -> Vec<String> {
     // The address of a device helps to understand an error.
-    let is_whole = is_secret(name) && !name.ends_with("url");
-    if is_whole {
-        return vec![value.to_owned()];
-    }
-    // A parameter is no XML, so an option ends only at these characters, whatever its value is.
-    let words: Vec<&str> = value.split([',', ' ', '&', '?', ';']).collect();
-    let assigned = words.iter().filter_map(|word| word.split_once('='));
-    let is_option = |pair: &&[&str]| pair[0].starts_with("--") && !pair[0].contains('=');
-    let separate = words.windows(2).filter(is_option).map(|pair| (pair[0], pair[1]));
-    let options = assigned.chain(separate).filter(|(name, _)| is_secret(name));
-    let options = options.map(|(_, value)| value.trim_matches(['"', '\'']).to_owned());
-    options.chain(secrets::inside(value)).collect()
-}
-
-#[test]
-fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
-    for (value, secret) in [
-        ("ro,password=ab>cdef", "ab>cdef"),
-        ("password=<abc", "<abc"),
-        ("load --password -abc", "-abc"),
-        ("token=123456", "123456"),
-    ] {
-        assert!(secret_values("options", value).iter().any(|it| it == secret), "{value}");
-    }
+    let is_address = name.trim_start_matches("OCF_RESKEY_").eq_ignore_ascii_case("url");
+    if is_secret(name) && !is_address { vec![value.to_owned()] } else { secrets::inside(value) }
 }
 
 /// A value as it is, and as shells, Python, JSON, XML and URLs quote it.

@@ -80,12 +80,13 @@ mod tests {
   <fencedevice name="a" hexadecimal_kg="S3cret" token="S3cret" passwd="&pw;"/>
   <ocf name="b" test_passwd="S3cret" incoming_password="S3cret"/>
   <netfs name="c" options="ro,password=S3cret"/><run command="load --password S3cret -v"/>
+  <run command="curl -H 'X-Api-Key: S3cret' a"/>
 </cluster>"#;
 
     #[test]
     fn all_secrets_are_hidden_and_nothing_else() {
         let shown = any_text(TEXT);
-        assert_eq!(shown.matches(HIDDEN).count(), 9, "{shown}");
+        assert_eq!(shown.matches(HIDDEN).count(), 10, "{shown}");
         assert!(!shown.contains("S3cret") && shown.contains("token=\"3000\""), "{shown}");
         assert!(shown.contains("/etc/key") && shown.contains("ro,password="), "{shown}");
     }

@@ -20,9 +20,33 @@ const HARMLESS_ENDINGS: [&str; 8] =
 /// Digits of the longest timeout of the ring.
 const MAX_TIMEOUT_DIGITS: usize = 8;
 
-/// Separators of a name and its value. Inside of a value, a colon rather precedes a port or a path.
-const ANY_FORMAT: &str = "=:";
-const INSIDE_VALUE: &str = "=";
+const QUOTES: [char; 2] = ['"', '\''];
+
+/// Characters that can precede the name of an option inside of a value.
+const SEPARATORS: [char; 6] = [',', ' ', '\t', '&', '?', ';'];
+
+/// The kind of text that is searched.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Syntax {
+    /// A file or a log in any format.
+    File,
+    /// The value of one attribute or parameter. It has no markup and no settings of the ring.
+    Value,
+}
+
+impl Syntax {
+    fn is_secret(self, name: &str, value: &str) -> bool {
+        is_secret(name, value) || self == Self::Value && is_secret_name(name)
+    }
+
+    /// Characters that end a value without quotation marks, besides white space.
+    const fn ends(self) -> &'static str {
+        match self {
+            Self::File => ",;&\"'<>",
+            Self::Value => ",;&",
+        }
+    }
+}
 
 /// Whether a parameter with this name holds a secret.
 #[must_use]
@@ -46,7 +70,7 @@ fn is_secret(name: &str, value: &str) -> bool {
 /// The value of an attribute or parameter as it may be shown.
 #[must_use]
 pub fn redact(name: &str, value: &str) -> String {
-    if is_secret(name, value) { HIDDEN.to_owned() } else { scan(value, INSIDE_VALUE, &mut |_| {}) }
+    if is_secret(name, value) { HIDDEN.to_owned() } else { scan(value, Syntax::Value, &mut |_| {}) }
 }
 
 /// Whether the value of an attribute is a secret, or contains one.
@@ -55,13 +79,18 @@ pub fn has_secret(name: &str, value: &str) -> bool {
     !value.is_empty() && redact(name, value) != value
 }
 
-/// The secrets inside of a value: options as in `ro,password=X` or `--password X`, and the password
-/// of a URL.
+/// The secrets inside of a value: options as in `ro,password=X` or `--password X`, headers as in
+/// `X-Api-Key: X`, and the password of a URL. The first word of each is listed too, because a
+/// program may split the value there.
 #[must_use]
 pub fn inside(value: &str) -> Vec<String> {
     let mut found = Vec::new();
-    scan(value, INSIDE_VALUE, &mut |secret| found.push(secret.to_owned()));
-    found.retain(|secret| secret != HIDDEN);
+    scan(value, Syntax::Value, &mut |secret| {
+        let word = secret.split(SEPARATORS).next().unwrap_or_default().trim_matches(QUOTES);
+        found.extend([secret.to_owned(), word.to_owned()]);
+    });
+    found.retain(|secret| !secret.is_empty() && secret != HIDDEN);
+    found.dedup();
     found
 }
 
@@ -75,7 +104,7 @@ pub struct Secrets(BTreeSet<String>);
 impl Secrets {
     /// Adds the secrets of a configuration.
     pub fn learn(&mut self, text: &str) {
-        let _ = scan(text, ANY_FORMAT, &mut |value| {
+        let _ = scan(text, Syntax::File, &mut |value| {
             self.add(value);
         });
     }
@@ -96,7 +125,7 @@ impl Secrets {
     /// The text without any secret.
     #[must_use]
     pub fn hide(&self, text: &str) -> String {
-        let mut text = scan(text, ANY_FORMAT, &mut |_| {});
+        let mut text = scan(text, Syntax::File, &mut |_| {});
         // The longest first: one secret may contain another one.
         let mut secrets: Vec<&String> = self.0.iter().collect();
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
@@ -109,11 +138,13 @@ impl Secrets {
     }
 }
 
-/// Replaces the values of secrets behind their name and one of the `marks`, in options of commands,
+/// Replaces the values of secrets behind their name and `=` or `:`, in options of commands,
 /// private keys, and passwords in web addresses. Passes each value to `found`.
-fn scan(text: &str, marks: &str, found: &mut dyn FnMut(&str)) -> String {
-    let text = hide_options(&hide_attributes(&format!(" {text}"), found), found);
+fn scan(text: &str, syntax: Syntax, found: &mut dyn FnMut(&str)) -> String {
     // The blank lets an option at the start look like all others.
+    let text = format!(" {text}");
+    let text = if syntax == Syntax::File { hide_attributes(&text, found) } else { text };
+    let text = hide_options(&text, syntax, found);
     let text = &text[1..];
     let mut clean = String::with_capacity(text.len());
     let mut in_key = false;
@@ -127,7 +158,7 @@ fn scan(text: &str, marks: &str, found: &mut dyn FnMut(&str)) -> String {
             }
             continue;
         }
-        scan_line(line, marks, &mut clean, found);
+        scan_line(line, syntax, &mut clean, found);
     }
     clean
 }
@@ -158,7 +189,7 @@ fn hide_attributes(text: &str, found: &mut dyn FnMut(&str)) -> String {
 }
 
 /// Replaces secrets in command lines: `--password VALUE`, and the `-pVALUE` of database clients.
-fn hide_options(text: &str, found: &mut dyn FnMut(&str)) -> String {
+fn hide_options(text: &str, syntax: Syntax, found: &mut dyn FnMut(&str)) -> String {
     let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
     while let Some(at) = rest.find(" -") {
         let option = &rest[at + 1..];
@@ -167,10 +198,12 @@ fn hide_options(text: &str, found: &mut dyn FnMut(&str)) -> String {
         let is_attached = name.starts_with("-p") && !is_secret_name(name);
         let after = &option[if is_attached { "-p".len() } else { name.len() }..];
         let argument = if is_attached { after } else { after.trim_start_matches([' ', '\t']) };
-        let (start, len) = argument_at(argument);
+        let (start, len) =
+            if syntax == Syntax::File { argument_at(argument) } else { value_at(argument, "") };
         let value = &argument[start..start + len];
-        let is_separate = argument.len() < after.len() && !value.starts_with('-');
-        let is_hidden = len > 0 && (is_attached || (is_separate && is_secret(name, value)));
+        let is_option = syntax == Syntax::File && value.starts_with('-');
+        let is_separate = argument.len() < after.len() && !is_option;
+        let is_hidden = len > 0 && (is_attached || (is_separate && syntax.is_secret(name, value)));
         let kept = rest.len() - if is_hidden { argument.len() - start } else { after.len() };
         clean.push_str(&rest[..kept]);
         rest = &rest[kept..];
@@ -198,7 +231,7 @@ fn argument_at(text: &str) -> (usize, usize) {
     (0, word(text).unwrap_or(text.len()))
 }
 
-fn scan_line(line: &str, marks: &str, clean: &mut String, found: &mut dyn FnMut(&str)) {
+fn scan_line(line: &str, syntax: Syntax, clean: &mut String, found: &mut dyn FnMut(&str)) {
     let mut rest = line;
     while let Some(at) = rest.find(['=', ':']) {
         let (before, after) = rest.split_at(at);
@@ -206,19 +239,24 @@ fn scan_line(line: &str, marks: &str, clean: &mut String, found: &mut dyn FnMut(
         clean.push_str(before);
         clean.push_str(mark);
         rest = after;
-        let name = before.trim_end().trim_end_matches(['"', '\'']);
+        let name = before.trim_end().trim_end_matches(QUOTES);
         let is_letter = |letter: char| letter.is_alphanumeric() || "_-.".contains(letter);
-        let name = name.rsplit(|letter| !is_letter(letter)).next().unwrap_or_default();
+        let name = match syntax {
+            Syntax::File => name.rsplit(|letter| !is_letter(letter)).next(),
+            Syntax::Value => name.rsplit(SEPARATORS).next(),
+        };
         let blanks = rest.len() - rest.trim_start_matches([' ', '\t']).len();
-        let value = value_at(&rest[blanks..]);
-        let start = blanks + value.start;
-        let text = &rest[start..start + value.len];
-        if !text.is_empty() && marks.contains(mark) && is_secret(name, text) {
+        let (offset, len) = value_at(&rest[blanks..], syntax.ends());
+        let start = blanks + offset;
+        let text = &rest[start..start + len];
+        // Inside of a value, a colon without a blank precedes a port or a path.
+        let is_assigned = syntax == Syntax::File || mark == "=" || blanks > 0;
+        if !text.is_empty() && is_assigned && syntax.is_secret(name.unwrap_or_default(), text) {
             found(text);
             clean.push_str(&rest[..start]);
             clean.push_str(HIDDEN);
-            rest = &rest[start + value.len..];
-        } else if let Some(end) = password_in_address(mark, before, rest) {
+            rest = &rest[start + len..];
+        } else if let Some(end) = password_in_address(mark, before, rest, syntax) {
             found(&rest[..end]);
             clean.push_str(HIDDEN);
             rest = &rest[end..];
@@ -227,28 +265,25 @@ fn scan_line(line: &str, marks: &str, clean: &mut String, found: &mut dyn FnMut(
     clean.push_str(rest);
 }
 
-/// Position of a value, without its quotation marks.
-struct Value {
-    start: usize,
-    len: usize,
-}
-
-fn value_at(text: &str) -> Value {
-    if let Some(quote) = text.chars().next().filter(|letter| ['"', '\''].contains(letter)) {
-        let inside = &text[1..];
-        return Value { start: 1, len: inside.find(quote).unwrap_or(inside.trim_end().len()) };
-    }
-    let end = text.find(|it: char| it.is_whitespace() || ",;&\"'<>".contains(it));
-    Value { start: 0, len: end.unwrap_or(text.len()) }
+/// Start and length of a value, without its quotation marks. Outside of these, it ends at white
+/// space or at one of the `ends`.
+fn value_at(text: &str, ends: &str) -> (usize, usize) {
+    let quote = text.chars().next().filter(|letter| QUOTES.contains(letter));
+    let start = usize::from(quote.is_some());
+    let rest = &text[start..];
+    let quoted = quote.map_or(0, |quote| rest.find(quote).unwrap_or(rest.trim_end().len()));
+    let word = rest.split(|it: char| it.is_whitespace() || ends.contains(it)).next();
+    (start, quoted.max(word.unwrap_or_default().trim_end_matches(QUOTES).len()))
 }
 
 /// Length of the password in `http://user:password@host`, behind the second colon.
-fn password_in_address(mark: &str, before: &str, after: &str) -> Option<usize> {
+fn password_in_address(mark: &str, before: &str, after: &str, syntax: Syntax) -> Option<usize> {
     let word = before.rsplit(char::is_whitespace).next()?;
     if mark != ":" || !word.starts_with("//") {
         return None;
     }
-    let rest = after.split(|it: char| it.is_whitespace() || "\"<".contains(it)).next()?;
+    let is_markup = |it: char| syntax == Syntax::File && "\"<".contains(it);
+    let rest = after.split(|it: char| it.is_whitespace() || is_markup(it)).next()?;
     rest.rfind('@').filter(|end| *end > 0)
 }
 

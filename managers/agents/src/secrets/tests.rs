@@ -34,6 +34,13 @@ async fn secrets_of_a_resource_agent_are_hidden_in_the_trace_of_its_shell() {
 }
 
 #[tokio::test]
+async fn secrets_with_markup_and_secret_addresses_are_hidden() {
+    let input = "options=ro,password=ab>cdef\ntoken_url=https://bmc/abcd\n";
+    let expected = "options=ro,password=(hidden)\ntoken_url=(hidden)";
+    assert_eq!(output("cat >&2", input, &[], 4096).await, expected);
+}
+
+#[tokio::test]
 async fn no_part_of_a_secret_remains_where_long_output_is_cut() {
     for keep in 2..40 {
         let output = output("echo -n 1 XYZWXYZQ 2 XYZWXYZQ 3", "passwd=XYZWXYZQ", &[], keep).await;

@@ -57,9 +57,33 @@ fn a_value_keeps_everything_except_its_secrets() {
         ("options", "ro,password=a,soft", "ro,password=(hidden),soft"),
         ("options", "--password a -v", "--password (hidden) -v"),
         ("source", "smb://me:a@b@host/c", "smb://me:(hidden)@host/c"),
+        ("options", "ro,password=a>b,soft", "ro,password=(hidden),soft"),
+        ("command", "curl -H 'X-Api-Key: a' b", "curl -H 'X-Api-Key: (hidden)' b"),
+        ("command", "a password='b c' d", "a password='(hidden)' d"),
         ("address", "keycloak:8080", "keycloak:8080"),
     ] {
         assert_eq!(redact(name, value), shown);
         assert_eq!(has_secret(name, value), shown != value);
+    }
+}
+
+/// Release 0.4 removed these from the output of agents.
+#[test]
+fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
+    for (value, secret) in [
+        ("ro,password=ab>cdef", "ab>cdef"),
+        ("password=<abc", "<abc"),
+        ("password=ab'cd", "ab'cd"),
+        ("password='ab'cd", "ab'cd"),
+        ("curl -d 'password=abcd' a", "abcd"),
+        ("a?auth[password]=abcd&b=c", "abcd"),
+        ("load --password -abc", "-abc"),
+        ("load --password ab<cd;true", "ab<cd"),
+        ("token=123456", "123456"),
+        ("load --token 123456", "123456"),
+        ("http://me:ab<cd@host/", "ab<cd"),
+    ] {
+        assert!(inside(value).iter().any(|it| it == secret), "{value}");
+        assert!(!redact("options", value).contains(secret), "{value}");
     }
 }
