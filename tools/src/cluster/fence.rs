@@ -13,6 +13,7 @@ pub(super) mod verbs;
 use std::io;
 use std::path::Path;
 
+use agents::metadata::Parameter;
 use confdb::Tree;
 use confdb::cluster::fencing::trust::TRUST_STATUS;
 use confdb::internal::off::{self, Off};
@@ -20,7 +21,7 @@ use serde_json::json;
 use text::internal::password;
 use text::quote;
 
-use self::agent::{Agent, Parameter};
+use self::agent::Agent;
 use self::options::{DeviceOptions, FenceCommand};
 use self::plan::{Target, arguments, uses};
 use self::terminal::Terminal;
@@ -289,7 +290,7 @@ fn complete(
 
 /// Missing arguments, in the form for the command line.
 fn listed(missing: &[&Parameter], without: &[&mut Target]) -> Vec<String> {
-    let argument = |it: &&Parameter| match it.is_secret() {
+    let argument = |it: &&Parameter| match agents::is_secret(&it.name) {
         true => "--password-file FILE".to_owned(),
         false => format!("{}=VALUE", it.name),
     };
@@ -305,7 +306,7 @@ fn ask(
 ) -> io::Result<()> {
     for it in missing {
         // An empty answer is stored too, so that the question is not repeated.
-        let answer = terminal.ask(&it.name, it.is_secret())?;
+        let answer = terminal.ask(&it.name, agents::is_secret(&it.name))?;
         arguments.push((it.name.clone(), answer));
     }
     for target in without {

@@ -2,10 +2,9 @@
 //!
 //! Arguments are passed on standard input, as `fenced` does, so that `ps` does not show passwords.
 
+use agents::metadata::{Metadata, Parameter};
 use confdb::cluster::fencing::trust::TRUST_STATUS;
-use confdb::{Handle, Tree};
 
-use crate::cluster::edit::value;
 use crate::cluster::finding::{Finding, suggest};
 use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::{NOT_FOUND, Remote, RemoteError};
@@ -26,16 +25,7 @@ const GENERAL: [&str; 3] = ["action", "option", TRUST_STATUS];
 #[derive(Debug)]
 pub(super) struct Agent {
     name: String,
-    parameters: Vec<Parameter>,
-    actions: Vec<String>,
-}
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Parameter {
-    pub(super) name: String,
-    /// The old name, which is still accepted.
-    obsoletes: String,
-    is_required: bool,
+    metadata: Metadata,
 }
 
 /// Result of a test.
@@ -74,20 +64,8 @@ impl Agent {
     }
 
     fn parse(name: &str, text: &[u8]) -> Option<Self> {
-        // Texts between the elements are no part of a tree, and cause problems that do not matter.
-        let tree = confdb::load::xml::load(name, text).tree;
-        let root = tree.children_named(Handle::ROOT, "resource-agent").next()?;
-        let below = |section: &str, element: &str| -> Vec<Handle> {
-            let sections = tree.children_named(root, section);
-            sections.flat_map(|section| tree.children_named(section, element)).collect()
-        };
-        let parameters = below("parameters", "parameter");
-        let actions = below("actions", "action");
-        Some(Self {
-            name: name.to_owned(),
-            parameters: parameters.into_iter().map(|it| Parameter::read(&tree, it)).collect(),
-            actions: actions.into_iter().map(|it| value(&tree, it, "name")).collect(),
-        })
+        let metadata = Metadata::parse(&String::from_utf8_lossy(text)).ok()?;
+        Some(Self { name: name.to_owned(), metadata })
     }
 
     pub(super) fn name(&self) -> &str {
@@ -98,7 +76,7 @@ impl Agent {
     pub(super) fn port_key(&self) -> &'static str {
         let (port, plug) = (self.parameter("port"), self.parameter("plug"));
         let is_new =
-            plug.is_some_and(|plug| port.is_none_or(|port| port != plug && plug.is_required));
+            plug.is_some_and(|plug| port.is_none_or(|port| port != plug && plug.is_required()));
         if is_new { "plug" } else { "port" }
     }
 
@@ -111,8 +89,9 @@ impl Agent {
     pub(super) fn parameter(&self, name: &str) -> Option<&Parameter> {
         let plain = |name: &str| name.replace('-', "_");
         let is = |known: &str| plain(known) == plain(name);
-        let renamed = self.parameters.iter().find(|it| is(&it.obsoletes));
-        renamed.or_else(|| self.parameters.iter().find(|it| is(&it.name)))
+        let all = self.metadata.parameters();
+        let renamed = all.iter().find(|it| it.obsoletes.as_deref().is_some_and(is));
+        renamed.or_else(|| all.iter().find(|it| is(&it.name)))
     }
 
     /// Refuses arguments that the agent does not have. An agent without parameters accepts any.
@@ -120,10 +99,9 @@ impl Agent {
         let is_unknown =
             |name: &String| self.parameter(name).is_none() && !GENERAL.contains(&name.as_str());
         let mut unknown = arguments.iter().map(|(name, _)| name).filter(|it| is_unknown(it));
-        let Some(name) = unknown.next().filter(|_| !self.parameters.is_empty()) else {
-            return Ok(());
-        };
-        let known = self.parameters.iter().map(|it| it.name.as_str());
+        let all = self.metadata.parameters();
+        let Some(name) = unknown.next().filter(|_| !all.is_empty()) else { return Ok(()) };
+        let known = all.iter().map(|it| it.name.as_str());
         let remedy = suggest(name, known, format!("{} -h lists its arguments", self.name));
         Err(Finding::new(format!("{} has no argument {name}", self.name), remedy))
     }
@@ -138,12 +116,13 @@ impl Agent {
     ) -> (Vec<&Parameter>, Option<String>) {
         let has =
             |it: &Parameter| arguments.iter().any(|(name, _)| self.parameter(name) == Some(it));
-        let required = self.parameters.iter().filter(|it| it.is_required && !has(it));
+        let all = self.metadata.parameters();
+        let required = all.iter().filter(|it| it.is_required() && !has(it));
         let mut missing: Vec<&Parameter> =
             required.filter(|it| !GENERAL.contains(&it.name.as_str())).collect();
         // With an old name, there are two entries for one parameter.
         missing.retain(|it| {
-            !self.parameters.iter().any(|other| other.obsoletes == it.name && other.name != it.name)
+            !all.iter().any(|new| new.obsoletes.as_ref() == Some(&it.name) && new.name != it.name)
         });
         if !self.offers("validate-all") {
             return (missing, None);
@@ -189,7 +168,7 @@ impl Agent {
     }
 
     fn offers(&self, action: &str) -> bool {
-        self.actions.iter().any(|known| known == action)
+        self.metadata.action(action).is_some()
     }
 
     /// Requests the power state of a port, or whether the device responds.
@@ -230,20 +209,6 @@ impl Agent {
         };
         let input: String = own.chain([&action]).map(line).collect();
         remote.run(here, &shell_quote(&self.name), input.as_bytes(), TIMEOUT).map(drop)
-    }
-}
-
-impl Parameter {
-    fn read(tree: &Tree, object: Handle) -> Self {
-        Self {
-            name: value(tree, object, "name"),
-            obsoletes: value(tree, object, "obsoletes"),
-            is_required: value(tree, object, "required") == "1",
-        }
-    }
-
-    pub(super) fn is_secret(&self) -> bool {
-        agents::is_secret(&self.name)
     }
 }
 

@@ -2,10 +2,11 @@
 //! node. A device that does not respond causes a warning. A port that is off while its node runs is
 //! refused, because it belongs to another machine.
 
+use agents::metadata::Parameter;
 use confdb::Tree;
 use confdb::cluster::fencing::watchdog;
 
-use super::agent::{Agent, Parameter, Status};
+use super::agent::{Agent, Status};
 use super::plan::{DEVICE, arguments, uses};
 use crate::cluster::edit::{find, value};
 use crate::cluster::finding::Finding;
