@@ -14,6 +14,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use confdb::cluster::ring::Key;
+use host::internal::file::{replace_with, with_suffix};
 use totem::seal::{ClusterKey, KeyId};
 
 use crate::getopt::{Grammar, Opt, Scanner};
@@ -125,18 +126,19 @@ fn generate(mut random: impl Read, taken: &[KeyId]) -> io::Result<[u8; KEY_LENGT
 fn write(path: &Path, key: &[u8], replace: bool) -> io::Result<()> {
     let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
     fs::create_dir_all(dir)?;
-    let mut new = path.as_os_str().to_owned();
-    new.push(format!(".{}", std::process::id()));
-    let new = PathBuf::from(new);
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o400).open(&new)?;
-    let written = file.write_all(key).and_then(|()| file.sync_all()).and_then(|()| {
-        // Unlike `rename`, `hard_link` fails if the file exists.
-        if replace { fs::rename(&new, path) } else { fs::hard_link(&new, path) }
-    });
-    if written.is_err() || !replace {
-        fs::remove_file(&new)?;
+    let new = with_suffix(path, &format!(".{}", std::process::id()));
+    let create = |new: &Path| -> io::Result<()> {
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o400).open(new)?;
+        file.write_all(key)?;
+        file.sync_all()
+    };
+    if replace {
+        return replace_with(path, &new, create);
     }
-    written.and_then(|()| File::open(dir)?.sync_all())
+    // Unlike `rename`, `hard_link` fails if the file exists.
+    let linked = create(&new).and_then(|()| fs::hard_link(&new, path));
+    linked.and(fs::remove_file(&new))?;
+    File::open(dir)?.sync_all()
 }
 
 #[cfg(test)]

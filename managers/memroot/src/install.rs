@@ -213,11 +213,7 @@ fn copy(path: &Path, root: &Path) -> io::Result<()> {
 
 /// Creates a file under a temporary name, and renames it.
 fn replace(path: &Path, create: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
-    let part = path.with_file_name(PART);
-    // Left by an interrupted preparation.
-    let _ = fs::remove_file(&part);
-    let done = create(&part).and_then(|()| fs::rename(&part, path));
-    done.inspect_err(|_| drop(fs::remove_file(&part)))
+    host::internal::file::replace_with(path, &path.with_file_name(PART), create)
 }
 
 #[cfg(test)]
