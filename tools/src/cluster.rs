@@ -180,9 +180,9 @@ fn execute(session: &mut Session<'_, '_, '_>, command: &Command) -> Status {
         Command::MemoryRoot { arguments } => {
             Err(external::MEMORY_ROOT.exec(arguments, options.json))?
         }
-        Command::Look => {
-            session.answer(|it| Ok(inspect::inspect(&it, &Environment::from_env())))?
-        }
+        Command::Look => session.answer(|it| {
+            Ok(inspect::inspect(&it, &Environment::from_env()).with_whole_key_files())
+        })?,
         Command::Gather => {
             session.answer(|it| Ok(report::node::gather(it, &Environment::from_env())))?
         }

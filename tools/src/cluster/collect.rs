@@ -10,7 +10,7 @@ use confdb::{Cluster, Configuration};
 
 use super::diagnosis::network::{NetworkSpec, from_daemons, from_probe, problems};
 use super::finding::Finding;
-use super::host_report::{Host, HostReport, ReportRequest};
+use super::host_report::{Host, HostReport, ReportRequest, ignore_line_ends};
 use super::inspect::{daemon::now, inspect};
 use super::probe::{ProbePlan, READY, Received};
 use super::remote::{Conversation, NOT_FOUND, Remote, RemoteError, in_parallel};
@@ -78,6 +78,7 @@ pub(super) fn replies(
             Err(finding) => findings.push(finding),
         }
     }
+    ignore_line_ends(&mut hosts);
     (hosts, findings)
 }
 

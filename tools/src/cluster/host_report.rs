@@ -64,6 +64,9 @@ pub(super) struct HostReport {
     /// The requested next key, without a fingerprint if the file is missing. `None` in reports of
     /// older releases.
     pub(super) next_key: Option<KeyFile>,
+    /// For key files with an added line end: the fingerprint of the key by that of the whole file.
+    /// Release 0.4 knows only the latter, so it stands in `key` and `next_key` between hosts.
+    pub(super) edited_keys: BTreeMap<String, String>,
     /// Fingerprints of the key files of all stored versions, if requested.
     pub(super) stored_keys: BTreeSet<String>,
     /// State of the daemon; `None` if it does not run.
@@ -267,6 +270,34 @@ impl Host {
     }
 }
 
+impl HostReport {
+    /// The report for another host, which may run release 0.4.
+    pub(super) fn with_whole_key_files(mut self) -> Self {
+        let whole = self.edited_keys.iter().map(|(file, key)| (key.clone(), file.clone()));
+        let whole: BTreeMap<String, String> = whole.collect();
+        self.replace_fingerprints(&whole);
+        self
+    }
+
+    fn replace_fingerprints(&mut self, replacements: &BTreeMap<String, String>) {
+        for key in self.key.iter_mut().chain(&mut self.next_key) {
+            if let Some(new) = replacements.get(&key.fingerprint) {
+                key.fingerprint.clone_from(new);
+            }
+        }
+    }
+}
+
+/// Replaces the fingerprints of whole key files by those of their keys, as far as any host knows
+/// them.
+pub(super) fn ignore_line_ends(hosts: &mut [Host]) {
+    let edited: BTreeMap<String, String> =
+        hosts.iter().flat_map(|host| host.report.edited_keys.clone()).collect();
+    for host in hosts {
+        host.report.replace_fingerprints(&edited);
+    }
+}
+
 /// The fingerprint of a key file. The daemon does not read a line end that an editor has added.
 pub(super) fn key_fingerprint(content: &[u8]) -> String {
     match content.split_at_checked(crate::keygen::KEY_LENGTH) {
@@ -279,4 +310,30 @@ pub(super) fn key_fingerprint(content: &[u8]) -> String {
 pub(super) fn fingerprint(key: &[u8]) -> String {
     let digest = Sha256::new_with_prefix("cluster key").chain_update(key).finalize();
     digest.iter().take(FINGERPRINT_BYTES).map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_with_a_line_end_has_one_fingerprint_in_a_mixed_cluster() {
+        let plain = vec![7_u8; crate::keygen::KEY_LENGTH];
+        let edited = [plain.as_slice(), b"\n".as_slice()].concat();
+        let (key, whole) = (key_fingerprint(&edited), fingerprint(&edited));
+        let report = |mark: &str| {
+            let file = Some(KeyFile { fingerprint: mark.to_owned(), open: false });
+            HostReport { key: file.clone(), next_key: file, ..HostReport::default() }
+        };
+        let edited_keys = BTreeMap::from([(whole.clone(), key.clone())]);
+        let upgraded = HostReport { edited_keys, ..report(&key) }.with_whole_key_files();
+        let former = report(&whole);
+        assert_eq!((&upgraded.key, &upgraded.next_key), (&former.key, &former.next_key));
+
+        let reports = [former, upgraded, report(&fingerprint(&plain)), report("other")];
+        let mut hosts = reports.map(|report| Host { report, ..Host::default() });
+        ignore_line_ends(&mut hosts);
+        let marks = hosts.map(|host| host.report.key.unwrap().fingerprint);
+        assert_eq!(marks, [key.as_str(), key.as_str(), key.as_str(), "other"]);
+    }
 }

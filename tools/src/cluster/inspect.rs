@@ -17,7 +17,7 @@ use confdb::load::corosync;
 
 use super::access::ring::stored_keys;
 use super::host_report::{
-    HostReport, KeyFile, QdeviceState, ReportRequest, Unwritable, key_fingerprint,
+    HostReport, KeyFile, QdeviceState, ReportRequest, Unwritable, fingerprint, key_fingerprint,
 };
 use super::{KEY, engine};
 use crate::loader::exposure::has_readable_secrets;
@@ -60,6 +60,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
             has_readable_secrets(&confdb::load::parse("", text.as_bytes()).tree, path)
         }),
         next_key: request.next_key.as_deref().map(|path| key_file(path).unwrap_or_default()),
+        edited_keys: request.next_key.iter().chain([&key_path]).filter_map(edited_key).collect(),
         stored_keys: stored_keys.unwrap_or_default(),
         conf,
         conf_in_use,
@@ -130,6 +131,12 @@ fn key_file(path: &str) -> Option<KeyFile> {
     let content = fs::read(path).ok()?;
     let mode = fs::metadata(path).ok()?.permissions().mode();
     Some(KeyFile { fingerprint: key_fingerprint(&content), open: mode & 0o077 != 0 })
+}
+
+/// The fingerprints of a whole key file and of its key, if they differ.
+fn edited_key(path: impl AsRef<Path>) -> Option<(String, String)> {
+    let content = read_file(path.as_ref()).ok()?;
+    Some((fingerprint(&content), key_fingerprint(&content))).filter(|(file, key)| file != key)
 }
 
 /// The directory with the reason, if it is not writable.

@@ -100,8 +100,9 @@ gives 3 'begin the line with CONFIG_LOADER=' unshare -m sh -c 'mount -t tmpfs no
 
 # An editor has added a line end to the key.
 cman_keygen -f key && cp key edited && echo >>edited
-mark() { echo "{\"next_key\":\"$1\"}" | cluster look | grep -o '"next_key":{[^,]*'; }
-test "$(mark key)" = "$(mark edited)"
+look() { echo "{\"next_key\":\"$1\"}" | cluster look; }
+mark() { look "$1" | sed 's/.*"next_key":{"mark":\("[^"]*"\).*/\1/'; }
+gives 0 "\"edited_keys\":{$(mark edited):$(mark key)}" look edited
 
 # Other programs read passwords in the same way.
 gives 1 'first line has more than' sh -c 'ulimit -v 2000000; cluster-monitor password --file hash </dev/zero'
