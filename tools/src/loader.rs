@@ -41,9 +41,7 @@ const COROSYNC_FILE: &str = "/etc/corosync/corosync.conf";
 /// Names of the loader for `corosync.conf`.
 const COROSYNC_LOADERS: [&str; 2] = ["corosync", "corosync_parser"];
 
-const FILE_VARIABLE: &str = "COROSYNC_CLUSTER_CONFIG_FILE";
-
-const DIRECTORY_LOADER: &str = "ldapconfig";
+pub(crate) const DIRECTORY_LOADER: &str = "ldapconfig";
 
 /// Source name in problems of the configuration that the daemon is using.
 const RUNNING_NAME: &str = "running";
@@ -91,13 +89,9 @@ impl Environment {
         let lib_dir = text("CLUSTER_LIB_DIR")
             .or_else(|| defaults.setting("--lib-dir", &["CLUSTER_LIB_DIR"]))
             .unwrap_or_else(|| "/var/lib/cluster".to_owned());
-        // Scripts that name the loaders or a file in their environment mean these.
-        let is_other_file =
-            text(FILE_VARIABLE).is_some_and(|it| Some(it) != defaults.get(FILE_VARIABLE));
-        let is_own = loaders.is_some() || get("CLUSTER_CONF").is_some() || is_other_file;
         let default_loader = defaults.get("CONFIG_LOADER").and_then(|name| match name {
             _ if COROSYNC_LOADERS.contains(&name.as_str()) => Some(name),
-            _ => (is_directory_loader(&name) && !is_own).then(|| DIRECTORY_LOADER.to_owned()),
+            _ => defaults.selects_directory().then(|| DIRECTORY_LOADER.to_owned()),
         });
         Self {
             file: defaults.config_file(),

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::tz::TimeZone;
 
+use crate::loader::DIRECTORY_LOADER;
 use crate::loader::defaults::Defaults;
 
 const DEFAULT_RUN_DIR: &str = "/run/cluster";
@@ -23,7 +24,7 @@ pub struct Environment {
     /// `CLUSTER_CONF`: path of `cluster.conf`.
     pub config: Option<PathBuf>,
     /// `CONFIG_LOADER`, else the first loader in `COROSYNC_DEFAULT_CONFIG_IFACE`: source of the
-    /// daemon's configuration.
+    /// daemon's configuration. The default is a directory if `/etc/default/cman` selects one.
     pub loader: Option<String>,
     /// `CLUSTERD`: path of the daemon's program.
     pub clusterd: Option<PathBuf>,
@@ -43,11 +44,13 @@ impl Environment {
         let chain = || text("COROSYNC_DEFAULT_CONFIG_IFACE").and_then(first);
         let program_dir =
             std::env::current_exe().ok().and_then(|exe| Some(exe.parent()?.to_owned()));
+        let defaults = Defaults::read();
+        let directory = || defaults.selects_directory().then(|| DIRECTORY_LOADER.to_owned());
         Self {
             socket: path("CLUSTER_SOCKET"),
             run_dir: path("CLUSTER_RUN_DIR"),
-            config: Defaults::read().config_file(),
-            loader: text("CONFIG_LOADER").or_else(chain),
+            config: defaults.config_file(),
+            loader: text("CONFIG_LOADER").or_else(chain).or_else(directory),
             clusterd: path("CLUSTERD"),
             program_dir,
             zone: None,

@@ -15,14 +15,14 @@ use super::options::Options;
 use super::spawn::{self, SpawnOptions};
 use super::wait::{self, WaitFor};
 use super::{Context, NAME, print_json, qdevice};
+use crate::loader::DIRECTORY_LOADER;
 
 /// How long `join` without `-w` waits for membership. It usually follows within this time, so that
 /// the next command of a script finds a member.
 const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Supported values of `-C`: file and LDAP directory.
-const LOADERS: [&str; 2] = ["xmlconfig", DIRECTORY];
-const DIRECTORY: &str = "ldapconfig";
+const LOADERS: [&str; 2] = ["xmlconfig", DIRECTORY_LOADER];
 
 pub(super) fn run(
     options: &Options,
@@ -86,15 +86,18 @@ fn validate(options: &Options, context: &Context) -> Result<(), Failure> {
 fn uses_directory(options: &Options, context: &Context) -> bool {
     let option = options.overrides.iter().rev().find(|(letter, _)| *letter == 'C');
     let own = option.map(|(_, value)| value.as_str());
-    own.or(context.environment.loader.as_deref()) == Some(DIRECTORY)
+    own.or(context.environment.loader.as_deref()) == Some(DIRECTORY_LOADER)
 }
 
 fn start(
     options: &Options,
     context: &Context,
-    variables: Vec<(&'static str, String)>,
+    mut variables: Vec<(&'static str, String)>,
     err: &mut dyn Write,
 ) -> Result<u32, Failure> {
+    if uses_directory(options, context) && options.overrides.iter().all(|it| it.0 != 'X') {
+        variables.push(("CONFIG_LOADER", DIRECTORY_LOADER.to_owned()));
+    }
     let spawn_options = SpawnOptions {
         variables,
         show_log: options.debug.is_some(),

@@ -14,6 +14,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::failure::{Failure, Summary};
 use super::{Context, NAME, SOCKET};
+use crate::loader::Defaults;
 
 /// Written by the daemon when it accepts clients.
 const READY: &str = "ready";
@@ -51,6 +52,7 @@ pub(super) fn start(
         .env("CLUSTER_RUN_DIR", run_dir)
         // The daemon reads neither `COROSYNC_CLUSTER_CONFIG_FILE` nor the files with the defaults.
         .envs(context.environment.config.iter().map(|path| ("CLUSTER_CONF", path)))
+        .envs(Defaults::read().for_directory().all())
         .envs(variables)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())

@@ -98,6 +98,19 @@ gives 3 'another command has changed' cluster fence add slow --agent "$PWD/fence
 gives 3 'begin the line with CONFIG_LOADER=' unshare -m sh -c 'mount -t tmpfs none /etc/default &&
     echo export CONFIG_LOADER=ldapconfig >/etc/default/cman && CLUSTER_CONF=missing cluster check'
 
+# The defaults select a directory, unless the environment names a file. The daemon only records its variables.
+printf '#!/bin/sh\nenv >variables\nexit 1\n' >recorder && chmod +x recorder
+printf '# M\374nchen\nCONFIG_LOADER = ldapconfig\nCOROSYNC_LDAP_BASEDN=dc=a\n' >defaults
+mkdir -p idle && echo '<cluster' >broken.conf
+with_defaults() {
+    unshare -m sh -c 'mount -t tmpfs none /etc/default && cp defaults /etc/default/cman && exec "$@"' sh \
+        env -u CLUSTER_CONF CLUSTERD="$PWD/recorder" CLUSTER_SOCKET="$PWD/idle/clusterd.sock" "$@" || :
+}
+with_defaults cman_tool join
+gives 0 CONFIG_LOADER=ldapconfig grep LOADER variables
+gives 0 COROSYNC_LDAP_BASEDN=dc=a grep BASEDN variables
+gives 0 broken.conf with_defaults COROSYNC_CLUSTER_CONFIG_FILE=broken.conf ccs_config_validate
+
 # An editor has added a line end to the key.
 cman_keygen -f key && cp key edited && echo >>edited
 look() { echo "{\"next_key\":\"$1\"}" | cluster look; }
