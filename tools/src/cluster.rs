@@ -184,7 +184,7 @@ fn execute(session: &mut Session<'_, '_, '_>, command: &Command) -> Status {
             Ok(inspect::inspect(&it, &Environment::from_env()).with_whole_key_files())
         })?,
         Command::Gather => {
-            session.answer(|it| Ok(report::node::gather(it, &Environment::from_env())))?
+            session.answer(|it| report::node::gather(it, &Environment::from_env()))?
         }
         Command::Answer => session.answer(|question: question::Question| question.answer())?,
         Command::Talk => probe::run(&mut io::stdin().lock(), session.streams.out).map(|()| 0)?,

@@ -109,8 +109,27 @@ fn last_part(text: &str, max: usize) -> String {
     format!("({} bytes before this are left out)\n{kept}", left.len())
 }
 
-/// Collects everything on this host.
-pub(in crate::cluster) fn gather(range: TimeRange, environment: &Environment) -> NodeFiles {
+/// Adds the password in a file to the secrets, or every line of a file in another format.
+fn learn_password(path: &Path, secrets: &mut Secrets) -> io::Result<()> {
+    let text = match password::read_file(path).or_else(|_| read_end(path)) {
+        Ok(text) => text.replace('\0', ""),
+        Err(why) if why.kind() == io::ErrorKind::NotFound => return Ok(()),
+        Err(why) => {
+            let what = format!("cannot read {} to hide its password: {why}", path.display());
+            return Err(io::Error::new(why.kind(), what));
+        }
+    };
+    for line in text.split(['\r', '\n', '\u{feff}', char::REPLACEMENT_CHARACTER]) {
+        secrets.add(line);
+    }
+    Ok(())
+}
+
+/// Collects everything on this host. Fails if the logs could contain an unknown password.
+pub(in crate::cluster) fn gather(
+    range: TimeRange,
+    environment: &Environment,
+) -> io::Result<NodeFiles> {
     let (mut files, mut secrets) = (NodeFiles::default(), Secrets::default());
     let configuration = configuration(environment);
     let old = files_in(Path::new("/etc/cluster"), |name| name.contains(".conf"));
@@ -120,7 +139,7 @@ pub(in crate::cluster) fn gather(range: TimeRange, environment: &Environment) ->
         let password_files = text.lines().filter_map(|line| line.split_once(PASSWORD_FILE));
         for (_, path) in password_files {
             let path = Path::new(path.trim().trim_matches(['"', '\'']));
-            secrets.add(&password::read_file(path).unwrap_or_default());
+            learn_password(path, &mut secrets)?;
         }
     }
     configuration.values().for_each(|text| secrets.learn(text));
@@ -140,7 +159,7 @@ pub(in crate::cluster) fn gather(range: TimeRange, environment: &Environment) ->
             files.add(&name, &text, &secrets);
         }
     }
-    files
+    Ok(files)
 }
 
 /// The configuration in use, and the files of this host.
@@ -249,6 +268,21 @@ mod tests {
         let range = TimeRange { from, to: from + 60 };
         let log = "x\nJan 02 09:59:59 a\n more\nJan 02 10:00:00 b\n more\nJan 02 10:01:01 c\n";
         assert_eq!(lines_between(log, range, &now), "Jan 02 10:00:00 b\n more\n");
+    }
+
+    #[test]
+    fn an_invalid_password_file_is_hidden_and_an_unreadable_one_is_an_error() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("password");
+        learn_password(&file, &mut Secrets::default()).expect("a missing file has no password");
+        for content in [&b"S3cret\n"[..], b"\nS3cret\r\n", b"\xff\xfeS\x003\0c\0r\0e\0t\0"] {
+            fs::write(&file, content).unwrap();
+            let mut secrets = Secrets::default();
+            learn_password(&file, &mut secrets).unwrap();
+            assert_eq!(secrets.hide("bind with S3cret"), "bind with (hidden)", "{content:?}");
+        }
+        let why = learn_password(dir.path(), &mut Secrets::default()).unwrap_err();
+        assert!(why.to_string().starts_with("cannot read "), "{why}");
     }
 
     #[test]
