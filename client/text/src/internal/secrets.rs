@@ -201,7 +201,8 @@ fn hide_options(text: &str, syntax: Syntax, found: &mut dyn FnMut(&str)) -> Stri
         let (start, len) =
             if syntax == Syntax::File { argument_at(argument) } else { value_at(argument, "") };
         let value = &argument[start..start + len];
-        let is_option = syntax == Syntax::File && value.starts_with('-');
+        // Another option with a secret name must stay, so that its value is found.
+        let is_option = value.starts_with('-') && (syntax == Syntax::File || is_secret_name(value));
         let is_separate = argument.len() < after.len() && !is_option;
         let is_hidden = len > 0 && (is_attached || (is_separate && syntax.is_secret(name, value)));
         let kept = rest.len() - if is_hidden { argument.len() - start } else { after.len() };

@@ -79,6 +79,7 @@ fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
         ("a?auth[password]=abcd&b=c", "abcd"),
         ("load --password -abc", "-abc"),
         ("load --password ab<cd;true", "ab<cd"),
+        ("load --ask-pass --password abcd", "abcd"),
         ("token=123456", "123456"),
         ("load --token 123456", "123456"),
         ("http://me:ab<cd@host/", "ab<cd"),
