@@ -136,7 +136,8 @@ fn key_file(path: &str) -> Option<KeyFile> {
 /// The fingerprints of a whole key file and of its key, if they differ.
 fn edited_key(path: impl AsRef<Path>) -> Option<(String, String)> {
     let content = read_file(path.as_ref()).ok()?;
-    Some((fingerprint(&content), key_fingerprint(&content))).filter(|(file, key)| file != key)
+    let (file, key) = (fingerprint(&content), key_fingerprint(&content));
+    (file != key).then_some((file, key))
 }
 
 /// The directory with the reason, if it is not writable.

@@ -86,10 +86,10 @@ impl Defaults {
     /// Whether the files select an LDAP directory. Scripts that name the loaders or another file in
     /// their environment mean these.
     pub(crate) fn selects_directory(&self) -> bool {
-        let own = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+        let own = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
         let [conf, file] = PATH_VARIABLES;
         let is_own = own("COROSYNC_DEFAULT_CONFIG_IFACE").or_else(|| own(conf)).is_some()
-            || own(file).is_some_and(|it| Some(it) != self.get(file));
+            || own(file).is_some_and(|it| it.to_str() != self.get(file).as_deref());
         !is_own && self.get("CONFIG_LOADER").is_some_and(|it| super::is_directory_loader(&it))
     }
 

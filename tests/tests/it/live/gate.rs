@@ -1,6 +1,7 @@
 //! Every way to change the configuration passes the same checks, and shows no secret.
 //!
-//! With `CLUSTER_FORMER=0.4.0`, the cases run with the programs of that release, and all fail.
+//! With `CLUSTER_FORMER=0.4.0`, the cases run with the programs of that release. Those of its
+//! faults fail.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

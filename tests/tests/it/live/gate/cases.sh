@@ -59,6 +59,20 @@ test "$(grep -c autostart "$CLUSTER_CONF")" = 0
 gives 0 'service:www is disabled' cluster service disable www
 gives 0 '"changed":false' cluster apply first --json
 
+# A description that drops autostart also starts a service that was disabled under it.
+sed 's/<service /&autostart="0" /' first >changed
+gives 0 'service:www runs, and will not start' cluster apply changed
+gives 0 'service:www is disabled' cluster service disable www
+gives 0 '"changed":true' cluster apply first --json
+gives 0 'service:www: started' cluster service show www
+
+# An interrupted apply has left a service disabled. The next one names the remedy.
+clusvcadm -d www >/dev/null
+gives 0 'service:www is disabled, although it starts by itself' cluster apply first
+remedy=$(grep -o -m 1 'cluster service enable [^ ]*' output)
+sh -c "$remedy"
+gives 0 'service:www: started' cluster service show www
+
 # A service that stops is named.
 sed '/<service /d' first >changed
 gives 0 'service:www stops' cluster apply changed
@@ -115,11 +129,16 @@ gives 0 broken.conf with_defaults COROSYNC_CLUSTER_CONFIG_FILE=broken.conf ccs_c
 cman_keygen -f key && cp key edited && echo >>edited
 look() { echo "{\"next_key\":\"$1\"}" | cluster look; }
 mark() { look "$1" | sed 's/.*"next_key":{"mark":\("[^"]*"\).*/\1/'; }
-gives 0 "\"edited_keys\":{$(mark edited):$(mark key)}" look edited
+look edited | grep -qF "\"edited_keys\":{$(mark edited):$(mark key)}"
 
 # Other programs read passwords in the same way.
 gives 1 'first line has more than' sh -c 'ulimit -v 2000000; cluster-monitor password --file hash </dev/zero'
 gives 2 'first line has more than' clusterd directory --base dc=a --url ldapi:///none --password-file /dev/zero
+
+# A file without an end is refused.
+(ulimit -v 2000000 && rg_test test /dev/zero) >endless 2>&1 || :
+gives 0 'Error parsing /dev/zero' cat endless
+test "$(grep -c memory endless)" = 0
 
 # Another user.
 chmod 600 "$CLUSTER_CONF"
@@ -133,3 +152,5 @@ done
 # Lock files are private.
 fence_node iscsi2 >/dev/null 2>&1 || :
 test "$(stat -c %a "$CLUSTER_RUN_DIR/fence_node.2")" = 600
+CLUSTER_SOCKET=$PWD/none.sock qdiskd >/dev/null 2>&1 || :
+test "$(stat -c %a "$CLUSTER_RUN_DIR/qdiskd.lock")" = 600
