@@ -78,7 +78,8 @@ impl OpenProblems {
             open.reported.iter().for_each(|what| _ = ended.remove(&(*code, what.clone())));
         }
         for (code, what) in ended {
-            events.push((event("problem_ended", false, format!("no longer reported: {what}")), code));
+            events
+                .push((event("problem_ended", false, format!("no longer reported: {what}")), code));
         }
         events
     }

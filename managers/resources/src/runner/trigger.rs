@@ -78,7 +78,8 @@ async fn guard_all(host: &Host, unit: &str) -> Result<BTreeSet<String>, String> 
         changed = true;
     }
     if changed {
-        reload(host).await;
+        // The triggers are stopped in any case. Their guards apply from the next reload.
+        let _ = reload(host).await;
     }
     Ok(triggers)
 }
@@ -123,7 +124,8 @@ pub(super) async fn restore(host: &Host, units: &BTreeSet<String>) -> Vec<String
         }
     }
     if changed {
-        reload(host).await;
+        // Systemd reports the triggers that it cannot start without the reload.
+        let _ = reload(host).await;
     }
     if !restored.is_empty() {
         systemctl(host, &command("start", &restored), QUERY_TIMEOUT).await;

@@ -119,7 +119,7 @@ async fn stop(host: &Host, name: &str, limit: Duration) -> Answer {
     if drop_in(host, name).is_file() && claim(host, name, false).await.is_err() {
         // Removing the file removes the dependency too.
         let _ = fs::remove_file(drop_in(host, name));
-        reload(host).await;
+        let _ = reload(host).await;
     }
     // The triggers stop first. Otherwise a client that connects would start the unit again.
     if let Err(why) = trigger::hold(host, name).await {
@@ -140,7 +140,8 @@ async fn stop(host: &Host, name: &str, limit: Duration) -> Answer {
         return Answer::Failed(outcome.reason());
     }
     if fs::remove_file(drop_in(host, name)).is_ok() {
-        reload(host).await;
+        // The settings of the cluster do no harm to a stopped unit.
+        let _ = reload(host).await;
     }
     Answer::Done
 }
@@ -251,7 +252,7 @@ async fn claim(host: &Host, name: &str, ordered: bool) -> io::Result<()> {
     if let Some(folder) = file.parent() {
         fs::create_dir_all(folder)?;
     }
-    fs::write(file, text)?;
-    reload(host).await;
-    Ok(())
+    fs::write(&file, text)?;
+    // The next attempt would take the file for loaded.
+    reload(host).await.map_err(io::Error::other).inspect_err(|_| drop(fs::remove_file(&file)))
 }

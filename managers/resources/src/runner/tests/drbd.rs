@@ -9,7 +9,7 @@ use super::Lab;
 use crate::types::Types;
 
 /// Both programs. Files in the directory are the state: `primary`, `open`, `cut`, `fencing`, `typo`
-/// (in the configuration) and `broken` (no reply of the kernel).
+/// (in the configuration), further `settings`, and `broken` (no reply of the kernel).
 const DRBD: &str = r#"#!/bin/sh
 cd DIR
 case ${0##*/} in
@@ -26,7 +26,7 @@ exists connection name:r0 conn-name:peer connection:$connection role:Unknown
 exists device name:r0 volume:0 minor:0 disk:UpToDate
 exists -" ;;
 role) echo "$role/Secondary" ;;
-show | dump) test ! -e fencing || printf '\tfencing         \tresource-and-stonith;\n' ;;
+show | dump) cat settings 2>/dev/null; test ! -e fencing || printf '\tfencing         \tresource-and-stonith;\n' ;;
 primary) : >primary ;;
 secondary) test ! -e open || { echo "Device is held open by someone" >&2; exit 11; }
            rm primary ;;
@@ -89,6 +89,20 @@ fn a_resource_without_fencing_is_promoted_only_beside_its_peer() {
     assert!(status == Some(1) && why.contains("its data may be old"), "{why}");
     lab.mark("fencing");
     assert_eq!(act(&lab, "start").0, Some(0));
+}
+
+#[test]
+fn only_a_quorum_that_is_a_majority_protects() {
+    let lab = lab("drbd-quorum");
+    for (quorum, nodes, status) in
+        [("1", 3, 6), ("2", 3, 0), ("2", 4, 6), ("majority", 4, 0), ("off", 3, 6)]
+    {
+        for peers in ["on a {\n}\n".repeat(nodes), "connection {\n}\n".repeat(nodes - 1)] {
+            let settings = format!("options {{\n\tquorum\t{quorum};\n}}\n{peers}");
+            std::fs::write(lab.dir.join("settings"), &settings).unwrap();
+            assert_eq!(act(&lab, "validate-all").0, Some(status), "{settings}");
+        }
+    }
 }
 
 #[tokio::test]

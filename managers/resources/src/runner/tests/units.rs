@@ -9,6 +9,7 @@ use crate::runner::Outcome;
 /// contains the units that can start it, and `UNIT.starts` those that it starts.
 const SYSTEMCTL: &str = r#"#!/bin/sh
 cd DIR; mkdir -p on wants; word=$1; [ $1 = show ] || [ "$2" = --quiet ] || echo "$*" >> log
+[ $1 = daemon-reload ] && [ -e full ] && { echo 'Not enough space in /run.' >&2; exit 1; }
 while [ "$1" != -- ]; do
     case $1 in TriggeredBy|Triggers|WantedBy|Requires|Id) word=$1;; esac
     [ $# = 0 ] && exit; shift
@@ -188,9 +189,23 @@ async fn units_that_start_together_share_reloads() {
     let mut reloads = tokio::task::JoinSet::new();
     for _ in 0..20 {
         let host = lab.host.clone();
-        reloads.spawn(async move { crate::runner::reload::reload(&host).await });
+        reloads.spawn(async move { crate::runner::reload::reload(&host).await.unwrap() });
     }
     reloads.join_all().await;
     // The first reload began before the other requests.
     assert_eq!(lab.log(), ["daemon-reload"; 2]);
+}
+
+#[tokio::test]
+async fn a_unit_does_not_start_until_systemd_has_read_its_drop_in() {
+    let lab = lab("no-reload");
+    fs::create_dir(lab.dir.join("systemd")).unwrap();
+    let (service, full) = (lab.service("<systemd unit=\"nginx\"/>").await, lab.mark("full"));
+    for _ in 0..2 {
+        let outcome = lab.runner.start(&service).await;
+        assert!(failed(&outcome).1.contains("daemon-reload failed"), "{outcome:?}");
+        assert!(!lab.dir.join("on/nginx.service").exists());
+    }
+    fs::remove_file(full).unwrap();
+    assert_eq!(lab.runner.start(&service).await, Outcome::Done);
 }
