@@ -146,7 +146,7 @@ impl Session<'_, '_, '_> {
             return Err(Finding::problem([&draft.here.name], what, remedy).into());
         }
         // Layout and comments make no new version.
-        if !between(&old, &new).is_empty() {
+        if !is_same(&old, &new) {
             draft.editor.replace(CONF, text.as_bytes(), "correct the description")?;
         }
         let mut plan = gate::config::check(draft, Words::New)?;
@@ -201,6 +201,24 @@ impl Session<'_, '_, '_> {
         plan.steps.push(stop::start_managers(&hosts));
         Ok(plan.steps)
     }
+}
+
+/// Whether two texts differ only in layout and comments. The order of the resources of a service,
+/// and of the fence methods and devices of a node, has a meaning.
+fn is_same(old: &Configuration, new: &Configuration) -> bool {
+    let order = |tree: &Tree| -> BTreeMap<_, Vec<_>> {
+        let content = |it: Handle| {
+            let keys = tree.keys(it).iter().map(|key| (key.name.clone(), key.value.to_string()));
+            (tree.name(it).to_owned(), keys.collect::<BTreeMap<_, _>>())
+        };
+        let entry = |it: Handle| {
+            let id = (tree.name(it).to_owned(), value(tree, it, "name"));
+            (id, descendants(tree, it).into_iter().map(content).collect())
+        };
+        let nodes = find(tree, "cluster.clusternodes.clusternode");
+        service::plan::all(tree).into_iter().chain(nodes).map(entry).collect()
+    };
+    between(old, new).is_empty() && order(&old.tree) == order(&new.tree)
 }
 
 /// The names of the services in a tree, each with whether it starts by itself.

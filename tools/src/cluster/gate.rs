@@ -125,17 +125,21 @@ pub(super) fn left_behind(view: &ServiceView, node: Option<&Node>) -> Vec<Findin
     let mut found = Vec::new();
     for (name, record) in view.services.services() {
         let owner = record.owner.filter(|owner| node.is_none_or(|node| node.id == *owner));
-        let Some(owner) = owner.map(|id| [policies.name(id)]) else { continue };
+        let Some(owner) = owner.map(|id| policies.name(id)) else { continue };
         if record.frozen {
             let effect = if node.is_some() { "stays" } else { "would keep running" };
-            let remedy = format!("{}, or accept that with --force", Remedy::Unfreeze(name.clone()));
-            found.push(Finding::problem(owner, format!("{name} is frozen, and {effect}"), remedy));
+            found.push(frozen(owner, name, effect));
         } else if record.phase == Phase::Failed {
             let what = format!("{name} could not be stopped: {}", reason(view, name));
-            found.push(Finding::problem(owner, what, show_command(name)));
+            found.push(Finding::problem([owner], what, show_command(name)));
         }
     }
     found
+}
+
+fn frozen(node: String, service: &str, effect: &str) -> Finding {
+    let remedy = format!("{}, or accept that with --force", Remedy::Unfreeze(service.to_owned()));
+    Finding::problem([node], format!("{service} is frozen, and {effect}"), remedy)
 }
 
 /// The command that explains the state of a service.

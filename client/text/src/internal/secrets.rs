@@ -250,12 +250,20 @@ fn scan_line(line: &str, syntax: Syntax, clean: &mut String, found: &mut dyn FnM
         let (offset, len) = value_at(&rest[blanks..], syntax.ends());
         let start = blanks + offset;
         let text = &rest[start..start + len];
-        // Inside of a value, a colon without a blank precedes a port or a path.
-        let is_assigned = syntax == Syntax::File || mark == "=" || blanks > 0;
+        // Inside of a value, a colon can also precede a port or a path.
+        let is_address =
+            start == 0 && text.starts_with(|it: char| it.is_ascii_digit() || it == '/');
+        let is_assigned = syntax == Syntax::File || mark == "=" || !is_address;
+        // CIFS takes `user=NAME%PASSWORD`.
+        let is_user = syntax == Syntax::Value && matches!(name, Some("user" | "username"));
         if !text.is_empty() && is_assigned && syntax.is_secret(name.unwrap_or_default(), text) {
             found(text);
             clean.push_str(&rest[..start]);
             clean.push_str(HIDDEN);
+            rest = &rest[start + len..];
+        } else if let Some((user, password)) = text.split_once('%').filter(|_| is_user) {
+            found(password);
+            clean.extend([&rest[..start], user, "%", HIDDEN]);
             rest = &rest[start + len..];
         } else if let Some(end) = password_in_address(mark, before, rest, syntax) {
             found(&rest[..end]);

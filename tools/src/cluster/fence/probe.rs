@@ -14,7 +14,7 @@ use crate::cluster::gate::config::Testers;
 use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::{RemoteError, in_parallel};
 
-/// Seconds to find out whether an agent is installed on a node.
+/// Seconds to find out whether a host runs, or has an agent.
 const LOOK_TIMEOUT: u32 = 30;
 
 /// Agents without a device that could be asked.
@@ -37,6 +37,8 @@ struct Port {
     arguments: Vec<(String, String)>,
     /// Whether the node switches the port on itself when it starts, as with `fence_scsi`.
     is_unfenced: bool,
+    /// Whether the change adds the node. Its host may run, although it is no member.
+    is_joining: bool,
 }
 
 fn devices(tree: &Tree) -> Vec<Device> {
@@ -49,7 +51,8 @@ fn devices(tree: &Tree) -> Vec<Device> {
             let mut all = arguments(tree, element, &["name", "agent"]);
             all.push(("nodename".to_owned(), node.clone()));
             all.extend(arguments(tree, it, &["name"]));
-            Port { is_unfenced: unfences.iter().any(|it| it.0 == node), node, arguments: all }
+            let is_unfenced = unfences.iter().any(|it| it.0 == node);
+            Port { node, arguments: all, is_unfenced, is_joining: false }
         };
         Device { name, agent, ports: fences.into_iter().map(port).collect() }
     };
@@ -63,9 +66,14 @@ pub(in crate::cluster) fn changed(
     new: &Tree,
     checks_arguments: bool,
 ) -> Vec<Finding> {
+    let nodes = find(old, "cluster.clusternodes.clusternode");
+    let nodes: Vec<String> = nodes.into_iter().map(|it| value(old, it, "name")).collect();
     let (old, mut new) = (devices(old), devices(new));
     for Device { agent, ports, .. } in &mut new {
         ports.retain(|port| !old.iter().any(|it| it.agent == *agent && it.ports.contains(port)));
+        for port in ports {
+            port.is_joining = !nodes.contains(&port.node);
+        }
     }
     test_all(testers, new, checks_arguments)
 }
@@ -110,9 +118,10 @@ fn check_arguments(testers: Testers<'_>, agent: &Agent, port: &Port) -> Result<(
 fn power_states(testers: Testers<'_>, agent: &Agent, device: &Device) -> Vec<Finding> {
     let (Testers { remote, here, members }, name) = (testers, &device.name);
     let mut findings = Vec::new();
-    for Port { node, arguments, is_unfenced } in &device.ports {
+    for Port { node, arguments, is_unfenced, is_joining } in &device.ports {
+        let answers = || *is_joining && remote.run(node, "true", &[], LOOK_TIMEOUT).is_ok();
         match agent.test(remote, here, arguments) {
-            Status::Off if members.contains(node) && !is_unfenced => {
+            Status::Off if !is_unfenced && (members.contains(node) || answers()) => {
                 findings.push(Finding::problem(
                     [node],
                     format!("{name} reports \"off\", and the node runs: this port is not its own"),

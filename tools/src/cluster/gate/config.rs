@@ -35,7 +35,7 @@ use crate::cluster::redact::is_hidden;
 use crate::cluster::remote::{Remote, hostname};
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::service::promote::announce_new_clones;
-use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, alert, live, node_names};
+use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, alert, live, node_names, pacemaker};
 
 /// Whether a text may have names and values that were never in use.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -182,7 +182,8 @@ fn validate(
     let shared: Vec<String> = shared.collect();
     findings(tree, problems, here, |it| {
         let is_shared = shared.iter().any(|device| it.path.starts_with(device));
-        let has_no_effect = it.severity == Severity::Schema || it.path.starts_with("cluster.rm");
+        let is_strict = ["cluster.rm", "cluster.alerts"].iter().any(|to| it.path.starts_with(to));
+        let has_no_effect = it.severity == Severity::Schema || is_strict;
         let is_new = words == Words::New;
         is_new && it.misspelled || !is_lenient && (is_shared || is_new && has_no_effect)
     })
@@ -253,12 +254,37 @@ impl Proposal {
         testers: &[String],
         force: bool,
     ) -> (Vec<Effect>, Vec<Finding>) {
-        let unable = hosts::check(&cluster.remote, testers, &self.before, &self.text);
+        let mut unable = hosts::check(&cluster.remote, testers, &self.before, &self.text);
+        unable.extend(self.staying(cluster, facts));
         let unable = accept(unable, force).into_iter();
         match super::check(cluster, facts, std::slice::from_ref(&self.change), force) {
             Ok(effects) => (effects, unable.collect()),
             Err(objections) => (Vec::new(), unable.chain(objections).collect()),
         }
+    }
+
+    /// Services that would keep running, although the text removes them or sets their node to
+    /// standby.
+    fn staying(&self, cluster: &RealCluster, facts: &Facts) -> Vec<Finding> {
+        let (Ok(view), Change::Configure(next)) = (&facts.services, &self.change) else {
+            return Vec::new();
+        };
+        let (now, mut found) = (view.services.policies(), Vec::new());
+        let removed = self.before.keys().filter(|id| !self.after.contains_key(*id));
+        for (name, record) in removed.flat_map(|id| live::parts(view, id)) {
+            let owner = record.owner.filter(|_| record.frozen);
+            found.extend(owner.map(|id| super::frozen(now.name(id), name, "would keep running")));
+        }
+        for node in facts.picture.nodes.iter().filter(|it| it.state == NodeState::Member) {
+            let [was, is] = [now, &**next].map(|it| it.nodes.get(&node.id).map(|it| it.standby));
+            if (was, is) == (Some(false), Some(true)) {
+                found.extend(pacemaker::standby(cluster, facts, node));
+                if !now.maintenance {
+                    found.extend(super::left_behind(view, Some(node)));
+                }
+            }
+        }
+        found
     }
 }
 

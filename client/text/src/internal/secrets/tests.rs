@@ -81,6 +81,9 @@ fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
         ("load --password ab<cd;true", "ab<cd"),
         ("load --ask-pass --password abcd", "abcd"),
         ("token=123456", "123456"),
+        (r#"{"password":"1234"}"#, "1234"),
+        ("X-Api-Key:abcd", "abcd"),
+        ("ro,user=me%abcd", "abcd"),
         ("load --token 123456", "123456"),
         ("http://me:ab<cd@host/", "ab<cd"),
     ] {

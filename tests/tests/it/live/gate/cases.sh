@@ -44,6 +44,29 @@ refused 'needs password' 's/password="S3cret"//'
 # An alert has no program.
 refused 'PROBLEM iscsi1' 's,<rm>,<alerts><alert path="/no/program"/></alerts>&,'
 
+# An alert has no receiver.
+refused 'an alert needs a path' 's,<rm>,<alerts><alert path="notify"/></alerts>&,'
+
+# The order of fence methods has a meaning.
+methods() { sed "s,<method name=\"1\"><device name=\"strip\" port=\"1\"/></method>,$1," first >changed; }
+backup='<method name="2"><device name="strip" port="3"/></method>'
+methods "&$backup" && gives 0 '"changed":true' cluster apply changed --json
+methods "$backup&" && gives 0 '"changed":true' cluster apply changed --json
+gives 0 '"changed":false' cluster apply changed --json
+
+# A new node runs, and its port is off. This ssh reaches every host.
+node='<clusternode name="iscsi3" nodeid="3"><fence><method name="1"><device name="strip" port="5"/></method></fence></clusternode>'
+sed "s,</clusternodes>,$node&,; /two_node/d" first >changed
+printf '#!/bin/sh\nprintf "\\036"\n' >reach && chmod +x reach
+gives 3 'this port is not its own' env CLUSTER_SSH="$PWD/reach" cluster apply changed
+
+# A frozen service would keep running.
+gives 0 frozen cluster service freeze www
+trap 'cluster service unfreeze www' EXIT
+refused 'service:www is frozen, and would keep running' '/<service /d'
+sed 's/nodeid="."/& standby="1"/' first >changed
+gives 3 'service:www is frozen, and stays' env EDITOR='cp changed' TMPDIR=. cluster config edit
+
 # Unknown words.
 refused 'cluster has no element RM' 's/<rm>/<RM><\/RM>&/'
 refused 'service has no attribute colour' 's/<service /&colour="red" /'
