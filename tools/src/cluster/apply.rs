@@ -204,7 +204,7 @@ impl Session<'_, '_, '_> {
 }
 
 /// Whether two texts differ only in layout and comments. The order of the resources of a service,
-/// and of the fence methods and devices of a node, has a meaning.
+/// of the fence methods and devices of a node, and of the patterns of files has a meaning.
 fn is_same(old: &Configuration, new: &Configuration) -> bool {
     let order = |tree: &Tree| -> BTreeMap<_, Vec<_>> {
         let content = |it: Handle| {
@@ -215,8 +215,8 @@ fn is_same(old: &Configuration, new: &Configuration) -> bool {
             let id = (tree.name(it).to_owned(), value(tree, it, "name"));
             (id, descendants(tree, it).into_iter().map(content).collect())
         };
-        let nodes = find(tree, "cluster.clusternodes.clusternode");
-        service::plan::all(tree).into_iter().chain(nodes).map(entry).collect()
+        let others = ["cluster.clusternodes.clusternode", "cluster.files"].map(|it| find(tree, it));
+        service::plan::all(tree).into_iter().chain(others.concat()).map(entry).collect()
     };
     between(old, new).is_empty() && order(&old.tree) == order(&new.tree)
 }

@@ -22,6 +22,8 @@ use super::live::{describe, reason, underway};
 
 pub(super) const SHOW_SERVICES: &str = "cluster service show explains the services";
 
+const END_MAINTENANCE: &str = "cluster maintenance off, or accept that with --force";
+
 /// Returns the effects of changes that are made one after the other.
 pub(super) fn check(
     cluster: &dyn Inspect,
@@ -119,8 +121,8 @@ pub(super) fn left_behind(view: &ServiceView, node: Option<&Node>) -> Vec<Findin
     if policies.maintenance {
         let effect = if node.is_some() { "not move" } else { "keep running" };
         let what = format!("the cluster is in maintenance mode, so its services would {effect}");
-        let remedy = "cluster maintenance off, or accept that with --force";
-        return vec![Finding::problem([node.map_or("all nodes", |it| &it.name)], what, remedy)];
+        let name = node.map_or("all nodes", |it| &it.name);
+        return vec![Finding::problem([name], what, END_MAINTENANCE)];
     }
     let mut found = Vec::new();
     for (name, record) in view.services.services() {

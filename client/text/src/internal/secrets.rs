@@ -250,12 +250,11 @@ fn scan_line(line: &str, syntax: Syntax, clean: &mut String, found: &mut dyn FnM
         let (offset, len) = value_at(&rest[blanks..], syntax.ends());
         let start = blanks + offset;
         let text = &rest[start..start + len];
-        // Inside of a value, a colon can also precede a port or a path.
-        let is_address =
-            start == 0 && text.starts_with(|it: char| it.is_ascii_digit() || it == '/');
-        let is_assigned = syntax == Syntax::File || mark == "=" || !is_address;
+        // Inside of a value, a bare colon also precedes a port, a path or the tag of an image.
+        let is_assigned =
+            syntax == Syntax::File || mark == "=" || start > 0 || name.is_some_and(is_header);
         // CIFS takes `user=NAME%PASSWORD`.
-        let is_user = syntax == Syntax::Value && matches!(name, Some("user" | "username"));
+        let is_user = matches!(name, Some("user" | "username"));
         if !text.is_empty() && is_assigned && syntax.is_secret(name.unwrap_or_default(), text) {
             found(text);
             clean.push_str(&rest[..start]);
@@ -272,6 +271,12 @@ fn scan_line(line: &str, syntax: Syntax, clean: &mut String, found: &mut dyn FnM
         }
     }
     clean.push_str(rest);
+}
+
+/// Whether the last word of a name is that of a secret, as in `X-Api-Key`.
+fn is_header(name: &str) -> bool {
+    let word = name.rsplit(|it: char| !it.is_alphanumeric()).next().unwrap_or_default();
+    SECRET_PARTS.iter().chain(&["password", "apikey"]).any(|it| word.eq_ignore_ascii_case(it))
 }
 
 /// Start and length of a value, without its quotation marks. Outside of these, it ends at white

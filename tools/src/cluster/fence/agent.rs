@@ -2,7 +2,7 @@
 //!
 //! Arguments are passed on standard input, as `fenced` does, so that `ps` does not show passwords.
 
-use agents::metadata::{Metadata, Parameter};
+use agents::metadata::{Action, Metadata, Parameter};
 use confdb::cluster::fencing::trust::TRUST_STATUS;
 
 use crate::cluster::finding::{Finding, suggest};
@@ -165,6 +165,11 @@ impl Agent {
         let asks = text.starts_with("You have to ") && !text.contains("valid choice");
         let mut found = words.filter(|(word, _)| asks && text.contains(word));
         found.next().and_then(|(_, name)| self.parameter(name))
+    }
+
+    /// Whether each node switches its own port on when it starts.
+    pub(super) fn unfences(&self) -> bool {
+        self.metadata.action("on").is_some_and(Action::is_automatic)
     }
 
     fn offers(&self, action: &str) -> bool {

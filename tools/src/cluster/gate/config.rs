@@ -230,6 +230,8 @@ struct Proposal {
     change: Change,
     before: BTreeMap<String, Definition>,
     after: BTreeMap<String, Definition>,
+    /// The ids of the nodes that the version sets to standby.
+    enter_standby: Vec<u32>,
     affects_services: bool,
 }
 
@@ -243,7 +245,11 @@ impl Proposal {
             node.fenced = next.nodes.get(id).is_some_and(|it| it.fenced);
         }
         let affects_services = before != after || same != next;
-        Self { text, change: Change::Configure(Box::new(next)), before, after, affects_services }
+        let was_active = |id: &u32| same.nodes.get(id).is_some_and(|it| !it.standby);
+        let standby = next.nodes.iter().filter(|(id, it)| it.standby && was_active(id));
+        let enter_standby = standby.map(|(id, _)| *id).collect();
+        let change = Change::Configure(Box::new(next));
+        Self { text, change, before, after, enter_standby, affects_services }
     }
 
     /// Lets the `testers` check new and changed services. Returns the effects and the objections.
@@ -266,22 +272,26 @@ impl Proposal {
     /// Services that would keep running, although the text removes them or sets their node to
     /// standby.
     fn staying(&self, cluster: &RealCluster, facts: &Facts) -> Vec<Finding> {
-        let (Ok(view), Change::Configure(next)) = (&facts.services, &self.change) else {
-            return Vec::new();
-        };
-        let (now, mut found) = (view.services.policies(), Vec::new());
+        let Change::Configure(next) = &self.change else { return Vec::new() };
+        let (view, mut found) = (facts.services.as_ref().ok(), Vec::new());
+        let members = facts.picture.nodes.iter().filter(|it| it.state == NodeState::Member);
+        for node in members.filter(|it| self.enter_standby.contains(&it.id)) {
+            found.extend(pacemaker::standby(cluster, facts, node));
+            // The end of the maintenance moves the services.
+            let view = view.filter(|it| !it.services.policies().maintenance);
+            found.extend(view.into_iter().flat_map(|view| super::left_behind(view, Some(node))));
+        }
+        let Some(view) = view else { return found };
         let removed = self.before.keys().filter(|id| !self.after.contains_key(*id));
         for (name, record) in removed.flat_map(|id| live::parts(view, id)) {
-            let owner = record.owner.filter(|_| record.frozen);
-            found.extend(owner.map(|id| super::frozen(now.name(id), name, "would keep running")));
-        }
-        for node in facts.picture.nodes.iter().filter(|it| it.state == NodeState::Member) {
-            let [was, is] = [now, &**next].map(|it| it.nodes.get(&node.id).map(|it| it.standby));
-            if (was, is) == (Some(false), Some(true)) {
-                found.extend(pacemaker::standby(cluster, facts, node));
-                if !now.maintenance {
-                    found.extend(super::left_behind(view, Some(node)));
-                }
+            let Some(owner) = record.owner.map(|id| view.services.policies().name(id)) else {
+                continue;
+            };
+            if record.frozen {
+                found.push(super::frozen(owner, name, "would keep running"));
+            } else if next.maintenance {
+                let what = format!("{name} would keep running until the maintenance ends");
+                found.push(Finding::problem([owner], what, super::END_MAINTENANCE));
             }
         }
         found

@@ -166,7 +166,7 @@ pub(in crate::cluster) fn gather(
 fn configuration(environment: &Environment) -> BTreeMap<&'static str, String> {
     let running = source::running();
     let paths = [
-        ("cluster.conf", environment.file()),
+        ("cluster.conf", environment.stored_file()),
         ("corosync.conf", Path::new("/etc/corosync/corosync.conf")),
         ("local.conf", Path::new("/etc/cluster/local.conf")),
     ];

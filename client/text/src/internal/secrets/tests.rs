@@ -61,6 +61,7 @@ fn a_value_keeps_everything_except_its_secrets() {
         ("command", "curl -H 'X-Api-Key: a' b", "curl -H 'X-Api-Key: (hidden)' b"),
         ("command", "a password='b c' d", "a password='(hidden)' d"),
         ("address", "keycloak:8080", "keycloak:8080"),
+        ("image", "valkey:latest", "valkey:latest"),
     ] {
         assert_eq!(redact(name, value), shown);
         assert_eq!(has_secret(name, value), shown != value);
@@ -82,7 +83,7 @@ fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
         ("load --ask-pass --password abcd", "abcd"),
         ("token=123456", "123456"),
         (r#"{"password":"1234"}"#, "1234"),
-        ("X-Api-Key:abcd", "abcd"),
+        ("X-Api-Key:7f3a", "7f3a"),
         ("ro,user=me%abcd", "abcd"),
         ("load --token 123456", "123456"),
         ("http://me:ab<cd@host/", "ab<cd"),

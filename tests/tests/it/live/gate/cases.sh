@@ -67,6 +67,17 @@ refused 'service:www is frozen, and would keep running' '/<service /d'
 sed 's/nodeid="."/& standby="1"/' first >changed
 gives 3 'service:www is frozen, and stays' env EDITOR='cp changed' TMPDIR=. cluster config edit
 
+# A service would keep running in maintenance mode.
+gives 0 'maintenance mode is on' cluster maintenance on
+sed '/<service /d' first >changed
+gives 3 'would keep running until the maintenance ends' cluster apply changed
+gives 0 'maintenance mode is off' cluster maintenance off
+
+# The order of patterns has a meaning.
+patterns() { sed "s,<rm>,<files><group name=\"g\">$1</group></files>&," first >changed; }
+patterns '<exclude path="/srv/a/b"/><include path="/srv/a"/>' && gives 0 '"changed":true' cluster apply changed --json
+patterns '<include path="/srv/a"/><exclude path="/srv/a/b"/>' && gives 0 '"changed":true' cluster apply changed --json
+
 # Unknown words.
 refused 'cluster has no element RM' 's/<rm>/<RM><\/RM>&/'
 refused 'service has no attribute colour' 's/<service /&colour="red" /'

@@ -27,7 +27,7 @@
   block:
     - name: Grant access
       ansible.builtin.include_tasks: access.yml
-      when: clusterd_unreached and not ansible_check_mode
+      when: clusterd_unreached | length > 0 and not ansible_check_mode
 
     - name: Prepare the dry run
       ansible.builtin.include_tasks: preview.yml
@@ -37,7 +37,7 @@
       ansible.builtin.debug:
         msg: "The difference is unknown until {{ inventory_hostname }} has access to {{ clusterd_unreached | join(', ') }}"
       changed_when: true
-      when: clusterd_unreached and ansible_check_mode
+      when: clusterd_unreached | length > 0 and ansible_check_mode
 
     - name: Apply the description
       ansible.builtin.command:
