@@ -1,5 +1,5 @@
-//! Benchmark: the processor time for services, locks and validation, at the usual size and at ten
-//! times that size. `tests/scale` runs it; arguments select `services`, `locks` or `validation`.
+//! Benchmark: the processor time for services, locks, clients and validation, at the usual size and
+//! at ten times that size. `tests/scale` runs it; arguments select some of these.
 //!
 //! The exit status is 1 if ten times the size costs more than [`MAX_RATIO`] times the processor
 //! time, or if 500 services exceed their limits.
@@ -141,11 +141,17 @@ fn services(count: usize) -> Costs {
     let started = wait_for_services(&hosts);
     let (elapsed, highest) = (began.elapsed(), started.iter().max().copied().unwrap_or_default());
     println!("{count} services run {:.1} s after the boot", elapsed.as_secs_f64());
+    let before = ticks("self", 13);
+    run(&lab, "cluster check --here | grep 'nodes checked'");
+    let check = ticks("self", 13) - before;
     let _ = rack.crash(2);
     let moved = wait_for_services(&hosts[..2]);
     let failover = moved.iter().zip(&started).map(|(after, before)| *after - *before).max();
-    let times =
-        vec![("rgmanager, start", highest), ("rgmanager, failover", failover.unwrap_or_default())];
+    let times = vec![
+        ("rgmanager, start", highest),
+        ("rgmanager, failover", failover.unwrap_or_default()),
+        ("check of running services", check),
+    ];
     Costs { times, is_within_limits: elapsed <= MAX_ELAPSED && highest <= MAX_CPU }
 }
 
@@ -175,6 +181,24 @@ fn locks(count: usize) -> Costs {
     Costs { times, is_within_limits: true }
 }
 
+fn clients(count: usize) -> Costs {
+    let lab = Lab::new(&Setup::new(&configuration(Path::new("/"), 0), 4));
+    let lab = lab.expect("CLUSTER_LIVE=1 is set");
+    let daemon = lab::programs().expect("the lab has found them").join("clusterd");
+    lab::managers::install(&daemon, lab.scratch()).expect("cargo build -p capi");
+    let _rack = boot(&lab, "");
+    run(&lab, "until cman_tool wait -q; do sleep 0.1; done");
+    let before = cpu(&lab, 0, "clusterd.sock");
+    let program = format!(
+        "from ctypes import *; cmap = CDLL('{}/libcmap.so.4'); \
+         assert all(cmap.cmap_initialize(byref(c_uint64())) == 1 for _ in range({count}))",
+        lab.scratch().display()
+    );
+    run(&lab, &format!("ulimit -n 20000; python3 -c \"{program}\""));
+    let times = vec![("clusterd, cmap clients", cpu(&lab, 0, "clusterd.sock") - before)];
+    Costs { times, is_within_limits: true }
+}
+
 fn validation(count: usize) -> Costs {
     const RUNS: u32 = 5;
     let conf = configuration(Path::new("/etc/init.d"), count);
@@ -197,11 +221,15 @@ fn validation(count: usize) -> Costs {
 
 fn main() -> ExitCode {
     type Benchmark = (&'static str, fn(usize) -> Costs, usize);
-    let all: [Benchmark; 3] =
-        [("services", services, 50), ("locks", locks, 100), ("validation", validation, 500)];
+    let all: [Benchmark; 4] = [
+        ("services", services, 50),
+        ("locks", locks, 100),
+        ("clients", clients, 400),
+        ("validation", validation, 500),
+    ];
     let selected: Vec<String> = std::env::args().skip(1).collect();
     if !selected.iter().all(|name| all.iter().any(|it| it.0 == name)) {
-        eprintln!("usage: tests/scale [services] [locks] [validation]");
+        eprintln!("usage: tests/scale [services] [locks] [clients] [validation]");
         return ExitCode::from(2);
     }
     let mut passed = true;
@@ -220,7 +248,7 @@ fn main() -> ExitCode {
             passed &= large.as_secs_f64() <= MAX_RATIO * (small + TICK).as_secs_f64();
             let [small, large] = [small, large].map(|time| time.as_secs_f64());
             println!(
-                "{what:24} {size:4}: {small:.2} s  {:5}: {large:.2} s  ratio {ratio:.1}",
+                "{what:26} {size:4}: {small:.2} s  {:5}: {large:.2} s  ratio {ratio:.1}",
                 10 * size
             );
         }

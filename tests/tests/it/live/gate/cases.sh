@@ -183,6 +183,43 @@ for command in check 'config show' 'service list'; do
     gives 3 'run this as root' setpriv --reuid=nobody ./cluster $command
 done
 
+# A misspelled attribute would drop the password.
+echo S3cret >password
+sed 's/password="S3cret"/password-file="password"/' first >changed
+gives 3 'password-file would leave' cluster apply changed
+
+# A name ends with a blank.
+cp job second
+gives 3 'ends with a blank' cluster service add 'second ' --script "$PWD/second"
+
+# A name reverses the direction of its line.
+cp job second
+cluster service add "$(printf 'a\342\200\256b')" --script "$PWD/second" >/dev/null
+gives 0 'a\u{202e}b' sh -c 'cluster status --full; :'
+
+# A clone that serves is not stopped.
+cp job instance
+gives 0 'clone:web runs' cluster service add web --clone --script "$PWD/instance"
+clusvcadm -s clone:web@iscsi2 >/dev/null
+gives 0 '1 of 2 run' sh -c 'cluster status --full | grep "clone:web .* of 2 run" | grep -v " stopped "'
+
+# A crash loop is not OK.
+sed 's,job"/>,job"><action name="status" depth="*" interval="1"/></script>,' first >changed
+gives 0 'the cluster matches' cluster apply changed
+for _ in 1 2 3; do
+    rm job.iscsi1
+    until test -e job.iscsi1; do sleep 0.1; done
+    cluster wait --services >/dev/null
+done
+gives 1 'service:www was restarted 3 times' cluster status --full
+gives 0 'service:www runs' cluster service restart www
+
+# A stop takes longer than the timeout of its command.
+sed 's/^stop) /&sleep 3; /' job >slow && chmod +x slow
+gives 0 'service:slow runs' cluster service add slow --script "$PWD/slow"
+gives 1 'the request remains in effect' cluster service restart slow -t 1
+cluster wait --services >/dev/null
+
 # Lock files are private.
 fence_node iscsi2 >/dev/null 2>&1 || :
 test "$(stat -c %a "$CLUSTER_RUN_DIR/fence_node.2")" = 600

@@ -44,7 +44,12 @@ fn a_script_that_only_checks_causes_no_fencing_after_its_alarm() {
             &track,
             &format!("case $1 in start|status) exec test ! -e {track}.down;; esac"),
         );
-        site.add(&format!("--script {track} --status-interval 1"));
+        site.add(&format!("--script {track}"));
+        // Release 0.4 has no option for the interval.
+        let action = r#"<action name="status" depth="*" interval="1"/>"#;
+        let edit = format!("sed -i '/-track\"/s,/>,>{action}</script>,' \"$1\"");
+        write_script(&format!("{track}.edit"), &edit);
+        site.ok(0, &format!("EDITOR={track}.edit cluster config edit"));
         site.ok(0, &format!("touch {track}.down"));
         site.until(1, "cluster log | grep 'did not start on iscsi2'");
         site.ok(0, &format!("rm {track}.down && cluster service enable www"));
@@ -113,13 +118,14 @@ fn a_manager_that_hangs_is_reported_and_replaced_by_the_remedy() {
     let _ = hosts.run_ok(0, "cluster service move www iscsi2");
     let process = hosts.run_ok(1, "systemctl show page -P MainPID");
     let _ = hosts.run_ok(1, "systemctl kill -s STOP --kill-who=main rgmanager fenced");
+    hosts.until(0, "cluster status --full | grep 'services on iscsi2 is unknown'");
+    let refusal = refused(&hosts, "cluster standby iscsi2 -t 5");
+    assert!(refusal.contains("rgmanager does not answer there"), "{refusal}");
+    let _ = hosts.run_ok(0, "! grep standby /etc/cluster/cluster.conf");
     for code in ["rgmanager_hangs", "fenced_hangs"] {
         hosts.until(0, &format!("cluster status --json | grep {code}"));
     }
     let _ = hosts.run_ok(0, "clustat 2>&1 | grep 'the state of the services on iscsi2 is unknown'");
-    let refusal = refused(&hosts, "cluster standby iscsi2 -t 5");
-    assert!(refusal.contains("rgmanager does not answer there"), "{refusal}");
-    let _ = hosts.run_ok(0, "! grep standby /etc/cluster/cluster.conf");
     let status = refused(&hosts, "cluster status --full");
     let remedies: Vec<&str> =
         status.lines().filter_map(|it| it.trim().strip_prefix("To do: on iscsi2: ")).collect();
