@@ -12,6 +12,7 @@ pub(super) mod verbs;
 
 use std::io;
 use std::path::Path;
+use std::sync::OnceLock;
 
 use agents::metadata::Parameter;
 use confdb::Tree;
@@ -239,12 +240,17 @@ fn given(device: &DeviceOptions, agent: &Agent) -> Result<Vec<(String, String)>,
     Ok(all)
 }
 
+/// A pipe can be read only once, and a command that was overtaken needs the password again.
 fn read_password(file: &Path) -> io::Result<String> {
-    if file == Path::new("-") {
-        password::read(io::stdin().lock())
-    } else {
-        password::read_file(file)
-    }
+    static PIPED: OnceLock<String> = OnceLock::new();
+    let is_input = file == Path::new("-");
+    let text = match PIPED.get() {
+        _ if !is_input && file.is_file() => return password::read_file(file),
+        Some(text) => return Ok(text.clone()),
+        None if is_input => password::read(io::stdin().lock())?,
+        None => password::read_file(file)?,
+    };
+    Ok(PIPED.get_or_init(|| text).clone())
 }
 
 /// Asks for missing arguments and ports on the terminal. Without one, lists them.

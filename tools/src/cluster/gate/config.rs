@@ -29,13 +29,19 @@ use crate::cluster::edit::{descendants, find, finding_of, findings};
 use crate::cluster::fence::probe;
 use crate::cluster::finding::{Finding, Level, any_problem, suggest};
 use crate::cluster::flags::EditOptions;
+use crate::cluster::outcome::Outcome;
 use crate::cluster::plan::join::key_and_witness;
 use crate::cluster::question::Question;
 use crate::cluster::redact::is_hidden;
 use crate::cluster::remote::{Remote, hostname};
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::service::promote::announce_new_clones;
-use crate::cluster::{CONF, NOTHING_TO_CHANGE, Session, alert, live, node_names, pacemaker};
+use crate::cluster::{
+    CONF, EXIT_REFUSED, NOTHING_TO_CHANGE, Session, alert, live, node_names, pacemaker, source,
+};
+
+/// Attempts of a command that others overtake. In each round, one of them succeeds.
+const MAX_ATTEMPTS: u32 = 16;
 
 /// Whether a text may have names and values that were never in use.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,13 +62,23 @@ pub(in crate::cluster) struct Testers<'a> {
 }
 
 impl Session<'_, '_, '_> {
-    /// Runs a command that edits a draft.
+    /// Runs a command that edits a draft. If another command changes the configuration in the
+    /// meantime, the edits and the checks are made again with the new text.
     pub(in crate::cluster) fn edit(
         &mut self,
         options: EditOptions,
-        plan: impl FnOnce(&mut Draft) -> Checked<Plan>,
+        plan: impl Fn(&mut Draft) -> Checked<Plan>,
     ) -> Status {
-        self.edit_and_lock_out(options, |_| Vec::new(), plan)
+        let (version, mut attempts) = (|| source::running().ok().map(|it| it.version), 0);
+        loop {
+            let before = version();
+            let outcome = self.try_edit(options, |_| Vec::new(), &plan);
+            let is_refused = !outcome.as_ref().is_ok_and(|it| it.status != EXIT_REFUSED);
+            attempts += 1;
+            if !is_refused || attempts == MAX_ATTEMPTS || version() == before {
+                return Ok(outcome?.print(self.options.json, self.streams)?);
+            }
+        }
     }
 
     /// Runs a command that replaces the whole text. It can drop nodes, so it also completes the
@@ -72,22 +88,24 @@ impl Session<'_, '_, '_> {
         options: EditOptions,
         plan: impl FnOnce(&mut Draft) -> Checked<Plan>,
     ) -> Status {
-        self.edit_and_lock_out(options, |conf| AccessList::of(conf).pending(), plan)
+        let outcome = self.try_edit(options, |conf| AccessList::of(conf).pending(), plan)?;
+        Ok(outcome.print(self.options.json, self.streams)?)
     }
 
-    fn edit_and_lock_out(
+    fn try_edit(
         &mut self,
         options: EditOptions,
         pending: impl FnOnce(&Configuration) -> Vec<String>,
         plan: impl FnOnce(&mut Draft) -> Checked<Plan>,
-    ) -> Status {
+    ) -> Checked<Outcome> {
         let mut draft = self.draft(options.force)?;
         let pending = draft.here.conf().as_ref().map(pending).unwrap_or_default();
         let mut plan = plan(&mut draft).map_err(|problems| {
             problems.into_iter().map(|it| it.at(&draft.here.name)).collect::<Vec<_>>()
         })?;
         self.follow_nodes(&draft, &mut plan, Vec::new(), pending)?;
-        self.carry_out(&draft.cluster, options.steps(), plan)
+        let recovery = plan.recovery.clone();
+        Ok(self.with_runner(&draft.cluster, options.steps(), &recovery, |it| it.carry_out(plan)))
     }
 }
 
