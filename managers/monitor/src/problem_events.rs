@@ -72,7 +72,8 @@ impl OpenProblems {
                 events.push((event("problem_began", true, text), problem.code));
             }
         }
-        let mut ended: BTreeSet<_> = before.into_iter().filter_map(summary).collect();
+        let ended = before.into_iter().filter_map(|((code, _), it)| Some((code, it.reported?)));
+        let mut ended: BTreeSet<(Code, String)> = ended.collect();
         // One event has reported several names. Its problem ends with the last of them.
         for ((code, _), open) in &self.0 {
             open.reported.iter().for_each(|what| _ = ended.remove(&(*code, what.clone())));
@@ -83,10 +84,6 @@ impl OpenProblems {
         }
         events
     }
-}
-
-fn summary(((code, _), open): ((Code, String), Open)) -> Option<(Code, String)> {
-    Some((code, open.reported?))
 }
 
 fn needs_event(problem: &CodedProblem) -> bool {

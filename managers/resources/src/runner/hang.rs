@@ -21,8 +21,8 @@ const SIGNALLED: &str = "stop-sigterm";
 
 impl Runner {
     /// Stops a service whose health check has got no answer. The main process of its unit has
-    /// `grace` to handle its signal, and is then killed. Of several servers, it is unknown which one
-    /// hangs, so none is killed early.
+    /// `grace` to handle its signal, and is then killed. Of several servers, it is unknown which
+    /// one hangs, so none is killed early.
     pub(crate) async fn stop_hung(&self, service: &Service, grace: Duration) -> Outcome {
         let mut servers = service.root.all();
         servers.retain(|it| it.means != ResourceBackend::Nothing && !PASSIVE.contains(&&*it.kind));

@@ -84,8 +84,11 @@ fn difference(old: &[String], new: &[String]) -> Vec<String> {
 #[test]
 fn all_commands_print_the_same_as_in_the_last_release() {
     let Some(former) = lab::programs().and_then(|_| lab::old_release::former()) else { return };
-    let Some(mut old) = transcript(Some(&former.programs)) else { return };
-    let Some(mut new) = transcript(None) else { return };
+    let both = std::thread::scope(|scope| {
+        let old = scope.spawn(|| transcript(Some(&former.programs)));
+        transcript(None).zip(old.join().expect("the commands have run"))
+    });
+    let Some((mut new, mut old)) = both else { return };
     let [old_help, new_help] =
         [&mut old, &mut new].map(|it| BTreeSet::from_iter(it.pop().expect("it has the help")));
 

@@ -136,11 +136,12 @@ done
 cat >fence_slow <<'END'
 #!/bin/sh
 cd "${0%/*}"
-case "$*" in *metadata*) ! mkdir once 2>/dev/null || cluster maintenance on >&2 ;; esac
+case "$*" in *metadata*) ! mkdir once 2>/dev/null || cluster fence remove strip </dev/null >&2 ;; esac
 exec ./fence_strip "$@"
 END
 chmod +x fence_slow
-gives 3 'another command has changed' cluster fence add slow --agent "$PWD/fence_slow" --node iscsi1:3 password=S3cret
+echo S3cret | gives 0 'slow fences iscsi1' cluster fence add slow --agent "$PWD/fence_slow" --node iscsi1:3 --password-file -
+test "$(grep -c 'name="strip"' "$CLUSTER_CONF")" = 0 && gives 0 iscsi1 cluster fence check iscsi1
 
 # systemd ignores a line of the defaults.
 gives 3 'begin the line with CONFIG_LOADER=' unshare -m sh -c 'mount -t tmpfs none /etc/default &&
@@ -219,6 +220,28 @@ sed 's/^stop) /&sleep 3; /' job >slow && chmod +x slow
 gives 0 'service:slow runs' cluster service add slow --script "$PWD/slow"
 gives 1 'the request remains in effect' cluster service restart slow -t 1
 cluster wait --services >/dev/null
+
+# Groups of files overlap.
+sed 's,<rm>,<files><group name="a"><include path="/srv/e"/></group><group name="b"><include path="/srv/e/b"/></group></files>&,' first >changed
+gives 0 'is also in the group' ccs_config_validate -f changed
+
+# The power state of a guest is no proof for Pacemaker, and no agent gets the placeholder of cibsecret.
+mkdir -p pacemaker && printf '#!/bin/sh\ncat %s/cib\n' "$PWD" >pacemaker/cibadmin && chmod +x pacemaker/cibadmin
+for agent in fence_virsh fence_own; do ln -sf "$PWD/fence_strip" pacemaker/$agent; done
+# watches AGENT PASSWORD TEXT: the first line about the device has this text.
+watches() {
+    pairs=$(printf '<nvpair name="%s" value="%s"/>' pcmk_host_map iscsi2:2 password "$2")
+    echo "<configuration><nodes><node id='2' uname='iscsi2'/></nodes><resources><primitive id='d' class='stonith' type='$1'>
+        <instance_attributes>$pairs</instance_attributes><meta_attributes><nvpair name='trust_status' value='1'/>
+        </meta_attributes></primitive></resources></configuration>" >cib
+    PATH=$PWD/pacemaker:$PATH cluster fence watch >watched 2>&1 &
+    until grep -q 'power state\|trust' watched; do sleep 0.1; done
+    kill $! && grep -q "$3" watched || { cat watched && false; }
+}
+watches fence_own S3cret 'watching the power state of iscsi2'
+status=0
+watches fence_virsh S3cret 'trust_status' || status=1
+watches fence_own lrm:// cibsecret && test $status = 0
 
 # Lock files are private.
 fence_node iscsi2 >/dev/null 2>&1 || :

@@ -443,7 +443,7 @@ fn no_edit_drops_the_witness_and_a_stolen_node_loses_its_shell() {
 }
 
 #[test]
-fn the_lines_of_the_administrator_stay_and_destroy_leaves_no_secret() {
+fn the_lines_of_the_administrator_stay() {
     let _alone = lab::alone();
     let Some(site) = Site::new(3) else { return };
     site.authorize(1, &[2, 3, 4]);
@@ -451,15 +451,10 @@ fn the_lines_of_the_administrator_stay_and_destroy_leaves_no_secret() {
     let own = "cd ~/.ssh; sed -i '2s/^/from=\"10.9.9.9\",command=\"logger clusterd: x\" /' \
                authorized_keys; echo mine >authorized_keys.new; cat authorized_keys";
     let own = site.ok(2, own);
-    // In FIPS mode, ssh-keygen refuses this type.
-    let fips = r#"cp /usr/bin/ssh-keygen /run && cd /run && echo '#!/bin/sh
-        case "$*" in *"-t ed25519"*) exit 255;; esac; exec /run/ssh-keygen "$@"' >fips &&
-        chmod +x fips && mount --bind fips /usr/bin/ssh-keygen"#;
-    site.ok(2, fips);
     site.ok(1, "cluster setup web node1 node2 node3 --witness witness");
     assert_eq!(site.ok(2, "grep -v ' clusterd:node' ~/.ssh/authorized_keys"), own);
     site.exits(255, 3, "ssh -o BatchMode=yes node2 true");
-    site.ok(2, "grep ^ecdsa /etc/cluster/ssh_key.pub && grep mine ~/.ssh/authorized_keys.new");
+    site.ok(2, "grep mine ~/.ssh/authorized_keys.new");
     let lines = |host| site.ok(host, "grep ' clusterd:node' ~/.ssh/authorized_keys");
     assert_eq!(lines(1), lines(2), "cluster files can keep them identical");
 
@@ -470,20 +465,29 @@ fn the_lines_of_the_administrator_stay_and_destroy_leaves_no_secret() {
     site.ok(3, "sed -i '/clusterd:node2/s/from=\"[^\"]*/from=\"10.1.1.1/' ~/.ssh/authorized_keys");
     let failed = site.exits(3, 1, "cluster key ssh");
     assert!(failed.contains("node2 cannot log in there with /etc/cluster/ssh_key"), "{failed}");
+    let removed = site.ok(1, "cluster remove node3");
+    assert!(removed.contains("node2: the old host of node3 can still log in there"), "{removed}");
+    site.ok(2, "cluster destroy web");
+    assert_eq!(site.ok(2, "cat ~/.ssh/authorized_keys"), own);
+}
 
+#[test]
+fn remove_and_destroy_leave_no_secret() {
+    let _alone = lab::alone();
+    let Some(site) = Site::new(3) else { return };
+    site.authorize(1, &[2, 3, 4]);
+    site.ok(1, "cluster setup web node1 node2 node3 --witness witness");
     let secrets = "cd /etc/cluster; d=/var/lib/cluster/files/hosts/node3; mkdir -p description $d
         for f in description/pw files.conf.old monitor-password key.old key.next-1 $d/key
         do echo S3cret >$f; done";
     (1..=3).for_each(|host| drop(site.ok(host, secrets)));
     let left = "find /etc/cluster /etc/corosync/qdevice /var/lib/cluster/files -type f |
         grep -v lock; grep -s ' clusterd:[nw]' ~/.ssh/authorized_keys ~/.ssh/known_hosts; :";
-    let removed = site.ok(1, "cluster remove node3");
-    assert!(removed.contains("node2: the old host of node3 can still log in there"), "{removed}");
+    site.ok(1, "cluster remove node3");
     assert_eq!(site.ok(3, left), "/etc/cluster/cluster.conf.removed\n");
     site.ok(2, "! test -e /var/lib/cluster/files/hosts/node3");
     site.ok(2, "cluster destroy web");
     assert_eq!([1, 2].map(|host| site.ok(host, left)), ["", ""]);
     site.ok(4, "! grep clusterd ~/.ssh/authorized_keys");
     site.ok(4, "certutil -L -d /etc/corosync/qnetd/nssdb | grep p,p,p");
-    assert_eq!(site.ok(2, "cat ~/.ssh/authorized_keys"), own);
 }

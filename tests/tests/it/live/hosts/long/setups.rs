@@ -80,3 +80,17 @@ fn apply_names_the_lines_of_the_administrator_that_let_a_dropped_host_in() {
                 authorized_keys:2";
     assert!(output.contains(line), "{output}");
 }
+
+#[test]
+fn a_host_in_fips_mode_gets_another_type_of_key() {
+    let _alone = lab::alone();
+    let Some(site) = Site::new(2) else { return };
+    site.authorize(1, &[2]);
+    // In FIPS mode, ssh-keygen refuses this type.
+    let fips = r#"cp /usr/bin/ssh-keygen /run && cd /run && echo '#!/bin/sh
+        case "$*" in *"-t ed25519"*) exit 255;; esac; exec /run/ssh-keygen "$@"' >fips &&
+        chmod +x fips && mount --bind fips /usr/bin/ssh-keygen"#;
+    site.ok(2, fips);
+    site.ok(1, "cluster setup web node1 node2");
+    site.ok(2, "grep ^ecdsa /etc/cluster/ssh_key.pub && cluster check");
+}

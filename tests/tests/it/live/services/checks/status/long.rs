@@ -47,7 +47,7 @@ fn a_script_that_only_checks_causes_no_fencing_after_its_alarm() {
         site.add(&format!("--script {track}"));
         // Release 0.4 has no option for the interval.
         let action = r#"<action name="status" depth="*" interval="1"/>"#;
-        let edit = format!("sed -i '/-track\"/s,/>,>{action}</script>,' \"$1\"");
+        let edit = format!("sed -i 's,-track\"/>,-track\">{action}</script>,' \"$1\"");
         write_script(&format!("{track}.edit"), &edit);
         site.ok(0, &format!("EDITOR={track}.edit cluster config edit"));
         site.ok(0, &format!("touch {track}.down"));
