@@ -2,7 +2,7 @@
 //!
 //! Arguments are passed on standard input, as `fenced` does, so that `ps` does not show passwords.
 
-use agents::metadata::{Action, Metadata, Parameter};
+use agents::metadata::{Metadata, Parameter};
 use confdb::cluster::fencing::trust::TRUST_STATUS;
 
 use crate::cluster::finding::{Finding, suggest};
@@ -167,9 +167,11 @@ impl Agent {
         found.next().and_then(|(_, name)| self.parameter(name))
     }
 
-    /// Whether each node switches its own port on when it starts.
-    pub(super) fn unfences(&self) -> bool {
-        self.metadata.action("on").is_some_and(Action::is_automatic)
+    /// Whether the right port of a running host can be off. A node switches it on when it joins.
+    /// A member has done so at a switch, but has registered no key with a new device.
+    pub(super) fn may_be_off(&self, is_member: bool) -> bool {
+        let on = self.metadata.action("on");
+        on.is_some_and(|it| it.is_automatic() && (it.is_on_target() || !is_member))
     }
 
     fn offers(&self, action: &str) -> bool {

@@ -78,6 +78,7 @@ impl Session<'_, '_, '_> {
             if !is_refused || attempts == MAX_ATTEMPTS || version() == before {
                 return Ok(outcome?.print(self.options.json, self.streams)?);
             }
+            writeln!(self.streams.err, "another command has changed the configuration; repeating")?;
         }
     }
 

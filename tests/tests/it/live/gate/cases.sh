@@ -28,6 +28,14 @@ gives 3 'this port is not its own' cluster fence change strip --node iscsi2:5 --
 refused 'this port is not its own' 's/port="2"/port="5"/'
 gives 0 'WARNING iscsi2: strip reports "off"' cluster apply changed --force
 
+# A member has switched on its port of a storage switch, but has no key on a new disk.
+for kind in switch disk; do
+    target=$(test $kind = disk && echo 1 || echo 0)
+    sed "s,<actions>,&<action name=\"on\" automatic=\"1\" on_target=\"$target\"/>," fence_strip >fence_$kind && chmod +x fence_$kind
+done
+gives 3 'this port is not its own' cluster fence add san --agent "$PWD/fence_switch" --node iscsi2:5 password=S3cret --dry-run
+gives 0 'dry run' cluster fence add san --agent "$PWD/fence_disk" --node iscsi2:5 password=S3cret --dry-run
+
 # Two nodes share a port.
 refused 'PROBLEM' 's/port="2"/port="1"/'
 
