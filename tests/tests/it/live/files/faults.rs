@@ -374,7 +374,7 @@ fn a_long_message_and_large_extended_attributes_are_refused() {
     hosts.expect(0, &push, 0, "more than 4096 bytes");
     // Most file systems on disks store less.
     let disk = hosts.path(0, "disk");
-    let set = format!("import os; os.setxattr('{disk}/big', 'trusted.a', bytes(48 << 10))");
+    let set = format!(r#"import os; os.setxattr(\"{disk}/big\", \"trusted.a\", bytes(48 << 10))"#);
     let create = format!("mount -t tmpfs test {disk} && : >{disk}/big && python3 -c \"{set}\"");
     hosts.beside(0, &format!("mkdir {disk} && {create}"));
     hosts.expect(0, "cluster-files push 2>&1; test $? != 0", 0, "attributes are too large");
