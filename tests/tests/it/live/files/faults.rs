@@ -372,9 +372,9 @@ fn a_long_message_and_large_extended_attributes_are_refused() {
     let push =
         format!("cluster-files push -m {} 2>&1; test $? != 0", "a".repeat(4097 - "root".len()));
     hosts.expect(0, &push, 0, "more than 4096 bytes");
-    // Most file systems on disks store less.
+    // Most file systems on disks store less. This one needs Linux 6.6.
     let disk = hosts.path(0, "disk");
-    let set = format!(r#"import os; os.setxattr(\"{disk}/big\", \"trusted.a\", bytes(48 << 10))"#);
+    let set = format!(r#"import os; os.setxattr(\"{disk}/big\", \"user.a\", bytes(48 << 10))"#);
     let create = format!("mount -t tmpfs test {disk} && : >{disk}/big && python3 -c \"{set}\"");
     hosts.beside(0, &format!("mkdir {disk} && {create}"));
     hosts.expect(0, "cluster-files push 2>&1; test $? != 0", 0, "attributes are too large");

@@ -149,7 +149,9 @@ exec ./fence_strip "$@"
 END
 chmod +x fence_slow
 echo S3cret | gives 0 'slow fences iscsi1' cluster fence add slow --agent "$PWD/fence_slow" --node iscsi1:3 --password-file -
-test "$(grep -c 'name="strip"' "$CLUSTER_CONF")" = 0 && gives 0 iscsi1 cluster fence check iscsi1
+test "$(grep -c 'name="strip"' "$CLUSTER_CONF")" = 0
+gives 0 'slow: ' cluster fence list
+test "$(grep -c password "$CLUSTER_CONF")" = 1
 
 # systemd ignores a line of the defaults.
 gives 3 'begin the line with CONFIG_LOADER=' unshare -m sh -c 'mount -t tmpfs none /etc/default &&

@@ -49,7 +49,11 @@ fn a_script_that_only_checks_causes_no_fencing_after_its_alarm() {
         let action = r#"<action name="status" depth="*" interval="1"/>"#;
         let edit = format!("sed -i 's,-track\"/>,-track\">{action}</script>,' \"$1\"");
         write_script(&format!("{track}.edit"), &edit);
-        site.ok(0, &format!("EDITOR={track}.edit cluster config edit"));
+        site.ok(
+            0,
+            &format!("cluster service disable www && EDITOR={track}.edit cluster config edit"),
+        );
+        site.ok(0, "cluster service enable www");
         site.ok(0, &format!("touch {track}.down"));
         site.until(1, "cluster log | grep 'did not start on iscsi2'");
         site.ok(0, &format!("rm {track}.down && cluster service enable www"));
