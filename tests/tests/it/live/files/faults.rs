@@ -377,5 +377,5 @@ fn a_long_message_and_large_extended_attributes_are_refused() {
     let set = format!(r#"import os; os.setxattr(\"{disk}/big\", \"user.a\", bytes(48 << 10))"#);
     let create = format!("mount -t tmpfs test {disk} && : >{disk}/big && python3 -c \"{set}\"");
     hosts.beside(0, &format!("mkdir {disk} && {create}"));
-    hosts.expect(0, "cluster-files push 2>&1; test $? != 0", 0, "attributes are too large");
+    hosts.expect(0, "cluster-files push", 0, "big, which cannot be read: its extended attributes");
 }
