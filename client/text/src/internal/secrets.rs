@@ -86,7 +86,9 @@ pub fn has_secret(name: &str, value: &str) -> bool {
 pub fn inside(value: &str) -> Vec<String> {
     let mut found = Vec::new();
     scan(value, Syntax::Value, &mut |secret| {
-        let word = secret.split(SEPARATORS).next().unwrap_or_default().trim_matches(QUOTES);
+        let word = secret.split(SEPARATORS).next().unwrap_or_default();
+        // The last value of a JSON object is followed by its end.
+        let word = word.split_once("\"}").map_or(word, |it| it.0).trim_matches(QUOTES);
         found.extend([secret.to_owned(), word.to_owned()]);
     });
     found.retain(|secret| !secret.is_empty() && secret != HIDDEN);
@@ -273,10 +275,13 @@ fn scan_line(line: &str, syntax: Syntax, clean: &mut String, found: &mut dyn FnM
     clean.push_str(rest);
 }
 
-/// Whether the last word of a name is that of a secret, as in `X-Api-Key`.
+/// Whether the last word of a name is that of a secret, as in `X-Api-Key`. Names of programs often
+/// contain the shortest of these words.
 fn is_header(name: &str) -> bool {
     let word = name.rsplit(|it: char| !it.is_alphanumeric()).next().unwrap_or_default();
-    SECRET_PARTS.iter().chain(&["password", "apikey"]).any(|it| word.eq_ignore_ascii_case(it))
+    let word = word.to_ascii_lowercase();
+    let parts = ["passw", "passphrase", "pwd", "secret", "token", "credential", "apikey"];
+    SECRET_PARTS.contains(&&*word) || parts.iter().any(|part| word.contains(part))
 }
 
 /// Start and length of a value, without its quotation marks. Outside of these, it ends at white

@@ -84,6 +84,7 @@ fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
         ("token=123456", "123456"),
         (r#"{"password":"1234"}"#, "1234"),
         ("X-Api-Key:7f3a", "7f3a"),
+        ("X-AuthToken:abcd", "abcd"),
         ("ro,user=me%abcd", "abcd"),
         ("load --token 123456", "123456"),
         ("http://me:ab<cd@host/", "ab<cd"),
