@@ -20,7 +20,7 @@ fn commands() -> impl Iterator<Item = &'static str> {
 /// Replaces the parts that differ between two runs: paths, times and counters.
 fn normal(lab: &Lab, line: &str) -> String {
     let line = line.replace(&*lab.scratch().to_string_lossy(), "DIR");
-    let line = lab::normalize::normal(&line);
+    let line = lab::normalize::normal(&line).replace(" min", " s");
     let words: Vec<&str> = line.split_whitespace().collect();
     let word = |(at, word): (usize, &&str)| {
         let unit = words.get(at + 1).map_or("", |it| it.trim_end_matches([',', ')', ';', ':']));
@@ -29,6 +29,14 @@ fn normal(lab: &Lab, line: &str) -> String {
         if varies && word.contains(|it: char| it.is_ascii_digit()) { "#" } else { word }.to_owned()
     };
     words.iter().enumerate().map(word).collect::<Vec<_>>().join(" ")
+}
+
+/// Whether a line only reports a wait, which depends on the speed of the host.
+fn is_progress(command: &str, line: &str) -> bool {
+    let queries = ["status", "show", "list", "check", "log", "--dry-run", "memory-root", "engine"];
+    let is_query = command.split(' ').any(|word| queries.contains(&word));
+    let is_wait = line.starts_with("waiting until ") || line.starts_with("  ");
+    command.starts_with("cluster ") && !is_query && is_wait
 }
 
 /// One line for each field. Numbers are times and counters, so only their type is compared.
@@ -50,7 +58,7 @@ fn transcript(programs: Option<&Path>) -> Option<Vec<Vec<String>>> {
     let run = |command: &str| {
         let ran = lab.run(0, &format!("cd '{}'\n{command}", lab.scratch().display()));
         let mut lines = vec![format!("exit status {}", ran.code.unwrap_or(-1))];
-        for line in ran.stdout.lines() {
+        for line in ran.stdout.lines().filter(|line| !is_progress(command, line)) {
             match serde_json::from_str(line) {
                 Ok(object @ (Value::Object(_) | Value::Array(_))) => {
                     fields("", &object, &mut lines);
