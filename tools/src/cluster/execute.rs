@@ -60,6 +60,7 @@ pub(super) fn run_tasks(remote: &Remote, tasks: &[HostTask], seconds: u32) -> Ve
     let mut hosts: Vec<&str> = tasks.iter().map(|task| task.host.as_str()).collect();
     hosts.sort_unstable();
     hosts.dedup();
+    let remote = &remote.clone().with_shell();
     let done = in_parallel(&hosts, |host| {
         let mut its = tasks.iter().filter(|task| task.host == **host);
         its.try_for_each(|task| run_task(remote, task, seconds))

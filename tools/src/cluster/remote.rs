@@ -83,6 +83,17 @@ pub(super) struct Remote {
     addresses: BTreeMap<String, String>,
     /// The host that is joining without `ssh`.
     guest: Option<Guest>,
+    login: Login,
+}
+
+/// The keys with which `ssh` logs in. At the witness, that of this node runs a forced command.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Login {
+    /// The key of this node first, and then those of the administrator.
+    Any,
+    /// The same, but a forced command does not count.
+    Shell,
+    Administrator,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -137,7 +148,7 @@ impl Remote {
         let is_own = |name: &&String| **name == hostname || is_local(&addresses(name));
         let own = hosts.into_iter().filter(is_own).cloned().collect();
         let ssh = ssh.split_whitespace().map(str::to_owned).collect();
-        Self { ssh, sudo, own, addresses: BTreeMap::new(), guest: None }
+        Self { ssh, sudo, own, addresses: BTreeMap::new(), guest: None, login: Login::Any }
     }
 
     /// Reaches only this host, under the name `here`.
@@ -154,6 +165,11 @@ impl Remote {
     /// Uses the connection of a joining host.
     pub(super) fn with_guest(self, guest: Option<Guest>) -> Self {
         Self { guest, ..self }
+    }
+
+    /// Accepts no forced command in the place of the requested one.
+    pub(super) fn with_shell(self) -> Self {
+        Self { login: Login::Shell, ..self }
     }
 
     fn guest(&self, host: &str) -> Option<&Guest> {
@@ -221,14 +237,33 @@ impl Remote {
             let lost = |why| RemoteError::other(format!("the connection was lost: {why}"));
             return self.output(host, ended.map_err(lost)?, seconds);
         }
-        let mut child = self.start(host, &line, seconds)?;
+        let mut ended = self.complete(host, &line, input, seconds)?;
+        let has_begun = |it: &Output| it.stdout.contains(&OUTPUT_START);
+        let is_forced = !has_begun(&ended) && ended.status.code() != Some(SSH_FAILED);
+        if is_forced && self.login == Login::Shell && !identities().is_empty() {
+            let other = Self { login: Login::Administrator, ..self.clone() };
+            let again = other.complete(host, &line, input, seconds)?;
+            // A forced command that has failed gives a better reason than a refused log-in.
+            if has_begun(&again) || ended.status.success() {
+                ended = again;
+            }
+        }
+        self.output(host, ended, seconds)
+    }
+
+    fn complete(
+        &self,
+        host: &str,
+        line: &str,
+        input: &[u8],
+        seconds: u32,
+    ) -> Result<Output, RemoteError> {
+        let mut child = self.start(host, line, seconds)?;
         if let Some(mut stdin) = child.stdin.take() {
             // A command that does not read its input reports the reason with its exit status.
             let _ = stdin.write_all(input);
         }
-        let ended = child.wait_with_output();
-        let ended = ended.map_err(|why| RemoteError::Unreachable(why.to_string()))?;
-        self.output(host, ended, seconds)
+        child.wait_with_output().map_err(|why| RemoteError::Unreachable(why.to_string()))
     }
 
     /// Runs a shell command without input. A lost connection says nothing about its command, which
@@ -276,7 +311,8 @@ impl Remote {
         let mut ssh = self.ssh.iter();
         let mut command = Command::new(ssh.next().map_or("ssh", String::as_str));
         let host = self.destination(host);
-        command.args(ssh).args(identities()).args(SSH_OPTIONS).arg(host);
+        let keys = if self.login == Login::Administrator { Vec::new() } else { identities() };
+        command.args(ssh).args(keys).args(SSH_OPTIONS).arg(host);
         command.arg(words.collect::<Vec<_>>().join(" "));
         command
     }
