@@ -151,15 +151,15 @@ const MEMBERSHIP: [&[Fault]; 3] = [
     &[Fault {
         cause: concat!(
             "cp /etc/cluster/cluster.conf /run/right; cman_tool -w leave; ",
-            set_version!("60"),
+            set_version!("160"),
             "; cman_tool join; cp /run/right /etc/cluster/cluster.conf"
         ),
         finding: "its daemon runs, but the node is not a member: it waits for",
         remedy: "see its log: {}",
         typed: concat!(
-            "{} | grep 'Raise config_version above 60 on a member, and run cman_tool version -r ",
+            "{} | grep 'Raise config_version above 160 on a member, and run cman_tool version -r ",
             "there' && $CLUSTER_SSH node1 '",
-            "sed -i s/config_version=.[0-9]*./config_version=\\\"61\\\"/ ",
+            "sed -i s/config_version=.[0-9]*./config_version=\\\"161\\\"/ ",
             "/etc/cluster/cluster.conf; cman_tool version -r'"
         ),
         host: THERE,
@@ -206,7 +206,7 @@ const KEYS: [Fault; 4] = [
             "cman_keygen /etc/cluster/next && ",
             copy!("/etc/cluster/next"),
             " && sed -i -e 's, keyfile=, next_keyfile=\"/etc/cluster/next\"&,' \
-             -e 's/config_version=\"[0-9]*\"/config_version=\"70\"/' /etc/cluster/cluster.conf && \
+             -e 's/config_version=\"[0-9]*\"/config_version=\"170\"/' /etc/cluster/cluster.conf && \
              cman_tool version -r && rm /etc/cluster/next"
         ),
         "/etc/cluster/next, the next key, is missing or differs from that of node1",
@@ -224,7 +224,7 @@ fn resolve(hosts: &Hosts, faults: &[Fault]) {
         let all = faults.iter().all(|fault| output.borrow().contains(fault.finding));
         Ok(Condition::when(all, &output.borrow()))
     };
-    hosts.place.until("all is found", look).expect("it is found");
+    hosts.place.until(faults[0].finding, look).expect("it is found");
     let output = output.into_inner();
     for Fault { finding, remedy, typed, host, .. } in faults {
         let mut lines = output.lines().skip_while(|line| !line.contains(finding)).skip(1);

@@ -215,7 +215,7 @@ fn whole_cluster(site: &Site) {
     site.no_alarm();
     // A new clone does not wait for the absent node.
     let add = "cluster service add new --promotable --resource ocf:type=heartbeat:Stateful";
-    let added = site.ok(&format!("{add},state=/run/new"));
+    let added = site.ok(&format!("{add},name=new,state=/run/new"));
     assert!(added.contains("its primary service:new runs on"), "{added}");
     site.ok("cluster service remove new");
     site.ok("cluster start iscsi3");
