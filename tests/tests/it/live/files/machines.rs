@@ -78,7 +78,7 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
     }
     (0..3).for_each(|host| hosts.until(host, "cluster-files status | grep '^etc: '"));
     let _ = run(&hosts, 2, INSTALL);
-    let _ = hosts.run_ok(2, "systemctl disable apt-daily.timer");
+    (0..3).for_each(|host| drop(hosts.run_ok(host, "systemctl disable apt-daily.timer")));
     hosts.until(2, "clustat | grep 'iscsi3 .* started' && systemctl is-active nginx");
     // The lists of users differ, because only this host has the package.
     let refused = hosts.run(2, "cluster-files push");
