@@ -247,6 +247,9 @@ impl Remote {
             if has_begun(&again) || ended.status.success() {
                 ended = again;
             }
+            if !has_begun(&ended) && ended.status.success() {
+                return Err(RemoteError::other("ssh has run a forced command, and gives no shell"));
+            }
         }
         self.output(host, ended, seconds)
     }
@@ -311,7 +314,11 @@ impl Remote {
         let mut ssh = self.ssh.iter();
         let mut command = Command::new(ssh.next().map_or("ssh", String::as_str));
         let host = self.destination(host);
-        let keys = if self.login == Login::Administrator { Vec::new() } else { identities() };
+        let keys = match self.login {
+            // A shared connection may have logged in with the key of this node.
+            Login::Administrator => vec!["-oControlPath=none".into()],
+            Login::Any | Login::Shell => identities(),
+        };
         command.args(ssh).args(keys).args(SSH_OPTIONS).arg(host);
         command.arg(words.collect::<Vec<_>>().join(" "));
         command

@@ -2,7 +2,7 @@
 //!
 //! Arguments are passed on standard input, as `fenced` does, so that `ps` does not show passwords.
 
-use agents::metadata::{Metadata, Parameter};
+use agents::metadata::{Action, Metadata, Parameter};
 use confdb::cluster::fencing::trust::TRUST_STATUS;
 
 use crate::cluster::finding::{Finding, suggest};
@@ -167,11 +167,13 @@ impl Agent {
         found.next().and_then(|(_, name)| self.parameter(name))
     }
 
-    /// Whether the right port of a running host can be off. A node switches it on when it joins.
-    /// A member has done so at a switch, but has registered no key with a new device.
-    pub(super) fn may_be_off(&self, is_member: bool) -> bool {
+    /// Whether the right port of a running host can be off. A node switches it on when it joins, if
+    /// it has an `<unfence>` or the agent asks for that. A member has done so at a switch, but has
+    /// registered no key with a new device.
+    pub(super) fn may_be_off(&self, is_member: bool, is_unfenced: bool) -> bool {
         let on = self.metadata.action("on");
-        on.is_some_and(|it| it.is_automatic() && (it.is_on_target() || !is_member))
+        (is_unfenced || on.is_some_and(Action::is_automatic))
+            && (!is_member || on.is_some_and(Action::is_on_target))
     }
 
     fn offers(&self, action: &str) -> bool {

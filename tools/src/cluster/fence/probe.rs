@@ -120,7 +120,7 @@ fn power_states(testers: Testers<'_>, agent: &Agent, device: &Device) -> Vec<Fin
     let mut findings = Vec::new();
     for Port { node, arguments, is_unfenced, is_joining } in &device.ports {
         let answers = || *is_joining && remote.run(node, "true", &[], LOOK_TIMEOUT).is_ok();
-        let must_be_on = !is_unfenced && !agent.may_be_off(members.contains(node));
+        let must_be_on = !agent.may_be_off(members.contains(node), *is_unfenced);
         match agent.test(remote, here, arguments) {
             Status::Off if must_be_on && (members.contains(node) || answers()) => {
                 findings.push(Finding::problem(
