@@ -87,9 +87,9 @@ pub fn inside(value: &str) -> Vec<String> {
     let mut found = Vec::new();
     scan(value, Syntax::Value, &mut |secret| {
         let word = secret.split(SEPARATORS).next().unwrap_or_default();
-        // The last value of a JSON object is followed by its end.
-        let word = word.split_once("\"}").map_or(word, |it| it.0).trim_matches(QUOTES);
-        found.extend([secret.to_owned(), word.to_owned()]);
+        // The last value of a JSON object is followed by its end, and its quotes may be escaped.
+        let bare = word.trim_matches(['"', '\'', '\\', '}', ']']);
+        found.extend([secret, word.trim_matches(QUOTES), bare].map(str::to_owned));
     });
     found.retain(|secret| !secret.is_empty() && secret != HIDDEN);
     found.dedup();
@@ -242,7 +242,7 @@ fn scan_line(line: &str, syntax: Syntax, clean: &mut String, found: &mut dyn FnM
         clean.push_str(before);
         clean.push_str(mark);
         rest = after;
-        let name = before.trim_end().trim_end_matches(QUOTES);
+        let name = before.trim_end().trim_end_matches(['"', '\'', '\\']);
         let is_letter = |letter: char| letter.is_alphanumeric() || "_-.".contains(letter);
         let name = match syntax {
             Syntax::File => name.rsplit(|letter| !is_letter(letter)).next(),

@@ -83,6 +83,8 @@ fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
         ("load --ask-pass --password abcd", "abcd"),
         ("token=123456", "123456"),
         (r#"{"password":"1234"}"#, "1234"),
+        (r#"curl -d "{\"password\":\"abcd\"}" a"#, "abcd"),
+        ("{'password':'abcd'}", "abcd"),
         ("X-Api-Key:7f3a", "7f3a"),
         ("X-AuthToken:abcd", "abcd"),
         ("ro,user=me%abcd", "abcd"),
