@@ -28,7 +28,8 @@ impl Secrets {
         let lines = input.lines().filter_map(|line| line.split_once('='));
         let variables = call.variables.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let values = lines.chain(variables).flat_map(|(name, value)| secret_values(name, value));
-        let values: Vec<String> = values.collect();
+        let arguments = call.arguments.iter().flat_map(|it| secrets::inside(&it.to_string_lossy()));
+        let values: Vec<String> = values.chain(arguments).collect();
         let values = values.iter().flat_map(|it| it.lines()).map(str::trim);
         let values = values.filter(|value| !value.is_empty());
         let mut all: Vec<Vec<u8>> = values.flat_map(spellings).map(String::into_bytes).collect();

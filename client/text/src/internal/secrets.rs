@@ -88,7 +88,10 @@ pub fn inside(value: &str) -> Vec<String> {
     scan(value, Syntax::Value, &mut |secret| {
         let word = secret.split(SEPARATORS).next().unwrap_or_default();
         // The last value of a JSON object is followed by its end, and its quotes may be escaped.
-        let bare = word.trim_matches(['"', '\'', '\\', '}', ']']);
+        let bare = word
+            .split_once("\"}")
+            .map_or(word, |it| it.0)
+            .trim_matches(['"', '\'', '\\', '}', ']']);
         found.extend([secret, word.trim_matches(QUOTES), bare].map(str::to_owned));
     });
     found.retain(|secret| !secret.is_empty() && secret != HIDDEN);
@@ -193,6 +196,7 @@ fn hide_attributes(text: &str, found: &mut dyn FnMut(&str)) -> String {
 /// Replaces secrets in command lines: `--password VALUE`, and the `-pVALUE` of database clients.
 fn hide_options(text: &str, syntax: Syntax, found: &mut dyn FnMut(&str)) -> String {
     let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
+    let mut has_curl = false;
     while let Some(at) = rest.find(" -") {
         let option = &rest[at + 1..];
         let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
@@ -206,14 +210,20 @@ fn hide_options(text: &str, syntax: Syntax, found: &mut dyn FnMut(&str)) -> Stri
         // Another option with a secret name must stay, so that its value is found.
         let is_option = value.starts_with('-') && (syntax == Syntax::File || is_secret_name(value));
         let is_separate = argument.len() < after.len() && !is_option;
-        let is_hidden = len > 0 && (is_attached || (is_separate && syntax.is_secret(name, value)));
+        // Curl takes `-u NAME:PASSWORD`, also after other letters.
+        has_curl |= rest[..at].contains("curl");
+        let is_login = name == "--user" || name.ends_with('u') && !name.starts_with("--");
+        let password = value.split_once(':').map(|it| it.1).filter(|_| has_curl && is_login);
+        let password = password.filter(|it| !it.is_empty() && !it.starts_with("//"));
+        let is_secret = password.is_some() || syntax.is_secret(name, value);
+        let is_hidden = len > 0 && (is_attached || (is_separate && is_secret));
         let kept = rest.len() - if is_hidden { argument.len() - start } else { after.len() };
         clean.push_str(&rest[..kept]);
         rest = &rest[kept..];
         if is_hidden {
             // Other programs have options such as `-print`, which must not be removed everywhere.
             if !is_attached {
-                found(value);
+                found(password.unwrap_or(value));
             }
             clean.push_str(HIDDEN);
             rest = &rest[len..];

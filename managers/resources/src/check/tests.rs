@@ -19,6 +19,13 @@ fn failed(why: &str) -> CheckResult {
     CheckResult::Failed(why.to_owned())
 }
 
+#[tokio::test]
+async fn the_output_of_a_command_has_none_of_its_secrets() {
+    let element = "check_command command=\"echo curl --password=S3cret -u me:0ther; false\"";
+    let result = format!("{:?}", attempt(element).await);
+    assert!(result.contains("curl --password=(hidden) -u me:(hidden)"), "{result}");
+}
+
 /// A server that sends this to every client at once. Returns its address.
 async fn serve(response: &'static str) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

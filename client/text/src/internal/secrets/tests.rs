@@ -61,6 +61,7 @@ fn a_value_keeps_everything_except_its_secrets() {
         ("command", "curl -H 'X-Api-Key: a' b", "curl -H 'X-Api-Key: (hidden)' b"),
         ("command", "a password='b c' d", "a password='(hidden)' d"),
         ("address", "keycloak:8080", "keycloak:8080"),
+        ("command", "docker exec -u db:db a", "docker exec -u db:db a"),
         ("image", "valkey:latest", "valkey:latest"),
     ] {
         assert_eq!(redact(name, value), shown);
@@ -85,6 +86,9 @@ fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
         (r#"{"password":"1234"}"#, "1234"),
         (r#"curl -d "{\"password\":\"abcd\"}" a"#, "abcd"),
         ("{'password':'abcd'}", "abcd"),
+        ("curl -fsu me:1234 a", "1234"),
+        ("redis-cli -u redis://me:abcd@host ping", "abcd"),
+        (r#"curl -d '{"password":"abcd"}'|grep ok"#, "abcd"),
         ("X-Api-Key:7f3a", "7f3a"),
         ("X-AuthToken:abcd", "abcd"),
         ("ro,user=me%abcd", "abcd"),
