@@ -241,10 +241,11 @@ fn follow_autostart(draft: &Draft, old: &Tree, new: &Tree, plan: &mut Plan) {
             disabled.extend(parts.filter(|it| it.1.goal == Goal::Off).map(|it| it.0.clone()));
         } else if starts {
             // An earlier run may have ended between the activation and the start.
-            let off = parts.filter(|it| it.1.goal == Goal::Off).map(|it| it.0.clone());
-            plan.findings.extend(off.map(|name| {
-                let what = format!("{name} is disabled, although it starts by itself");
-                Finding::warning([&draft.here.name], what, Remedy::Enable(name).to_string())
+            let off = parts.filter(|it| matches!(it.1.goal, Goal::Off | Goal::Rest));
+            plan.findings.extend(off.map(|(name, record)| {
+                let state = if record.goal == Goal::Off { "disabled" } else { "stopped" };
+                let what = format!("{name} is {state}, although it starts by itself");
+                Finding::warning([&draft.here.name], what, Remedy::Enable(name.clone()).to_string())
             }));
         } else if parts.any(|(name, it)| live::is_running(view, name, it)) {
             let what = format!("{id} runs, and will not start after a restart of all nodes");

@@ -155,7 +155,8 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
         findings,
         effects,
         result: format!("maintenance mode is {}{scope}", if on { "on" } else { "off" }),
-        recovery: RECOVERY.to_owned(),
+        // Once the mode is off, another run has nothing to continue.
+        recovery: if on { RECOVERY } else { gate::SHOW_SERVICES }.to_owned(),
         detail: Detail::Waits,
         ..Plan::default()
     })

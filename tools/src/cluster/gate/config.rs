@@ -16,6 +16,7 @@ use confdb::load::normalize::normalize;
 use confdb::load::{Configuration, configuration};
 use confdb::resources::TOP_LEVEL;
 use confdb::{Handle, Problem, Severity, Tree};
+use health::Remedy;
 
 use super::approval::Approval;
 use super::releases;
@@ -288,8 +289,8 @@ impl Proposal {
         }
     }
 
-    /// Services that would keep running, although the text removes them or sets their node to
-    /// standby.
+    /// Services that would keep running as they are, although the text changes or removes them, or
+    /// sets their node to standby.
     fn staying(&self, cluster: &RealCluster, facts: &Facts) -> Vec<Finding> {
         let Change::Configure(next) = &self.change else { return Vec::new() };
         let (view, mut found) = (facts.services.as_ref().ok(), Vec::new());
@@ -301,6 +302,15 @@ impl Proposal {
             found.extend(view.into_iter().flat_map(|view| super::left_behind(view, Some(node))));
         }
         let Some(view) = view else { return found };
+        let is_changed = |id: &&String| {
+            self.after.get(*id).is_some_and(|new| new.resources != self.before[*id].resources)
+        };
+        let changed = self.before.keys().filter(is_changed).flat_map(|id| live::parts(view, id));
+        for (name, _) in changed.filter(|(_, it)| it.frozen && it.owner.is_some()) {
+            let what = format!("{name} is frozen, so its resources do not change yet");
+            let remedy = Remedy::Unfreeze(name.clone()).to_string();
+            found.push(Finding::warning([facts.here()], what, remedy));
+        }
         let removed = self.before.keys().filter(|id| !self.after.contains_key(*id));
         for (name, record) in removed.flat_map(|id| live::parts(view, id)) {
             let Some(owner) = record.owner.map(|id| view.services.policies().name(id)) else {

@@ -80,6 +80,9 @@ pub(in crate::cluster) fn plan(
     plan.steps.extend(requests(&names, operation, is_clone, waits));
     plan.steps
         .extend(target.map(|it| Step::Wait(Condition::RunsOn(name.clone(), it.name.clone()))));
+    if verb == Verb::Unfreeze && !names.is_empty() {
+        plan.steps.push(Step::Wait(Condition::Resumed(names.clone())));
+    }
     let mut expected = gate::expected(&plan.effects);
     expected.extend((verb == Verb::Enable).then(|| name.clone()));
     // An earlier run may have ended before the services that follow this one have started.

@@ -76,6 +76,17 @@ refused 'service:www is frozen, and would keep running' '/<service /d'
 sed 's/nodeid="."/& standby="1"/' first >changed
 gives 3 'service:www is frozen, and stays' env EDITOR='cp changed' TMPDIR=. cluster config edit
 
+# A change of a frozen service takes effect with the remedy.
+sed 's/^start) /&sleep 1; /' job >next && chmod +x next
+gives 0 frozen cluster service freeze www
+gives 0 'its resources do not change yet' cluster service change www --script "$PWD/next"
+sh -c "$(grep -o -m 1 'cluster service unfreeze [^ ]*' output)"
+test -e next.iscsi1
+
+# An operator has stopped a service.
+clusvcadm -s www >/dev/null
+gives 0 'service:www is stopped, although it starts by itself' cluster apply first
+
 # A service would keep running in maintenance mode.
 gives 0 'maintenance mode is on' cluster maintenance on
 sed '/<service /d' first >changed
