@@ -194,7 +194,8 @@ fn clients(count: usize) -> Costs {
          assert all(cmap.cmap_initialize(byref(c_uint64())) == 1 for _ in range({count}))",
         lab.scratch().display()
     );
-    run(&lab, &format!("ulimit -n 20000; python3 -c \"{program}\""));
+    let libraries = format!("LD_LIBRARY_PATH={}", lab.scratch().display());
+    run(&lab, &format!("ulimit -n 20000; {libraries} python3 -c \"{program}\""));
     let times = vec![("clusterd, cmap clients", cpu(&lab, 0, "clusterd.sock") - before)];
     Costs { times, is_within_limits: true }
 }
