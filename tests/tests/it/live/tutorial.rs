@@ -45,7 +45,7 @@ struct Command<'t> {
     with_ldap: Option<&'t str>,
 }
 
-/// What is expected of the commands of a page.
+/// The expected results of the commands of a page.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Expect {
     Output,
