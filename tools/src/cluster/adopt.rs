@@ -9,6 +9,7 @@ mod differences;
 mod hosts;
 mod journal;
 mod pacemaker;
+mod prediction;
 mod proxmox;
 mod step;
 mod transaction;
@@ -85,9 +86,7 @@ impl Session<'_, '_, '_> {
         if check {
             let (hosts, mut findings) = inspect(&remote, &conf, to);
             findings.extend(self::findings(&hosts, &conf));
-            let notes = if to == Engine::Clusterd { differences::general(&conf) } else { vec![] };
             return self.report(nodes.len(), |show| {
-                notes.iter().for_each(|note| show(News::Progress(note)));
                 show(News::Findings(&findings));
                 findings
             });
@@ -153,6 +152,7 @@ fn inspect(remote: &Remote, conf: &Configuration, to: Engine) -> (Vec<Host>, Vec
     findings.extend(diagnosis::clocks(&hosts));
     findings.extend(differences::differences(&hosts, nodes.len(), to));
     findings.extend(diagnosis::engines::stopped_pacemaker(&hosts));
+    findings.extend(prediction::findings(remote, &hosts, conf, to));
     // Not an obstacle: a witness that does not vote may be the reason for the way back.
     let witness = diagnosis::safety::quorum_device(&hosts, &conf.cluster, &findings);
     findings.extend(witness.into_iter().map(Finding::into_warning));

@@ -177,6 +177,28 @@ fn start_proxmox(hosts: &Machines) {
     assert!(refused.stderr.contains("cluster adopt") && refused.code == Some(3), "{refused:?}");
 }
 
+/// Pacemaker lists a node that was removed from `corosync.conf`, and would fence it at its start.
+fn a_former_node_refuses_the_switch(hosts: &Machines) {
+    let prepare = "\
+        cibadmin --create -o status -X '<node_state id=\"9\" uname=\"former\" in_ccm=\"false\" \
+            crmd=\"offline\" join=\"down\" expected=\"down\"/>' &&
+        cibadmin --create -o nodes -X '<node id=\"9\" uname=\"former\"/>' &&
+        cibadmin --create -o resources -X '<primitive id=\"power\" class=\"stonith\" \
+            type=\"fence_dummy\"><meta_attributes id=\"m\"><nvpair id=\"r\" \
+            name=\"target-role\" value=\"Stopped\"/></meta_attributes></primitive>' &&
+        crm_attribute -n stonith-enabled -v true";
+    let _ = hosts.run_ok(0, prepare);
+    let remedy = "crm_node --force -R former";
+    for (words, code) in [("--check", 1), ("", 3)] {
+        let (status, printed) = adopt(hosts, words);
+        assert!(printed.contains(remedy) && status == code, "{status} {printed}");
+    }
+    let _ = hosts.run_ok(0, remedy);
+    hosts.until(0, "cluster adopt --check");
+    let undo = "crm_attribute -n stonith-enabled -v false && crm_resource -D -r power -t primitive";
+    let _ = hosts.run_ok(0, undo);
+}
+
 #[test]
 fn a_cluster_moves_to_clusterd_and_back_while_its_service_keeps_running() {
     if programs().is_none() {
@@ -200,6 +222,7 @@ fn a_cluster_moves_to_clusterd_and_back_while_its_service_keeps_running() {
         assert!(printed.contains(found) && status == code, "{status} {printed}");
     }
     let _ = hosts.run_ok(2, &format!("cp /root/corosync.conf {conf}"));
+    a_former_node_refuses_the_switch(&hosts);
     all_run(&hosts, "corosync", &service);
 
     let refused = hosts.run(0, "cluster setup new iscsi1 iscsi2 iscsi3");

@@ -31,21 +31,26 @@ pub(super) fn differences(hosts: &[Host], nodes: usize, to: Engine) -> Vec<Findi
     findings
 }
 
-/// The warnings of the reader of `corosync.conf`, and the intended differences from Corosync that
-/// this file causes.
-pub(super) fn of_configuration(conf: &Configuration, here: &str) -> Vec<Finding> {
-    let remedy = "make sure that the cluster does not depend on it";
-    let warning = |what: String| Finding::warning([here], printable(&what), remedy);
-    let differences = applying(conf).into_iter().filter(|it| !it.is_general());
-    let differences = differences.map(|it| format!("difference: {it}"));
-    conf.warnings.iter().map(ToString::to_string).chain(differences).map(warning).collect()
-}
+/// The intended differences from Corosync that a change of the file avoids, with that change.
+const AVOIDABLE: [(&str, &str); 6] = [
+    ("no-provider", "set provider: corosync_votequorum in quorum, and check the votes"),
+    ("default-pause", "to keep the time of Corosync, set token_coefficient: 650 in totem"),
+    ("tie-is-only-kept", "if half of the nodes must be able to start alone, add a quorum device"),
+    ("last-man-votes", "give each node one vote, or remove last_man_standing"),
+    ("always-encrypted", "create a key file, and set crypto_cipher and crypto_hash in totem"),
+    ("high-bit-on", "write the present id of each node into the file, as its nodeid"),
+];
 
-/// The intended differences that concern every cluster. They are no warnings, because no change of
-/// the file removes them.
-pub(super) fn general(conf: &Configuration) -> Vec<String> {
-    let general = applying(conf).into_iter().filter(|it| it.is_general());
-    general.map(|it| format!("difference in every cluster, if this case occurs: {it}")).collect()
+/// The warnings of the reader of `corosync.conf`, and the avoidable differences that it causes.
+pub(super) fn of_configuration(conf: &Configuration, here: &str) -> Vec<Finding> {
+    let warning = |what: String, remedy: &str| Finding::warning([here], printable(&what), remedy);
+    let lines =
+        conf.warnings.iter().map(|it| warning(it.to_string(), "correct or remove the line"));
+    let differences = applying(conf).into_iter().filter_map(|difference| {
+        let (_, remedy) = AVOIDABLE.iter().find(|(name, _)| *name == difference.name)?;
+        Some(warning(format!("difference: {difference}"), remedy))
+    });
+    lines.chain(differences).collect()
 }
 
 /// The lines of a `corosync.conf` that have an effect, with their numbers. If the nodes have
