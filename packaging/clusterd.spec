@@ -23,6 +23,23 @@ if [ "$1" = 0 ] && [ -d /run/systemd/system ] &&
     exit 1
 fi}
 
+# label PROGRAMS, unlabel PROGRAMS: the programs that the policy of RHEL knows from CMAN run in cluster_t, too.
+%define label() %{expand:
+if selinuxenabled 2>/dev/null; then
+    for program in %*; do
+        file=$(realpath "/usr/sbin/$program")
+        semanage fcontext --add -f f -t cluster_exec_t "$file" 2>/dev/null ||
+            semanage fcontext --modify -f f -t cluster_exec_t "$file" || :
+        restorecon "$file" || :
+    done
+fi}
+%define unlabel() %{expand:
+if [ "$1" = 0 ] && selinuxenabled 2>/dev/null; then
+    for program in %*; do
+        semanage fcontext --delete -f f "$(realpath "/usr/sbin/$program")" || :
+    done
+fi}
+
 Name: clusterd
 Version: %{cluster_version}
 Release: 1
@@ -39,6 +56,7 @@ stays installed, and keeps running until "cluster engine clusterd" replaces it.
 %package -n fenced
 Summary: Prove that lost cluster nodes have stopped
 Requires: clusterd >= %{version}
+Requires(post): (policycoreutils-python-utils if selinux-policy-targeted)
 Recommends: fence-agents-all, ipmitool
 
 %description -n fenced
@@ -47,6 +65,7 @@ watchdogs. cluster-lock runs a command on one node at a time.
 
 %package -n qdiskd
 Summary: Quorum disk for a cluster
+Requires(post): (policycoreutils-python-utils if selinux-policy-targeted)
 Requires: clusterd >= %{version}
 
 %description -n qdiskd
@@ -101,7 +120,7 @@ done
 %post
 if selinuxenabled 2>/dev/null; then
     semodule --priority 200 --install /usr/share/selinux/packages/clusterd.cil &&
-        restorecon -Ri /usr/sbin/clusterd* /usr/lib/systemd/system /run/cluster /var/log/cluster || :
+        restorecon -Ri /usr/lib/systemd/system /run/cluster /var/log/cluster || :
 fi
 # Enabling clusterd.service would replace corosync.service.
 [ "$1" != 1 ] || systemctl --quiet --no-reload enable cman-quorum.service cman.target || :
@@ -109,6 +128,9 @@ fi
 
 # The daemon restarts when all packages are upgraded, unless that would stop Pacemaker.
 %posttrans
+# The module may have been installed after the programs of the other packages.
+! selinuxenabled 2>/dev/null || restorecon -i \
+    $(ls -d /usr/sbin/* | grep -E '/(clus|cman_|ccs_|rg_test|rgmanager)|confdb|fenced|objctl|qdisk') || :
 [ -d /run/systemd/system ] || exit 0
 if systemctl --quiet is-active clusterd.service && ! systemctl --quiet is-active pacemaker.service; then
     systemctl restart clusterd.service || :
@@ -130,6 +152,7 @@ if [ "$1" = 0 ]; then
     unit=/etc/systemd/system/corosync.service
     case $(readlink "$unit") in */clusterd.service) rm -f "$unit" ;; esac
     rm -f "$unit.d/clusterd.conf" "$unit.d/corosync" /etc/ld.so.conf.d/00-clusterd.conf
+    rm -f /etc/systemd/system/pacemaker.service.wants/cluster-fence-watch.service
     rmdir "$unit.d" 2>/dev/null || :
     ldconfig
     ! selinuxenabled 2>/dev/null || semodule --priority 200 --remove clusterd || :
@@ -152,19 +175,25 @@ ldconfig
 %define restart_at_upgrade() [ "$1" = 0 ] || [ ! -d /run/systemd/system ] || systemctl try-restart %* || :
 
 %post -n fenced
+%label fenced fence_node fence_tool
 %enable_once fenced.service
 
 %preun -n fenced
 %stop_at_removal fenced.service cluster-memory-root.service
 
 %postun -n fenced
+%unlabel fenced fence_node fence_tool
 %restart_at_upgrade fenced.service cluster-memory-root.service
 
 %post -n qdiskd
+%label qdiskd
 %enable_once qdiskd.service
 
 %preun -n qdiskd
 %stop_at_removal qdiskd.service
+
+%postun -n qdiskd
+%unlabel qdiskd
 
 %post -n cluster-files
 %enable_once cluster-files.service

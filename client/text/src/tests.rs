@@ -47,3 +47,10 @@ fn control_characters_become_escapes() {
     assert_eq!(printable("é\t\n\r\x07\u{9b}\u{202e}"), "é\t\\n\\r\\x07\\x9b\\u{202e}");
     assert_eq!(printable_lines("a\r\nb"), "a\\r\nb");
 }
+
+#[test]
+fn remedies_name_the_packages_of_rhel() {
+    let adapted = crate::internal::for_rhel("apt install ./fenced_*.deb fence-agents; true");
+    assert_eq!(adapted, "dnf install ./fenced-[0-9]*.rpm fence-agents-all; true");
+    assert_eq!(crate::internal::for_rhel("apt install --only-upgrade a"), "dnf upgrade a");
+}

@@ -64,7 +64,7 @@ pub(super) fn config(file: Option<&Path>) -> Result<(Arc<ClientConfig>, Reason),
         }
     }
     if roots.is_empty() {
-        let why = "this host trusts no certificate authority: apt install ca-certificates, or name \
+        let why = "this host trusts no certificate authority: install ca-certificates, or name \
                    certificates by COROSYNC_LDAP_CACERT";
         return Err(DirectoryError::Certificates(why.to_owned()));
     }

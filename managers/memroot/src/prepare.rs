@@ -205,6 +205,7 @@ async fn observe_agent(
     let Some(program) = find(&name) else {
         let install = "install it, for example: apt install fence-agents; then: systemctl reload \
                        cluster-memory-root";
+        let install = text::internal::for_this_system(install);
         return Err(Problem::new(format!("the fence agent {name} is not installed"), install));
     };
     needs.named.insert(program);

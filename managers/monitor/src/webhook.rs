@@ -146,7 +146,7 @@ fn tls_failure(why: &rustls::Error) -> Failure {
         let text = "this host does not trust the authority of its certificate. For a public \
                     authority: apt install ca-certificates. For your own: copy its certificate to \
                     /usr/local/share/ca-certificates and run update-ca-certificates";
-        Failure::Permanent(text.to_owned())
+        Failure::Permanent(text::internal::for_this_system(text))
     } else if matches!(why, rustls::Error::InvalidCertificate(_)) {
         let remedy = "install a valid certificate for this name, or correct the address";
         Failure::Permanent(format!("{why}: {remedy}"))

@@ -30,7 +30,8 @@ impl Finding {
         remedy: impl Into<String>,
     ) -> Self {
         let nodes = nodes.into_iter().map(|node| node.to_string()).collect();
-        Self { level: Level::Problem, nodes, what: what.into(), remedy: remedy.into() }
+        let remedy = text::internal::for_this_system(&remedy.into());
+        Self { level: Level::Problem, nodes, what: what.into(), remedy }
     }
 
     /// A problem with the request itself. [`Finding::at`] adds the host before it is printed.

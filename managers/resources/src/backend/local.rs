@@ -45,6 +45,8 @@ impl HostDefaults<'_> {
         match self.kind {
             "apache" => self.apache(&mut all),
             "mysql" => self.mysql(&mut all),
+            "named" => self.account(&mut all, &["named_user"], "named"),
+            "openldap" => self.account(&mut all, &["user", "group"], "ldap"),
             "postgres-8" => self.postgres(&mut all),
             "tomcat-5" | "tomcat-6" => self.tomcat(&mut all),
             "vm" => self.machine(&mut all),
@@ -65,6 +67,17 @@ impl HostDefaults<'_> {
                 // The agent has the default path of Debian itself.
                 None if is_default => all.0.retain(|(known, _)| known != name),
                 None => {}
+            }
+        }
+    }
+
+    /// Replaces the user of Debian in these parameters, if the host has only that of Red Hat.
+    fn account(&self, all: &mut Given, parameters: &[&str], red_hat: &str) {
+        let users = fs::read_to_string(self.path("/etc/passwd")).unwrap_or_default();
+        let has = |user: &str| users.lines().any(|line| line.split(':').next() == Some(user));
+        for name in parameters {
+            if all.get(name).is_some_and(|user| !has(&user) && has(red_hat)) {
+                all.set(name, red_hat.to_owned());
             }
         }
     }

@@ -52,6 +52,16 @@ fn red_hat_paths_are_translated_unless_they_exist() {
 }
 
 #[test]
+fn servers_run_as_the_user_that_the_system_has() {
+    let (named, slapd) = ([("named_user", "bind")], [("user", "openldap"), ("group", "openldap")]);
+    let rhel = Host::new("rhel", &[("etc/passwd", "named:x:25:25\nldap:x:55:55\n")]);
+    assert_eq!(rhel.complete("named", &[], &named), "named_user=named");
+    assert_eq!(rhel.complete("openldap", &[], &slapd), "user=ldap group=ldap");
+    let both = Host::new("users", &[("etc/passwd", "named:x:25:25\nbind:x:99:99\n")]);
+    assert_eq!(both.complete("named", &[], &named), "named_user=bind");
+}
+
+#[test]
 fn a_second_server_uses_its_own_configuration_files() {
     let host = Host::new(
         "other",

@@ -29,6 +29,15 @@ const POLICY: &str = "\
     (userlevel system_u (s0)) (userrange system_u ((s0) (s0))) (allow any self (file (read)))
     (sidcontext kernel (system_u object_r cluster_exec_t ((s0) (s0))))";
 
+/// Prints the programs that neither the module nor a scriptlet labels for the domain `cluster_t`.
+const UNLABELLED: &str = r"
+    secilc -M true -o /root/policy -f /root/contexts /root/policy.cil \
+        /usr/share/selinux/packages/clusterd.cil &&
+    { grep cluster_exec_t /root/contexts | cut -f 1
+    rpm -qp --qf '%{POSTIN}\n' /root/1/*.rpm | sed -n 's/.*for program in \(.*\); do/\1/p' |
+        xargs printf '/usr/sbin/%s\n'; } >/root/patterns &&
+    ! rpm -qlp /root/1/*.rpm | grep ^/usr/sbin/ | grep -vxEf /root/patterns";
+
 const CLUSTER_CONF: &str = r#"<cluster name="one" config_version="1"><clusternodes>
     <clusternode name="iscsi1" nodeid="1"/></clusternodes></cluster>"#;
 
@@ -46,8 +55,6 @@ fn host(scratch: &Path) -> Option<Machines> {
     let programs = programs()?;
     let mut image = Image::default()
         .with("/etc/corosync/corosync.conf", COROSYNC_CONF, 0o644)
-        // The linker of RHEL searches this directory by default.
-        .with("/etc/ld.so.conf.d/lib64.conf", "/usr/lib64\n", 0o644)
         .with("/root/policy.cil", POLICY, 0o644);
     for version in ["1", "2"] {
         build(&programs, version, &scratch.join(version));
@@ -57,6 +64,8 @@ fn host(scratch: &Path) -> Option<Machines> {
     let mut hosts = Machines::new(&image, 1)?;
     hosts.boot(0, &[]);
     let _ = hosts.run_ok(0, SYSTEM);
+    // As on RHEL, no file names the directory of the system, so the linker searches it last.
+    let _ = hosts.run_ok(0, "rm /etc/ld.so.conf.d/*.conf && ldconfig");
     Some(hosts)
 }
 
@@ -76,9 +85,13 @@ fn rpm_packages_are_installed_upgraded_and_removed() {
     assert_eq!(run(PROCESSES), running, "the installation stops nothing");
     run("systemctl is-enabled cman.target && ! systemctl is-enabled clusterd");
     run("! rpm -q --provides libcluster1 | grep libcpg");
-    let compile = "secilc -M true -o /root/policy -f /root/contexts /root/policy.cil \
-                   /usr/share/selinux/packages/clusterd.cil && cat /root/contexts";
-    assert!(run(compile).contains("bin/clusterd\t--\tsystem_u:object_r:cluster_exec_t:s0"));
+    run("corosync-quorumtool -s && ! ldconfig -p | grep /clusterd/");
+    run("test -s /usr/lib/firewalld/services/clusterd.xml");
+    assert_eq!(run(UNLABELLED), "");
+    // The package of Corosync rotates this file.
+    run("echo '/var/log/cluster/corosync.log {\n}' >/etc/logrotate.d/rhel && \
+         mkdir -p /var/log/cluster && touch /var/log/cluster/corosync.log && \
+         logrotate --debug /etc/logrotate.d/clusterd /etc/logrotate.d/rhel");
 
     // Under Pacemaker, packages neither restart nor remove the daemon.
     run("cluster engine clusterd");
