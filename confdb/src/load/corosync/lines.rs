@@ -131,7 +131,9 @@ impl Reader<'_> {
             let what = format!("{} is ignored: it has to be on the next line", quoted(rest));
             self.warning(position, Fault::new(what));
         }
-        if let Some(open) = self.open.first().filter(|_| SECTIONS.contains(&name)) {
+        let is_monitor =
+            name == "system" && self.open.last().is_some_and(|it| it.name == "resources");
+        if let Some(open) = self.open.first().filter(|_| SECTIONS.contains(&name) && !is_monitor) {
             let what = format!("{} has no end: add '}}' before {name}", open.shown());
             self.well_formed = false;
             self.error(position, Fault::new(what));

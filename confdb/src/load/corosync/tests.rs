@@ -247,6 +247,13 @@ fn errors_name_line_cause_and_remedy() {
             &format!("39: resources: {watchdog}"),
         ),
         (
+            (
+                "quorum {",
+                "resources {\nsystem {\nload_15min {\nrecovery: reboot\n}\n}\n}\nquorum {",
+            ),
+            &format!("39: resources: {watchdog}"),
+        ),
+        (
             ("    timestamp: on\n}", "    timestamp: on"),
             "44: section logging of line 44 has no end: add '}' in a line of its own",
         ),

@@ -100,11 +100,12 @@ impl<'w> Translation<'w> {
         }
     }
 
-    /// Whether a section `resources` has an effect. `watchdog_device: off` has none.
+    /// Whether a section `resources`, or one in it, has a watchdog or an action for a failure.
     fn has_watchdog(&self, section: Handle) -> bool {
-        let device = self.text(Some(section), "watchdog_device");
-        device.is_some_and(|(device, _)| device != "off")
-            || !self.written.children(section).is_empty()
+        let is_set = |key, off| self.text(Some(section), key).is_some_and(|(text, _)| text != off);
+        is_set("watchdog_device", "off")
+            || is_set("recovery", "none")
+            || self.written.children(section).iter().any(|child| self.has_watchdog(*child))
     }
 
     // -- reading ------------------------------------------------------------------------------
