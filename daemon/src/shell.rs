@@ -279,7 +279,7 @@ impl Shell {
                 if command.shows_connections() || self.stack.lacks_session(request.session) {
                     self.update_statistics();
                 }
-                self.stack.command(now, request, command);
+                self.command(now, request, command);
             }
             Incoming::Gone(session) => self.stack.remove_session(now, session),
             Incoming::ReopenLogs(request) => {
@@ -367,7 +367,7 @@ impl Shell {
     /// Executes all pending effects of the stack, sends the collected frames and sets the alarm.
     fn drain(&mut self, now: Instant) {
         self.rotate(now);
-        self.follow_edit(now);
+        self.follow_file(now);
         loop {
             let (ring, paths) = (self.execute(now), self.maintain_paths(now));
             if !self.sources.net.take_judged() {
@@ -391,7 +391,7 @@ impl Shell {
                 }
                 Effect::Store(seq) => self.sources.disk.store(seq),
                 Effect::Reply { to: corosync::PROPOSAL, reply } => {
-                    self.on_edit_proposed(now, &reply);
+                    self.on_file_proposed(now, &reply);
                 }
                 Effect::Reply { to, reply } if to.session == OWN => self.answered(&reply),
                 Effect::Reply { to, reply } => {

@@ -41,6 +41,8 @@ impl Features {
     pub const PAIR_RELAY: Self = Self(64);
     /// Joins that name a silent member as departed, because it was reported to be off.
     pub const REPORTED_OFF: Self = Self(128);
+    /// Reports the digest of its own `corosync.conf` at a reload, and remembers a postponed one.
+    pub const FILE_DIGESTS: Self = Self(256);
     /// All features of this release.
     pub const ALL: Self = Self(
         Self::NEGOTIATION.0
@@ -50,7 +52,8 @@ impl Features {
             | Self::OWN_FILES.0
             | Self::RELAY.0
             | Self::PAIR_RELAY.0
-            | Self::REPORTED_OFF.0,
+            | Self::REPORTED_OFF.0
+            | Self::FILE_DIGESTS.0,
     );
 
     /// Whether all features in `these` are supported.

@@ -19,7 +19,8 @@ impl Replica {
         let Some(target) = self.target.filter(|target| has_revision(target.version)) else {
             return;
         };
-        if VersionStatus::of(&self.state.edition, &target) == VersionStatus::Ahead {
+        let is_decided = self.decided().is_some_and(|(_, edition)| edition == self.state.edition);
+        if VersionStatus::of(&self.state.edition, &target) == VersionStatus::Ahead && !is_decided {
             self.state.edition.version = revised(0, 0);
             self.outputs.push_back(Output::Announce);
         }

@@ -3,11 +3,12 @@
 //! The version of a `cluster.conf` is its `config_version`, which increases with every change. This
 //! number is optional in a `corosync.conf`, and `pcs` never writes it. So the version of a
 //! `corosync.conf` also has a revision, which counts the changes with an equal number. Nodes store
-//! the revision in a file of its own.
+//! the revision in a file of its own. Versions never decrease: a text with a lower number than its
+//! predecessor is the next revision of that one.
 //!
 //! | bits | content |
 //! |---|---|
-//! | 0 to 31 | the number in the text |
+//! | 0 to 31 | the highest number of the texts so far |
 //! | 32 to 62 | the revision |
 //! | 63 | 1 if there is a revision |
 

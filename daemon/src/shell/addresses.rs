@@ -3,7 +3,6 @@
 
 use std::net::IpAddr;
 
-use confdb::replica::version::number;
 use totem::NodeId;
 use tracing::{error, warn};
 
@@ -14,6 +13,7 @@ use super::start::evaluate::Evaluation;
 use crate::names::Answers;
 use crate::settings::Settings;
 use crate::stack::command::NodeEntry;
+use crate::stack::internal::config_version;
 
 impl Shell {
     /// Applies the result of a name lookup.
@@ -78,7 +78,7 @@ impl Shell {
     /// Adds links whose names have been resolved.
     pub(super) fn widen(&mut self, evaluation: Evaluation) {
         // Another version has become active in the meantime.
-        let used = number(self.stack.edition().version);
+        let used = config_version(&self.stack);
         if used != u64::from(evaluation.settings.cluster.config_version) {
             return;
         }

@@ -3,30 +3,33 @@
 //! **A new key at a reload.** Each node accepts the new key before it accepts the version, and
 //! encrypts with it when the version is committed. So all members can decrypt it by then.
 //!
-//! **A file that was edited before a start**, as by Puppet or Ansible. The node joins with the text
-//! of the cluster, keeps its file, and proposes it like a reload. If the cluster has changed its
-//! text since this node shared it, the edit is outdated, unless its `config_version` is higher. As
-//! in Corosync, votes that the file adds are expected only when they are present: otherwise the
-//! restart of the next node could cost the quorum.
+//! **A newer file than that of the cluster**: it was edited before a start, as by Puppet, or the
+//! members have missed a reload. The node joins with the text of the cluster, and then requests a
+//! reload. As in Corosync, votes that the file adds are expected only when they are present:
+//! otherwise the restart of the next node could cost the quorum.
+//!
+//! **Writes to the map.** A timeout applies to this node until the next reload.
 
-use std::path::PathBuf;
-use std::sync::Arc;
-
-use confdb::load::corosync::{Details, common_digest, is_corosync};
-use confdb::replica::version::number;
-use confdb::replica::{Digest, Ticket};
+use confdb::Value;
+use confdb::load::corosync::{Details, is_corosync};
+use confdb::replica::Ticket;
 use quorum::Votes;
 use totem::Instant;
 use totem::seal::ClusterKey;
-use tracing::{error, info, warn};
+use tracing::{error, info};
 
-use super::reload::{Text, revision};
 use super::start::evaluate::Evaluation;
 use super::{OWN, Shell};
 use crate::options::Options;
 use crate::settings::Settings;
-use crate::stack::command::{Command, RequestId, Wanted};
-use crate::stack::effect::{NotReloaded, Reply};
+use crate::stack::command::{Command, MapCommand, RequestId, VoteCommand, Wanted};
+use crate::stack::effect::{Found, KeyRefused, NotReloaded, Reply};
+use crate::stack::internal::set_outdated_file;
+use crate::stack::map::Which;
+use crate::stack::reconfigure::Reconfiguration;
+
+/// Keys of `totem` that programs may set.
+const TIMEOUTS: [&str; 3] = ["consensus", "token", "token_coefficient"];
 
 /// The request that proposes an edited file.
 pub(super) const PROPOSAL: RequestId = RequestId { session: OWN, number: u64::MAX };
@@ -38,33 +41,23 @@ pub(super) struct Corosync {
     details: Option<Details>,
     /// Name of the cluster at the start.
     name: String,
-    edit: Option<Edit>,
+    /// `None` with a `cluster.conf`.
+    step: Option<Step>,
+    /// Keys of the configuration in the map.
+    keys: Vec<(String, Value)>,
     /// Votes that the members expected when the edited file was proposed.
     former_expected: Votes,
     /// The proposal whose key this node accepts already.
     new_key: Option<Ticket>,
 }
 
-/// A file that was edited since this node last shared a text with its cluster.
-#[derive(Debug)]
-struct Edit {
-    /// Digests of that text and of the file.
-    base: Digest,
-    own: Digest,
-    /// `config_version` of the file.
-    number: u64,
-    lib_dir: PathBuf,
-    step: Step,
-}
-
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Step {
-    /// This node uses its file.
+    /// This node uses its file, and has not been quorate with it.
     Started,
-    /// This node uses the text of the cluster, and will propose its file as a member.
+    /// This node uses the text of the cluster, and will propose its newer file as a member.
     Deferred,
-    /// The proposal is in progress, or was refused.
-    Proposed,
+    Settled,
 }
 
 impl Corosync {
@@ -74,14 +67,20 @@ impl Corosync {
             return Self::default();
         }
         let read = confdb::load::configuration("", text).ok();
-        let (own, number) = (common_digest(text), settings.cluster.config_version.into());
-        let lib_dir = options.lib_dir.clone();
-        let base = revision::base(&lib_dir).filter(|base| *base != own);
         Self {
             details: read.and_then(|read| Details::of(&read.tree, &read.cluster)),
-            edit: base.map(|base| Edit { base, own, number, lib_dir, step: Step::Started }),
+            step: Some(Step::Started),
+            keys: settings.shown.keys.clone(),
             name: settings.cluster.name.clone(),
             ..Self::default()
+        }
+    }
+
+    /// Handles the switch to another text.
+    pub(super) fn on_switch(&mut self, new: &Evaluation) {
+        if let Some(step) = &mut self.step {
+            *step = if new.has_newer_file { Step::Deferred } else { Step::Settled };
+            self.keys.clone_from(&new.settings.shown.keys);
         }
     }
 }
@@ -100,7 +99,8 @@ impl Shell {
 
     /// Compares the key file with the key in use. An unreadable file counts as changed, so that the
     /// reload fails with the reason.
-    pub(super) fn on_key_read(&mut self, key: Option<&ClusterKey>) {
+    pub(super) fn on_file_read(&mut self, key: Option<&ClusterKey>, is_outdated: bool) {
+        set_outdated_file(&mut self.stack, is_outdated);
         self.stack.set_new_key(key != Some(self.sources.net.keys().current()));
     }
 
@@ -133,78 +133,85 @@ impl Shell {
         }
     }
 
-    // -- edited files ---------------------------------------------------------------------------
+    // -- settings of this node -------------------------------------------------------------------
 
-    /// Describes a text for the jobs on the file.
-    pub(super) fn text(&self, ticket: Ticket, version: u64, text: Arc<[u8]>, in_use: bool) -> Text {
-        let is_newer =
-            |edit: &Edit| common_digest(&text) == edit.base || edit.number > number(version);
-        let keeps_file = in_use && self.corosync.edit.as_ref().is_some_and(is_newer);
-        Text { ticket, version, text, in_use, keeps_file }
-    }
-
-    /// Handles the switch to a text. Returns whether the file and the links stay as they are.
-    pub(super) fn defers_edit(&mut self, ticket: Ticket) -> bool {
-        let Some(Text { text, keeps_file, .. }) = self.sources.reload.text(ticket) else {
-            return false;
-        };
-        let Some(edit) = &mut self.corosync.edit else { return false };
-        if *keeps_file {
-            edit.step = Step::Deferred;
-            return true;
-        }
-        if common_digest(text) != edit.own {
-            warn!(
-                target: "confdb",
-                "corosync.conf was edited here, but the cluster has changed its text as well: \
-                 using that of the cluster; repeat the edit, and run corosync-cfgtool -R"
-            );
-        }
-        self.corosync.edit = None;
-        false
-    }
-
-    /// Takes the next step with an edited file.
-    pub(super) fn follow_edit(&mut self, now: Instant) {
-        let Some(edit) = &mut self.corosync.edit else { return };
-        match edit.step {
-            Step::Started if self.stack.is_quorate() => {
-                let (lib_dir, own) = (edit.lib_dir.clone(), edit.own);
-                self.corosync.edit = None;
-                tokio::task::spawn_blocking(move || {
-                    if let Err(why) = revision::store_base(&lib_dir, own) {
-                        warn!(target: "confdb", "cannot store the version of the file: {why}");
-                    }
-                });
+    /// Passes a request to the stack, unless it sets a key of the map that has an effect.
+    pub(super) fn command(&mut self, now: Instant, request: RequestId, mut command: Command) {
+        if let Command::Map(MapCommand::Set { map: Which::Keys, key, value: Value::U32(value) }) =
+            &command
+            && self.corosync.step.is_some()
+        {
+            let name = key.strip_prefix("totem.");
+            if let Some(name) = TIMEOUTS.into_iter().find(|it| name == Some(*it)) {
+                return self.sources.reload.set_timeout(request, name, *value);
             }
-            Step::Started => self.stack.defer_to_cluster(now),
-            Step::Deferred if self.stack.is_member() => {
-                edit.step = Step::Proposed;
+            if key == "quorum.expected_votes" {
+                command = Command::Vote(VoteCommand::Expected(Votes::new(*value)));
+            }
+        }
+        self.stack.command(now, request, command);
+    }
+
+    /// Applies the timeouts and permissions from a new evaluation of `text`, if that is in use.
+    pub(super) fn apply_local_inputs(
+        &mut self,
+        request: Option<RequestId>,
+        text: &[u8],
+        new: Result<Box<Evaluation>, String>,
+    ) {
+        let new = new.ok().filter(|_| self.stack.text() == text);
+        let is_applied = new.is_some_and(|new| {
+            let new = Reconfiguration { voting: None, ..new.settings.reconfiguration(0) };
+            let is_applied = new.shown.keys == self.corosync.keys
+                || self.stack.reconfigure(self.clock.now(), &new).is_ok();
+            if is_applied {
+                self.corosync.keys = new.shown.keys;
+            }
+            is_applied
+        });
+        if let Some(request) = request {
+            let expected = "a timeout that is valid in corosync.conf";
+            let refused = KeyRefused::BadValue { key: "totem".to_owned(), expected };
+            let result = if is_applied { Ok(Found::Done) } else { Err(refused) };
+            self.sources.ipc.reply(request, &Reply::Map(result));
+        }
+    }
+
+    // -- newer files ----------------------------------------------------------------------------
+
+    /// Lets this node join with the text of the cluster, and then propose a newer file.
+    pub(super) fn follow_file(&mut self, now: Instant) {
+        match self.corosync.step {
+            Some(_) if !self.stack.is_member() => self.stack.defer_to_cluster(now),
+            Some(Step::Started) if self.stack.is_quorate() => {
+                self.corosync.step = Some(Step::Settled);
+                self.sources.reload.share();
+            }
+            Some(Step::Deferred) => {
+                self.corosync.step = Some(Step::Settled);
                 self.corosync.former_expected = self.stack.expected_votes();
-                info!(target: "confdb", "corosync.conf was edited here: proposing it to all nodes");
+                info!(target: "confdb", "corosync.conf is newer here: proposing it to all nodes");
                 self.stack.command(now, PROPOSAL, Command::Reload(Wanted::default()));
             }
-            Step::Deferred | Step::Proposed => {}
+            Some(Step::Started | Step::Settled) | None => {}
         }
     }
 
-    /// Handles the result of proposing the edited file.
-    pub(super) fn on_edit_proposed(&mut self, now: Instant, reply: &Reply) {
-        if matches!(reply, Reply::Reload(Ok(_))) {
-            self.stack.restore_expected_votes(now, self.corosync.former_expected);
+    /// Handles the result of proposing the newer file.
+    pub(super) fn on_file_proposed(&mut self, now: Instant, reply: &Reply) {
+        let Reply::Reload(result) = reply else { return };
+        match result {
+            Ok(_) => self.stack.restore_expected_votes(now, self.corosync.former_expected),
+            Err(NotReloaded::Unchanged) => {}
+            Err(NotReloaded::Interrupted | NotReloaded::NotCurrent) => {
+                self.corosync.step = Some(Step::Deferred);
+            }
+            Err(why) => error!(
+                target: "confdb",
+                "the edited corosync.conf is kept, but not in use: {}; correct it, and run \
+                 corosync-cfgtool -R",
+                why.to_string().replace('\n', "; ")
+            ),
         }
-        let (Some(edit), Reply::Reload(Err(why))) = (&mut self.corosync.edit, reply) else {
-            return;
-        };
-        if matches!(why, NotReloaded::Interrupted | NotReloaded::NotCurrent) {
-            edit.step = Step::Deferred;
-            return;
-        }
-        let why = why.to_string().replace('\n', "; ");
-        error!(
-            target: "confdb",
-            "the edited corosync.conf is kept, but not in use: {why}; correct it, and run \
-             corosync-cfgtool -R"
-        );
     }
 }

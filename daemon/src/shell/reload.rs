@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use confdb::cluster::local::LocalError;
+use confdb::load::corosync::is_corosync;
 use confdb::replica::Ticket;
 use confdb::replica::version::{has_revision, shown};
 use tokio::sync::{mpsc, watch};
@@ -22,7 +23,7 @@ use tokio::time::Instant;
 use totem::seal::{ClusterKey, Keyring};
 use tracing::{error, info};
 
-use self::corosync::FirstLink;
+use self::corosync::{FirstLink, Standing};
 use self::files::ConfigFile;
 use super::start::StartError;
 use super::start::evaluate::{Evaluation, fits, understand};
@@ -50,9 +51,15 @@ const JOBS: usize = 1024;
 pub enum Done {
     /// Name and text of this node's file.
     Fetched(RequestId, Result<(String, Vec<u8>), String>),
-    /// The key that the `corosync.conf` of the next [`Done::Fetched`] names; `None` if it cannot
-    /// be read.
-    KeyRead(Option<ClusterKey>),
+    /// Facts about the `corosync.conf` of the next [`Done::Fetched`].
+    FileRead {
+        /// The key that it names; `None` if that cannot be read.
+        key: Option<ClusterKey>,
+        is_outdated: bool,
+    },
+    /// Settings from this `corosync.conf`, with the present `uidgid.d` and the keys that programs
+    /// have set. One of them may wait for the result.
+    Local(Option<RequestId>, Arc<[u8]>, Result<Box<Evaluation>, String>),
     /// Settings that this node would have with another text.
     Tried(RequestId, Result<Box<Evaluation>, String>),
     /// Settings of this node with another text, which is now on disk.
@@ -79,6 +86,10 @@ enum Job {
         old: Option<Arc<[u8]>>,
     },
     Understand,
+    /// Store that the cluster shares the `corosync.conf` in use.
+    Share,
+    /// Evaluate the `corosync.conf` in use with this value of a key of `totem`.
+    Override(RequestId, &'static str, u32),
 }
 
 /// A text that this node may use later.
@@ -89,8 +100,6 @@ pub struct Text {
     pub text: Arc<[u8]>,
     /// The cluster uses it already. It is staged again until this node can use it, too.
     pub in_use: bool,
-    /// The file and the links of this node stay as they are, because it will propose its file.
-    pub keeps_file: bool,
 }
 
 /// Runs jobs on the configuration file, one at a time.
@@ -119,6 +128,10 @@ struct Worker {
     /// Known addresses, which are not looked up.
     known: watch::Receiver<Known>,
     file: ConfigFile,
+    /// Place of the staged texts.
+    versions: ConfigFile,
+    /// Keys of `totem` that programs have set since the last reload.
+    overrides: BTreeMap<&'static str, u32>,
     jobs: mpsc::WeakSender<Job>,
     done: mpsc::Sender<Done>,
     /// Newest version that was to become the file in use, and its text.
@@ -137,16 +150,23 @@ impl Reload {
         // on, all nodes count votes as the file sets them, and get the same result.
         let mut options = options.clone();
         (options.before.votes, options.before.expected_votes) = (None, None);
+        let number = running.cluster.config_version;
+        let version = match is_corosync("", &text) {
+            true => revision::at_start(&options.lib_dir, number, &text),
+            false => number.into(),
+        };
         let mut worker = Worker {
             running: running.clone(),
             first_link: FirstLink::of(&text, running).map(|link| link.number),
             staged: None,
             known: current,
             file: ConfigFile::of(&options),
+            versions: ConfigFile::of_versions(&options, version),
+            overrides: BTreeMap::new(),
             options,
             jobs: jobs.downgrade(),
             done: done_sender,
-            newest: (running.cluster.config_version.into(), text),
+            newest: (version, text),
         };
         tokio::spawn(async move {
             while let Some(job) = queue.recv().await {
@@ -207,6 +227,16 @@ impl Reload {
     /// Starts to evaluate the text in use again, now that more names resolve.
     pub fn understand(&self) {
         self.ask(Job::Understand);
+    }
+
+    /// Starts to store that a quorate cluster uses the `corosync.conf` of this node.
+    pub fn share(&self) {
+        self.ask(Job::Share);
+    }
+
+    /// Starts to evaluate the `corosync.conf` in use with another value of a key of `totem`.
+    pub fn set_timeout(&self, request: RequestId, key: &'static str, value: u32) {
+        self.ask(Job::Override(request, key, value));
     }
 
     /// Waits for the next result. Can be cancelled at any time without loss.
@@ -286,16 +316,19 @@ impl Worker {
         }
         match job {
             Job::Fetch(request) => {
-                let (file, options) = (self.file.clone(), self.options.clone());
-                let read = move || file.read().map(|text| (corosync::key(&text, &options), text));
-                let read = limited("read", read).await;
-                if let Ok((Some(key), _)) = &read {
-                    // Fails only when the shell is gone.
-                    let _ = self.done.send(Done::KeyRead(key.clone())).await;
+                let file = self.file.clone();
+                let read = limited("read", move || file.read()).await;
+                if let Some(text) = read.as_ref().ok().filter(|_| has_revision(self.newest.0)) {
+                    self.read_local_inputs(text.clone()).await;
                 }
                 let name = self.file.path().display().to_string();
-                Some(Done::Fetched(request, read.map(|(_, text)| (name, text))))
+                Some(Done::Fetched(request, read.map(|text| (name, text))))
             }
+            Job::Share => {
+                self.share().await;
+                None
+            }
+            Job::Override(request, key, value) => Some(self.set(request, key, value).await),
             Job::Try(request, text) => {
                 let check = self.check(text);
                 Some(Done::Tried(request, limited("check", check).await))
@@ -308,14 +341,14 @@ impl Worker {
                 {
                     return Some(Done::Adopted(text.ticket, why));
                 }
-                if let Ok(new) = &staged {
+                if let Some(new) = staged.as_ref().ok().filter(|new| !new.has_newer_file) {
                     let first = new.details.as_ref().and_then(|it| it.link_numbers.first());
                     self.staged = Some((text.ticket, new.settings.network, first.copied()));
                 }
                 Some(Done::Staged(text.ticket, staged))
             }
             Job::Unstage(version) => {
-                let file = self.file.clone();
+                let file = self.versions.clone();
                 let remove = move || {
                     file.unstage(version);
                     Ok(())
@@ -339,7 +372,11 @@ impl Worker {
             Job::Fetch(request) => Some(Done::Fetched(request, Err(why()))),
             Job::Try(request, _) => Some(Done::Tried(request, Err(why()))),
             Job::Stage(text) => Some(Done::Staged(text.ticket, Err(why()))),
-            Job::Unstage(_) | Job::Activate { .. } | Job::Understand => None,
+            Job::Unstage(_)
+            | Job::Activate { .. }
+            | Job::Understand
+            | Job::Share
+            | Job::Override(..) => None,
         }
     }
 
@@ -372,11 +409,16 @@ impl Worker {
 
     async fn stage(&self, text: Text) -> Result<Box<Evaluation>, String> {
         let checked = self.check(Arc::clone(&text.text));
-        let file = self.file.clone();
+        let (file, own_file) = (self.versions.clone(), self.own_file());
         let late = Arc::new(AtomicBool::new(false));
         let too_late = Arc::clone(&late);
         let check = move || {
-            let evaluation = checked()?;
+            let mut evaluation = checked()?;
+            if let Some(it) = own_file.filter(|_| text.in_use) {
+                let own = it.file.read().unwrap_or_default();
+                evaluation.has_newer_file =
+                    it.standing(&own, text.version, &text.text) == Standing::Newer;
+            }
             if too_late.load(Ordering::Relaxed) {
                 return Err("it took too long".to_owned());
             }
@@ -390,19 +432,24 @@ impl Worker {
 
     /// Makes the text of the cluster the file in use if this node can use it only from a start on,
     /// because it has another name or id there. Returns the reason.
-    async fn adopt(&self, Text { version, text, .. }: Text) -> Result<String, String> {
+    async fn adopt(&self, adopted: Text) -> Result<String, String> {
         // A start would read the directory again, which may have another version.
         if self.options.loader() == Loader::Directory {
             return Err("the configuration comes from a directory".to_owned());
         }
         let (options, running) = (self.options.clone(), self.running.clone());
-        let file = self.file.clone();
+        let (file, own_file) = (self.file.clone(), self.own_file());
         let adopt = move || {
+            let Text { version, text, .. } = adopted.clone();
             let source = file.path().display().to_string();
             let new = understand(&options, &source, &text, None).map_err(|why| why.to_string())?;
             match fits(&running, &new.settings) {
                 Err(why) if new.settings.network == running.network => {
-                    file.adopt(version, &text).map_err(|why| why.to_string())?;
+                    match own_file {
+                        Some(own_file) if own_file.update(&adopted) => {}
+                        Some(_) => return Err(why),
+                        None => file.adopt(version, &text).map_err(|why| why.to_string())?,
+                    }
                     Ok(why)
                 }
                 Err(why) => Err(why),
@@ -424,16 +471,16 @@ impl Worker {
             return None;
         }
         let staged = self.staged.take_if(|(staged, ..)| *staged == ticket);
-        if let Some((_, network, first_link)) = staged.filter(|_| !text.keeps_file) {
+        if let Some((_, network, first_link)) = staged {
             (self.running.network, self.first_link) = (network, first_link);
         }
         let (file, new, before) = (self.file.clone(), text.clone(), Arc::clone(&old));
-        let lib_dir = self.options.lib_dir.clone();
+        let own_file = self.own_file();
+        self.overrides.clear();
         let write = move || {
-            let written = if has_revision(version) {
-                corosync::activate(&file, &lib_dir, &new, from, &before)
-            } else {
-                file.activate(version, &new.text, from, &before)
+            let written = match own_file {
+                Some(own_file) => own_file.activate(&new, from, &before),
+                None => file.activate(version, &new.text, from, &before),
             };
             written.map_err(|why| why.to_string())
         };
@@ -441,7 +488,7 @@ impl Worker {
         let path = self.file.path().display();
         let version = shown(version);
         match &written {
-            Ok(()) if text.keeps_file => {}
+            Ok(()) if has_revision(text.version) => {}
             Ok(()) => info!(target: "CMAN", "{path} has version {version} now"),
             Err(why) => {
                 error!(

@@ -22,6 +22,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use confdb::cluster::local::LocalError;
+use confdb::load::corosync::is_corosync;
 use confdb::{Problem, Severity};
 use nix::errno::Errno;
 use thiserror::Error;
@@ -334,7 +335,7 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
     if let Some(why) = &unkept {
         warn!(target: "confdb", "cannot cache the configuration: {why}");
     }
-    if let Some(why) = ConfigFile::of(options).closed() {
+    if let Some(why) = ConfigFile::of(options).closed().filter(|_| !is_corosync("", &text)) {
         warn!(target: "confdb", "{why}");
     } else if let Err(why) = ConfigFile::of(options).separate() {
         warn!(target: "confdb", "the element files stays in cluster.conf: {why}");

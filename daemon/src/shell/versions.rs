@@ -5,7 +5,7 @@ use confdb::replica::Ticket;
 use totem::NodeSet;
 use tracing::{error, info, warn};
 
-use super::reload::{Done, Reload};
+use super::reload::{Done, Reload, Text};
 use super::start::evaluate::{Evaluation, first_addresses};
 use super::{OWN, Shell};
 use crate::stack::command::{Command, NodeEntry, RequestId};
@@ -21,7 +21,8 @@ impl Shell {
         }
         match done {
             Done::Fetched(request, fetched) => self.stack.fetched(now, request, fetched),
-            Done::KeyRead(key) => self.on_key_read(key.as_ref()),
+            Done::FileRead { key, is_outdated } => self.on_file_read(key.as_ref(), is_outdated),
+            Done::Local(request, text, new) => self.apply_local_inputs(request, &text, new),
             Done::Tried(request, evaluation) => {
                 let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));
                 let result = Reload::fitting(evaluation, self.sources.net.keys());
@@ -89,7 +90,7 @@ impl Shell {
             FileJob::Fetch(request) => self.fetch(request),
             FileJob::Try { request, text } => self.sources.reload.try_out(request, text),
             FileJob::Stage { ticket, version, text, in_use } => {
-                self.sources.reload.stage(self.text(ticket, version, text, in_use));
+                self.sources.reload.stage(Text { ticket, version, text, in_use });
             }
             FileJob::Unstage(ticket) => {
                 self.forget_key(ticket);
@@ -104,9 +105,11 @@ impl Shell {
         if let Some(activated) = &self.activated {
             activated.send_replace(self.stack.text().to_vec());
         }
-        let is_deferred = self.defers_edit(ticket);
-        let evaluation = self.sources.reload.activate(ticket, from);
-        let Some(evaluation) = evaluation.filter(|_| !is_deferred) else { return };
+        let Some(evaluation) = self.sources.reload.activate(ticket, from) else { return };
+        self.corosync.on_switch(&evaluation);
+        if evaluation.has_newer_file {
+            return;
+        }
         let first = evaluation.first_link();
         self.sources.net.set_former_links(self.former_links.follow(&evaluation));
         self.sources.ipc.set_origins(evaluation.origins());

@@ -13,7 +13,7 @@
 //! | 1 | kind: 1 replica message, 2 introduction, 3 whether the node can read the directory, |
 //! |   | 4 reload of a `corosync.conf` |
 //! | … | kind 1: the message; 2: state of the replica, then the hello; 3: 0 for no, 1 for yes; |
-//! |   | 4: defined in `files.rs` |
+//! |   | 4: defined in `files/message.rs` |
 
 pub(crate) mod arbiter;
 mod files;
@@ -27,7 +27,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use confdb::Replica;
-use confdb::replica::version::number;
 use confdb::replica::{
     Digest, Edition, Event, Message, Outcome, Output, ProposalOptions, ReplicaState, Ticket,
     VersionStatus,
@@ -87,6 +86,8 @@ pub(crate) struct Database {
     guards: bool,
     /// Whether all nodes of the ring support [`Features::OWN_FILES`].
     reads_files: bool,
+    /// Whether they support [`Features::FILE_DIGESTS`].
+    compares_files: bool,
     files: Files,
     /// Whether the key file of a `corosync.conf` differs from the key in use.
     has_new_key: bool,
@@ -151,7 +152,8 @@ impl Database {
             may_propose: false,
             guards: false,
             reads_files: false,
-            files: Files::default(),
+            compares_files: false,
+            files: Files::new(version),
             has_new_key: false,
             written: version,
             plant: config.ring.plant(),
@@ -226,6 +228,7 @@ impl Database {
     pub(crate) const fn set_common(&mut self, common: Features) {
         self.guards = common.contains(Features::GUARDED_CHANGES);
         self.reads_files = common.contains(Features::OWN_FILES);
+        self.compares_files = common.contains(Features::FILE_DIGESTS);
     }
 
     /// Sets whether the key file differs from the key in use. A reload then proposes the text even
@@ -392,7 +395,7 @@ impl Database {
     ) -> Option<(Requester, Reloaded)> {
         let (_, waiting) = self.switched.take_if(|(last, _)| *last == ticket)?;
         let PendingChange { author, warnings } = waiting?;
-        let (version, unwritten) = (number(self.replica.edition().version), result.err());
+        let (version, unwritten) = (self.config_version(), result.err());
         let text = Vec::new();
         Some((author, Reloaded { version, warnings, unwritten, difference: None, text }))
     }
@@ -427,6 +430,7 @@ impl Database {
             }
         }
         self.end_surveys();
+        self.repeat_requests(outbox);
         None
     }
 

@@ -7,3 +7,15 @@ pub use crate::database::arbiter::{Arbiter, Candidate, Verdict};
 pub fn set_arbiter(stack: &mut Stack, arbiter: Arbiter) {
     stack.members.database.arbitration.arbiter = Some(arbiter);
 }
+
+/// Sets whether this node's `corosync.conf` is an unedited predecessor of the text in use. Call
+/// this before [`Stack::fetched`].
+pub const fn set_outdated_file(stack: &mut Stack, is_outdated: bool) {
+    stack.members.database.set_outdated_file(is_outdated);
+}
+
+/// The `config_version` of the text in use.
+#[must_use]
+pub const fn config_version(stack: &Stack) -> u64 {
+    stack.members.nodes.cluster().config_version
+}

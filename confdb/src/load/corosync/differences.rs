@@ -1,7 +1,7 @@
 //! The intended differences between `clusterd` and Corosync. Each of them is safer for the user.
 //!
 //! The differential test accepts no other difference. The table in `docs/corosync-conf.md` is
-//! generated from [`ALL`], and `cluster adopt --check` prints [`applying`].
+//! generated from [`ALL`], and `cluster adopt --check` warns of those that a file can avoid.
 
 use core::fmt;
 use core::net::Ipv4Addr;
@@ -187,7 +187,8 @@ pub const ALL: &[Difference] = &[
         name: "one-file",
         subject: "the files of the nodes differ",
         corosync: "each node uses its own, and one with a lower `config_version` does not start",
-        clusterd: "all members use and store one file, with the highest `config_version`",
+        clusterd: "all members use the newest one, which replaces older files that were not \
+                   edited; a reload fails if it would ignore a change",
         reason: "members never count by different votes or rules",
         scope: Scope::All,
     },
@@ -223,6 +224,39 @@ pub const ALL: &[Difference] = &[
         corosync: "ignores the options until a restart, and refuses the addresses",
         clusterd: "applies both on all members at once",
         reason: "a node that restarts has the same settings as the others",
+        scope: Scope::All,
+    },
+    Difference {
+        name: "removal-waits",
+        subject: "a reload removes a node that still runs",
+        corosync: "applies it, and cuts that node off",
+        clusterd: "applies it when that node has stopped",
+        reason: "a node that may run resources does not continue alone",
+        scope: Scope::All,
+    },
+    Difference {
+        name: "map-writes",
+        subject: "a program sets a key of `totem`, `quorum`, `logging` or `runtime`",
+        corosync: "accepts most of them",
+        clusterd: "accepts only those that have an effect; the file stays visible in \
+                   `quorum.expected_votes`",
+        reason: "the map shows no setting that is not in force",
+        scope: Scope::All,
+    },
+    Difference {
+        name: "no-vote",
+        subject: "`corosync-quorumtool -v 0`",
+        corosync: "takes the vote of the node",
+        clusterd: "refuses it: set `quorum_votes: 0` in the file",
+        reason: "a reload checks that no second partition could be quorate",
+        scope: Scope::All,
+    },
+    Difference {
+        name: "name-is-key",
+        subject: "a new `cluster_name` without a key, and one node restarts",
+        corosync: "the node joins",
+        clusterd: "the node stays alone until the others restart",
+        reason: "without a key, only the name keeps two clusters apart",
         scope: Scope::All,
     },
     Difference {

@@ -1,17 +1,24 @@
 //! The parts of the jobs on the configuration file that only a `corosync.conf` needs.
+//!
+//! The file belongs to the administrator. It is replaced only if it is [`Standing::Outdated`], and
+//! the node works without that.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
 
-use confdb::load::corosync::{Details, common_digest};
-use confdb::replica::Digest;
+use confdb::load::corosync::{Details, common_digest, decoded};
+use confdb::replica::version::{has_revision, rank, shown};
 use totem::seal::ClusterKey;
+use tracing::{info, warn};
 
 use super::files::ConfigFile;
-use super::{Text, revision};
+use super::{Done, Text, Worker, limited, revision};
 use crate::options::Options;
 use crate::settings::{self, Settings};
 use crate::shell::disk::DiskError;
 use crate::shell::start::keys::Keys;
+use crate::stack::command::RequestId;
 
 /// The first link of a text, as far as it concerns one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -36,29 +43,156 @@ fn read(text: &[u8]) -> Option<confdb::Configuration> {
     is_corosync.then(|| confdb::load::configuration("", text).ok())?
 }
 
-/// Reads the key that a valid `corosync.conf` names. The inner `None` means that it is unusable.
-pub(super) fn key(text: &[u8], options: &Options) -> Option<Option<ClusterKey>> {
+/// Reads the key that a `corosync.conf` names. `None` if either is unusable.
+fn key(text: &[u8], options: &Options) -> Option<ClusterKey> {
     let source = settings::key(&read(text)?.cluster, &options.overrides());
-    Some(Keys::read(&source, None).ok().map(|keys| keys.current))
+    Keys::read(&source, None).ok().map(|keys| keys.current)
 }
 
-/// Stores a text of the cluster. The file stays if it was edited and will be proposed, or if it
-/// differs only in keys of this host.
-pub(super) fn activate(
-    file: &ConfigFile,
-    lib_dir: &Path,
-    Text { version, text, keeps_file, .. }: &Text,
-    from: u64,
-    old: &[u8],
-) -> Result<(), DiskError> {
-    let common = common_digest(text);
-    let is_own =
-        |own: Vec<u8>| common_digest(&own) == common && Digest::of(&own) != Digest::of(text);
-    if *keeps_file || file.read().is_ok_and(is_own) {
-        file.unstage(*version);
-    } else {
-        file.activate(*version, text, from, old)?;
+fn config_version(text: &[u8]) -> u32 {
+    read(text).map_or(0, |read| read.cluster.config_version)
+}
+
+/// How the file of this node relates to a text of the cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Standing {
+    /// The same, except for keys of this host.
+    Equal,
+    /// Not edited since this node shared it with the cluster, which has a later version now.
+    Outdated,
+    /// An edit of that text, a later version, or one with a higher `config_version`.
+    Newer,
+    /// Both were changed, or their order is unknown.
+    Diverged,
+}
+
+/// The `corosync.conf` of this node.
+#[derive(Clone, Debug)]
+pub(super) struct OwnFile {
+    pub(super) file: ConfigFile,
+    /// Place of the staged and earlier texts.
+    versions: ConfigFile,
+    lib_dir: PathBuf,
+}
+
+impl OwnFile {
+    /// Compares the content `own` of the file with a version of the cluster.
+    pub(super) fn standing(&self, own: &[u8], version: u64, text: &[u8]) -> Standing {
+        let is_edit = || revision::of_shared(&self.lib_dir, text).is_some();
+        match revision::of_shared(&self.lib_dir, own).map(rank) {
+            _ if common_digest(own) == common_digest(text) => Standing::Equal,
+            Some(shared) if shared < rank(version) => Standing::Outdated,
+            Some(shared) if shared > rank(version) => Standing::Newer,
+            None if is_edit() || config_version(own) > config_version(text) => Standing::Newer,
+            Some(_) | None => Standing::Diverged,
+        }
     }
-    revision::store_base(lib_dir, common)?;
-    revision::store(lib_dir, *version, text)
+
+    /// Stores a version of the cluster as that of the file, if the file has its text.
+    fn record(&self, version: u64, text: &[u8]) -> Result<(), DiskError> {
+        let own = self.file.read().ok().filter(|own| common_digest(own) == common_digest(text));
+        own.map_or(Ok(()), |own| revision::store(&self.lib_dir, version, &own))
+    }
+
+    /// Replaces an outdated file. Returns whether the file has the text.
+    pub(super) fn update(&self, Text { version, text, in_use, .. }: &Text) -> bool {
+        let own = self.file.read().unwrap_or_default();
+        let (path, name) = (self.file.path().display(), shown(*version));
+        let why = match self.standing(&own, *version, text) {
+            Standing::Equal => return true,
+            Standing::Newer if *in_use => return false,
+            Standing::Newer | Standing::Diverged => "it has other changes".to_owned(),
+            Standing::Outdated if config_version(&own) > config_version(text) => {
+                "it has a higher config_version".to_owned()
+            }
+            Standing::Outdated => match self.file.replace(*version, &own, text) {
+                Ok(()) => {
+                    info!(target: "CMAN", "{path} has version {name} now");
+                    return true;
+                }
+                Err(why) => why.to_string(),
+            },
+        };
+        warn!(
+            target: "confdb",
+            "version {name} is in use, but {path} stays as it is: {why}; copy the right file to \
+             all nodes, and reload"
+        );
+        false
+    }
+
+    /// Handles the switch from the text `old` with the version `from` to a new one.
+    pub(super) fn activate(&self, new: &Text, from: u64, old: &[u8]) -> Result<(), DiskError> {
+        // A member that votes on a change shares the text before it, even without quorum.
+        if !new.in_use {
+            self.record(from, old)?;
+        }
+        self.versions.keep(from, old)?;
+        self.update(new);
+        self.record(new.version, &new.text)?;
+        self.versions.clean(new.version);
+        Ok(())
+    }
+}
+
+impl Worker {
+    /// `None` with a `cluster.conf`.
+    pub(super) fn own_file(&self) -> Option<OwnFile> {
+        has_revision(self.newest.0).then(|| OwnFile {
+            file: self.file.clone(),
+            versions: self.versions.clone(),
+            lib_dir: self.options.lib_dir.clone(),
+        })
+    }
+
+    /// Stores the version in use as that of the file, if the file has its text.
+    pub(super) async fn share(&self) {
+        let (Some(file), (version, text)) = (self.own_file(), self.newest.clone()) else { return };
+        let record = move || file.record(version, &text).map_err(|why| why.to_string());
+        if let Err(why) = limited("write", record).await {
+            warn!(target: "confdb", "cannot store the version of corosync.conf: {why}");
+        }
+    }
+
+    /// Reads the other inputs of a reload, which may change while the file `own` does not: the key,
+    /// the files in `uidgid.d`, and the ids of the users.
+    pub(super) async fn read_local_inputs(&mut self, own: Vec<u8>) {
+        let (Some(file), (version, text)) = (self.own_file(), self.newest.clone()) else { return };
+        self.share().await;
+        let options = self.options.clone();
+        let read = move || {
+            let is_outdated = file.standing(&own, version, &text) == Standing::Outdated;
+            Ok(Done::FileRead { key: key(&own, &options), is_outdated })
+        };
+        let read = limited("read", read).await;
+        self.overrides.clear();
+        let local = self.evaluate_with(None, &self.overrides).await;
+        for done in [read.unwrap_or(Done::FileRead { key: None, is_outdated: false }), local] {
+            // Fails only when the shell is gone.
+            let _ = self.done.send(done).await;
+        }
+    }
+
+    /// Overrides a key of `totem` until the next reload, unless the value is invalid.
+    pub(super) async fn set(&mut self, request: RequestId, key: &'static str, value: u32) -> Done {
+        let mut overrides = self.overrides.clone();
+        overrides.insert(key, value);
+        let done = self.evaluate_with(Some(request), &overrides).await;
+        if matches!(done, Done::Local(_, _, Ok(_))) {
+            self.overrides = overrides;
+        }
+        done
+    }
+
+    async fn evaluate_with(&self, request: Option<RequestId>, keys: &BTreeMap<&str, u32>) -> Done {
+        let used = Arc::clone(&self.newest.1);
+        let text = decoded(&used).unwrap_or_default();
+        let end = if text.contains('\n') { "\n" } else { "\r" };
+        // Sections with one name are merged, and the last value of a key counts.
+        let keys = keys.iter().map(|(key, value)| format!("{key}: {value}"));
+        let lines: Vec<String> =
+            [text, "totem {".to_owned()].into_iter().chain(keys).chain(["}".to_owned()]).collect();
+        let check = self.check(lines.join(end).into_bytes().into());
+        Done::Local(request, used, limited("check", check).await)
+    }
 }

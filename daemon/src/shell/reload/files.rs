@@ -11,13 +11,14 @@
 //! | `files.conf` | the element `files` of `cluster.conf`, if that names this file |
 //! | `cluster.conf.7.new` | version 7, accepted by this node, perhaps not yet by all |
 //! | `cluster.conf.6` | version 6, in use before |
-//! | `corosync.conf.0.3` | third change of a text without a number, in use before |
 //!
 //! Staged and earlier versions are complete. Only the text in use can be in two files, and
 //! [`ConfigFile::separate`] makes them from a complete one, which is valid all the time.
 //!
 //! If the configuration comes from an LDAP directory, the file is this node's copy of it. The copy
-//! is kept with the other persistent state of the node, and only its owner can read it.
+//! is kept with the other persistent state of the node, and only its owner can read it. The
+//! staged and earlier versions of a `corosync.conf` are there, too: `corosync.conf.0.3` is the
+//! third change of a text without a number.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -26,7 +27,7 @@ use std::path::{Path, PathBuf};
 
 use confdb::edit::own_file::{self, Separated};
 use confdb::replica::edition::MAX_ACCEPTED;
-use confdb::replica::version::{name, number, parse, rank};
+use confdb::replica::version::{has_revision, name, number, parse, rank};
 use confdb::replica::{Digest, Edition, MAX_TEXT_LEN};
 
 use rustix::fs::{Access, access};
@@ -65,6 +66,15 @@ impl ConfigFile {
     pub(in crate::shell) fn of(options: &Options) -> Self {
         let private = options.loader() == Loader::Directory;
         Self { private, ..Self::new(&options.config_path()) }
+    }
+
+    /// The file beside which versions like this one are staged and kept.
+    pub(in crate::shell) fn of_versions(options: &Options, version: u64) -> Self {
+        if has_revision(version) {
+            Self { path: options.lib_dir.join("corosync.conf"), private: true }
+        } else {
+            Self::of(options)
+        }
     }
 
     /// Puts a text in use during a start, without the agreement of other nodes, and keeps the
@@ -143,6 +153,19 @@ impl ConfigFile {
         self.sync_dir()
     }
 
+    /// Replaces the content `old` of the file. Does nothing if it has been edited in the meantime.
+    pub(super) fn replace(&self, version: u64, old: &[u8], text: &[u8]) -> Result<(), DiskError> {
+        let replaced = self.stage(version, text).and_then(|()| {
+            if bounded(&self.path).is_ok_and(|now| now == old) {
+                let new = self.new_name(version);
+                fs::rename(new, &self.path).map_err(fail("rename to", &self.path))?;
+            }
+            self.sync_dir()
+        });
+        self.unstage(version);
+        replaced
+    }
+
     /// Writes a file with the mode and owner of the one in use.
     fn write(&self, new: &Path, text: &[u8]) -> Result<(), DiskError> {
         let mut file = self.create(new).map_err(fail("create", new))?;
@@ -202,7 +225,7 @@ impl ConfigFile {
     }
 
     /// Keeps a text that was in use.
-    fn keep(&self, version: u64, text: &[u8]) -> Result<(), DiskError> {
+    pub(super) fn keep(&self, version: u64, text: &[u8]) -> Result<(), DiskError> {
         let old = self.old_name(version);
         if text.is_empty() || bounded(&old).is_ok_and(|kept| kept == text) {
             return Ok(());
@@ -227,8 +250,9 @@ impl ConfigFile {
             let Kind::New(version) = kind else { continue };
             let text = bounded(&name).unwrap_or_default();
             let configuration = confdb::load::configuration("", &text).ok();
-            let whole = configuration
-                .is_some_and(|read| u64::from(read.cluster.config_version) == number(version));
+            let whole = configuration.is_some_and(|read| {
+                has_revision(version) || u64::from(read.cluster.config_version) == number(version)
+            });
             if whole && rank(version) > rank(running) {
                 found.push(Edition { version, digest: Digest::of(&text) });
             } else {
@@ -246,14 +270,15 @@ impl ConfigFile {
     /// File of the newest version that was in use before.
     pub(in crate::shell) fn newest_kept(&self) -> Option<PathBuf> {
         let kept = self.beside().into_iter().filter_map(|(name, kind)| match kind {
-            Kind::Old(version) => Some((rank(version), name)),
+            // An earlier corosync.conf would count as an edit, and replace the one in use.
+            Kind::Old(version) => (!has_revision(version)).then(|| (rank(version), name)),
             Kind::New(_) => None,
         });
         kept.max().map(|(_, name)| name)
     }
 
     /// Removes the oldest versions beyond the limits, and staged texts up to this version.
-    fn clean(&self, version: u64) {
+    pub(super) fn clean(&self, version: u64) {
         let mut old: Vec<((u64, u64), PathBuf)> = Vec::new();
         for (name, kind) in self.beside() {
             match kind {

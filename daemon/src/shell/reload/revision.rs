@@ -1,18 +1,16 @@
 //! Stores the revision of the `corosync.conf` in use (`confdb::replica::version`), which is not
 //! part of that file.
 //!
-//! `/var/lib/cluster/corosync.version` contains the version and the digest of the text in one line.
-//! If the text was changed while the node was down, the node starts with the next revision.
-//!
-//! `corosync.base` beside it has the digest of the last text that this node shared with a cluster.
-//! A file with another digest was edited since.
+//! `/var/lib/cluster/corosync.version` has the version and the digest of the last file that this
+//! node shared with a cluster, and `corosync.base` beside it the digest of the part that all hosts
+//! share. A file with another digest was edited since, and starts with the next revision.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use confdb::load::corosync::common_digest;
-use confdb::replica::version::{after, has_revision, name, number, parse, revised};
+use confdb::replica::version::{after, has_revision, name, parse, revised};
 use confdb::replica::{Digest, Edition};
 use host::internal::file;
 
@@ -28,37 +26,31 @@ const BASE: &str = "corosync.base";
 pub(in crate::shell) fn at_start(lib_dir: &Path, new: u32, text: &[u8]) -> u64 {
     let digest = Digest::of(text);
     match last(lib_dir) {
-        Some(last) if number(last.version) != u64::from(new) => revised(new, 0),
         Some(last) if last.digest == digest => last.version,
         Some(last) => after(last.version, new),
         None => revised(new, 0),
     }
 }
 
-/// Stores the version in use. Does nothing for a `cluster.conf`.
-pub(in crate::shell) fn store(lib_dir: &Path, version: u64, text: &[u8]) -> Result<(), DiskError> {
-    let edition = Edition { version, digest: Digest::of(text) };
-    if !has_revision(version) || last(lib_dir) == Some(edition) {
-        return Ok(());
+/// Stores the version of a file that this node shares with its cluster.
+pub(super) fn store(lib_dir: &Path, version: u64, text: &[u8]) -> Result<(), DiskError> {
+    let (edition, common) = (Edition { version, digest: Digest::of(text) }, common_digest(text));
+    if last(lib_dir) != Some(edition) {
+        write(lib_dir, FILE, &format!("{} {}", name(version), hex(edition.digest)))?;
     }
-    write(lib_dir, FILE, &format!("{} {}", name(version), hex(edition.digest)))
+    if base(lib_dir) == Some(common) { Ok(()) } else { write(lib_dir, BASE, &hex(common)) }
 }
 
-/// Digest of the last text that this node shared with a cluster ([`common_digest`]).
-pub(in crate::shell) fn base(lib_dir: &Path) -> Option<Digest> {
+/// The stored version, if this is the last text that this node shared with a cluster.
+pub(super) fn of_shared(lib_dir: &Path, text: &[u8]) -> Option<u64> {
+    let last = last(lib_dir)?;
+    // Release 0.3.0 has stored no base.
+    let base = base(lib_dir).unwrap_or(last.digest);
+    [common_digest(text), Digest::of(text)].contains(&base).then_some(last.version)
+}
+
+fn base(lib_dir: &Path) -> Option<Digest> {
     unhex(fs::read_to_string(lib_dir.join(BASE)).ok()?.trim())
-}
-
-/// Stores the digest of a text that this node shares with its cluster.
-pub(in crate::shell) fn store_base(lib_dir: &Path, digest: Digest) -> Result<(), DiskError> {
-    if base(lib_dir) == Some(digest) { Ok(()) } else { write(lib_dir, BASE, &hex(digest)) }
-}
-
-/// Stores a base if there is none: the text that release 0.3.0 used last, or else this one. Call
-/// this before [`store`].
-pub(in crate::shell) fn ensure_base(lib_dir: &Path, text: &[u8]) -> Result<(), DiskError> {
-    let other = last(lib_dir).map(|last| last.digest).filter(|last| *last != Digest::of(text));
-    store_base(lib_dir, base(lib_dir).or(other).unwrap_or_else(|| common_digest(text)))
 }
 
 fn write(lib_dir: &Path, name: &str, line: &str) -> Result<(), DiskError> {
@@ -108,8 +100,7 @@ mod tests {
         assert_eq!(at_start(&dir, 0, b"a {"), revised(0, 5));
         assert_eq!(at_start(&dir, 0, b"b {"), revised(0, 6));
         assert_eq!(at_start(&dir, 7, b"a {"), revised(7, 0));
-        store(&dir, 7, b"a {").expect("nothing is to be done");
-        assert_eq!(at_start(&dir, 0, b"a {"), revised(0, 5), "a cluster.conf has no revision");
+        assert_eq!([b"a {", b"b {"].map(|it| of_shared(&dir, it)), [Some(revised(0, 5)), None]);
         fs::write(dir.join(FILE), "0.5 abc").expect("the directory is ours");
         assert_eq!(at_start(&dir, 0, b"a {"), revised(0, 0));
     }

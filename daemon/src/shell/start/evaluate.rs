@@ -13,7 +13,6 @@ use confdb::load::corosync::{Details, add_users, is_corosync};
 use confdb::{Configuration, Problem, Severity};
 use totem::NodeId;
 use totem::seal::Keyring;
-use tracing::warn;
 
 use super::keys::Keys;
 use super::{LOG_FILE, StartError, files, names, origins, users};
@@ -53,6 +52,8 @@ pub struct Evaluation {
     pub(in crate::shell) details: Option<Details>,
     /// Postponed changes, one line each.
     pub(in crate::shell) postponed: Vec<String>,
+    /// This node has a newer `corosync.conf`. It keeps the links of that file, and proposes it.
+    pub(in crate::shell) has_newer_file: bool,
 }
 
 /// Evaluates a text for this host, with the names and key files that it refers to. A running node
@@ -122,6 +123,7 @@ pub(in crate::shell) fn understand_with_key(
         all_addresses,
         details,
         postponed: Vec::new(),
+        has_newer_file: false,
     })
 }
 
@@ -257,11 +259,7 @@ pub(super) fn held(
     let revised = is_corosync("", text)
         .then(|| revision::at_start(&options.lib_dir, cluster.config_version, text));
     let version = revised.unwrap_or(cluster.config_version.into());
-    let based = revised.map_or(Ok(()), |_| revision::ensure_base(&options.lib_dir, text));
-    if let Err(why) = based.and_then(|()| revision::store(&options.lib_dir, version, text)) {
-        warn!(target: "confdb", "cannot store the version of the configuration: {why}");
-    }
-    let accepted = ConfigFile::of(options).left_behind(version);
+    let accepted = ConfigFile::of_versions(options, version).left_behind(version);
     let mark = keys.mark(cluster.id.into(), cluster.config_version);
     // Other nodes fetch the text from this node, and all must read the same one.
     let text = confdb::load::normalize::normalize(text).into_owned();

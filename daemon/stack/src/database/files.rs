@@ -1,41 +1,39 @@
 //! Reload of a `corosync.conf` (`corosync-cfgtool -R`). As with Corosync, each node reads its own
 //! file.
 //!
-//! 1. The node that receives the request asks all nodes for the `config_version` of their files.
-//! 2. The node with the highest number proposes its file to all nodes. If no number is higher than
-//!    that of the requesting node, it proposes its own file.
-//! 3. All nodes switch to the file at the same position of the message order.
+//! 1. The node that receives the request asks all members about their files.
+//! 2. It selects one of them ([`selection`]), and the node that has it proposes it to all nodes.
+//! 3. All nodes switch to the file at the same position of the message order, or remember it until
+//!    a node has started or stopped ([`postponed`]).
 //!
-//! A node whose file is already in use proposes nothing, so a late request cannot restore an old
-//! file. Requests that meet another proposal wait for its end, since Proxmox VE reloads on all
-//! nodes at once.
+//! Requests that meet another proposal are repeated after its end, since Proxmox VE reloads on all
+//! nodes at once. So a late request cannot restore an old file.
 //!
 //! A survey needs no timeout: the shell limits the time for reading a file, and the loss of a node
 //! ends the ring.
-//!
-//! | bytes | content |
-//! |---|---|
-//! | 1 | kind: 1 ask for files, 2 answer, 3 delegate the proposal, 4 it failed, 5 it is postponed |
-//! | 4 | number of the survey |
-//! | 4 | kind 1: 0; 3: id of the proposing node; 2, 4, 5: id of the requesting node |
-//! | 4 | kind 2: `config_version` if it is higher than the one in use, else 0 |
-//! | … | kinds 4 and 5: reason in UTF-8; empty if the survey must be repeated |
+
+mod message;
+mod postponed;
+mod selection;
 
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use confdb::Configuration;
+use confdb::load::corosync::common_digest;
 use confdb::replica::version::{after, has_revision, number};
 use confdb::replica::{Digest, Outcome};
 use totem::{Guarantee, NodeId, NodeSet};
 
-use super::waiting_clients::{PendingChange, Requester};
-use super::{Database, quorum_check, refused};
-use crate::api::versions::{NotReloaded, Reloaded, Wanted};
+use self::message::FileMessage;
+use self::selection::{Objection, Summary, select};
+use super::waiting_clients::{PendingChange, ReplyKind, Requester};
+use super::{Database, refused};
+use crate::api::versions::{NotReloaded, Wanted};
 use crate::command::{RequestId, SessionId};
 use crate::effect::{Effect, FileJob, Report};
 use crate::outbox::Outbox;
-use crate::wire::{MessageError, Reader};
+use crate::wire::MessageError;
 
 /// Kind of these messages among those of the database.
 pub(super) const FILES: u8 = 4;
@@ -46,23 +44,17 @@ const PEERS: SessionId = SessionId(u64::MAX - 2);
 /// Source name in problems of a file that the shell has read earlier.
 const OWN: &str = "corosync.conf";
 
-/// Maximum length of a reason in bytes. Longer ones are truncated.
-const MAX_REASON_LEN: usize = 2 << 10;
+const CONFLICT: &str =
+    "its corosync.conf has other changes: copy the right file to all nodes, and reload";
+
+const OLDER: &str = "its corosync.conf is older than the one in use: copy the right file to all \
+                     nodes, and reload";
 
 /// Maximum number of files that are read for other nodes at a time.
 const MAX_READS: usize = 64;
 
 /// A survey of another node: the id of the node, and the number of the survey.
 type PeerSurvey = (NodeId, u32);
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-enum FileMessage {
-    Query { survey: u32 },
-    Answer { survey: u32, asker: NodeId, number: u32 },
-    Delegate { survey: u32, node: NodeId },
-    Fail { survey: u32, asker: NodeId, why: String },
-    Postpone { survey: u32, asker: NodeId, why: String },
-}
 
 /// State of reloads, for the clients of this node and for other nodes.
 #[derive(Debug, Default)]
@@ -79,16 +71,19 @@ pub(super) struct Files {
     /// Files that the shell reads for other nodes, by request number.
     reading: BTreeMap<u64, PeerSurvey>,
     reads: u64,
-    /// File with the last positive answer of this node.
-    announced: Option<(PeerSurvey, Vec<u8>)>,
+    /// File of this node at the last reload, if it was valid.
+    own: Option<Vec<u8>>,
+    /// Whether that file was in use before the present text, and has not been edited since.
+    is_outdated: bool,
+    /// Version that this node has started with.
+    started: u64,
     /// This node has proposed its file for this survey.
     delegated_by: Option<PeerSurvey>,
     /// Last proposed text, and the options of the request.
     proposed: (Vec<u8>, Wanted),
-    /// Text that cannot be used before one of its new nodes has started, because the members would
-    /// lose quorum.
+    /// Text that cannot be used before a node has started or stopped.
     postponed: Option<Vec<u8>>,
-    /// Whether to check if such a node has started.
+    /// Whether the nodes have changed since it was proposed.
     check_postponed: bool,
     /// Whether the ring of the survey has ended.
     is_broken: bool,
@@ -100,12 +95,18 @@ struct Survey {
     number: u32,
     author: Requester,
     wanted: Wanted,
-    /// File of this node, unless it is in use already.
-    own: Option<Vec<u8>>,
+    /// Text in use at the time of the request, and the file of this node.
+    before: Digest,
+    own: Vec<u8>,
     /// Nodes that have not answered.
     missing: NodeSet,
-    /// Highest `config_version` on other nodes, and the node that has it.
-    best: Option<(u32, NodeId)>,
+    answers: BTreeMap<NodeId, Summary>,
+}
+
+impl Files {
+    pub(super) fn new(started: u64) -> Self {
+        Self { started, ..Self::default() }
+    }
 }
 
 impl Database {
@@ -114,33 +115,66 @@ impl Database {
         has_revision(self.replica.edition().version)
     }
 
+    /// The `config_version` of the text in use.
+    pub(super) fn config_version(&self) -> u64 {
+        let running = self.is_corosync().then(|| self.running()).flatten();
+        running.map_or(number(self.edition().version), |it| it.cluster.config_version.into())
+    }
+
     /// Version of a new text, with a revision for a `corosync.conf`.
     pub(super) fn version_of(&self, new: &Configuration) -> u64 {
-        let number = new.cluster.config_version;
+        let written = new.cluster.config_version;
         if !self.is_corosync() {
-            return number.into();
+            return written.into();
         }
         let accepted = self.replica.state().accepted.into_iter().max();
         let known = [Some(self.replica.edition()), self.target(), accepted];
         let latest = known.into_iter().flatten().max().map_or(0, |edition| edition.version);
-        after(latest, number)
+        let highest = u32::try_from(number(latest)).unwrap_or(u32::MAX).max(written);
+        // Absent nodes may have the later revision that this node has started with.
+        let started = Some(self.files.started).filter(|it| number(*it) == u64::from(highest));
+        after(latest, highest).max(started.unwrap_or(0))
+    }
+
+    /// Whether a `corosync.conf` and its key are in use.
+    pub(super) fn is_in_use(&self, text: &[u8]) -> bool {
+        common_digest(text) == common_digest(self.text()) && !self.has_new_key
+    }
+
+    /// Sets whether the file of this node is an unedited predecessor of the text in use.
+    pub(crate) const fn set_outdated_file(&mut self, is_outdated: bool) {
+        self.files.is_outdated = is_outdated;
+    }
+
+    /// Stores the file of this node. Another file withdraws a postponed one.
+    fn note_file(&mut self, text: Option<&Vec<u8>>) {
+        let digest = text.map(|text| common_digest(text));
+        self.files.postponed.take_if(|it| digest.is_some_and(|own| own != common_digest(it)));
+        self.files.own = text.cloned();
+    }
+
+    fn summary(&self, text: &[u8]) -> Summary {
+        let read = confdb::load::configuration(OWN, text).ok();
+        let digest = common_digest(text);
+        Summary {
+            number: read.map_or(0, |read| read.cluster.config_version),
+            digest: Some(digest),
+            is_changed: digest != common_digest(self.text()) && !self.files.is_outdated,
+        }
     }
 
     /// Starts a survey for a client. `own` is the file of this node.
     pub(super) fn survey(
         &mut self,
-        author: Requester,
-        wanted: Wanted,
+        request: RequestId,
         own: Result<Vec<u8>, NotReloaded>,
         outbox: &mut Outbox,
     ) {
+        let Some((wanted, before)) = self.fetching.remove(&request) else { return };
+        let author = Requester { request, confirmation: ReplyKind::Version };
+        self.note_file(own.as_ref().ok());
         let own = match own {
-            Ok(text) => Some(text),
-            Err(NotReloaded::Unchanged) => None,
-            Err(why @ NotReloaded::NotNewer { .. }) => {
-                outbox.report(Report::NotReloaded { why: why.to_string(), later: false });
-                None
-            }
+            Ok(text) => text,
             Err(why) => return self.refuse(&author, why, outbox),
         };
         if !self.is_idle() {
@@ -150,11 +184,11 @@ impl Database {
         let others = self.replica.current().filter_map(NodeId::new);
         let missing: NodeSet = others.filter(|node| asks && *node != me).collect();
         self.files.surveys = self.files.surveys.wrapping_add(1);
-        let number = self.files.surveys;
+        let (number, answers) = (self.files.surveys, BTreeMap::new());
         if !missing.is_empty() {
             self.send_about_files(&FileMessage::Query { survey: number }, outbox);
         }
-        self.files.survey = Some(Survey { number, author, wanted, own, missing, best: None });
+        self.files.survey = Some(Survey { number, author, wanted, before, own, missing, answers });
         self.decide(outbox);
     }
 
@@ -163,24 +197,30 @@ impl Database {
         let Some(survey) = self.files.survey.take_if(|survey| survey.missing.is_empty()) else {
             return;
         };
-        let Survey { number: survey, author, wanted, own, best, .. } = survey;
-        if !self.is_idle() {
+        let Survey { number: survey, author, wanted, before, own, mut answers, .. } = survey;
+        // If the cluster has switched since the files were read, they may have been replaced.
+        if !self.is_idle() || self.edition().digest != before {
             return self.files.waiting.push((author.request, wanted));
         }
-        // The cluster may have switched since the file was read.
-        let read = |text: Vec<u8>| Some((self.read(wanted, OWN, &text).ok()?, text));
-        let own = own.and_then(read).map(|(new, text)| (new.cluster.config_version, text));
-        let used = number(self.edition().version);
-        let own_number = own.as_ref().map_or(used, |(own, _)| (*own).into());
-        if let Some((_, node)) = best.filter(|(best, _)| u64::from(*best) > own_number) {
-            self.send_about_files(&FileMessage::Delegate { survey, node }, outbox);
-            self.files.delegate =
-                Some((node, survey, PendingChange { author, warnings: Vec::new() }));
-            return;
+        // Nodes that were not asked have unknown files.
+        for node in self.replica.current().filter_map(NodeId::new) {
+            answers.entry(node).or_default();
         }
-        let Some((_, text)) = own else { return author.refuse(NotReloaded::Unchanged, outbox) };
-        match self.propose_file(&text, wanted) {
+        answers.insert(self.me, self.summary(&own));
+        let proposed = match select(self.me, &answers, &self.summary(self.text())) {
+            Ok(node) if node == self.me => self.propose_file(&own, wanted),
+            Ok(node) => {
+                self.send_about_files(&FileMessage::Delegate { survey, node }, outbox);
+                self.files.delegate =
+                    Some((node, survey, PendingChange { author, warnings: Vec::new() }));
+                return;
+            }
+            Err(Objection::Conflict(node)) => Err(refused(node.get(), CONFLICT.to_owned())),
+            Err(Objection::Older) => Err(refused(self.me.get(), OLDER.to_owned())),
+        };
+        match proposed {
             Ok(warnings) => self.pending = Some(PendingChange { author, warnings }),
+            Err(NotReloaded::Unchanged) => author.refuse(NotReloaded::Unchanged, outbox),
             Err(why) => self.refuse(&author, why, outbox),
         }
     }
@@ -195,6 +235,9 @@ impl Database {
 
     fn propose_file(&mut self, text: &[u8], wanted: Wanted) -> Result<Vec<String>, NotReloaded> {
         let new = self.read(Wanted::default(), OWN, text)?;
+        if self.is_in_use(text) {
+            return Err(NotReloaded::Unchanged);
+        }
         let warnings = self.propose(&new, text, wanted.force)?;
         self.files.proposed = (text.to_vec(), wanted);
         Ok(warnings)
@@ -215,16 +258,17 @@ impl Database {
         Ok(())
     }
 
-    /// Handles queued messages, and repeats requests that have waited for the end of a proposal.
+    /// Handles queued messages, and a postponed text.
     pub(super) fn step_files(&mut self, outbox: &mut Outbox) {
         while let Some((from, message)) = self.files.received.pop_front() {
             match message {
                 FileMessage::Query { survey } if from != self.me && self.is_current(self.me) => {
                     self.on_ask(from, survey, outbox);
                 }
-                FileMessage::Answer { survey, asker, number } if asker == self.me => {
-                    self.on_answer(from, survey, number, outbox);
+                FileMessage::Answer { survey, asker, file } if asker == self.me => {
+                    self.on_answer(from, survey, file, outbox);
                 }
+                FileMessage::Remember(digest) => self.remember(digest),
                 FileMessage::Delegate { survey, node } if node == self.me => {
                     self.on_delegate(from, survey, outbox);
                 }
@@ -248,6 +292,11 @@ impl Database {
             }
         }
         self.resume_postponed();
+    }
+
+    /// Repeats requests that have waited for the end of a proposal. Call this after the output of
+    /// the replica, so that the shell writes the file of a new version before it reads it.
+    pub(super) fn repeat_requests(&mut self, outbox: &mut Outbox) {
         if self.is_idle() {
             for (request, wanted) in std::mem::take(&mut self.files.waiting) {
                 self.reload(request, wanted, outbox);
@@ -257,7 +306,7 @@ impl Database {
 
     fn on_ask(&mut self, asker: NodeId, survey: u32, outbox: &mut Outbox) {
         if self.files.reading.len() >= MAX_READS {
-            let answer = FileMessage::Answer { survey, asker, number: 0 };
+            let answer = FileMessage::Answer { survey, asker, file: Summary::default() };
             return self.send_about_files(&answer, outbox);
         }
         self.files.reads = self.files.reads.wrapping_add(1);
@@ -266,31 +315,30 @@ impl Database {
         outbox.push(Effect::File(FileJob::Fetch(RequestId { session: PEERS, number })));
     }
 
-    fn on_answer(&mut self, from: NodeId, survey: u32, number: u32, outbox: &mut Outbox) {
+    fn on_answer(&mut self, from: NodeId, survey: u32, file: Summary, outbox: &mut Outbox) {
         let Some(open) = self.files.survey.as_mut().filter(|open| open.number == survey) else {
             return;
         };
-        if !open.missing.remove(&from) {
-            return;
+        if open.missing.remove(&from) {
+            open.answers.insert(from, file);
+            self.decide(outbox);
         }
-        if number > open.best.map_or(0, |(best, _)| best) {
-            open.best = Some((number, from));
-        }
-        self.decide(outbox);
     }
 
     fn on_delegate(&mut self, asker: NodeId, survey: u32, outbox: &mut Outbox) {
-        let announced = self.files.announced.take_if(|(of, _)| *of == (asker, survey));
-        let proposed = announced
-            .ok_or(NotReloaded::Interrupted)
-            .and_then(|(_, text)| self.propose_file(&text, Wanted::default()));
-        match proposed {
+        let is_newer = |text: &Vec<u8>| self.is_newer(&self.summary(text));
+        let own = self.files.own.clone().filter(is_newer).ok_or(NotReloaded::Interrupted);
+        match own.and_then(|text| self.propose_file(&text, Wanted::default())) {
             Ok(_) => self.files.delegated_by = Some((asker, survey)),
             Err(why) => {
                 let why = if is_outdated(&why) { String::new() } else { why.to_string() };
                 self.send_about_files(&FileMessage::Fail { survey, asker, why }, outbox);
             }
         }
+    }
+
+    fn is_newer(&self, file: &Summary) -> bool {
+        file.is_changed && u64::from(file.number) > self.config_version()
     }
 
     fn take_delegated(&mut self, node: NodeId, survey: u32) -> Option<PendingChange> {
@@ -312,23 +360,19 @@ impl Database {
         }
         let Some((asker, survey)) = self.files.reading.remove(&request.number) else { return true };
         let read = fetched.as_ref().map_err(|why| NotReloaded::Unreadable(why.clone()));
-        let read = read.and_then(|(source, text)| {
-            let new = self.read(Wanted::default(), source, text)?;
-            Ok((new.cluster.config_version, text.clone()))
-        });
-        let used = number(self.edition().version);
-        let number = match read {
-            Ok((number, text)) if u64::from(number) > used => {
-                self.files.announced = Some(((asker, survey), text));
-                number
-            }
-            Ok(_) | Err(NotReloaded::Unchanged | NotReloaded::NotNewer { .. }) => 0,
+        let read = read
+            .and_then(|(source, text)| self.read(Wanted::default(), source, text).map(|_| text));
+        self.note_file(read.as_ref().ok().copied());
+        let file = match read.map(|text| self.summary(text)) {
+            Ok(file) if self.compares_files => file,
+            Ok(file) if self.is_newer(&file) => Summary { digest: None, ..file },
+            Ok(_) => Summary::default(),
             Err(why) => {
                 outbox.report(Report::NotReloaded { why: why.to_string(), later: false });
-                0
+                Summary::default()
             }
         };
-        self.send_about_files(&FileMessage::Answer { survey, asker, number }, outbox);
+        self.send_about_files(&FileMessage::Answer { survey, asker, file }, outbox);
         true
     }
 
@@ -409,120 +453,11 @@ impl Database {
         self.files.survey.take_if(|survey| survey.author.request.session == session);
         self.files.delegate.take_if(|(_, _, pending)| pending.author.request.session == session);
     }
-
-    // -- nodes that have to start first ---------------------------------------------------------
-
-    /// Keeps a text that was refused because the members would lose quorum, if the reason is a new
-    /// node: `pvecm add` and other tools reload before they start that node. Returns the message
-    /// for the client.
-    fn postpone(
-        &mut self,
-        outcome: &Outcome,
-        text: Vec<u8>,
-        outbox: &mut Outbox,
-    ) -> Option<String> {
-        let Outcome::Refused { reason, .. } = outcome else { return None };
-        if !quorum_check::is_about_votes(reason) {
-            return None;
-        }
-        let new = confdb::load::configuration(OWN, &text).ok()?;
-        let running = confdb::load::configuration(OWN, self.text()).ok()?;
-        let is_new = |id| !running.cluster.nodes.iter().any(|node| node.id == id);
-        let added = new.cluster.nodes.iter().filter(|node| is_new(node.id));
-        let added: Vec<&str> = added.map(|node| node.name.as_str()).collect();
-        if added.is_empty() {
-            return None;
-        }
-        let why = format!(
-            "the new corosync.conf will be used when {} has started: before that, the running \
-             nodes would lose their quorum by it",
-            added.join(" or ")
-        );
-        outbox.report(Report::NotReloaded { why: why.clone(), later: true });
-        self.files.postponed = Some(text);
-        Some(why)
-    }
-
-    fn postponed_reply(&self, why: String) -> Reloaded {
-        let version = number(self.edition().version);
-        let (warnings, text) = (vec![why], Vec::new());
-        Reloaded { version, warnings, unwritten: None, difference: None, text }
-    }
-
-    /// Requests a check whether a node has started with the postponed text.
-    pub(super) const fn check_postponed(&mut self) {
-        self.files.check_postponed = true;
-    }
-
-    /// Proposes the postponed text if a node has started with it.
-    fn resume_postponed(&mut self) {
-        if !self.files.check_postponed || !self.is_idle() {
-            return;
-        }
-        self.files.check_postponed = false;
-        let Some(text) = self.files.postponed.clone() else { return };
-        if self.replica.is_in_use(Digest::of(&text)) {
-            // If it is refused, the new node stays out, and the log has the reason.
-            let _ = self.propose_file(&text, Wanted { force: true, ..Wanted::default() });
-        }
-    }
 }
 
 /// Whether the reason is a change since the files were compared, so that the survey is repeated.
 const fn is_outdated(why: &NotReloaded) -> bool {
-    matches!(
-        why,
-        NotReloaded::Unchanged
-            | NotReloaded::NotNewer { .. }
-            | NotReloaded::Busy { .. }
-            | NotReloaded::Interrupted
-    )
-}
-
-impl FileMessage {
-    fn encode(&self) -> Vec<u8> {
-        let (kind, survey, node) = match self {
-            Self::Query { survey } => (1, survey, 0),
-            Self::Answer { survey, asker, .. } => (2, survey, asker.get()),
-            Self::Delegate { survey, node } => (3, survey, node.get()),
-            Self::Fail { survey, asker, .. } => (4, survey, asker.get()),
-            Self::Postpone { survey, asker, .. } => (5, survey, asker.get()),
-        };
-        let mut bytes = vec![kind];
-        bytes.extend(survey.to_be_bytes());
-        bytes.extend(node.to_be_bytes());
-        match self {
-            Self::Query { .. } | Self::Delegate { .. } => {}
-            Self::Answer { number, .. } => bytes.extend(number.to_be_bytes()),
-            Self::Fail { why, .. } | Self::Postpone { why, .. } => {
-                bytes.extend(why.bytes().take(MAX_REASON_LEN));
-            }
-        }
-        bytes
-    }
-
-    fn decode(body: Bytes) -> Result<Self, MessageError> {
-        let mut reader = Reader::new("message about a file", body);
-        let (kind, survey, node) = (reader.u8()?, reader.u32()?, reader.u32()?);
-        let id = NodeId::new(node);
-        let message = match (kind, id) {
-            (1, None) => Self::Query { survey },
-            (2, Some(asker)) => Self::Answer { survey, asker, number: reader.u32()? },
-            (3, Some(node)) => Self::Delegate { survey, node },
-            (4 | 5, Some(asker)) => {
-                let why = reader.rest();
-                let why = why.get(..MAX_REASON_LEN).unwrap_or(&why);
-                let why = String::from_utf8_lossy(why).into_owned();
-                return Ok(match kind {
-                    4 => Self::Fail { survey, asker, why },
-                    _ => Self::Postpone { survey, asker, why },
-                });
-            }
-            (1..=5, _) => return Err(reader.bad("node", node)),
-            _ => return Err(reader.bad("kind", kind)),
-        };
-        reader.end().map(|()| message)
-    }
+    matches!(why, NotReloaded::Unchanged | NotReloaded::Busy { .. } | NotReloaded::Interrupted)
 }
 
 #[cfg(test)]

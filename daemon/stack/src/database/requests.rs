@@ -74,21 +74,19 @@ impl Database {
         if self.read_for_peer(request, &fetched, outbox) {
             return;
         }
-        let Some((wanted, before)) = self.fetching.remove(&request) else { return };
+        let Some(&(wanted, _)) = self.fetching.get(&request) else { return };
         let read = fetched
             .map_err(NotReloaded::Unreadable)
             .and_then(|(source, text)| Ok((self.read(wanted, &source, &text)?, text)));
-        let author = Requester { request, confirmation: ReplyKind::Version };
         if self.is_corosync() && !wanted.dry_run {
-            // If the cluster has switched since the file was read, the file is outdated, not new.
-            let is_old = |text: &[u8]| Digest::of(text) == before && !self.has_new_key;
-            let own = read.and_then(|(_, text)| match is_old(&text) {
-                true => Err(NotReloaded::Unchanged),
-                false => Ok(text),
-            });
-            return self.survey(author, wanted, own, outbox);
+            return self.survey(request, read.map(|(_, text)| text), outbox);
         }
+        self.fetching.remove(&request);
+        let author = Requester { request, confirmation: ReplyKind::Version };
         let result = read.and_then(|(new, text)| {
+            if self.is_corosync() && self.is_in_use(&text) {
+                return Err(NotReloaded::Unchanged);
+            }
             // Nodes of the first release may be unable to parse the original text.
             let text = normalize(&text);
             if wanted.dry_run {
@@ -160,14 +158,9 @@ impl Database {
                         stop the cluster on all nodes to change from one to the other";
             return Err(NotReloaded::Restart(what.to_owned()));
         }
-        // A corosync.conf may be changed without another number.
-        let is_older = version < running || version == running && !self.is_corosync();
-        if is_older {
+        // The survey of all files decides on the number of a corosync.conf.
+        if version <= running && !self.is_corosync() {
             return Err(NotReloaded::NotNewer { found: version, running });
-        }
-        let is_in_use = || Digest::of(text) == self.replica.edition().digest && !self.has_new_key;
-        if self.is_corosync() && is_in_use() {
-            return Err(NotReloaded::Unchanged);
         }
         Ok(new)
     }
@@ -187,7 +180,7 @@ impl Database {
     }
 
     /// Parses the configuration in use. This takes a while if it is large.
-    fn running(&self) -> Option<Configuration> {
+    pub(super) fn running(&self) -> Option<Configuration> {
         confdb::load::configuration(RUNNING, self.replica.text()).ok()
     }
 

@@ -2,6 +2,7 @@
 //! Debian's package `corosync`.
 
 mod effects;
+mod ownership;
 mod startup;
 
 use std::fs;

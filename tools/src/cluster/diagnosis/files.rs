@@ -5,15 +5,40 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
+use client::Connection;
 use confdb::Severity;
 use confdb::cluster::ring::Key;
 use confdb::load::configuration;
 use confdb::load::corosync::{common_digest, is_corosync};
+use health::{Kind, Problem};
 
 use super::{group_by, has_known_cause, names_of, short_list, usual_and_others};
+use crate::cluster::NAME;
 use crate::cluster::finding::{Finding, Level};
 use crate::cluster::host_report::Host;
+use crate::cluster::inspect::is_file_unused;
+use crate::cluster::remote::hostname;
+use crate::loader::Environment;
 use crate::loader::exposure::restriction;
+
+const UNUSED: &str = "its corosync.conf differs from the configuration in use";
+
+/// A reload alone is not sufficient: Corosync copies no file, and `clusterd` no edited one.
+const RELOAD: &str = "copy the right file to all nodes, then run corosync-cfgtool -R on one";
+
+/// The problem for `cluster status` if the daemon of this host does not use its `corosync.conf`.
+pub(in crate::cluster) fn unused_here(environment: &Environment) -> Option<Problem> {
+    let running = Connection::open(&environment.socket, NAME).ok()?.running().ok()?;
+    is_file_unused(environment, &running.text).then(|| Problem {
+        kind: Kind::OldConfiguration,
+        severity: health::Severity::Warning,
+        names: vec![hostname()],
+        what: "corosync.conf differs from the configuration in use".to_owned(),
+        why: "a reload is missing, was refused, or waits for a node to start or stop".to_owned(),
+        remedy: RELOAD.to_owned(),
+        since: None,
+    })
+}
 
 /// Checks keys and configurations.
 pub(in crate::cluster) fn files(hosts: &[Host]) -> Vec<Finding> {
@@ -34,7 +59,11 @@ pub(in crate::cluster) fn files(hosts: &[Host]) -> Vec<Finding> {
 
 fn configurations(hosts: &[Host]) -> Vec<Finding> {
     if hosts.iter().any(has_corosync_conf) {
-        return corosync_files(hosts);
+        let mut findings = corosync_files(hosts);
+        let is_known = |host: &Host| findings.iter().any(|it| it.is_about(&host.name));
+        let unused = names_of(hosts, |host| host.report.is_file_unused && !is_known(host));
+        findings.extend((!unused.is_empty()).then(|| Finding::warning(unused, UNUSED, RELOAD)));
+        return findings;
     }
     let mut findings = Vec::new();
     let none = names_of(hosts, |host| host.report.conf.is_none());
@@ -130,10 +159,7 @@ fn corosync_files(hosts: &[Host]) -> Vec<Finding> {
             let remedy = "copy the right file to it, then run systemctl restart corosync there";
             return Finding::problem(nodes, format!("{what}, and it is not a member"), remedy);
         }
-        // A reload alone is not sufficient: Corosync copies no file, and `clusterd` takes the one
-        // with the highest version.
-        let remedy = "copy the right file to all nodes, then run corosync-cfgtool -R on one";
-        Finding::warning(nodes, what, remedy)
+        Finding::warning(nodes, what, RELOAD)
     };
     findings.extend(others.into_iter().map(finding));
     findings

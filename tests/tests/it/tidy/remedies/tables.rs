@@ -252,7 +252,7 @@ pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "Corosync uses any edited file, so the differential histories do not reach these states",
-        &[("shell/corosync.rs", "repeat the edit"), ("shell/corosync.rs", "correct it, and run")],
+        &[("shell/corosync.rs", "correct it, and run")],
     ),
     (
         "live tests run these commands in other states",

@@ -1,0 +1,239 @@
+//! The administrator owns `corosync.conf`: no edit is lost, a reload that has succeeded stays, and
+//! the tools report a file that is not in use.
+
+use super::{Cluster, PCS_THREE, RELOADED};
+
+const RELOAD: &str = "corosync-cfgtool -R";
+
+/// Three nodes with a token timeout of 1000 ms. A `version` of 0 is left out.
+fn three(version: u32) -> Option<Cluster> {
+    let number = if version > 0 { format!("\nconfig_version: {version}") } else { String::new() };
+    Cluster::new(&PCS_THREE.replace("token: 5000", &format!("token: 1000{number}")), 3)
+}
+
+/// A file with another token timeout, and with version 6 in place of 5.
+fn changed(text: &str, token: u32) -> String {
+    text.replace("token: 1000", &format!("token: {token}")).replace("_version: 5", "_version: 6")
+}
+
+impl Cluster {
+    /// Stops a node, once it has stored that the cluster shares a file with it.
+    fn stop(&mut self, host: usize) {
+        let base = self.lab.home(host).dir().join("lib/corosync.base");
+        self.lab.written(host, &base, |digest| !digest.is_empty());
+        self.lab.terminate(host);
+        assert!(self.lab.ended(host).success());
+    }
+
+    /// Waits until all hosts have this file, and use its token timeout.
+    fn all_use(&self, text: &str, token: u32) {
+        (0..3).for_each(|host| drop(self.lab.written(host, self.file(host), |it| it == text)));
+        self.lab.shows(&[0, 1, 2], "all votes", |status| status.quorum.present == 3);
+        for host in 0..3 {
+            assert_eq!(self.key(host, "totem.token"), format!("totem.token (u32) = {token}"));
+        }
+    }
+
+    /// Whether `cluster status` and `cluster check` report that the file of a host is not in use.
+    fn reports_unused(&self, host: usize) -> [bool; 2] {
+        ["cluster status --full", "cluster check --here"].map(|line| {
+            self.lab.run(host, line).stdout.contains("differs from the configuration in use")
+        })
+    }
+}
+
+#[test]
+fn an_edit_survives_the_reload_of_another_one() {
+    let Some(mut cluster) = three(0) else { return };
+    cluster.lab.start_all();
+    let [one, other] = [900, 800].map(|token| changed(&cluster.text(0), token));
+    assert_eq!(cluster.reports_unused(1), [false; 2]);
+    cluster.edit(1, &other);
+    assert_eq!(cluster.reports_unused(1), [true; 2]);
+    cluster.edit(0, &one);
+    for host in [0, 2] {
+        assert_eq!(cluster.tool(host, RELOAD).code, Some(7));
+    }
+    cluster.lab.logged(0, "node 2 refuses: its corosync.conf has other changes");
+    assert_eq!(cluster.text(1), other);
+    cluster.edit(1, &one);
+    assert_eq!(cluster.output(0, RELOAD), RELOADED);
+    cluster.all_use(&one, 900);
+    assert_eq!(cluster.reports_unused(1), [false; 2]);
+}
+
+#[test]
+fn a_lower_version_applies_only_if_all_members_have_it() {
+    let Some(mut cluster) = three(5) else { return };
+    cluster.lab.start_all();
+    let (old, new) = (cluster.text(0), changed(&cluster.text(0), 900));
+    cluster.edit(0, &new);
+    cluster.output(0, RELOAD);
+    cluster.all_use(&new, 900);
+    cluster.edit(0, &old);
+    assert_eq!(cluster.tool(0, RELOAD).code, Some(7));
+    cluster.lab.logged(0, "its corosync.conf is older than the one in use");
+    (1..3).for_each(|host| cluster.edit(host, &old));
+    assert_eq!(cluster.output(0, RELOAD), RELOADED);
+    cluster.all_use(&old, 1000);
+}
+
+mod long {
+    use lab::old_release::former;
+
+    use super::{RELOAD, RELOADED, changed, three};
+
+    #[test]
+    fn a_reload_stays_when_a_quorum_starts_with_the_older_file() {
+        for version in [0, 5] {
+            let Some(mut cluster) = three(version) else { return };
+            cluster.lab.start_all();
+            (1..3).for_each(|host| cluster.stop(host));
+            cluster.lab.agree(&[0]);
+            let new = changed(&cluster.text(0), 900);
+            cluster.edit(0, &new);
+            assert_eq!(cluster.output(0, RELOAD), RELOADED);
+            cluster.stop(0);
+            (1..3).for_each(|host| cluster.lab.start(host, &[]));
+            cluster.lab.agree(&[1, 2]);
+            cluster.lab.start(0, &[]);
+            cluster.all_use(&new, 900);
+        }
+    }
+
+    #[test]
+    fn a_reload_in_a_partition_without_quorum_stays_after_the_merge() {
+        let Some(mut cluster) = three(5) else { return };
+        cluster.lab.start_all();
+        cluster.lab.plug(0, 1, false);
+        cluster.lab.cut(0);
+        cluster.lab.agree(&[0]);
+        let new = changed(&cluster.text(0), 900);
+        cluster.edit(0, &new);
+        assert_eq!(cluster.output(0, RELOAD), RELOADED);
+        cluster.lab.agree(&[1, 2]);
+        cluster.lab.heal(0);
+        cluster.all_use(&new, 900);
+    }
+
+    #[test]
+    fn a_node_that_was_down_keeps_its_edit_and_joins() {
+        let Some(mut cluster) = three(0) else { return };
+        cluster.lab.start_all();
+        cluster.stop(2);
+        let [one, other] = [900, 800].map(|token| changed(&cluster.text(0), token));
+        cluster.edit(0, &one);
+        cluster.output(0, RELOAD);
+        cluster.edit(2, &other);
+        for _ in 0..2 {
+            cluster.lab.start(2, &[]);
+            cluster.lab.shows(&[2], "quorum", |status| status.quorum.quorate);
+            cluster.lab.logged(2, "stays as it is: it has other changes");
+            assert_eq!(cluster.reports_unused(2), [true; 2]);
+            cluster.stop(2);
+        }
+        assert_eq!([0, 2].map(|host| cluster.text(host)), [one, other]);
+    }
+
+    #[test]
+    fn the_members_remember_the_removal_of_the_node_that_was_asked() {
+        let Some(mut cluster) = three(0) else { return };
+        cluster.lab.start_all();
+        let old = cluster.text(0);
+        let start = old.rfind("    node {").expect("it has nodes");
+        let end = start + old[start..].find("}\n").expect("the node ends") + 2;
+        let new = format!("{}{}", &old[..start], &old[end..]);
+        (0..3).for_each(|host| cluster.edit(host, &new));
+        assert_eq!(cluster.output(2, RELOAD), RELOADED);
+        cluster.lab.logged(2, "will be used when node3 has stopped");
+        assert_eq!(cluster.reports_unused(0), [true; 2]);
+        cluster.stop(2);
+        cluster.lab.shows(&[0, 1], "two votes", |status| status.quorum.expected == 2);
+        assert_eq!(cluster.reports_unused(0), [false; 2]);
+    }
+
+    #[test]
+    fn a_token_timeout_in_the_map_keeps_a_paused_node() {
+        let Some(mut cluster) = three(0) else { return };
+        cluster.lab.start_all();
+        cluster.lab.shows(&[0, 1, 2], "the releases of all", |status| status.releases.len() == 3);
+        for host in 0..3 {
+            cluster.output(host, "corosync-cmapctl -s totem.token u32 20000");
+        }
+        let mut watch = cluster.lab.watch(0);
+        let paused = cluster.lab.pause(2);
+        assert!(watch.is_quiet(std::time::Duration::from_secs(8)), "{}", cluster.lab.log(0));
+        drop(paused);
+        cluster.output(0, "corosync-cmapctl -s quorum.expected_votes u32 5");
+        cluster.lab.shows(&[0, 1, 2], "five votes", |status| status.quorum.expected == 5);
+    }
+
+    /// Corosync can keep the programs of such a node in their groups, which stops Proxmox VE.
+    #[test]
+    fn a_node_with_an_old_file_that_joins_and_ends_leaves_no_member_in_a_group() {
+        let Some(mut cluster) = three(5) else { return };
+        cluster.lab.start_all();
+        let (old, new) = (cluster.text(0), changed(&cluster.text(0), 900));
+        cluster.edit(0, &new);
+        cluster.output(0, RELOAD);
+        cluster.all_use(&new, 900);
+        let join = |cluster: &super::Cluster, host: usize| {
+            let mut program = cluster.lab.connect(host).expect("the daemon runs");
+            program.join_group(b"pve", 1, false).expect("the group is open");
+            program
+        };
+        let mut stay = [0, 1].map(|host| join(&cluster, host));
+        cluster.lab.kill(2);
+        cluster.lab.plug(2, 1, false);
+        // The node ends at each stage: the new ring, the old text, the membership.
+        for stage in 0..6 {
+            cluster.lab.agree(&[0, 1]);
+            cluster.edit(2, &old);
+            cluster.lab.cut(2);
+            cluster.lab.start(2, &[]);
+            cluster.lab.agree(&[2]);
+            let _program = join(&cluster, 2);
+            let mut watch = cluster.lab.watch(0);
+            cluster.lab.heal(2);
+            match stage % 3 {
+                0 => {
+                    // No notice is sent before the end of the state exchange.
+                    let deadline = std::time::Instant::now() + lab::TIMEOUT;
+                    while stay[0].status().expect("the daemon runs").ring_members.len() < 3 {
+                        assert!(std::time::Instant::now() < deadline, "the node does not join");
+                    }
+                }
+                1 => cluster.lab.wait_for_version(&[2], 6),
+                _ => drop(watch.members(&[0, 1, 2])),
+            }
+            cluster.lab.kill(2);
+            cluster.lab.shows(&[0, 1], "two", |it| it.synchronized && it.ring_members.len() == 2);
+            for program in &mut stay {
+                let members = program.group_members(b"pve").expect("the daemon runs");
+                assert_eq!(members.iter().map(|it| it.node).collect::<Vec<_>>(), [1, 2]);
+            }
+        }
+    }
+
+    #[test]
+    fn nodes_of_the_last_release_follow_and_are_upgraded() {
+        let (Some(mut cluster), Some(last)) = (three(0), former()) else { return };
+        (1..3).for_each(|host| cluster.lab.install(host, &last.programs));
+        cluster.lab.start_all();
+        let first = cluster.text(0);
+        for (host, token) in [(0, 900), (1, 800), (2, 700)] {
+            // One node after the other is upgraded, and misses a reload.
+            cluster.stop(host);
+            let (other, new) = ((host + 1) % 3, changed(&first, token));
+            cluster.edit(other, &new);
+            assert_eq!(cluster.output(other, RELOAD), RELOADED);
+            cluster.lab.install(host, &lab::programs().expect("live tests are on"));
+            cluster.lab.start(host, &[]);
+            cluster.all_use(&new, token);
+            let new = changed(&first, token + 50);
+            cluster.edit(host, &new);
+            assert_eq!(cluster.output(host, RELOAD), RELOADED);
+            cluster.all_use(&new, token + 50);
+        }
+    }
+}
