@@ -315,5 +315,12 @@ impl Writer {
                 self.section(name, choices);
             }
         }
+        if self.chance(10) {
+            self.open("resources");
+            self.open("system");
+            self.section("memory_used", &[("recovery", 100, "none"), ("max", 100, "99")]);
+            self.line("}");
+            self.line("}");
+        }
     }
 }

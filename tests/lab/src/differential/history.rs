@@ -1,8 +1,10 @@
-//! Runs a [`Plan`] on both engines. After each step it compares members, quorum, votes, links and
-//! the exit statuses of the tools.
+//! Runs a [`Plan`] on both engines. After each step it compares members, quorum, votes, links,
+//! the map, the files, and the exit statuses of the tools.
 //!
 //! The plan determines the members that each node must reach. The comparison waits for them, and
 //! then until timers of the quorum rules have expired.
+
+mod life;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -213,6 +215,10 @@ struct Cluster<'e> {
 impl Cluster<'_> {
     fn begin(&mut self, now: &Situation) -> Result<(), String> {
         self.write_all(&now.conf)?;
+        for host in (0..self.hosts).filter(|_| now.conf.is_read_only) {
+            let line = "mount -o remount,bind,ro /etc/corosync && ! touch /etc/corosync/x";
+            self.succeed(host, line)?;
+        }
         if now.has_witness {
             self.witness(true)?;
         }
@@ -222,6 +228,8 @@ impl Cluster<'_> {
 
     fn write(&self, host: usize, conf: &Conf) -> Result<(), String> {
         self.site.write(host, "authkey", &[conf.key.unwrap_or(0); 256])?;
+        let user = conf.user.map(|user| format!("uidgid {{\nuid: {user}\n}}\n"));
+        self.site.write(host, "uidgid.d/user", user.unwrap_or_default().as_bytes())?;
         self.site.write(host, "corosync.conf", conf.text(host, self.hosts - 1).as_bytes())
     }
 
@@ -283,6 +291,11 @@ impl Cluster<'_> {
                 let (_, after) = View::quorum(&self.site, *host)?;
                 outcome.set("keeps the ring", (before == after).to_string());
             }
+            Step::Set(key, value) => self.set(key, *value, now)?,
+            Step::ReturnOlder(host, _) => self.return_older(*host, now)?,
+            Step::ReturnNewer(host, _) => self.return_newer(*host, now)?,
+            Step::Remove { stops_first } => self.remove(*stops_first, now)?,
+            Step::Add { starts_first } => self.add(*starts_first, now)?,
             Step::Restart(_) => {
                 for &host in &now.running {
                     self.site.stop(host)?;
@@ -318,6 +331,8 @@ impl Cluster<'_> {
         for host in now.active() {
             let mut view = self.quorum(host, now)?;
             view.add_settings(&self.site, host)?;
+            view.add_map(&self.site, host)?;
+            view.set("files", self.site.names(host));
             let is_kept = self.site.file(host) == now.conf.text(host, self.hosts - 1);
             view.set("keeps the file", is_kept.to_string());
             views.insert(host, view);

@@ -31,6 +31,12 @@ pub struct Conf {
     pub witness: Option<&'static str>,
     /// Each host has its own `bindnetaddr`.
     pub is_per_host: bool,
+    /// The hosts mount `/etc/corosync` read-only.
+    pub is_read_only: bool,
+    /// Further sections.
+    pub sections: &'static str,
+    /// The user that a file in `uidgid.d` admits.
+    pub user: Option<u32>,
 }
 
 /// A change of the file or of the key on all hosts.
@@ -43,6 +49,12 @@ pub enum Change {
     /// Votes of a host.
     Votes(usize, u32),
     AddNode,
+    /// Removes the last node.
+    RemoveNode,
+    Sections(&'static str),
+    User(Option<u32>),
+    /// Another token timeout, with a lower `config_version` if there is one.
+    Restore(u32),
 }
 
 /// One event. The engines are compared after each of them.
@@ -65,6 +77,22 @@ pub enum Step {
     Votes(usize, u32),
     /// Starts or kills the witness.
     Witness(bool),
+    /// Sets a key of the map to a number on all hosts.
+    Set(&'static str, u32),
+    /// A host stops, misses the reload with this token timeout, and returns with its older file.
+    ReturnOlder(usize, u32),
+    /// A host reloads this token timeout while all others are down, and stops. They start with
+    /// their older files, and it returns last.
+    ReturnNewer(usize, u32),
+    /// Removes the last node, which runs. `pcs` and `crm` stop it before the reload, and `pvecm`
+    /// kills it afterwards.
+    Remove {
+        stops_first: bool,
+    },
+    /// Adds a node. `pcs` and `crm` reload before it starts, and `pvecm` may do so afterwards.
+    Add {
+        starts_first: bool,
+    },
 }
 
 /// A cluster and its history. These hosts start first.
@@ -105,12 +133,15 @@ impl Conf {
             options,
             witness: None,
             is_per_host: false,
+            is_read_only: false,
+            sections: "",
+            user: None,
         }
     }
 
     /// The file of a host. `witness` is the host that runs `corosync-qnetd`.
     pub(super) fn text(&self, host: usize, witness: usize) -> String {
-        let Self { name, token, version, options, .. } = self;
+        let Self { name, token, version, options, sections, .. } = self;
         let mut totem = format!("cluster_name: {name}\ntoken: {token}\ntoken_coefficient: 0\n");
         let mut quorum = format!("provider: corosync_votequorum\n{options}\n");
         let mut nodes = String::new();
@@ -142,7 +173,10 @@ impl Conf {
             }
             nodes += "}\n";
         }
-        format!("totem {{\nversion: 2\n{totem}}}\nquorum {{\n{quorum}}}\nnodelist {{\n{nodes}}}\n")
+        format!(
+            "totem {{\nversion: 2\n{totem}}}\nquorum {{\n{quorum}}}\nnodelist {{\n{nodes}}}\n\
+             {sections}"
+        )
     }
 
     fn change(&mut self, change: &Change) {
@@ -155,6 +189,13 @@ impl Conf {
             Change::Name(name) => self.name = name,
             Change::Votes(host, votes) => self.votes[*host] = *votes,
             Change::AddNode => self.votes.push(1),
+            Change::RemoveNode => drop(self.votes.pop()),
+            Change::Sections(sections) => self.sections = sections,
+            Change::User(user) => return self.user = *user,
+            Change::Restore(token) => {
+                self.token = *token;
+                return self.version -= u32::from(self.version > 1);
+            }
         }
         self.version += u32::from(self.version > 0);
     }
@@ -187,6 +228,18 @@ impl Situation {
             Step::Reload(_, change) | Step::Restart(change) => self.conf.change(change),
             Step::Expected(..) | Step::Votes(..) => self.has_runtime_votes = true,
             Step::Witness(is_up) => self.has_witness = *is_up,
+            Step::Set(key, _) => self.has_runtime_votes |= key.starts_with("quorum."),
+            Step::ReturnOlder(_, token) | Step::ReturnNewer(_, token) => {
+                self.conf.change(&Change::Token(*token));
+            }
+            Step::Remove { .. } => {
+                self.conf.change(&Change::RemoveNode);
+                self.running.remove(&self.conf.votes.len());
+            }
+            Step::Add { .. } => {
+                self.running.insert(self.conf.votes.len());
+                self.conf.change(&Change::AddNode);
+            }
         }
     }
 
@@ -243,7 +296,7 @@ impl Plan {
             (conf.options, conf.witness) = ("", rng.choice(["lms", "ffsplit"]));
         }
         conf.key = conf.key.filter(|_| rng.u8(..5) > 0);
-        conf.version = rng.u32(..2);
+        conf.version = 5 * rng.u32(..2);
         conf.links = rng.choice([vec![(0, 0)], vec![(0, 0), (1, 1)]]).unwrap_or_default();
         let mut plan = Self::new(conf, Vec::new());
         if rng.u8(..4) == 0 {
@@ -262,8 +315,11 @@ impl Plan {
     /// Number of hosts, including added nodes and the witness.
     pub(super) fn hosts(&self) -> usize {
         let mut situation = Situation::new(self);
-        self.steps.iter().for_each(|step| situation.apply(step));
-        situation.conf.votes.len() + usize::from(self.conf.witness.is_some())
+        let nodes = self.steps.iter().map(|step| {
+            situation.apply(step);
+            situation.conf.votes.len()
+        });
+        nodes.fold(self.conf.votes.len(), usize::max) + usize::from(self.conf.witness.is_some())
     }
 }
 
@@ -279,7 +335,7 @@ fn draw_step(rng: &mut Rng, now: &Situation) -> Option<Step> {
     // If a quorum device connects during a partition, `corosync-qnetd` decides by the order of
     // the connections, with either engine.
     let may_connect = is_plain || now.apart.is_empty();
-    match rng.u8(..20) {
+    match rng.u8(..30) {
         0..=3 => rng
             .choice((0..nodes).filter(|it| !now.running.contains(it)).collect::<Vec<_>>())
             .map(Step::Start),
@@ -301,6 +357,42 @@ fn draw_step(rng: &mut Rng, now: &Situation) -> Option<Step> {
         17..=19 if !is_plain && (now.has_witness || may_connect) => {
             Some(Step::Witness(!now.has_witness))
         }
+        20..=22 if is_whole => Some(Step::Reload(host?, draw_input(rng))),
+        23.. if is_whole && is_plain && active.len() == nodes => draw_life(rng, now, host?),
+        _ => None,
+    }
+}
+
+/// Sections that a reload adds or removes.
+const SECTIONS: [&str; 6] = [
+    "",
+    "logging {\nsyslog_priority: notice\nlogger_subsys {\nsubsys: QUORUM\ndebug: on\n}\n}\n",
+    "uidgid {\nuid: 1000\ngid: nogroup\n}\n",
+    "totem {\nconsensus: 2000\n}\n",
+    "totem {\njoin: 60\nmax_messages: 20\n}\n",
+    "resources {\nsystem {\nmemory_used {\nrecovery: none\nmax: 99\n}\n}\n}\n",
+];
+
+/// A change of another input of a reload. Corosync reads the file, the key and `uidgid.d`, and
+/// looks up users and groups (`coroparse.c`, `totemconfig.c`).
+fn draw_input(rng: &mut Rng) -> Change {
+    match rng.u8(..3) {
+        0 => Change::Sections(rng.choice(SECTIONS).unwrap_or_default()),
+        1 => Change::User(rng.choice([None, Some(1001), Some(1002)]).flatten()),
+        _ => Change::Restore(rng.u32(10..=15) * 100),
+    }
+}
+
+/// A step of an administrator, while all nodes run.
+fn draw_life(rng: &mut Rng, now: &Situation, host: usize) -> Option<Step> {
+    let (nodes, token) = (now.conf.votes.len(), rng.u32(10..=15) * 100);
+    let counts_plainly = now.conf.options.is_empty() && now.conf.votes.iter().all(|it| *it == 1);
+    match rng.u8(..5) {
+        0 => Some(Step::ReturnOlder(host, token)),
+        1 => Some(Step::ReturnNewer(host, token)),
+        2 if counts_plainly && nodes > 2 => Some(Step::Remove { stops_first: rng.bool() }),
+        3 if counts_plainly && nodes < 5 => Some(Step::Add { starts_first: rng.bool() }),
+        4 => Some(Step::Set("totem.token", token)),
         _ => None,
     }
 }

@@ -63,7 +63,7 @@ pub(super) struct Site<'e> {
     lan: Lan,
     scratch: Scratch,
     engines: &'e Engines,
-    is_corosync: bool,
+    pub(super) is_corosync: bool,
 }
 
 impl<'e> Site<'e> {
@@ -94,7 +94,7 @@ impl<'e> Site<'e> {
 
     fn boot(&mut self, host: usize) -> Result<(), String> {
         let etc = self.etc(host);
-        fs::create_dir_all(&etc).map_err(text)?;
+        fs::create_dir_all(etc.join("uidgid.d")).map_err(text)?;
         let mut command = Command::new("unshare");
         command.args(["--mount", "--ipc", "sh", "-c", include_str!("host.sh"), "sh"]).arg(etc);
         command.arg(self.engines.root.clone().unwrap_or_default()).env("PATH", PATH);
@@ -124,6 +124,15 @@ impl<'e> Site<'e> {
     /// Writes a file in `/etc/corosync`.
     pub(super) fn write(&self, host: usize, name: &str, content: &[u8]) -> Result<(), String> {
         fs::write(self.etc(host).join(name), content).map_err(text)
+    }
+
+    /// The names in `/etc/corosync`.
+    pub(super) fn names(&self, host: usize) -> String {
+        let entries = fs::read_dir(self.etc(host)).into_iter().flatten().flatten();
+        let mut names: Vec<String> =
+            entries.map(|it| it.file_name().display().to_string()).collect();
+        names.sort();
+        names.join(" ")
     }
 
     /// The `corosync.conf` of a host.

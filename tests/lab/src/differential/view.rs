@@ -88,6 +88,19 @@ impl View {
         Ok(())
     }
 
+    /// Adds the keys of the map that show the configuration.
+    pub(super) fn add_map(&mut self, site: &Site<'_>, host: usize) -> Result<(), String> {
+        let output =
+            site.run(host, "corosync-cmapctl logging. nodelist. quorum. totem. uidgid.")?;
+        for (key, value) in output.stdout.lines().filter_map(|line| line.split_once(' ')) {
+            // Corosync loses the first key at a reload, and shows no default of the second one.
+            if !key.ends_with(".bindnetaddr") && key != "quorum.device.votes" {
+                self.set(key, value);
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn set(&mut self, name: &str, value: impl Into<String>) {
         self.0.insert(name.to_owned(), value.into());
     }

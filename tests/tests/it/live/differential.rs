@@ -76,6 +76,12 @@ fn quorum_options_combine_as_in_corosync() {
 }
 
 #[test]
+fn sections_can_be_nested() {
+    let monitor = "resources {\nsystem {\nmemory_used {\nrecovery: none\nmax: 80\n}\n}\n}\n";
+    assert_same_files(&[file("", "", 3, LINK0) + monitor]);
+}
+
+#[test]
 fn generated_files_differ_only_as_intended() {
     let Some(engines) = engines() else { return };
     in_parallel(1..=16, 2, |next| {
@@ -152,6 +158,47 @@ mod histories {
     fn nodes_restart_one_by_one_with_a_new_version_and_name() {
         let steps = vec![Step::Restart(Change::Token(1500)), Step::Restart(Change::Name("other"))];
         assert_history(Conf { version: 1, ..Conf::new(2, "") }, steps);
+    }
+
+    #[test]
+    fn nodes_return_with_older_and_newer_files() {
+        for version in [0, 5] {
+            let steps = vec![Step::ReturnOlder(1, 1200), Step::ReturnNewer(0, 1400)];
+            assert_history(Conf { version, ..Conf::new(3, "") }, steps);
+        }
+    }
+
+    #[test]
+    fn a_saved_file_with_a_lower_version_is_restored() {
+        let [up, down] = [Change::Token(1500), Change::Restore(1000)].map(|it| Step::Reload(0, it));
+        let steps = vec![up.clone(), down, Step::Stop(1), Step::Start(1), up];
+        assert_history(Conf { version: 5, ..Conf::new(3, "") }, steps);
+    }
+
+    #[test]
+    fn nodes_are_removed_and_added_in_the_orders_of_the_tools() {
+        let both = |it| [Step::Remove { stops_first: it }, Step::Add { starts_first: it }];
+        let steps = [false, true].into_iter().flat_map(both).collect();
+        assert_history(Conf { version: 5, ..Conf::new(4, "") }, steps);
+    }
+
+    #[test]
+    fn a_read_only_directory_permits_reloads_and_restarts() {
+        let debug = Change::Sections("logging {\ndebug: off\n}\n");
+        let steps = vec![Step::Reload(0, Change::Token(1200)), Step::Restart(debug)];
+        assert_history(Conf { is_read_only: true, ..Conf::new(3, "") }, steps);
+    }
+
+    #[test]
+    fn a_reload_reads_the_files_in_uidgid_d() {
+        let steps = [Some(1001), None].map(|user| Step::Reload(0, Change::User(user)));
+        assert_history(Conf::new(2, ""), steps.into());
+    }
+
+    #[test]
+    fn a_token_timeout_in_the_map_applies_until_the_next_reload() {
+        let steps = vec![Step::Set("totem.token", 2000), Step::Reload(0, Change::User(None))];
+        assert_history(Conf::new(2, ""), steps);
     }
 
     #[test]

@@ -1,0 +1,89 @@
+//! Steps with several commands of an administrator. `now` is the situation after the step.
+//!
+//! Corosync never replaces an older file. So its hosts get the newest one by hand, and `clusterd`
+//! must reach the same state without that.
+
+use super::super::plan::Situation;
+use super::Cluster;
+
+const RELOAD: &str = "corosync-cfgtool -R";
+
+impl Cluster<'_> {
+    pub(super) fn succeed(&self, host: usize, line: &str) -> Result<(), String> {
+        let ran = self.site.run(host, line)?;
+        if ran.code == Some(0) && ran.stderr.lines().all(|it| !it.contains("CS_ERR")) {
+            return Ok(());
+        }
+        Err(format!("{line}: {ran:?}\n{}", self.site.log(host, 15)))
+    }
+
+    /// Writes the file on these hosts, and reloads on the first one.
+    fn reload(&self, hosts: &[usize], now: &Situation) -> Result<(), String> {
+        hosts.iter().try_for_each(|host| self.write(*host, &now.conf))?;
+        hosts.first().map_or(Ok(()), |host| self.succeed(*host, RELOAD))
+    }
+
+    /// Waits until exactly these hosts are the members.
+    fn await_only(&self, hosts: &[usize], now: &Situation) -> Result<(), String> {
+        let then = Situation { running: hosts.iter().copied().collect(), ..now.clone() };
+        hosts.iter().try_for_each(|host| self.quorum(*host, &then).map(drop))
+    }
+
+    pub(super) fn set(&self, key: &str, value: u32, now: &Situation) -> Result<(), String> {
+        let line = format!("corosync-cmapctl -s {key} u32 {value}");
+        now.active().into_iter().try_for_each(|host| self.succeed(host, &line))
+    }
+
+    pub(super) fn return_older(&mut self, host: usize, now: &Situation) -> Result<(), String> {
+        let others = others(host, now);
+        self.site.stop(host)?;
+        self.await_only(&others, now)?;
+        self.reload(&others, now)?;
+        if self.site.is_corosync {
+            self.write(host, &now.conf)?;
+        }
+        self.start(host, &now.conf)
+    }
+
+    pub(super) fn return_newer(&mut self, host: usize, now: &Situation) -> Result<(), String> {
+        let others = others(host, now);
+        others.iter().try_for_each(|other| self.site.stop(*other))?;
+        self.await_only(&[host], now)?;
+        self.reload(&[host], now)?;
+        self.site.stop(host)?;
+        others.iter().try_for_each(|other| self.start(*other, &now.conf))?;
+        self.await_only(&others, now)?;
+        if self.site.is_corosync {
+            self.reload(&others, now)?;
+        }
+        self.start(host, &now.conf)
+    }
+
+    pub(super) fn remove(&mut self, stops_first: bool, now: &Situation) -> Result<(), String> {
+        let (host, others) = (now.conf.votes.len(), now.active());
+        if stops_first {
+            self.site.stop(host)?;
+            self.await_only(&others, now)?;
+        }
+        self.write(host, &now.conf)?;
+        self.reload(&others, now)?;
+        // Corosync has cut that node off, so the command may fail.
+        self.site.run(0, &format!("corosync-cfgtool -k {}", host + 1))?;
+        self.site.kill(host);
+        Ok(())
+    }
+
+    pub(super) fn add(&mut self, starts_first: bool, now: &Situation) -> Result<(), String> {
+        let host = now.conf.votes.len() - 1;
+        self.write(host, &now.conf)?;
+        if starts_first {
+            self.site.launch(host)?;
+        }
+        self.reload(&others(host, now), now)?;
+        if starts_first { self.started(host, &now.conf) } else { self.start(host, &now.conf) }
+    }
+}
+
+fn others(host: usize, now: &Situation) -> Vec<usize> {
+    now.active().into_iter().filter(|other| *other != host).collect()
+}
