@@ -10,7 +10,7 @@ use confdb::Severity;
 use confdb::cluster::ring::Key;
 use confdb::load::configuration;
 use confdb::load::corosync::{common_digest, is_corosync};
-use health::{Kind, Problem};
+use health::internal::{Code, CodedProblem};
 
 use super::{group_by, has_known_cause, names_of, short_list, usual_and_others};
 use crate::cluster::NAME;
@@ -27,17 +27,13 @@ const UNUSED: &str = "its corosync.conf differs from the configuration in use";
 const RELOAD: &str = "copy the right file to all nodes, then run corosync-cfgtool -R on one";
 
 /// The problem for `cluster status` if the daemon of this host does not use its `corosync.conf`.
-pub(in crate::cluster) fn unused_here(environment: &Environment) -> Option<Problem> {
+pub(in crate::cluster) fn unused_here(environment: &Environment) -> Option<CodedProblem> {
     let running = Connection::open(&environment.socket, NAME).ok()?.running().ok()?;
-    is_file_unused(environment, &running.text).then(|| Problem {
-        kind: Kind::OldConfiguration,
-        severity: health::Severity::Warning,
-        names: vec![hostname()],
-        what: "corosync.conf differs from the configuration in use".to_owned(),
-        why: "a reload is missing, was refused, or waits for a node to start or stop".to_owned(),
-        remedy: RELOAD.to_owned(),
-        since: None,
-    })
+    let what = "corosync.conf differs from the configuration in use";
+    let why = "a reload is missing, was refused, or waits for a node to start or stop";
+    let texts = [what, why, RELOAD].map(str::to_owned);
+    let problem = || CodedProblem::new(Code::FileUnused, vec![hostname()], texts);
+    is_file_unused(environment, &running.text).then(problem)
 }
 
 /// Checks keys and configurations.
