@@ -2,6 +2,9 @@
 //! the members may lose their quorum. `pvecm delnode` reloads before it stops the removed one.
 //!
 //! All members with that file remember it, and propose it again after each change of the nodes.
+//!
+//! A text that does both is refused: the start of the new node forces the change, although the
+//! removed node may only be cut off, and quorate with others by the old text.
 
 use confdb::cluster::nodes::ClusterNode;
 use confdb::load::corosync::common_digest;
@@ -40,9 +43,9 @@ impl Database {
         let names = |nodes: &[ClusterNode], word: &str| {
             nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(word)
         };
-        let event = if removed.iter().any(|it| it.id.get() == *node) {
+        let event = if added.is_empty() && removed.iter().any(|it| it.id.get() == *node) {
             format!("{} has stopped", names(&removed, " and "))
-        } else if quorum_check::is_about_votes(reason) && !added.is_empty() {
+        } else if quorum_check::is_about_votes(reason) && !added.is_empty() && removed.is_empty() {
             let names = names(&added, " or ");
             format!("{names} has started: before that, the running nodes would lose their quorum")
         } else {

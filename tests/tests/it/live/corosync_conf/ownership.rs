@@ -62,6 +62,18 @@ fn an_edit_survives_the_reload_of_another_one() {
     assert_eq!(cluster.reports_unused(1), [false; 2]);
 }
 
+/// Otherwise a partition with the new node could be quorate beside one with the replaced node.
+#[test]
+fn the_replacement_of_a_running_node_is_refused() {
+    let Some(mut cluster) = three(0) else { return };
+    cluster.lab.start_all();
+    let new = cluster.text(0).replace("node3", "node4").replace("nodeid: 3", "nodeid: 4");
+    let new = new.replace("168.10.13", "168.10.14").replace("168.11.13", "168.11.14");
+    (0..3).for_each(|host| cluster.edit(host, &new));
+    assert_eq!(cluster.tool(0, RELOAD).code, Some(7), "{}", cluster.lab.log(0));
+    assert_eq!(cluster.key(0, "nodelist.node.2.nodeid"), "nodelist.node.2.nodeid (u32) = 3");
+}
+
 #[test]
 fn a_lower_version_applies_only_if_all_members_have_it() {
     let Some(mut cluster) = three(5) else { return };
