@@ -24,7 +24,7 @@ use crate::options::Options;
 use crate::settings::Settings;
 use crate::stack::command::{Command, MapCommand, RequestId, VoteCommand, Wanted};
 use crate::stack::effect::{Found, KeyRefused, NotReloaded, Reply};
-use crate::stack::internal::set_outdated_file;
+use crate::stack::internal::{cluster_version, set_outdated_file};
 use crate::stack::map::Which;
 use crate::stack::reconfigure::Reconfiguration;
 
@@ -185,7 +185,7 @@ impl Shell {
             Some(_) if !self.stack.is_member() => self.stack.defer_to_cluster(now),
             Some(Step::Started) if self.stack.is_quorate() => {
                 self.corosync.step = Some(Step::Settled);
-                self.sources.reload.share();
+                self.sources.reload.share(cluster_version(&self.stack));
             }
             Some(Step::Deferred) => {
                 self.corosync.step = Some(Step::Settled);

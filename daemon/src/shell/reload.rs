@@ -86,8 +86,8 @@ enum Job {
         old: Option<Arc<[u8]>>,
     },
     Understand,
-    /// Store that the cluster shares the `corosync.conf` in use.
-    Share,
+    /// Store that the cluster shares the `corosync.conf` in use, as this version.
+    Share(u64),
     /// Evaluate the `corosync.conf` in use with this value of a key of `totem`.
     Override(RequestId, &'static str, u32),
 }
@@ -229,9 +229,9 @@ impl Reload {
         self.ask(Job::Understand);
     }
 
-    /// Starts to store that a quorate cluster uses the `corosync.conf` of this node.
-    pub fn share(&self) {
-        self.ask(Job::Share);
+    /// Starts to store that a quorate cluster uses the `corosync.conf` of this node as `version`.
+    pub fn share(&self, version: u64) {
+        self.ask(Job::Share(version));
     }
 
     /// Starts to evaluate the `corosync.conf` in use with another value of a key of `totem`.
@@ -324,7 +324,8 @@ impl Worker {
                 let name = self.file.path().display().to_string();
                 Some(Done::Fetched(request, read.map(|text| (name, text))))
             }
-            Job::Share => {
+            Job::Share(version) => {
+                self.newest.0 = version;
                 self.share().await;
                 None
             }
@@ -375,7 +376,7 @@ impl Worker {
             Job::Unstage(_)
             | Job::Activate { .. }
             | Job::Understand
-            | Job::Share
+            | Job::Share(_)
             | Job::Override(..) => None,
         }
     }
@@ -463,6 +464,8 @@ impl Worker {
     async fn activate(&mut self, text: Text, from: u64, old: Option<Arc<[u8]>>) -> Option<Done> {
         let (ticket, version) = (text.ticket, text.version);
         let first = old.is_none();
+        // The stack may have started with a revision of another cluster.
+        let from = if first && has_revision(from) { self.newest.0 } else { from };
         let old = old.unwrap_or_else(|| {
             let newest = (version, Arc::clone(&text.text));
             std::mem::replace(&mut self.newest, newest).1

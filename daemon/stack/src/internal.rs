@@ -19,3 +19,10 @@ pub const fn set_outdated_file(stack: &mut Stack, is_outdated: bool) {
 pub const fn config_version(stack: &Stack) -> u64 {
     stack.members.nodes.cluster().config_version
 }
+
+/// The version that the cluster uses. This node may have the same text with a later revision.
+#[must_use]
+pub fn cluster_version(stack: &Stack) -> u64 {
+    let database = &stack.members.database;
+    database.target().unwrap_or(database.edition()).version
+}

@@ -114,6 +114,25 @@ mod long {
     }
 
     #[test]
+    fn a_revision_of_a_former_cluster_does_not_make_a_file_newer() {
+        let Some(mut cluster) = three(0) else { return };
+        let lib = cluster.lab.home(2).dir().join("lib");
+        std::fs::create_dir_all(&lib).expect("the directory is ours");
+        std::fs::write(lib.join("corosync.version"), format!("0.6 {}\n", "0".repeat(64)))
+            .expect("the directory is ours");
+        (0..2).for_each(|host| cluster.lab.start(host, &[]));
+        cluster.lab.shows(&[0, 1], "quorum", |status| status.quorum.quorate);
+        cluster.lab.start(2, &[]);
+        cluster.stop(2);
+        cluster.lab.agree(&[0, 1]);
+        let new = changed(&cluster.text(0), 900);
+        cluster.edit(0, &new);
+        assert_eq!(cluster.output(0, RELOAD), RELOADED);
+        cluster.lab.start(2, &[]);
+        cluster.all_use(&new, 900);
+    }
+
+    #[test]
     fn a_reload_in_a_partition_without_quorum_stays_after_the_merge() {
         let Some(mut cluster) = three(5) else { return };
         cluster.lab.start_all();
