@@ -447,7 +447,7 @@ impl Worker {
             match fits(&running, &new.settings) {
                 Err(why) if new.settings.network == running.network => {
                     match own_file {
-                        Some(own_file) if own_file.update(&adopted) => {}
+                        Some(own_file) if own_file.update(&adopted).unwrap_or(false) => {}
                         Some(_) => return Err(why),
                         None => file.adopt(version, &text).map_err(|why| why.to_string())?,
                     }
@@ -479,7 +479,9 @@ impl Worker {
         }
         let (file, new, before) = (self.file.clone(), text.clone(), Arc::clone(&old));
         let own_file = self.own_file();
-        self.overrides.clear();
+        if first {
+            self.overrides.clear();
+        }
         let write = move || {
             let written = match own_file {
                 Some(own_file) => own_file.activate(&new, from, &before),

@@ -1,9 +1,10 @@
 //! The parts of the jobs on the configuration file that only a `corosync.conf` needs.
 //!
 //! The file belongs to the administrator. It is replaced only if it is [`Standing::Outdated`], and
-//! the node works without that.
+//! the node works without that on a read-only file system.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -94,13 +95,14 @@ impl OwnFile {
         own.map_or(Ok(()), |own| revision::store(&self.lib_dir, version, &own))
     }
 
-    /// Replaces an outdated file. Returns whether the file has the text.
-    pub(super) fn update(&self, Text { version, text, in_use, .. }: &Text) -> bool {
+    /// Replaces an outdated file, unless it is read-only. Returns whether the file has the text.
+    pub(super) fn update(&self, new: &Text) -> Result<bool, DiskError> {
+        let Text { version, text, in_use, .. } = new;
         let own = self.file.read().unwrap_or_default();
         let (path, name) = (self.file.path().display(), shown(*version));
         let why = match self.standing(&own, *version, text) {
-            Standing::Equal => return true,
-            Standing::Newer if *in_use => return false,
+            Standing::Equal => return Ok(true),
+            Standing::Newer if *in_use => return Ok(false),
             Standing::Newer | Standing::Diverged => "it has other changes".to_owned(),
             Standing::Outdated if config_version(&own) > config_version(text) => {
                 "it has a higher config_version".to_owned()
@@ -108,9 +110,14 @@ impl OwnFile {
             Standing::Outdated => match self.file.replace(*version, &own, text) {
                 Ok(()) => {
                     info!(target: "CMAN", "{path} has version {name} now");
-                    return true;
+                    return Ok(true);
                 }
-                Err(why) => why.to_string(),
+                Err(DiskError::Io { source, .. })
+                    if source.kind() == ErrorKind::ReadOnlyFilesystem =>
+                {
+                    source.to_string()
+                }
+                Err(why) => return Err(why),
             },
         };
         warn!(
@@ -118,7 +125,7 @@ impl OwnFile {
             "version {name} is in use, but {path} stays as it is: {why}; copy the right file to \
              all nodes, and reload"
         );
-        false
+        Ok(false)
     }
 
     /// Handles the switch from the text `old` with the version `from` to a new one.
@@ -128,7 +135,7 @@ impl OwnFile {
             self.record(from, old)?;
         }
         self.versions.keep(from, old)?;
-        self.update(new);
+        self.update(new)?;
         self.record(new.version, &new.text)?;
         self.versions.clean(new.version);
         Ok(())

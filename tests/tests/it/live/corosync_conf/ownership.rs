@@ -75,6 +75,20 @@ fn the_replacement_of_a_running_node_is_refused() {
 }
 
 #[test]
+fn a_failed_write_is_repeated() {
+    let Some(mut cluster) = three(5) else { return };
+    cluster.lab.start_all();
+    let obstacle = format!("{}.6.0.new", cluster.file(1).display());
+    std::fs::create_dir(&obstacle).expect("the directory is ours");
+    let new = changed(&cluster.text(0), 900);
+    cluster.edit(0, &new);
+    cluster.output(0, RELOAD);
+    cluster.lab.logged(1, "could not be written to the file");
+    std::fs::remove_dir(&obstacle).expect("the directory is ours");
+    cluster.all_use(&new, 900);
+}
+
+#[test]
 fn a_lower_version_applies_only_if_all_members_have_it() {
     let Some(mut cluster) = three(5) else { return };
     cluster.lab.start_all();
