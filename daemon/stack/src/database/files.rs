@@ -369,7 +369,9 @@ impl Database {
             Ok(_) => Summary::default(),
             Err(why) => {
                 outbox.report(Report::NotReloaded { why: why.to_string(), later: false });
-                Summary::default()
+                // An unusable file is a change that the reload must not ignore.
+                let digest = self.compares_files.then(|| Digest::of(&[]));
+                Summary { number: 0, digest, is_changed: self.compares_files }
             }
         };
         self.send_about_files(&FileMessage::Answer { survey, asker, file }, outbox);

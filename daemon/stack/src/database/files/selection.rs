@@ -3,8 +3,8 @@
 //! 1. If all members have the same file, it applies, whatever its `config_version`.
 //! 2. Otherwise the changed file with the highest number applies. Without a higher number than the
 //!    one in use, that must be the file of the node that has received the request.
-//! 3. The reload fails if another changed file with that number would be ignored, or if the file
-//!    of the requesting node is older than the text in use.
+//! 3. The reload fails if it would ignore another changed file with that number, or one with a
+//!    lower number than the text in use. It also fails if the requesting node has an older file.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -40,8 +40,9 @@ pub(super) fn select(
     if files.values().all(|file| file.digest == own.digest) {
         return Ok(me);
     }
-    let changed = || files.iter().filter(|(_, it)| it.is_changed && it.number >= used.number);
+    let changed = || files.iter().filter(|(_, it)| it.is_changed);
     let best = changed()
+        .filter(|(_, file)| file.number >= used.number)
         .filter(|(node, file)| **node == me || file.number > used.number)
         .max_by_key(|(node, file)| (file.number, **node == me, Reverse(**node)));
     let (node, best) = match best {
@@ -50,6 +51,7 @@ pub(super) fn select(
         None => return Err(Objection::Older),
     };
     let differs = |file: &Summary| file.digest.zip(best.digest).is_some_and(|(a, b)| a != b);
-    let ignored = changed().find(|(_, file)| file.number == best.number && differs(file));
+    let superseded = used.number..best.number;
+    let ignored = changed().find(|(_, file)| !superseded.contains(&file.number) && differs(file));
     ignored.map_or(Ok(node), |(node, _)| Err(Objection::Conflict(*node)))
 }

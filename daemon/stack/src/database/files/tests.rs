@@ -17,7 +17,7 @@ fn a_reload_selects_a_file_or_names_the_objection() {
     for (files, expected) in [
         ([used, used, used], Ok(1)),
         ([edit, used, outdated], Ok(1)),
-        ([used, outdated, lower], Ok(1)),
+        ([used, outdated, outdated], Ok(1)),
         ([lower, lower, lower], Ok(1)),
         ([outdated, outdated, outdated], Ok(1)),
         ([edit, higher, higher], Ok(2)),
@@ -27,6 +27,9 @@ fn a_reload_selects_a_file_or_names_the_objection() {
         ([lower, lower, of_old_release(0)], Err(Objection::Older)),
         ([outdated, used, used], Err(Objection::Older)),
         ([used, edit, edit], Err(Objection::Conflict(id(2)))),
+        ([used, lower, lower], Err(Objection::Conflict(id(2)))),
+        ([edit, used, lower], Err(Objection::Conflict(id(3)))),
+        ([higher, changed(0, 8), used], Err(Objection::Conflict(id(2)))),
         ([edit, edit, other], Err(Objection::Conflict(id(3)))),
         ([used, higher, changed(7, 5)], Err(Objection::Conflict(id(3)))),
     ] {

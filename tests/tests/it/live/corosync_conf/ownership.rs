@@ -99,7 +99,10 @@ fn a_lower_version_applies_only_if_all_members_have_it() {
     cluster.edit(0, &old);
     assert_eq!(cluster.tool(0, RELOAD).code, Some(7));
     cluster.lab.logged(0, "its corosync.conf is older than the one in use");
-    (1..3).for_each(|host| cluster.edit(host, &old));
+    assert_eq!(cluster.tool(1, RELOAD).code, Some(7), "the file of node 1 would be ignored");
+    cluster.edit(0, &new.replace("nodeid: 3", "nodeid: x"));
+    assert_eq!(cluster.tool(1, RELOAD).code, Some(7), "the file of node 1 is invalid");
+    (0..3).for_each(|host| cluster.edit(host, &old));
     assert_eq!(cluster.output(0, RELOAD), RELOADED);
     cluster.all_use(&old, 1000);
 }
