@@ -367,6 +367,7 @@ impl Shell {
     /// Executes all pending effects of the stack, sends the collected frames and sets the alarm.
     fn drain(&mut self, now: Instant) {
         self.rotate(now);
+        self.finish_unchanged_reload();
         self.follow_file(now);
         loop {
             let (ring, paths) = (self.execute(now), self.maintain_paths(now));

@@ -10,6 +10,8 @@
 //!
 //! **Writes to the map.** A timeout applies to this node until the next reload.
 
+use std::sync::Arc;
+
 use confdb::Value;
 use confdb::load::corosync::{Details, is_corosync};
 use confdb::replica::Ticket;
@@ -24,7 +26,7 @@ use crate::options::Options;
 use crate::settings::Settings;
 use crate::stack::command::{Command, MapCommand, RequestId, VoteCommand, Wanted};
 use crate::stack::effect::{Found, KeyRefused, NotReloaded, Reply};
-use crate::stack::internal::{cluster_version, set_outdated_file};
+use crate::stack::internal::{cluster_version, set_outdated_file, take_unchanged_reload};
 use crate::stack::map::Which;
 use crate::stack::reconfigure::Reconfiguration;
 
@@ -45,6 +47,8 @@ pub(super) struct Corosync {
     step: Option<Step>,
     /// Keys of the configuration in the map.
     keys: Vec<(String, Value)>,
+    /// The text in use, and its settings with the `uidgid.d` that the last reload has read.
+    read_for_reload: Option<(Arc<[u8]>, Box<Evaluation>)>,
     /// Votes that the members expected when the edited file was proposed.
     former_expected: Votes,
     /// The proposal whose key this node accepts already.
@@ -152,28 +156,44 @@ impl Shell {
         self.stack.command(now, request, command);
     }
 
-    /// Applies the timeouts and permissions from a new evaluation of `text`, if that is in use.
-    pub(super) fn apply_local_inputs(
+    /// Handles a new evaluation of `text`. That for a reload waits for the result of the reload.
+    pub(super) fn on_local_inputs(
         &mut self,
         request: Option<RequestId>,
-        text: &[u8],
+        text: Arc<[u8]>,
         new: Result<Box<Evaluation>, String>,
     ) {
-        let new = new.ok().filter(|_| self.stack.text() == text);
-        let is_applied = new.is_some_and(|new| {
-            let new = Reconfiguration { voting: None, ..new.settings.reconfiguration(0) };
-            let is_applied = new.shown.keys == self.corosync.keys
-                || self.stack.reconfigure(self.clock.now(), &new).is_ok();
-            if is_applied {
-                self.corosync.keys = new.shown.keys;
-            }
-            is_applied
-        });
-        if let Some(request) = request {
-            let expected = "a timeout that is valid in corosync.conf";
-            let refused = KeyRefused::BadValue { key: "totem".to_owned(), expected };
-            let result = if is_applied { Ok(Found::Done) } else { Err(refused) };
-            self.sources.ipc.reply(request, &Reply::Map(result));
+        let inputs = new.ok().map(|new| (text, new));
+        let Some(request) = request else {
+            self.corosync.read_for_reload = inputs;
+            return;
+        };
+        let is_applied = inputs.is_some_and(|(text, new)| self.apply_local_inputs(&text, &new));
+        let expected = "a timeout that is valid in corosync.conf";
+        let refused = KeyRefused::BadValue { key: "totem".to_owned(), expected };
+        let result = if is_applied { Ok(Found::Done) } else { Err(refused) };
+        self.sources.ipc.reply(request, &Reply::Map(result));
+    }
+
+    /// Applies the timeouts and permissions from an evaluation of `text`, if that is in use.
+    fn apply_local_inputs(&mut self, text: &[u8], new: &Evaluation) -> bool {
+        let new = Reconfiguration { voting: None, ..new.settings.reconfiguration(0) };
+        let is_applied = self.stack.text() == text
+            && (new.shown.keys == self.corosync.keys
+                || self.stack.reconfigure(self.clock.now(), &new).is_ok());
+        if is_applied {
+            self.corosync.keys = new.shown.keys;
+        }
+        is_applied
+    }
+
+    /// Applies the other inputs of a reload that has found all files unchanged.
+    pub(super) fn finish_unchanged_reload(&mut self) {
+        if take_unchanged_reload(&mut self.stack)
+            && let Some((text, new)) = self.corosync.read_for_reload.take()
+            && self.apply_local_inputs(&text, &new)
+        {
+            self.sources.reload.clear_timeouts();
         }
     }
 

@@ -57,8 +57,8 @@ pub enum Done {
         key: Option<ClusterKey>,
         is_outdated: bool,
     },
-    /// Settings from this `corosync.conf`, with the present `uidgid.d` and the keys that programs
-    /// have set. One of them may wait for the result.
+    /// Settings from this `corosync.conf`, with the present `uidgid.d`. With a request, they
+    /// include the keys that programs have set. Without one, they were read for a reload.
     Local(Option<RequestId>, Arc<[u8]>, Result<Box<Evaluation>, String>),
     /// Settings that this node would have with another text.
     Tried(RequestId, Result<Box<Evaluation>, String>),
@@ -90,6 +90,7 @@ enum Job {
     Share(u64),
     /// Evaluate the `corosync.conf` in use with this value of a key of `totem`.
     Override(RequestId, &'static str, u32),
+    ClearOverrides,
 }
 
 /// A text that this node may use later.
@@ -239,6 +240,11 @@ impl Reload {
         self.ask(Job::Override(request, key, value));
     }
 
+    /// Drops the values of [`Self::set_timeout`].
+    pub fn clear_timeouts(&self) {
+        self.ask(Job::ClearOverrides);
+    }
+
     /// Waits for the next result. Can be cancelled at any time without loss.
     pub async fn next(&mut self) -> Done {
         loop {
@@ -317,10 +323,10 @@ impl Worker {
         match job {
             Job::Fetch(request) => {
                 let file = self.file.clone();
-                let read = limited("read", move || file.read()).await;
-                if let Some(text) = read.as_ref().ok().filter(|_| has_revision(self.newest.0)) {
-                    self.read_local_inputs(text.clone()).await;
-                }
+                let read = match limited("read", move || file.read()).await {
+                    Ok(text) => self.read_local_inputs(text).await,
+                    Err(why) => Err(why),
+                };
                 let name = self.file.path().display().to_string();
                 Some(Done::Fetched(request, read.map(|text| (name, text))))
             }
@@ -330,6 +336,10 @@ impl Worker {
                 None
             }
             Job::Override(request, key, value) => Some(self.set(request, key, value).await),
+            Job::ClearOverrides => {
+                self.overrides.clear();
+                None
+            }
             Job::Try(request, text) => {
                 let check = self.check(text);
                 Some(Done::Tried(request, limited("check", check).await))
@@ -377,7 +387,8 @@ impl Worker {
             | Job::Activate { .. }
             | Job::Understand
             | Job::Share(_)
-            | Job::Override(..) => None,
+            | Job::Override(..)
+            | Job::ClearOverrides => None,
         }
     }
 

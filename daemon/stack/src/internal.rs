@@ -26,3 +26,9 @@ pub fn cluster_version(stack: &Stack) -> u64 {
     let database = &stack.members.database;
     database.target().unwrap_or(database.edition()).version
 }
+
+/// Whether a reload has found all files unchanged since the last call. The other inputs that this
+/// node has read for that reload apply then.
+pub fn take_unchanged_reload(stack: &mut Stack) -> bool {
+    stack.members.database.take_unchanged_reload()
+}

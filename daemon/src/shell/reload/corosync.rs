@@ -162,44 +162,46 @@ impl Worker {
     }
 
     /// Reads the other inputs of a reload, which may change while the file `own` does not: the key,
-    /// the files in `uidgid.d`, and the ids of the users.
-    pub(super) async fn read_local_inputs(&mut self, own: Vec<u8>) {
-        let (Some(file), (version, text)) = (self.own_file(), self.newest.clone()) else { return };
+    /// the files in `uidgid.d`, and the ids of the users. Returns `own`, and applies nothing.
+    pub(super) async fn read_local_inputs(&self, own: Vec<u8>) -> Result<Vec<u8>, String> {
+        let Some(file) = self.own_file() else { return Ok(own) };
         self.share().await;
-        let options = self.options.clone();
-        let read = move || {
-            let is_outdated = file.standing(&own, version, &text) == Standing::Outdated;
-            Ok(Done::FileRead { key: key(&own, &options), is_outdated })
+        let (options, (version, text)) = (self.options.clone(), self.newest.clone());
+        let read = move || Ok((file.standing(&own, version, &text), key(&own, &options), own));
+        let (standing, key, own) = limited("read", read).await?;
+        let is_outdated = standing == Standing::Outdated;
+        let used = Arc::clone(&self.newest.1);
+        let local = match limited("check", self.check(Arc::clone(&used))).await {
+            Err(why) if is_outdated || standing == Standing::Equal => return Err(why),
+            // A changed file may correct the error, and is checked when it is proposed.
+            local => local,
         };
-        let read = limited("read", read).await;
-        self.overrides.clear();
-        let local = self.evaluate_with(None, &self.overrides).await;
-        for done in [read.unwrap_or(Done::FileRead { key: None, is_outdated: false }), local] {
+        for done in [Done::FileRead { key, is_outdated }, Done::Local(None, used, local)] {
             // Fails only when the shell is gone.
             let _ = self.done.send(done).await;
         }
+        Ok(own)
     }
 
     /// Overrides a key of `totem` until the next reload, unless the value is invalid.
     pub(super) async fn set(&mut self, request: RequestId, key: &'static str, value: u32) -> Done {
         let mut overrides = self.overrides.clone();
         overrides.insert(key, value);
-        let done = self.evaluate_with(Some(request), &overrides).await;
-        if matches!(done, Done::Local(_, _, Ok(_))) {
+        let new = limited("check", self.check(self.text_with(&overrides))).await;
+        if new.is_ok() {
             self.overrides = overrides;
         }
-        done
+        Done::Local(Some(request), Arc::clone(&self.newest.1), new)
     }
 
-    async fn evaluate_with(&self, request: Option<RequestId>, keys: &BTreeMap<&str, u32>) -> Done {
-        let used = Arc::clone(&self.newest.1);
-        let text = decoded(&used).unwrap_or_default();
+    /// The text in use with these keys of `totem`.
+    fn text_with(&self, keys: &BTreeMap<&str, u32>) -> Arc<[u8]> {
+        let text = decoded(&self.newest.1).unwrap_or_default();
         let end = if text.contains('\n') { "\n" } else { "\r" };
         // Sections with one name are merged, and the last value of a key counts.
         let keys = keys.iter().map(|(key, value)| format!("{key}: {value}"));
         let lines: Vec<String> =
             [text, "totem {".to_owned()].into_iter().chain(keys).chain(["}".to_owned()]).collect();
-        let check = self.check(lines.join(end).into_bytes().into());
-        Done::Local(request, used, limited("check", check).await)
+        lines.join(end).into_bytes().into()
     }
 }

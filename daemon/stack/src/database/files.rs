@@ -87,6 +87,8 @@ pub(super) struct Files {
     check_postponed: bool,
     /// Whether the ring of the survey has ended.
     is_broken: bool,
+    /// Whether a reload has succeeded without another text, and the shell has not handled that.
+    is_unchanged: bool,
 }
 
 /// A request that waits for the answers of other nodes.
@@ -144,6 +146,11 @@ impl Database {
     /// Sets whether the file of this node is an unedited predecessor of the text in use.
     pub(crate) const fn set_outdated_file(&mut self, is_outdated: bool) {
         self.files.is_outdated = is_outdated;
+    }
+
+    /// Whether a reload has succeeded without another text since the last call.
+    pub(crate) fn take_unchanged_reload(&mut self) -> bool {
+        std::mem::take(&mut self.files.is_unchanged)
     }
 
     /// Stores the file of this node. Another file withdraws a postponed one.
@@ -220,7 +227,13 @@ impl Database {
         };
         match proposed {
             Ok(warnings) => self.pending = Some(PendingChange { author, warnings }),
-            Err(NotReloaded::Unchanged) => author.refuse(NotReloaded::Unchanged, outbox),
+            Err(NotReloaded::Unchanged) => {
+                self.files.is_unchanged = true;
+                if self.compares_files {
+                    self.send_about_files(&FileMessage::Unchanged, outbox);
+                }
+                author.refuse(NotReloaded::Unchanged, outbox);
+            }
             Err(why) => self.refuse(&author, why, outbox),
         }
     }
@@ -269,6 +282,7 @@ impl Database {
                     self.on_answer(from, survey, file, outbox);
                 }
                 FileMessage::Remember(digest) => self.remember(digest),
+                FileMessage::Unchanged => self.files.is_unchanged |= from != self.me,
                 FileMessage::Delegate { survey, node } if node == self.me => {
                     self.on_delegate(from, survey, outbox);
                 }

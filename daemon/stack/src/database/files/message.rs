@@ -2,15 +2,16 @@
 //!
 //! | bytes | content |
 //! |---|---|
-//! | 1 | kind: 1 query, 2 or 6 answer, 3 delegate, 4 it failed, 5 it is postponed, 7 remember |
-//! | 4 | number of the survey; kind 7: 0 |
-//! | 4 | kinds 1 and 7: 0; 3: id of the proposing node; others: id of the requesting node |
+//! | 1 | kind: 1 query, 2 or 6 answer, 3 delegate, 4 it failed, 5 it is postponed, 7 remember, |
+//! |   | 8 the files are unchanged |
+//! | 4 | number of the survey; kinds 7 and 8: 0 |
+//! | 4 | kinds 1, 7 and 8: 0; 3: id of the proposing node; others: id of the requesting node |
 //! | 4 | kind 6: `config_version`; kind 2: the same if it is higher than the one in use, else 0 |
 //! | 1 | kind 6: 1 if the file is changed |
 //! | 32 | kinds 6 and 7: digest of the file |
 //! | … | kinds 4 and 5: reason in UTF-8; empty if the survey must be repeated |
 //!
-//! Kinds 6 and 7 need [`totem::Features::FILE_DIGESTS`].
+//! Kinds 6 to 8 need [`totem::Features::FILE_DIGESTS`].
 
 use bytes::Bytes;
 use confdb::replica::Digest;
@@ -30,6 +31,7 @@ pub(super) enum FileMessage {
     Fail { survey: u32, asker: NodeId, why: String },
     Postpone { survey: u32, asker: NodeId, why: String },
     Remember(Digest),
+    Unchanged,
 }
 
 impl FileMessage {
@@ -43,12 +45,13 @@ impl FileMessage {
             Self::Fail { survey, asker, .. } => (4, *survey, asker.get()),
             Self::Postpone { survey, asker, .. } => (5, *survey, asker.get()),
             Self::Remember(_) => (7, 0, 0),
+            Self::Unchanged => (8, 0, 0),
         };
         let mut bytes = vec![kind];
         bytes.extend(survey.to_be_bytes());
         bytes.extend(node.to_be_bytes());
         match self {
-            Self::Query { .. } | Self::Delegate { .. } => {}
+            Self::Query { .. } | Self::Delegate { .. } | Self::Unchanged => {}
             Self::Answer { file, .. } => {
                 bytes.extend(file.number.to_be_bytes());
                 if let Some(digest) = file.digest {
@@ -89,7 +92,8 @@ impl FileMessage {
                 });
             }
             (7, None) => Self::Remember(digest(&mut reader)?),
-            (1..=7, _) => return Err(reader.bad("node", node)),
+            (8, None) => Self::Unchanged,
+            (1..=8, _) => return Err(reader.bad("node", node)),
             _ => return Err(reader.bad("kind", kind)),
         };
         reader.end().map(|()| message)

@@ -89,6 +89,32 @@ fn a_failed_write_is_repeated() {
 }
 
 #[test]
+fn a_refused_reload_changes_no_setting() {
+    let Some(mut cluster) = three(0) else { return };
+    cluster.lab.start_all();
+    let text = cluster.text(0);
+    let token = || cluster.key(0, "totem.token");
+    cluster.output(0, "corosync-cmapctl -s totem.token u32 2000");
+    cluster.edit(1, &text.replace("nodeid: 3", "nodeid: x"));
+    for host in 0..2 {
+        assert_eq!(cluster.tool(host, RELOAD).code, Some(7));
+    }
+    cluster.edit(1, &text);
+    // The daemon reads no file of this size.
+    let users = cluster.file(1).with_file_name("uidgid.d");
+    std::fs::create_dir(&users).expect("the directory is ours");
+    let large = vec![b'#'; confdb::replica::MAX_TEXT_LEN + 2];
+    std::fs::write(users.join("user"), large).expect("the directory is ours");
+    for host in 0..2 {
+        assert_eq!(cluster.tool(host, RELOAD).code, Some(7));
+    }
+    assert_eq!(token(), "totem.token (u32) = 2000");
+    std::fs::remove_dir_all(&users).expect("the directory is ours");
+    assert_eq!(cluster.output(0, RELOAD), RELOADED);
+    assert_eq!(token(), "totem.token (u32) = 1000");
+}
+
+#[test]
 fn a_lower_version_applies_only_if_all_members_have_it() {
     let Some(mut cluster) = three(5) else { return };
     cluster.lab.start_all();
