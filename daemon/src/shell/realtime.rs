@@ -10,6 +10,7 @@ use std::io;
 
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
 use rustix::mm::{MlockAllFlags, mlockall};
+use rustix::process::{getpriority_process, setpriority_process};
 use thread_priority::{
     NormalThreadSchedulePolicy, RealtimeThreadSchedulePolicy, ThreadPriority, ThreadSchedulePolicy,
     set_thread_priority_and_policy, thread_native_id,
@@ -34,12 +35,15 @@ pub fn enter() {
 
 /// Returns the calling thread to normal scheduling, which it may have inherited otherwise.
 pub fn leave() {
-    // Fails only if the thread has normal scheduling already.
+    let nice = getpriority_process(None).unwrap_or(0);
+    // This sets the policy, and then the lowest nice value if that is permitted. From any other
+    // value, the way back could need a permission.
     let _ = set_thread_priority_and_policy(
         thread_native_id(),
-        ThreadPriority::Min,
+        ThreadPriority::Max,
         ThreadSchedulePolicy::Normal(NormalThreadSchedulePolicy::Other),
     );
+    let _ = setpriority_process(None, nice);
 }
 
 fn lock_memory() -> Result<(), String> {
@@ -66,4 +70,19 @@ fn raise() -> Result<(), String> {
         }
         format!("priority not raised: {error:?}")
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_helper_thread_keeps_its_nice_value() {
+        let before = getpriority_process(None);
+        let helper = std::thread::spawn(|| {
+            leave();
+            getpriority_process(None)
+        });
+        assert_eq!(helper.join().expect("the thread does not panic"), before);
+    }
 }
