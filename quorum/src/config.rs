@@ -250,6 +250,12 @@ impl Config {
         self.two_node
     }
 
+    /// Whether a quorum device is configured.
+    #[must_use]
+    pub const fn has_device(&self) -> bool {
+        self.device.is_some()
+    }
+
     /// The rules that CMAN does not have.
     #[must_use]
     pub const fn rules(&self) -> &Rules {

@@ -6,7 +6,7 @@
 //! [guarded](confdb::replica::ProposalOptions::guarded) proposals the result holds until all
 //! members switch.
 
-use quorum::{Config, Quorum, Rivals, Verdict};
+use quorum::{Config, Quorum, Rivals, Verdict, Votes};
 use totem::NodeSet;
 
 /// How refusals by [`check`] begin. The node that has proposed the version recognizes them
@@ -47,7 +47,7 @@ pub(crate) fn check(
         ));
     }
     match rivals(quorum, new).filter(|_| !keeps) {
-        Some(rivals) => Err(splits(&verdict, rivals)),
+        Some(rivals) => Err(splits(quorum, new, &verdict, rivals)),
         None => Ok(()),
     }
 }
@@ -61,19 +61,24 @@ pub(crate) fn check_gain(quorum: &Quorum, new: &Config, keeps: bool) -> Result<(
     }
     let verdict = quorum.what_if_configured(new);
     match quorum.unseen_rivals().filter(|_| verdict.quorate) {
-        Some(rivals) => Err(splits(&verdict, rivals)),
+        Some(rivals) => Err(splits(quorum, quorum.config(), &verdict, rivals)),
         None => Ok(()),
     }
 }
 
+/// The reason for a refusal because of nodes that could be quorate under `config`.
 fn splits(
+    quorum: &Quorum,
+    config: &Config,
     Verdict { present, needed, .. }: &Verdict,
     Rivals { votes, needed: theirs }: Rivals,
 ) -> String {
+    let counts_device = config.has_device() && quorum.verdict().device == Votes::ZERO;
+    let device = if counts_device { ", with the votes of the quorum device" } else { "" };
     format!(
         "{SPLITS_QUORUM}: {present} votes are present here and {needed} would be needed, but nodes \
-         that are not members have {votes} and need {theirs}. If all of them are off for certain, \
-         {FORCE}"
+         that are not members have {votes} and need {theirs}{device}. If all of them are off for \
+         certain, {FORCE}"
     )
 }
 

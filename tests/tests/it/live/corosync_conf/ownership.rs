@@ -227,6 +227,18 @@ mod long {
     }
 
     #[test]
+    fn the_refusal_of_an_lms_witness_names_its_votes() {
+        let Some(mut cluster) = three(0) else { return };
+        cluster.lab.start_all();
+        cluster.stop(2);
+        cluster.lab.agree(&[0, 1]);
+        let device = "device {\nmodel: net\nnet {\nhost: 192.168.10.13\nalgorithm: lms\n}\n}";
+        cluster.edit(0, &cluster.text(0).replace("quorum {", &format!("quorum {{\n{device}")));
+        assert_eq!(cluster.tool(0, RELOAD).code, Some(7));
+        cluster.lab.logged(0, "have 3 and need 3, with the votes of the quorum device");
+    }
+
+    #[test]
     fn a_token_timeout_in_the_map_keeps_a_paused_node() {
         let Some(mut cluster) = three(0) else { return };
         cluster.lab.start_all();
