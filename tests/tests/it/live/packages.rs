@@ -299,6 +299,7 @@ fn packages_are_installed_upgraded_and_removed() {
 
 /// Removes the packages of the first host, and then their files.
 fn remove(hosts: &Machines) {
+    let _ = hosts.run_ok(0, "systemctl enable cluster-fence-watch.service");
     let _ = hosts.run_ok(0, "apt-get remove -qy clusterd");
     hosts.until(1, "cman_tool status | grep '^Nodes: 1'");
     let _ = hosts.run_ok(0, "! pidof clusterd && test -s /etc/cluster/key -a -s /etc/default/cman");
