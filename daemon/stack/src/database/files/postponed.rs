@@ -3,8 +3,10 @@
 //!
 //! All members with that file remember it, and propose it again after each change of the nodes.
 //!
-//! A text that does both is refused: the start of the new node forces the change, although the
-//! removed node may only be cut off, and quorate with others by the old text.
+//! Only quorate members postpone a text or propose it again, and they never force it: an absent
+//! node may only be cut off. The ordinary checks count the votes of new nodes on the ring.
+//!
+//! A text that adds a node and removes a running one is refused.
 
 use confdb::cluster::nodes::ClusterNode;
 use confdb::load::corosync::common_digest;
@@ -39,12 +41,16 @@ impl Database {
         outbox: &mut Outbox,
     ) -> Option<String> {
         let Outcome::Refused { node, reason } = outcome else { return None };
+        if !self.replica.state().quorate {
+            return None;
+        }
         let [added, removed] = self.added_and_removed(&text);
         let names = |nodes: &[ClusterNode], word: &str| {
             nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(word)
         };
         let event = if added.is_empty() && removed.iter().any(|it| it.id.get() == *node) {
-            format!("{} has stopped", names(&removed, " and "))
+            let names = names(&removed, " and ");
+            format!("{names} has stopped, if the other nodes keep their quorum")
         } else if quorum_check::is_about_votes(reason) && !added.is_empty() && removed.is_empty() {
             let names = names(&added, " or ");
             format!("{names} has started: before that, the running nodes would lose their quorum")
@@ -78,17 +84,15 @@ impl Database {
 
     /// Proposes the postponed text, unless a node that it removes is still a member.
     pub(super) fn resume_postponed(&mut self) {
-        if !self.files.check_postponed || !self.is_idle() {
+        if !self.files.check_postponed || !self.is_idle() || !self.replica.state().quorate {
             return;
         }
         self.files.check_postponed = false;
         let Some(text) = self.files.postponed.clone() else { return };
-        let [added, removed] = self.added_and_removed(&text);
-        // A new node that has started with the text brings the missing votes.
-        let force = !added.is_empty() && self.replica.is_in_use(Digest::of(&text));
+        let [_, removed] = self.added_and_removed(&text);
         if removed.is_empty() {
             // If it is refused, the log has the reason.
-            let _ = self.propose_file(&text, Wanted { force, ..Wanted::default() });
+            let _ = self.propose_file(&text, Wanted::default());
         }
     }
 }

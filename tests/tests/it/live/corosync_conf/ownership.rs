@@ -16,6 +16,24 @@ fn changed(text: &str, token: u32) -> String {
     text.replace("token: 1000", &format!("token: {token}")).replace("_version: 5", "_version: 6")
 }
 
+/// A file with only these nodes.
+fn with_nodes(text: &str, ids: &[u32]) -> String {
+    let (head, _) = text.split_once("nodelist {").expect("it has nodes");
+    let (_, tail) = text.split_once("quorum {").expect("it has this section");
+    let node = |id: &u32| {
+        let links = format!("ring0_addr: 192.168.10.1{id}\nring1_addr: 192.168.11.1{id}");
+        format!("node {{\n{links}\nname: node{id}\nnodeid: {id}\n}}\n")
+    };
+    let nodes: Vec<String> = ids.iter().map(node).collect();
+    format!("{head}nodelist {{\n{}}}\nquorum {{{tail}", nodes.concat())
+}
+
+/// Hosts with a file that has these nodes, and no `wait_for_all`.
+fn listing(ids: &[u32], hosts: usize) -> Option<Cluster> {
+    let text = PCS_THREE.replace("token: 5000", "token: 1000").replace("wait_for_all: 1", "");
+    Cluster::new(&with_nodes(&text, ids), hosts)
+}
+
 impl Cluster {
     /// Stops a node, once it has stored that the cluster shares a file with it.
     fn stop(&mut self, host: usize) {
@@ -88,6 +106,18 @@ fn a_failed_write_is_repeated() {
     cluster.all_use(&new, 900);
 }
 
+/// The three absent nodes could be quorate.
+#[test]
+fn members_without_quorum_do_not_wait_for_a_new_node() {
+    let Some(mut cluster) = listing(&[1, 2, 3, 4, 5], 2) else { return };
+    cluster.lab.start(0, &[]);
+    cluster.lab.start(1, &[]);
+    cluster.lab.agree(&[0, 1]);
+    cluster.edit(0, &with_nodes(&cluster.text(0), &[1, 2, 6]));
+    assert_eq!(cluster.tool(0, RELOAD).code, Some(7), "{}", cluster.lab.log(0));
+    cluster.lab.logged(0, "could make two parts of the cluster quorate");
+}
+
 #[test]
 fn a_refused_reload_changes_no_setting() {
     let Some(mut cluster) = three(0) else { return };
@@ -136,7 +166,7 @@ fn a_lower_version_applies_only_if_all_members_have_it() {
 mod long {
     use lab::old_release::former;
 
-    use super::{RELOAD, RELOADED, changed, three};
+    use super::{RELOAD, RELOADED, changed, listing, three, with_nodes};
 
     #[test]
     fn a_reload_stays_when_a_quorum_starts_with_the_older_file() {
@@ -224,6 +254,41 @@ mod long {
         cluster.stop(2);
         cluster.lab.shows(&[0, 1], "two votes", |status| status.quorum.expected == 2);
         assert_eq!(cluster.reports_unused(0), [false; 2]);
+    }
+
+    #[test]
+    fn an_addition_waits_until_enough_new_nodes_have_started() {
+        let Some(mut cluster) = listing(&[1], 3) else { return };
+        cluster.lab.start(0, &[]);
+        cluster.lab.shows(&[0], "quorum", |status| status.quorum.quorate);
+        let new = with_nodes(&cluster.text(0), &[1, 2, 3, 4]);
+        (0..3).for_each(|host| cluster.edit(host, &new));
+        assert_eq!(cluster.output(0, RELOAD), RELOADED);
+        cluster.lab.start(1, &[]);
+        cluster.lab.shows(&[0], "two", |it| it.synchronized && it.ring_members.len() == 2);
+        // This request waits for the attempt that the new ring has caused.
+        assert_eq!(cluster.output(0, RELOAD), RELOADED);
+        cluster.lab.shows(&[0], "one vote", |it| it.quorum.quorate && it.quorum.expected == 1);
+        cluster.lab.start(2, &[]);
+        cluster.lab.shows(&[0, 1, 2], "four", |it| it.quorum.quorate && it.quorum.expected == 4);
+    }
+
+    #[test]
+    fn a_removal_keeps_waiting_in_a_partition_without_quorum() {
+        let Some(mut cluster) = listing(&[1, 2, 3, 4, 5], 5) else { return };
+        cluster.lab.start_all();
+        cluster.edit(0, &with_nodes(&cluster.text(0), &[1, 2, 3]));
+        assert_eq!(cluster.output(0, RELOAD), RELOADED);
+        cluster.lab.plug(0, 1, false);
+        cluster.lab.cut(0);
+        cluster.lab.agree(&[0]);
+        // This job waits for the check of a proposed text.
+        cluster.output(0, "corosync-cmapctl -s totem.token u32 1100");
+        assert_eq!(cluster.key(0, "nodelist.node.4.nodeid"), "nodelist.node.4.nodeid (u32) = 5");
+        cluster.lab.heal(0);
+        cluster.lab.agree(&[0, 1, 2, 3, 4]);
+        (3..5).for_each(|host| cluster.stop(host));
+        cluster.lab.shows(&[0, 1, 2], "three votes", |status| status.quorum.expected == 3);
     }
 
     #[test]
