@@ -205,7 +205,7 @@ impl Shell {
             Some(_) if !self.stack.is_member() => self.stack.defer_to_cluster(now),
             Some(Step::Started) if self.stack.is_quorate() => {
                 self.corosync.step = Some(Step::Settled);
-                self.sources.reload.share(cluster_version(&self.stack));
+                self.sources.reload.share(cluster_version(&self.stack), self.stack.text().into());
             }
             Some(Step::Deferred) => {
                 self.corosync.step = Some(Step::Settled);

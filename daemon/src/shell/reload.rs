@@ -86,8 +86,8 @@ enum Job {
         old: Option<Arc<[u8]>>,
     },
     Understand,
-    /// Store that the cluster shares the `corosync.conf` in use, as this version.
-    Share(u64),
+    /// Store that the cluster shares this version and text of the `corosync.conf`.
+    Share(u64, Arc<[u8]>),
     /// Evaluate the `corosync.conf` in use with this value of a key of `totem`.
     Override(RequestId, &'static str, u32),
     ClearOverrides,
@@ -230,9 +230,9 @@ impl Reload {
         self.ask(Job::Understand);
     }
 
-    /// Starts to store that a quorate cluster uses the `corosync.conf` of this node as `version`.
-    pub fn share(&self, version: u64) {
-        self.ask(Job::Share(version));
+    /// Starts to store that a quorate cluster uses this `corosync.conf` as `version`.
+    pub fn share(&self, version: u64, text: Arc<[u8]>) {
+        self.ask(Job::Share(version, text));
     }
 
     /// Starts to evaluate the `corosync.conf` in use with another value of a key of `totem`.
@@ -330,9 +330,12 @@ impl Worker {
                 let name = self.file.path().display().to_string();
                 Some(Done::Fetched(request, read.map(|text| (name, text))))
             }
-            Job::Share(version) => {
-                self.newest.0 = version;
-                self.share().await;
+            Job::Share(version, text) => {
+                // Another text is stored by its activation, which follows.
+                if text == self.newest.1 {
+                    self.newest.0 = version;
+                    self.share().await;
+                }
                 None
             }
             Job::Override(request, key, value) => Some(self.set(request, key, value).await),
@@ -386,7 +389,7 @@ impl Worker {
             Job::Unstage(_)
             | Job::Activate { .. }
             | Job::Understand
-            | Job::Share(_)
+            | Job::Share(..)
             | Job::Override(..)
             | Job::ClearOverrides => None,
         }

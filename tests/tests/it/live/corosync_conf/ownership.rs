@@ -119,6 +119,19 @@ fn members_without_quorum_do_not_wait_for_a_new_node() {
 }
 
 #[test]
+fn a_reload_that_gives_the_first_quorum_replaces_the_other_files() {
+    let Some(mut cluster) = listing(&[1, 2, 3, 4], 2) else { return };
+    cluster.lab.start(0, &[]);
+    cluster.lab.start(1, &[]);
+    cluster.lab.agree(&[0, 1]);
+    let new = with_nodes(&cluster.text(0), &[1, 2, 3]);
+    cluster.edit(0, &new);
+    assert_eq!(cluster.output(0, RELOAD), RELOADED);
+    cluster.lab.shows(&[0, 1], "quorum", |status| status.quorum.quorate);
+    cluster.lab.written(1, cluster.file(1), |text| text == new);
+}
+
+#[test]
 fn a_refused_reload_changes_no_setting() {
     let Some(mut cluster) = three(0) else { return };
     cluster.lab.start_all();
