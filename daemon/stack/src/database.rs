@@ -89,7 +89,7 @@ pub(crate) struct Database {
     /// Whether they support [`Features::FILE_DIGESTS`].
     compares_files: bool,
     files: Files,
-    /// Whether the key file of a `corosync.conf` differs from the key in use.
+    /// Whether the last reload of a `corosync.conf` has found a new key on any member.
     has_new_key: bool,
     /// Version of the last file that the shell was asked to write.
     written: u64,

@@ -167,6 +167,7 @@ impl Database {
             number: read.map_or(0, |read| read.cluster.config_version),
             digest: Some(digest),
             is_changed: digest != common_digest(self.text()) && !self.files.is_outdated,
+            has_new_key: self.has_new_key,
         }
     }
 
@@ -213,6 +214,8 @@ impl Database {
         for node in self.replica.current().filter_map(NodeId::new) {
             answers.entry(node).or_default();
         }
+        // The members compare their keys only for a proposal.
+        self.has_new_key |= answers.values().any(|file| file.has_new_key);
         answers.insert(self.me, self.summary(&own));
         let proposed = match select(self.me, &answers, &self.summary(self.text())) {
             Ok(node) if node == self.me => self.propose_file(&own, wanted),
@@ -385,7 +388,7 @@ impl Database {
                 outbox.report(Report::NotReloaded { why: why.to_string(), later: false });
                 // An unusable file is a change that the reload must not ignore.
                 let digest = self.compares_files.then(|| Digest::of(&[]));
-                Summary { number: 0, digest, is_changed: self.compares_files }
+                Summary { digest, is_changed: self.compares_files, ..Summary::default() }
             }
         };
         self.send_about_files(&FileMessage::Answer { survey, asker, file }, outbox);

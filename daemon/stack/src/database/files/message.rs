@@ -7,7 +7,7 @@
 //! | 4 | number of the survey; kinds 7 and 8: 0 |
 //! | 4 | kinds 1, 7 and 8: 0; 3: id of the proposing node; others: id of the requesting node |
 //! | 4 | kind 6: `config_version`; kind 2: the same if it is higher than the one in use, else 0 |
-//! | 1 | kind 6: 1 if the file is changed |
+//! | 1 | kind 6: flags: 1 the file is changed, 2 its key is new |
 //! | 32 | kinds 6 and 7: digest of the file |
 //! | … | kinds 4 and 5: reason in UTF-8; empty if the survey must be repeated |
 //!
@@ -22,6 +22,10 @@ use crate::wire::{MessageError, Reader};
 
 /// Maximum length of a reason in bytes. Longer ones are truncated.
 const MAX_REASON_LEN: usize = 2 << 10;
+
+/// Flags of an answer.
+const CHANGED: u8 = 1;
+const NEW_KEY: u8 = 2;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum FileMessage {
@@ -55,7 +59,9 @@ impl FileMessage {
             Self::Answer { file, .. } => {
                 bytes.extend(file.number.to_be_bytes());
                 if let Some(digest) = file.digest {
-                    bytes.push(file.is_changed.into());
+                    let changed = if file.is_changed { CHANGED } else { 0 };
+                    let new_key = if file.has_new_key { NEW_KEY } else { 0 };
+                    bytes.push(changed | new_key);
                     bytes.extend(digest.bytes());
                 }
             }
@@ -75,11 +81,13 @@ impl FileMessage {
             (1, None) => Self::Query { survey },
             (2 | 6, Some(asker)) => {
                 let number = reader.u32()?;
-                let (is_changed, digest) = match kind {
-                    2 => (number > 0, None),
-                    _ => (reader.u8()? != 0, Some(digest(&mut reader)?)),
+                let (flags, digest) = match kind {
+                    2 => (if number > 0 { CHANGED } else { 0 }, None),
+                    _ => (reader.u8()?, Some(digest(&mut reader)?)),
                 };
-                Self::Answer { survey, asker, file: Summary { number, digest, is_changed } }
+                let (is_changed, has_new_key) = (flags & CHANGED != 0, flags & NEW_KEY != 0);
+                let file = Summary { number, digest, is_changed, has_new_key };
+                Self::Answer { survey, asker, file }
             }
             (3, Some(node)) => Self::Delegate { survey, node },
             (4 | 5, Some(asker)) => {

@@ -21,6 +21,8 @@ pub(super) struct Summary {
     pub(super) digest: Option<Digest>,
     /// Whether it is neither the text in use nor an unedited predecessor of that.
     pub(super) is_changed: bool,
+    /// Whether the key that it names differs from the key in use.
+    pub(super) has_new_key: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,11 +1,12 @@
 use super::*;
 
 fn changed(number: u32, content: u8) -> Summary {
-    Summary { number, digest: Some(Digest::from_bytes([content; 32])), is_changed: true }
+    let digest = Some(Digest::from_bytes([content; 32]));
+    Summary { number, digest, is_changed: true, has_new_key: false }
 }
 
 fn of_old_release(number: u32) -> Summary {
-    Summary { number, digest: None, is_changed: number > 0 }
+    Summary { number, digest: None, is_changed: number > 0, has_new_key: false }
 }
 
 #[test]
@@ -41,7 +42,9 @@ fn a_reload_selects_a_file_or_names_the_objection() {
 #[test]
 fn decoding_returns_the_encoded_message() {
     let node = NodeId::new(7).expect("positive");
+    let new_key = Summary { is_changed: false, has_new_key: true, ..changed(9, 1) };
     let messages = [
+        FileMessage::Answer { survey: 2, asker: node, file: new_key },
         FileMessage::Query { survey: 1 },
         FileMessage::Answer { survey: 2, asker: node, file: changed(9, 1) },
         FileMessage::Answer { survey: 2, asker: node, file: of_old_release(9) },

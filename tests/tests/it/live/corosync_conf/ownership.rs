@@ -132,6 +132,24 @@ fn a_reload_that_gives_the_first_quorum_replaces_the_other_files() {
 }
 
 #[test]
+fn a_reload_is_refused_if_only_other_members_have_a_new_key() {
+    let Some(mut cluster) = three(0) else { return };
+    let keys = [0, 1, 2].map(|host| format!("{}/key{host}", cluster.lab.scratch().display()));
+    let write = |host: usize, byte: u8| {
+        std::fs::write(&keys[host], [byte; 256]).expect("the directory is ours");
+    };
+    for (host, key) in keys.iter().enumerate() {
+        write(host, 7);
+        cluster.lab.start(host, &["--keyfile", key.as_str()]);
+    }
+    cluster.lab.shows(&[0, 1, 2], "all nodes", |it| it.quorum.quorate && it.releases.len() == 3);
+    (1..3).for_each(|host| write(host, 8));
+    assert_eq!(cluster.tool(0, RELOAD).code, Some(7), "{}", cluster.lab.log(0));
+    write(0, 8);
+    assert_eq!(cluster.output(0, RELOAD), RELOADED);
+}
+
+#[test]
 fn a_refused_reload_changes_no_setting() {
     let Some(mut cluster) = three(0) else { return };
     cluster.lab.start_all();
