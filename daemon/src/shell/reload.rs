@@ -429,10 +429,14 @@ impl Worker {
         let too_late = Arc::clone(&late);
         let check = move || {
             let mut evaluation = checked()?;
-            if let Some(it) = own_file.filter(|_| text.in_use) {
-                let own = it.file.read().unwrap_or_default();
-                evaluation.has_newer_file =
-                    it.standing(&own, text.version, &text.text) == Standing::Newer;
+            match own_file {
+                Some(it) if text.in_use => {
+                    let own = it.file.read().unwrap_or_default();
+                    evaluation.has_newer_file =
+                        it.standing(&own, text.version, &text.text) == Standing::Newer;
+                }
+                Some(it) => it.check_writable(&text).map_err(|why| why.to_string())?,
+                None => {}
             }
             if too_late.load(Ordering::Relaxed) {
                 return Err("it took too long".to_owned());

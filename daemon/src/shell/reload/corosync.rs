@@ -54,6 +54,10 @@ fn config_version(text: &[u8]) -> u32 {
     read(text).map_or(0, |read| read.cluster.config_version)
 }
 
+fn is_read_only(why: &DiskError) -> bool {
+    matches!(why, DiskError::Io { source, .. } if source.kind() == ErrorKind::ReadOnlyFilesystem)
+}
+
 /// How the file of this node relates to a text of the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Standing {
@@ -95,6 +99,16 @@ impl OwnFile {
         own.map_or(Ok(()), |own| revision::store(&self.lib_dir, version, &own))
     }
 
+    /// Writes a trial copy beside the file, unless that has the text already or is read-only.
+    pub(super) fn check_writable(&self, new: &Text) -> Result<(), DiskError> {
+        if self.file.read().is_ok_and(|own| common_digest(&own) == common_digest(&new.text)) {
+            return Ok(());
+        }
+        let written = self.file.stage(new.version, &new.text);
+        self.file.unstage(new.version);
+        written.or_else(|why| if is_read_only(&why) { Ok(()) } else { Err(why) })
+    }
+
     /// Replaces an outdated file, unless it is read-only. Returns whether the file has the text.
     pub(super) fn update(&self, new: &Text) -> Result<bool, DiskError> {
         let Text { version, text, in_use, .. } = new;
@@ -112,11 +126,7 @@ impl OwnFile {
                     info!(target: "CMAN", "{path} has version {name} now");
                     return Ok(true);
                 }
-                Err(DiskError::Io { source, .. })
-                    if source.kind() == ErrorKind::ReadOnlyFilesystem =>
-                {
-                    source.to_string()
-                }
+                Err(why) if is_read_only(&why) => why.to_string(),
                 Err(why) => return Err(why),
             },
         };

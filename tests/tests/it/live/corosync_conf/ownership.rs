@@ -93,16 +93,17 @@ fn the_replacement_of_a_running_node_is_refused() {
 }
 
 #[test]
-fn a_failed_write_is_repeated() {
+fn a_reload_is_refused_if_a_member_cannot_write_its_file() {
     let Some(mut cluster) = three(5) else { return };
     cluster.lab.start_all();
     let obstacle = format!("{}.6.0.new", cluster.file(1).display());
     std::fs::create_dir(&obstacle).expect("the directory is ours");
     let new = changed(&cluster.text(0), 900);
     cluster.edit(0, &new);
-    cluster.output(0, RELOAD);
-    cluster.lab.logged(1, "could not be written to the file");
+    assert_eq!(cluster.tool(0, RELOAD).code, Some(7), "{}", cluster.lab.log(0));
+    assert_eq!(cluster.key(0, "totem.token"), "totem.token (u32) = 1000");
     std::fs::remove_dir(&obstacle).expect("the directory is ours");
+    assert_eq!(cluster.output(0, RELOAD), RELOADED);
     cluster.all_use(&new, 900);
 }
 
@@ -320,6 +321,23 @@ mod long {
         cluster.lab.agree(&[0, 1, 2, 3, 4]);
         (3..5).for_each(|host| cluster.stop(host));
         cluster.lab.shows(&[0, 1, 2], "three votes", |status| status.quorum.expected == 3);
+    }
+
+    #[test]
+    fn a_failed_write_is_repeated() {
+        let Some(mut cluster) = three(5) else { return };
+        cluster.lab.start_all();
+        cluster.stop(1);
+        cluster.lab.agree(&[0, 2]);
+        let obstacle = format!("{}.6.0.new", cluster.file(1).display());
+        std::fs::create_dir(&obstacle).expect("the directory is ours");
+        let new = changed(&cluster.text(0), 900);
+        cluster.edit(0, &new);
+        cluster.output(0, RELOAD);
+        cluster.lab.start(1, &[]);
+        cluster.lab.logged(1, "could not be written to the file");
+        std::fs::remove_dir(&obstacle).expect("the directory is ours");
+        cluster.all_use(&new, 900);
     }
 
     #[test]
