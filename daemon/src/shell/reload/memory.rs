@@ -36,7 +36,7 @@ impl Reload {
                     }
                     Job::Try(request, text) => Done::Tried(request, checker.check(text).await),
                     Job::Stage(text) => Done::Staged(text.ticket, checker.check(text.text).await),
-                    Job::Unstage(_) | Job::Share(_) | Job::Override(..) | Job::ClearOverrides => {
+                    Job::Unstage(_) | Job::Share(..) | Job::Override(..) | Job::ClearOverrides => {
                         continue;
                     }
                     Job::Activate { text, .. } => {

@@ -340,6 +340,19 @@ mod long {
         cluster.all_use(&new, 900);
     }
 
+    /// The manual states this limit.
+    #[test]
+    fn beside_the_last_release_only_the_tools_report_the_edit_of_another_member() {
+        let (Some(mut cluster), Some(last)) = (three(0), former()) else { return };
+        cluster.lab.install(2, &last.programs);
+        cluster.lab.start_all();
+        let edited = changed(&cluster.text(1), 900);
+        cluster.edit(1, &edited);
+        assert_eq!(cluster.output(0, RELOAD), RELOADED);
+        assert_eq!(cluster.key(1, "totem.token"), "totem.token (u32) = 1000");
+        assert_eq!((cluster.text(1), cluster.reports_unused(1)), (edited, [true; 2]));
+    }
+
     #[test]
     fn the_refusal_of_an_lms_witness_names_its_votes() {
         let Some(mut cluster) = three(0) else { return };
