@@ -1,6 +1,7 @@
 //! Files that are not distributed even if the patterns include them: the state of the cluster
 //! itself, and files that identify a host.
 
+use std::fmt;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 
@@ -27,25 +28,40 @@ const KEYS: [&str; 4] = ["rsa", "dsa", "ecdsa", "ed25519"];
 /// The state of the running system. A pattern that begins below one of them is consent.
 const RUNTIME: [&str; 4] = ["/run", "/proc", "/sys", "/dev"];
 
-const IS_STATE: &str = "belongs to the cluster itself";
-const IS_HOST: &str = "belongs to this host: exclude it, or give the group host_files=\"yes\"";
+/// Why a path is not distributed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Reason {
+    /// Configuration or state of the cluster.
+    State,
+    /// Identity or runtime state of this host.
+    Host,
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::State => "belongs to the cluster itself",
+            Self::Host => "belongs to this host: exclude it, or give the group host_files=\"yes\"",
+        })
+    }
+}
 
 /// Local paths with the reason. Everything below them is protected too.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Protected(Vec<(Vec<u8>, &'static str)>);
+pub(crate) struct Protected(Vec<(Vec<u8>, Reason)>);
 
 impl Protected {
     /// The paths within `tree`. `state` has further paths of the cluster, and `host_files` is the
     /// consent to distribute the files of a host.
     pub(crate) fn new(tree: &Tree, state: &[PathBuf], host_files: bool) -> Self {
-        let mut all: Vec<(PathBuf, &str)> = state.iter().map(|it| (it.clone(), IS_STATE)).collect();
-        all.extend(STATE.split_whitespace().map(|it| (it.into(), IS_STATE)));
+        let mut all: Vec<_> = state.iter().map(|it| (it.clone(), Reason::State)).collect();
+        all.extend(STATE.split_whitespace().map(|it| (it.into(), Reason::State)));
         if !host_files {
             let keys = KEYS.iter().flat_map(|kind| {
                 ["", ".pub", "-cert.pub"].map(|end| format!("/etc/ssh/ssh_host_{kind}_key{end}"))
             });
             let paths = IDENTITY.split_whitespace().chain(RUNTIME).map(str::to_owned).chain(keys);
-            all.extend(paths.map(|it| (it.into(), IS_HOST)));
+            all.extend(paths.map(|it| (it.into(), Reason::Host)));
         }
         let mut found = Vec::new();
         for root in tree.roots() {
@@ -54,7 +70,7 @@ impl Protected {
             for (path, why) in &all {
                 let named = resolve_parent(path.as_os_str().as_encoded_bytes());
                 let is_runtime = RUNTIME.iter().any(|it| path == Path::new(it));
-                let target = path.canonicalize().ok().filter(|_| *why == IS_STATE);
+                let target = path.canonicalize().ok().filter(|_| *why == Reason::State);
                 for path in [named].into_iter().chain(target.map(bytes)) {
                     if is_below(&path, &real_root) {
                         found.push(([root, &path[real_root.len()..]].concat(), *why));
@@ -70,7 +86,7 @@ impl Protected {
     }
 
     /// Why a local path is not distributed, if it is not.
-    pub(crate) fn reason(&self, path: &[u8]) -> Option<&'static str> {
+    pub(crate) fn reason(&self, path: &[u8]) -> Option<Reason> {
         let found = self.0.iter().find(|(protected, _)| is_below(path, protected));
         found.map(|(_, why)| *why).filter(|_| !planted!(OwnState))
     }
@@ -110,11 +126,11 @@ mod tests {
     fn host_files_need_consent_and_the_state_is_never_distributed() {
         let (plain, consent) = (protected("/*", &[], false), protected("/*", &[], true));
         for path in ["/etc/hostname", "/etc/ssh/ssh_host_ed25519_key", "/run/lock/x", "/proc"] {
-            assert_eq!(plain.reason(path.as_bytes()), Some(IS_HOST), "{path}");
+            assert_eq!(plain.reason(path.as_bytes()), Some(Reason::Host), "{path}");
             assert_eq!(consent.reason(path.as_bytes()), None, "{path}");
         }
         for path in ["/etc/cluster/cluster.conf", "/var/lib/cluster/ringid", "/run/cluster"] {
-            assert_eq!(consent.reason(path.as_bytes()), Some(IS_STATE), "{path}");
+            assert_eq!(consent.reason(path.as_bytes()), Some(Reason::State), "{path}");
         }
         assert_eq!(plain.reason(b"/etc/hosts"), None);
         assert_eq!(protected("/run/app", &[], false).reason(b"/run/app/x"), None);

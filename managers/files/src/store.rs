@@ -12,6 +12,7 @@
 
 mod commit;
 mod compare;
+mod hold;
 mod journal;
 mod prepare;
 mod stage;

@@ -98,7 +98,7 @@ enum Query {
     Leftovers(Empty),
 }
 
-/// The reply of a node to a request that it does not support.
+/// The reply of a node to a request that it does not support. The text is part of the protocol.
 const UNSUPPORTED: &str = "the node has an older release";
 
 #[derive(Clone, PartialEq, Eq, Message)]

@@ -345,7 +345,7 @@ impl Member {
             if !is_unchanged && !entries.iter().any(|it| is_named(scope, files, &it.path)) {
                 let unknown =
                     store.scan().reason(&common).map(|why| format!("cannot be read: {why}"));
-                let protected = scope.protected.reason(file).map(str::to_owned);
+                let protected = scope.protected.reason(file).map(|why| why.to_string());
                 let pending =
                     store.base().kept.get(&common).map(|_| "is not installed here yet".to_owned());
                 let absent = scope.includes(file).then(|| "does not exist".to_owned());
@@ -359,7 +359,7 @@ impl Member {
         let protected =
             store.found().protected.iter().filter(|it| is_named(scope, &request.files, it));
         plan.left_out = protected
-            .filter_map(|it| Some((display(it), scope.protected.reason(it)?.to_owned())))
+            .filter_map(|it| Some((display(it), scope.protected.reason(it)?.to_string())))
             .collect();
         plan
     }

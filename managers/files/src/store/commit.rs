@@ -11,8 +11,8 @@ use common::planted;
 use rustix::fs::{Mode, RenameFlags, fchmod};
 use rustix::io::Errno;
 
+use super::hold::Hold;
 use super::journal::{Action, BEGUN, Journal, PREPARED, Step};
-use super::prepare::WAS_EDITED;
 use super::state::Exceptions;
 use super::{CHANGED, Changed, INDEX, Store};
 use crate::disk::{self, Unsynced};
@@ -211,7 +211,7 @@ impl Store {
 }
 
 fn edited() -> io::Error {
-    io::Error::other(WAS_EDITED)
+    io::Error::other(Hold::Edited.to_string())
 }
 
 impl Installer<'_> {

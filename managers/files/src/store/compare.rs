@@ -8,7 +8,8 @@ use std::sync::Arc;
 use common::planted;
 use confdb::cluster::files::Conflicts;
 
-use super::prepare::{HAS_CHANGED, Update, WAS_EDITED};
+use super::hold::Hold;
+use super::prepare::Update;
 use super::{Mode, Refusal, Store};
 use crate::accounts::Accounts;
 use crate::entry::{Entry, Kind};
@@ -46,7 +47,7 @@ pub(super) struct Compared {
     /// Files to replace, create or remove.
     pub(super) steps: Vec<Arc<Entry>>,
     /// Files that stay, with the reason.
-    pub(super) held: BTreeMap<Vec<u8>, String>,
+    pub(super) held: BTreeMap<Vec<u8>, Hold>,
 }
 
 struct Comparison<'a> {
@@ -57,7 +58,7 @@ struct Comparison<'a> {
     agreed: &'a Manifest,
     /// The files of this host after the steps so far.
     future: Manifest,
-    held: BTreeMap<Vec<u8>, String>,
+    held: BTreeMap<Vec<u8>, Hold>,
     conflicts: BTreeSet<Vec<u8>>,
     /// Files that keep the version from being installed, with the reason.
     failures: BTreeMap<Vec<u8>, String>,
@@ -83,12 +84,13 @@ impl Store {
             if !update.is_own {
                 comparison.add_links(link);
             } else if !comparison.decide(&agreed.version_shared(&link.content)) {
-                comparison.hold(&link.path, HAS_CHANGED);
+                comparison.hold(&link.path, Hold::Changed);
             }
         }
         if update.is_own {
-            let changed = comparison.held.into_iter().filter(|(_, why)| why == HAS_CHANGED);
-            let changed: BTreeMap<_, _> = changed.collect();
+            let changed = comparison.held.into_iter().filter(|(_, why)| *why == Hold::Changed);
+            let changed: BTreeMap<_, _> =
+                changed.map(|(path, why)| (path, why.to_string())).collect();
             let none = Compared { steps: Vec::new(), held: BTreeMap::new() };
             return if changed.is_empty() { Ok(none) } else { Err(Refusal::unavailable(changed)) };
         }
@@ -134,20 +136,20 @@ impl Comparison<'_> {
             if !entry.is_missing() && !is_protected && !mode.keeps_obstacles() {
                 self.failures.insert(path.to_vec(), format!("{} {why}", store.display(path)));
             }
-            return self.hold(path, why);
+            return self.hold(path, Hold::Obstacle(why.to_owned()));
         }
         let unknown = store.scan.reason(path);
         let present = self.future.version_shared(path);
         if unknown.is_none() && self.accounts.is_same(&present, entry) {
             return true;
         } else if self.update.is_own {
-            return self.hold(path, HAS_CHANGED);
+            return self.hold(path, Hold::Changed);
         } else if let Some(why) = unknown {
             if !mode.keeps_obstacles() {
                 let why = format!("{} cannot be read: {why}", store.display(path));
                 self.failures.insert(path.to_vec(), why);
             }
-            return self.hold(path, why);
+            return self.hold(path, Hold::Obstacle(why.to_owned()));
         }
         let is_replaced = matches!(mode, Mode::Replace | Mode::Adopt)
             || self.accounts.is_same(&present, &store.base().origin(path))
@@ -158,18 +160,19 @@ impl Comparison<'_> {
         } else if mode == Mode::Refuse {
             self.conflicts.insert(path.to_vec());
         }
-        self.hold(path, WAS_EDITED)
+        self.hold(path, Hold::Edited)
     }
 
     /// Leaves a file as it is. Returns `false`.
-    fn hold(&mut self, path: &[u8], why: &str) -> bool {
+    fn hold(&mut self, path: &[u8], why: Hold) -> bool {
         self.future.set_shared(&self.store.scan.manifest.version_shared(path));
-        self.held.entry(path.to_vec()).or_insert_with(|| why.to_owned());
+        self.held.entry(path.to_vec()).or_insert(why);
         false
     }
 
     fn hold_for(&mut self, path: &[u8], obstacle: &[u8]) -> bool {
-        self.hold(path, &format!("{} was changed on this node", self.store.display(obstacle)))
+        let why = format!("{} was changed on this node", self.store.display(obstacle));
+        self.hold(path, Hold::Obstacle(why))
     }
 
     /// All names of a file change together.

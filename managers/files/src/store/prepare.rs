@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::compare::Contest;
+use super::hold::Hold;
 use super::journal::{Head, Held, Journal, PREPARED};
 use super::stage::{Stage, Staging};
 use super::{Source, Store};
@@ -16,11 +17,6 @@ use crate::manifest::{Format, Manifest};
 
 /// Maximum number of files in each list of a refusal.
 const MAX_CONFLICTS: usize = 100;
-
-/// Why a content is not available, if a program writes to the file all the time.
-pub(super) const HAS_CHANGED: &str = "it has changed while it was being copied";
-
-pub(super) const WAS_EDITED: &str = "it was edited on this node";
 
 /// A new version, as its differences to the installed one.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -180,10 +176,15 @@ impl Store {
         let written = stage.plan(compared.steps, source, &mut head).and_then(|()| {
             stage.write(source, &head)?;
             let (steps, held, mut unsynced) = stage.finish();
-            let is_contested = |path: &Vec<u8>| update.contested.contains(path);
-            let held = held.into_iter();
-            let held =
-                held.map(|(path, why)| Held { is_contested: is_contested(&path), path, why });
+            let blocked = held.iter().filter(|(path, why)| {
+                **why != Hold::Edited && self.scope.includes(&self.scope.local(path))
+            });
+            let obstacles: BTreeMap<_, _> =
+                blocked.map(|(path, why)| (path.clone(), why.to_string())).collect();
+            let held = held.into_iter().map(|(path, why)| {
+                let is_contested = update.contested.contains(&path);
+                Held { path, why: why.to_string(), is_contested }
+            });
             let (held, facts) = (held.collect(), update.facts.clone());
             let (head, entries) = (head.clone(), update.entries.clone());
             let journal = Journal { head, entries, steps, held, facts, has_begun: false };
@@ -191,16 +192,13 @@ impl Store {
             // Before other nodes learn that everything is here.
             unsynced.sync()?;
             journal.write(&self.directory.join(PREPARED))?;
-            Ok(journal)
+            Ok((journal, obstacles))
         });
-        let journal = written.inspect_err(|_| {
+        let (journal, obstacles) = written.inspect_err(|_| {
             // A scan or the next start removes the rest.
             let _ = crate::disk::remove(&self.directory.join(PREPARED))
                 .and_then(|()| self.clean(&head));
         })?;
-        let obstacles = journal.held.iter().filter(|held| held.why != WAS_EDITED);
-        let obstacles = obstacles.filter(|held| self.scope.includes(&self.scope.local(&held.path)));
-        let obstacles = obstacles.map(|held| (held.path.clone(), held.why.clone())).collect();
         self.journal = Some(journal);
         Ok(obstacles)
     }

@@ -10,8 +10,9 @@ use std::sync::Arc;
 
 use common::planted;
 
+use super::hold::Hold;
 use super::journal::{Action, Head, Step, open_staging, remove_staging};
-use super::prepare::{HAS_CHANGED, Update};
+use super::prepare::Update;
 use super::{FetchError, Refusal, Source, Store};
 use crate::accounts::{Accounts, parse_list, renumbering};
 use crate::disk::Unsynced;
@@ -47,7 +48,7 @@ pub(super) struct Stage<'a> {
     agreed: &'a Manifest,
     accounts: Accounts,
     steps: Vec<Step>,
-    held: BTreeMap<Vec<u8>, String>,
+    held: BTreeMap<Vec<u8>, Hold>,
     unavailable: BTreeMap<Vec<u8>, String>,
     /// Index of the anchor and its mount, for directories that exist and stay, and for those that
     /// steps create. By local path.
@@ -61,7 +62,7 @@ impl<'a> Stage<'a> {
         store: &'a Store,
         update: &'a Update,
         agreed: &'a Manifest,
-        held: BTreeMap<Vec<u8>, String>,
+        held: BTreeMap<Vec<u8>, Hold>,
     ) -> Self {
         let (steps, unavailable, anchors, staging, unsynced) = Default::default();
         let accounts = store.accounts();
@@ -79,8 +80,9 @@ impl<'a> Stage<'a> {
         }
     }
 
-    pub(super) fn finish(mut self) -> (Vec<Step>, BTreeMap<Vec<u8>, String>, Unsynced) {
-        self.held.append(&mut self.unavailable);
+    pub(super) fn finish(mut self) -> (Vec<Step>, BTreeMap<Vec<u8>, Hold>, Unsynced) {
+        let unavailable = std::mem::take(&mut self.unavailable).into_iter();
+        self.held.extend(unavailable.map(|(path, why)| (path, Hold::Obstacle(why))));
         self.steps.retain(|step| !self.held.contains_key(&step.entry.path));
         (self.steps, self.held, self.unsynced)
     }
@@ -92,7 +94,7 @@ impl<'a> Stage<'a> {
                 self.unavailable.insert(path.to_vec(), why);
             }
             Failure::Obstacle(why) if self.update.mode.keeps_obstacles() => {
-                self.held.insert(path.to_vec(), why);
+                self.held.insert(path.to_vec(), Hold::Obstacle(why));
             }
             Failure::Obstacle(why) => {
                 let why = format!("{}: {why}", self.store.display(path));
@@ -449,7 +451,7 @@ pub(crate) fn fetch(
     for failures in 1.. {
         let fetched = source.fetch(entry, old, file).and_then(|()| {
             let is_right = metadata::digest(file, entry.size)? == entry.content;
-            if is_right { Ok(()) } else { Err(FetchError::Changed(HAS_CHANGED.to_owned())) }
+            if is_right { Ok(()) } else { Err(FetchError::Changed(Hold::Changed.to_string())) }
         });
         match fetched {
             Ok(()) => break,

@@ -93,8 +93,33 @@ pub struct Peer {
     prefetched: VecDeque<(Vec<u8>, Vec<u8>)>,
 }
 
-fn lost(why: &io::Error) -> FetchError {
-    FetchError::Failed(format!("the connection has failed: {why}"))
+/// Why a request has failed.
+enum RequestError {
+    /// The node has an older release, which lacks this request.
+    Unsupported,
+    Other(FetchError),
+}
+
+impl RequestError {
+    /// Converts the error of a reply. Released nodes send only its text.
+    fn decode(text: String) -> Self {
+        if text == UNSUPPORTED { Self::Unsupported } else { Self::Other(FetchError::Changed(text)) }
+    }
+
+    fn into_text(self) -> String {
+        self.into_fetch_error().into_text()
+    }
+
+    fn into_fetch_error(self) -> FetchError {
+        match self {
+            Self::Unsupported => FetchError::Changed(UNSUPPORTED.to_owned()),
+            Self::Other(why) => why,
+        }
+    }
+}
+
+fn lost(why: &io::Error) -> RequestError {
+    RequestError::Other(FetchError::Failed(format!("the connection has failed: {why}")))
 }
 
 impl Peer {
@@ -128,7 +153,8 @@ impl Peer {
     /// # Errors
     /// The change has ended, or the connection.
     pub fn change(&mut self, id: &str) -> Result<Vec<Entry>, String> {
-        self.entries(Query::Change(id.to_owned()), |entry| entry).map(|(entries, _)| entries)
+        let result = self.entries(Query::Change(id.to_owned()), |entry| entry);
+        result.map(|(entries, _)| entries).map_err(RequestError::into_text)
     }
 
     /// Like [`Peer::change`]. `share` may replace each entry by one that is in memory already.
@@ -137,7 +163,7 @@ impl Peer {
         id: &str,
         share: impl Fn(Entry) -> Arc<Entry>,
     ) -> Result<(Vec<Arc<Entry>>, Details), String> {
-        self.entries(Query::Change(id.to_owned()), share)
+        self.entries(Query::Change(id.to_owned()), share).map_err(RequestError::into_text)
     }
 
     /// All entries of the installed version.
@@ -153,7 +179,8 @@ impl Peer {
         digest: &str,
         share: impl Fn(Entry) -> T,
     ) -> Result<Vec<T>, String> {
-        self.entries(Query::Installed(digest.to_owned()), share).map(|(entries, _)| entries)
+        let result = self.entries(Query::Installed(digest.to_owned()), share);
+        result.map(|(entries, _)| entries).map_err(RequestError::into_text)
     }
 
     /// Files that were edited on the node.
@@ -183,14 +210,15 @@ impl Peer {
             found.unreadable.extend(reply.unreadable);
             Ok(())
         });
-        result.map(|()| found).map_err(FetchError::into_text)
+        result.map(|()| found).map_err(RequestError::into_text)
     }
 
     /// The paths of the node's edits that are leftovers. A node of an older release has none.
     pub(crate) fn leftovers(&mut self) -> Result<BTreeSet<Vec<u8>>, String> {
         match self.entries(Query::Leftovers(Empty {}), |entry| entry.path) {
-            Err(why) if why == UNSUPPORTED => Ok(BTreeSet::new()),
-            result => result.map(|(paths, _)| paths.into_iter().collect()),
+            Ok((paths, _)) => Ok(paths.into_iter().collect()),
+            Err(RequestError::Unsupported) => Ok(BTreeSet::new()),
+            Err(RequestError::Other(why)) => Err(why.into_text()),
         }
     }
 
@@ -199,8 +227,8 @@ impl Peer {
     pub(crate) fn scan(&mut self, paths: &[Vec<u8>]) -> Result<(), String> {
         let paths = Some(Paths { paths: paths.to_vec() }).filter(|it| it.encoded_len() < MAX_PART);
         match self.request(Query::Scan(paths.unwrap_or_default()), |_| Ok(())) {
-            Err(FetchError::Changed(why)) if why == UNSUPPORTED => Ok(()),
-            result => result.map_err(FetchError::into_text),
+            Ok(()) | Err(RequestError::Unsupported) => Ok(()),
+            Err(RequestError::Other(why)) => Err(why.into_text()),
         }
     }
 
@@ -212,8 +240,9 @@ impl Peer {
             Ok(())
         });
         match result {
-            Err(FetchError::Changed(why)) if why == UNSUPPORTED => Ok(None),
-            result => result.map(|()| Some(lineage)).map_err(FetchError::into_text),
+            Ok(()) => Ok(Some(lineage)),
+            Err(RequestError::Unsupported) => Ok(None),
+            Err(RequestError::Other(why)) => Err(why.into_text()),
         }
     }
 
@@ -225,7 +254,7 @@ impl Peer {
             details = reply.details.or(details.take());
             Ok(())
         });
-        match result {
+        match result.map_err(RequestError::into_fetch_error) {
             Ok(()) => Ok(details.map(|it| (it.record, items))),
             Err(FetchError::Changed(_)) => Ok(None),
             Err(FetchError::Failed(why)) => Err(why),
@@ -256,14 +285,14 @@ impl Peer {
         &mut self,
         query: Query,
         convert: impl Fn(Entry) -> T,
-    ) -> Result<(Vec<T>, Details), String> {
+    ) -> Result<(Vec<T>, Details), RequestError> {
         let (mut entries, mut details) = (Vec::new(), None);
         let result = self.request(query, |reply| {
             entries.extend(reply.entries.into_iter().map(&convert));
             details = reply.details.or(details.take());
             Ok(())
         });
-        result.map(|()| (entries, details.unwrap_or_default())).map_err(FetchError::into_text)
+        result.map(|()| (entries, details.unwrap_or_default()))
     }
 
     /// Sends a request, and passes every message of the reply to `take`.
@@ -271,25 +300,28 @@ impl Peer {
         &mut self,
         query: Query,
         take: impl FnMut(Reply) -> io::Result<()>,
-    ) -> Result<(), FetchError> {
+    ) -> Result<(), RequestError> {
         let request = Request { group: self.group.clone(), query: Some(query) };
         self.link.send(&[request]).map_err(|why| lost(&why))?;
         self.replies(take)
     }
 
     /// Reads the whole reply, also after an error of `take`, so that the next one can follow.
-    fn replies(&mut self, mut take: impl FnMut(Reply) -> io::Result<()>) -> Result<(), FetchError> {
+    fn replies(
+        &mut self,
+        mut take: impl FnMut(Reply) -> io::Result<()>,
+    ) -> Result<(), RequestError> {
         let mut taken = Ok(());
         loop {
             let reply = self.link.receive().map_err(|why| lost(&why))?;
             if !reply.error.is_empty() {
-                return Err(FetchError::Changed(reply.error));
+                return Err(RequestError::decode(reply.error));
             }
             let is_last = reply.is_last;
             self.received += u64::try_from(reply.data.len()).unwrap_or_default();
             taken = taken.and_then(|()| take(reply));
             if is_last {
-                return Ok(taken?);
+                return taken.map_err(|why| RequestError::Other(why.into()));
             }
         }
     }
@@ -298,6 +330,7 @@ impl Peer {
         self.request(query, |reply| {
             if reply.data.is_empty() { Ok(()) } else { target.write_all(&decompress(&reply.data)?) }
         })
+        .map_err(RequestError::into_fetch_error)
     }
 
     fn blocks(&mut self, path: &[u8]) -> Result<Vec<Block>, FetchError> {
@@ -305,7 +338,8 @@ impl Peer {
         self.request(Query::Blocks(path.to_vec()), |reply| {
             blocks.extend(reply.blocks);
             Ok(())
-        })?;
+        })
+        .map_err(RequestError::into_fetch_error)?;
         Ok(blocks)
     }
 
@@ -399,7 +433,7 @@ impl Source for Peer {
                 }
                 Ok(())
             });
-            match received {
+            match received.map_err(RequestError::into_fetch_error) {
                 Ok(()) => self.prefetched.push_back((entry.path.clone(), content)),
                 Err(FetchError::Changed(_)) => {}
                 Err(FetchError::Failed(_)) => return,
@@ -410,8 +444,8 @@ impl Source for Peer {
     fn directory(&mut self, path: &[u8]) -> Result<Option<Entry>, FetchError> {
         match self.entries(Query::Directory(path.to_vec()), |entry| entry) {
             Ok((mut entries, _)) => Ok(entries.pop()),
-            Err(why) if why == UNSUPPORTED => Ok(None),
-            Err(why) => Err(FetchError::Changed(why)),
+            Err(RequestError::Unsupported) => Ok(None),
+            Err(RequestError::Other(why)) => Err(FetchError::Changed(why.into_text())),
         }
     }
 }

@@ -8,9 +8,11 @@ use confdb::cluster::files::{Group, Pattern};
 use host::internal::channel::Token;
 
 use super::client::Peer;
+use super::export::{Export, direct};
 use super::server::{Offer, Offers, start};
 use crate::entry::{Entry, Kind};
 use crate::index::Index;
+use crate::lineage::Stamp;
 use crate::manifest::Manifest;
 use crate::rules::Rules;
 use crate::scan::scan;
@@ -80,6 +82,15 @@ fn nobody_gets_files_outside_of_the_group_or_without_the_secret() {
     let stranger = Report { token: Token::random().unwrap().to_string(), ..report };
     assert!(Peer::connect(&stranger, "web").and_then(|mut peer| peer.edits()).is_err());
     fs::remove_dir_all(&directory).unwrap();
+}
+
+#[test]
+fn a_request_that_a_node_does_not_support_is_no_error() {
+    assert_eq!(super::UNSUPPORTED, "the node has an older release", "released nodes send this");
+    // An export without a lineage replies like an older release.
+    let mut peer = direct::connect(Export::default());
+    assert!(peer.lineage(Stamp::default()).unwrap().is_none());
+    assert_eq!(peer.installed("other").unwrap_err(), "the node has another version");
 }
 
 #[test]
