@@ -1,5 +1,6 @@
 //! Items for the other crates of this workspace. Any release may change them.
 
+#[cfg(feature = "channel")]
 pub mod channel;
 pub mod file;
 pub mod process;

@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{fs, io};
 
+use host::internal::file::{DEFAULT, replace, replace_with, with_suffix};
+
 /// File name of the shared object in the build directory.
 pub const BUILT: &str = "libcluster_abi.so";
 
@@ -64,9 +66,12 @@ const TO_BUILD: [(&str, &str); 15] = [
 /// Errors of the file system.
 pub fn install(object: &Path, directory: &Path, to_build: bool) -> io::Result<()> {
     fs::create_dir_all(directory)?;
-    place(&directory.join(OBJECT), |beside| fs::copy(object, beside).map(drop))?;
+    place(&directory.join(OBJECT), |beside| {
+        fs::copy(object, beside)?;
+        fs::File::open(beside)?.sync_all()
+    })?;
     for (library, file) in LIBRARIES.into_iter().zip(FILES) {
-        place(&directory.join(library), |beside| fs::write(beside, file))?;
+        replace(&directory.join(library), DEFAULT, file)?;
         if to_build {
             let name = library.split_inclusive(".so").next().unwrap_or(library);
             place(&directory.join(name), |beside| std::os::unix::fs::symlink(library, beside))?;
@@ -122,13 +127,5 @@ pub fn built() -> io::Result<PathBuf> {
 
 /// Creates a file under a temporary name, and renames it.
 fn place(path: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
-    let mut beside = path.as_os_str().to_owned();
-    beside.push(".new");
-    let beside = PathBuf::from(beside);
-    match fs::remove_file(&beside) {
-        Err(why) if why.kind() != io::ErrorKind::NotFound => return Err(why),
-        Ok(()) | Err(_) => {}
-    }
-    make(&beside)?;
-    fs::rename(&beside, path)
+    replace_with(path, &with_suffix(path, ".new"), make)
 }

@@ -8,13 +8,12 @@
 //! cluster, and takes over the current list from the others.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::Duration;
 
+use host::internal::file::{replace_with, write_new};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tracing::{error, warn};
@@ -118,12 +117,8 @@ impl VotersFile {
         }
         let (path, new) = (self.dir.join(FILE), self.dir.join(FILE).with_extension("new"));
         let replace = || {
-            let mut file =
-                File::options().write(true).create(true).truncate(true).mode(PRIVATE).open(&new)?;
-            file.write_all(&Content { version, voters, checksum: None }.encode()?)?;
-            file.sync_all()?;
-            std::fs::rename(&new, &path)?;
-            File::open(&self.dir)?.sync_all()
+            let content = Content { version, voters, checksum: None }.encode()?;
+            replace_with(&path, &new, |new| write_new(new, PRIVATE, &content))
         };
         replace().map_err(|why| Error::Io(format!("cannot write {}: {why}", path.display())))?;
         *stored = version;

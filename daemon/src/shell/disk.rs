@@ -15,7 +15,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rustix::fs::{CWD, RenameFlags, renameat_with};
+use host::internal::file::{DEFAULT, PRIVATE, exchange};
 use thiserror::Error;
 use totem::seal::epoch;
 use totem::{NodeId, RingSeq};
@@ -180,23 +180,15 @@ fn read(path: &Path, max: u64) -> Result<Option<u64>, DiskError> {
 /// Replaces the number in a file atomically: after a crash the file contains the old number or the
 /// new one.
 fn replace(path: &Path, number: u64, format: Format) -> Result<(), DiskError> {
-    let new = path.with_extension("new");
-    overwrite(&new, number, format).map_err(fail("write", &new))?;
-    // Some file systems do not support the exchange, and the first write has no file to exchange.
-    if renameat_with(CWD, &new, CWD, path, RenameFlags::EXCHANGE).is_err() {
-        fs::rename(&new, path).map_err(fail("rename to", path))?;
-        // Prepare the second file for the next write, which otherwise needs free space.
-        let _ = overwrite(&new, number, format);
-    }
-    let dir = path.parent().unwrap_or(Path::new("."));
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(fail("sync directory", dir))
+    exchange(path, &path.with_extension("new"), |spare| overwrite(spare, number, format))
+        .map_err(fail("write", path))
 }
 
 /// Overwrites a file in place, so that its blocks on the disk are used again.
 fn overwrite(path: &Path, number: u64, format: Format) -> io::Result<()> {
     let (text, mode) = match format {
-        Format::Plain => (format!("{number}\n"), 0o666),
-        Format::Checked => (format!("{number} {}\n", !number), 0o600),
+        Format::Plain => (format!("{number}\n"), DEFAULT),
+        Format::Checked => (format!("{number} {}\n", !number), PRIVATE),
     };
     let mut file =
         OpenOptions::new().write(true).create(true).truncate(false).mode(mode).open(path)?;

@@ -5,13 +5,16 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{CWD, FlockOperation, RenameFlags, flock, renameat_with};
 
 /// Mode of a file that only its owner can open.
 pub const PRIVATE: u32 = 0o600;
 
 /// Mode of a file that every user can read.
 pub const PUBLIC: u32 = 0o644;
+
+/// Mode of a file whose permissions only the umask limits.
+pub const DEFAULT: u32 = 0o666;
 
 /// Opens or creates a file for `flock(2)`, and keeps its content. The file is private, because
 /// every user who can open it can also lock it.
@@ -47,11 +50,17 @@ pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 /// # Errors
 /// The directory is not writable, or the disk is full.
 pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
-    replace_with(path, &with_suffix(path, ".new"), |new| {
-        let mut file = File::options().write(true).create_new(true).mode(mode).open(new)?;
-        file.write_all(content)?;
-        file.sync_all()
-    })
+    replace_with(path, &with_suffix(path, ".new"), |new| write_new(new, mode, content))
+}
+
+/// Creates a file that does not exist yet, and syncs its content. The umask applies to `mode`.
+///
+/// # Errors
+/// As for [`replace`], or the file exists.
+pub fn write_new(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
+    let mut file = File::options().write(true).create_new(true).mode(mode).open(path)?;
+    file.write_all(content)?;
+    file.sync_all()
 }
 
 /// Like [`replace`], for a file or link that `create` makes and syncs at the path `temporary`.
@@ -63,15 +72,66 @@ pub fn replace_with(
     temporary: &Path,
     create: impl FnOnce(&Path) -> io::Result<()>,
 ) -> io::Result<()> {
+    create_temporary(temporary, |new| create(new).and_then(|()| fs::rename(new, path)))?;
+    sync_directory_of(path)
+}
+
+/// The first half of [`replace_with`]. The file `staged` survives a crash, until [`commit`] renames
+/// it or the caller removes it.
+///
+/// # Errors
+/// As for [`replace_with`].
+pub fn stage(staged: &Path, create: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+    create_temporary(staged, create)?;
+    sync_directory_of(staged)
+}
+
+/// Replaces `path` by a file in the same directory that [`stage`] has made.
+///
+/// # Errors
+/// The staged file is missing, or the directory is not writable.
+pub fn commit(path: &Path, staged: &Path) -> io::Result<()> {
+    fs::rename(staged, path)?;
+    sync_directory_of(path)
+}
+
+/// Like [`replace_with`], also on a full disk. The file `spare` gets the old content and stays, so
+/// that the next call finds its blocks. `overwrite` writes in place, and syncs.
+///
+/// # Errors
+/// The directory is not writable, or `overwrite` fails.
+pub fn exchange(
+    path: &Path,
+    spare: &Path,
+    overwrite: impl Fn(&Path) -> io::Result<()>,
+) -> io::Result<()> {
+    overwrite(spare)?;
+    // Some file systems do not support the exchange, and the first write has no file to exchange.
+    if renameat_with(CWD, spare, CWD, path, RenameFlags::EXCHANGE).is_err() {
+        fs::rename(spare, path)?;
+        // Without a spare file, the next write needs free space.
+        let _ = overwrite(spare);
+    }
+    sync_directory_of(path)
+}
+
+/// Makes the names in the directory of a file durable.
+///
+/// # Errors
+/// The directory cannot be read, or the disk fails.
+pub fn sync_directory_of(path: &Path) -> io::Result<()> {
+    let directory = path.parent().filter(|it| !it.as_os_str().is_empty());
+    File::open(directory.unwrap_or(Path::new(".")))?.sync_all()
+}
+
+/// Calls `create` with a path that is free, and removes the file after an error.
+fn create_temporary(path: &Path, create: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     // An interrupted replacement leaves the file behind.
-    match fs::remove_file(temporary) {
+    match fs::remove_file(path) {
         Err(why) if why.kind() != ErrorKind::NotFound => return Err(why),
         Ok(()) | Err(_) => {}
     }
-    let replaced = create(temporary).and_then(|()| fs::rename(temporary, path));
-    replaced.inspect_err(|_| drop(fs::remove_file(temporary)))?;
-    let directory = path.parent().filter(|it| !it.as_os_str().is_empty());
-    File::open(directory.unwrap_or(Path::new(".")))?.sync_all()
+    create(path).inspect_err(|_| drop(fs::remove_file(path)))
 }
 
 #[cfg(test)]
@@ -108,5 +168,18 @@ mod tests {
         let fail = |new: &Path| fs::write(new, "half").and(Err(ErrorKind::StorageFull.into()));
         assert!(replace_with(&path, &new, fail).is_err());
         assert_eq!((fs::read(&path).unwrap(), new.exists()), (b"old".to_vec(), false));
+    }
+
+    #[test]
+    fn a_staged_file_replaces_the_old_one_only_at_the_commit() {
+        let directory = tempfile::tempdir().unwrap();
+        let [path, staged] = ["file", "file.7"].map(|name| directory.path().join(name));
+        fs::write(&path, "old").unwrap();
+        for content in [b"one", b"two"] {
+            stage(&staged, |new| write_new(new, PRIVATE, content)).unwrap();
+        }
+        assert_eq!(fs::read(&path).unwrap(), b"old");
+        commit(&path, &staged).unwrap();
+        assert_eq!((fs::read(&path).unwrap(), staged.exists()), (b"two".to_vec(), false));
     }
 }

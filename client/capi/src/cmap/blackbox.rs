@@ -4,11 +4,11 @@
 //! The file is a ring buffer of libqb in native byte order: a header of five words, and chunks with
 //! one log record each.
 
-use std::fs;
 use std::io;
 use std::path::Path;
 
 use client::{HistoryEvent, LinkEvent};
+use host::internal::file::{DEFAULT, replace_with, write_new};
 
 use crate::error::Cs;
 use crate::session::Session;
@@ -47,9 +47,9 @@ fn dump(session: &Session) -> Result<(), Cs> {
     records.sort_by_key(|(at, _)| *at);
     // Corosync leaves a link to its last file here, which must not be overwritten.
     let new = Path::new(FILE).with_extension(std::process::id().to_string());
-    let written = fs::write(&new, encode(&records)).and_then(|()| fs::rename(&new, FILE));
+    let content = encode(&records);
+    let written = replace_with(Path::new(FILE), &new, |new| write_new(new, DEFAULT, &content));
     written.map_err(|why| {
-        let _ = fs::remove_file(&new);
         if why.kind() == io::ErrorKind::PermissionDenied { Cs::Access } else { Cs::Library }
     })
 }

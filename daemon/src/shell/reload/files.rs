@@ -29,7 +29,7 @@ use confdb::edit::own_file::{self, Separated};
 use confdb::replica::edition::MAX_ACCEPTED;
 use confdb::replica::version::{has_revision, name, number, parse, rank};
 use confdb::replica::{Digest, Edition, MAX_TEXT_LEN};
-
+use host::internal::file::{PRIVATE, commit, replace_with, stage, sync_directory_of};
 use rustix::fs::{Access, access};
 
 use crate::options::{Loader, Options};
@@ -51,9 +51,6 @@ pub(in crate::shell) struct ConfigFile {
     /// Whether only the owner can read the file, because its source requires a login.
     private: bool,
 }
-
-/// The mode of a private file.
-const PRIVATE: u32 = 0o600;
 
 impl ConfigFile {
     /// The file with this name. If the name is a symbolic link, its target is replaced.
@@ -139,9 +136,7 @@ impl ConfigFile {
         }
         for (path, text) in [(&path, part), (&self.path, conf)] {
             let new = path.with_extension("conf.new");
-            self.write(&new, &text)?;
-            fs::rename(&new, path).map_err(fail("rename to", path))?;
-            self.sync_dir()?;
+            replace_with(path, &new, |new| self.write(new, &text)).map_err(fail("write", path))?;
         }
         Ok(())
     }
@@ -149,44 +144,43 @@ impl ConfigFile {
     /// Writes a text beside the one in use, with the same mode and owner. The text is on stable
     /// storage on return.
     pub(super) fn stage(&self, version: u64, text: &[u8]) -> Result<(), DiskError> {
-        self.write(&self.new_name(version), text)?;
-        self.sync_dir()
+        let new = self.new_name(version);
+        stage(&new, |new| self.write(new, text)).map_err(fail("create", &new))
     }
 
     /// Replaces the content `old` of the file. Does nothing if it has been edited in the meantime.
     pub(super) fn replace(&self, version: u64, old: &[u8], text: &[u8]) -> Result<(), DiskError> {
         let replaced = self.stage(version, text).and_then(|()| {
             if bounded(&self.path).is_ok_and(|now| now == old) {
-                let new = self.new_name(version);
-                fs::rename(new, &self.path).map_err(fail("rename to", &self.path))?;
+                commit(&self.path, &self.new_name(version)).map_err(fail("replace", &self.path))?;
             }
-            self.sync_dir()
+            Ok(())
         });
         self.unstage(version);
         replaced
     }
 
     /// Writes a file with the mode and owner of the one in use.
-    fn write(&self, new: &Path, text: &[u8]) -> Result<(), DiskError> {
-        let mut file = self.create(new).map_err(fail("create", new))?;
+    fn write(&self, new: &Path, text: &[u8]) -> io::Result<()> {
+        let mut file = self.create(new)?;
         if self.private {
-            let mode = fs::Permissions::from_mode(PRIVATE);
-            file.set_permissions(mode).map_err(fail("set the mode of", new))?;
+            file.set_permissions(fs::Permissions::from_mode(PRIVATE))?;
         } else if let Ok(old) = self.path.metadata() {
-            file.set_permissions(old.permissions()).map_err(fail("set the mode of", new))?;
-            let now = file.metadata().map_err(fail("look at", new))?;
+            file.set_permissions(old.permissions())?;
+            let now = file.metadata()?;
             if (now.uid(), now.gid()) != (old.uid(), old.gid()) {
-                fchown(&file, Some(old.uid()), Some(old.gid()))
-                    .map_err(fail("set the owner of", new))?;
+                fchown(&file, Some(old.uid()), Some(old.gid())).map_err(|why| {
+                    io::Error::new(why.kind(), format!("cannot set its owner: {why}"))
+                })?;
             }
         }
-        file.write_all(text).map_err(fail("write", new))?;
-        file.sync_all().map_err(fail("sync", new))
+        file.write_all(text)?;
+        file.sync_all()
     }
 
     fn create(&self, path: &Path) -> io::Result<File> {
         let mut how = OpenOptions::new();
-        how.write(true).create(true).truncate(true);
+        how.write(true).create_new(true);
         // A user who opens the file before it gets its final mode could read it later.
         if self.private || self.path.exists() {
             how.mode(PRIVATE);
@@ -212,14 +206,14 @@ impl ConfigFile {
         self.keep(from, old)?;
         if self.in_use().is_ok_and(|now| now == text) {
             self.unstage(version);
+            sync_directory_of(&self.path).map_err(fail("sync directory", self.dir()))?;
         } else {
             let new = self.new_name(version);
             if !bounded(&new).is_ok_and(|staged| staged == text) {
                 self.stage(version, text)?;
             }
-            fs::rename(&new, &self.path).map_err(fail("rename to", &self.path))?;
+            commit(&self.path, &new).map_err(fail("replace", &self.path))?;
         }
-        self.sync_dir()?;
         self.clean(version);
         self.separate()
     }
@@ -238,7 +232,7 @@ impl ConfigFile {
         }
         self.stage(version, text)?;
         let new = self.new_name(version);
-        fs::rename(&new, &old).map_err(fail("keep the old configuration as", &old))
+        commit(&old, &new).map_err(fail("keep the old configuration as", &old))
     }
 
     /// Returns the texts that this node may have accepted before it was stopped: the newest
@@ -334,11 +328,6 @@ impl ConfigFile {
     fn dir(&self) -> &Path {
         let parent = self.path.parent().filter(|dir| !dir.as_os_str().is_empty());
         parent.unwrap_or(Path::new("."))
-    }
-
-    fn sync_dir(&self) -> Result<(), DiskError> {
-        let dir = self.dir();
-        File::open(dir).and_then(|dir| dir.sync_all()).map_err(fail("sync directory", dir))
     }
 }
 
