@@ -6,9 +6,11 @@
 
 mod changes;
 mod checks;
+mod clients;
 pub mod control;
 pub(crate) mod events;
 mod fence_client;
+mod fence_domain;
 mod host_name;
 mod jobs;
 pub(crate) mod journal;
@@ -22,7 +24,6 @@ mod requests;
 mod serve;
 mod settings;
 
-use std::collections::BTreeSet;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::tasks::Daemon;
@@ -37,11 +38,11 @@ use fence::tools::HostPaths;
 use resources::Runner;
 use resources::internal::Vetoes;
 use resources::runner::Host;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use self::checks::Checks;
-use self::control::{Answer, ControlRequest, View};
+use self::control::{ControlRequest, View};
 use self::jobs::{Jobs, News};
 use self::journal::Journal;
 use self::replicated::Replicated;
@@ -52,10 +53,8 @@ use self::settings::{Settings, Text, text};
 use crate::machine::changes::ChangeReport;
 use crate::machine::promotion::Message;
 use crate::machine::recovery::HealthReport;
-use crate::machine::{Code, Operation, Request, Ticket};
 use crate::node_agent::promotion::Records;
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};
-use crate::proof::{lost, proofs, unguarded};
 
 /// Name of the process group.
 const GROUP: &[u8] = b"rgmanager\0";
@@ -66,9 +65,6 @@ const SETTLED: Duration = Duration::from_secs(10);
 
 /// Time to wait for the state of the fence domain at the start.
 const DOMAIN_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Interval for repeated requests that the fence domain guards a node.
-const GUARD_AGAIN: Duration = Duration::from_secs(2);
 
 /// State of a running `rgmanager`.
 pub struct Manager {
@@ -471,113 +467,6 @@ impl Manager {
                 self.defer(Input::Ended { service, outcome });
             }
         }
-    }
-
-    /// Passes new proofs of the fence domain to the node agent.
-    fn prove(&mut self) {
-        let settled = self.changed.elapsed() >= SETTLED;
-        let view = self.fences.borrow();
-        let known = view.joined && view.acting;
-        let found =
-            if known { proofs(&view.domain, &self.state.shared, settled) } else { Vec::new() };
-        let lost = if known { lost(&view.domain) } else { BTreeSet::new() };
-        drop(view);
-        self.node_agent.set_lost_nodes(lost);
-        if found != self.proofs {
-            self.proofs.clone_from(&found);
-            self.step(Input::Proven(found));
-        }
-    }
-
-    /// Reports the weight of this node to the fence domain: nodes that run services win a fence
-    /// race against nodes without any.
-    fn weigh(&self) {
-        let weight = self.node_agent.weight();
-        let view = self.fences.borrow();
-        let known = view.domain.nodes().get(&self.me).filter(|_| view.joined);
-        let new = view.domain.is_new();
-        if known.is_some_and(|node| node.weight != weight || new && !node.weighed) {
-            fence_client::weigh(&self.paths.run_dir, weight);
-        }
-    }
-
-    /// Requests that the fence domain guards nodes that run services without having joined it, so
-    /// that they are fenced when they are lost.
-    fn guard(&mut self) {
-        let view = self.fences.borrow();
-        let acts = self.standing() == Standing::Acting;
-        let outside = acts && !view.joined && self.node_agent.weight() > 0;
-        let nodes = if acts && view.joined && view.acting {
-            unguarded(&view.domain, &self.state.shared)
-        } else {
-            Vec::new()
-        };
-        drop(view);
-        if std::mem::replace(&mut self.outside, outside) != outside && outside {
-            self.journal.log(
-                "services run here, and this node is not in the fence domain: systemctl restart \
-                 fenced",
-            );
-        }
-        if nodes.is_empty() {
-            self.guard_at = None;
-            return;
-        }
-        let now = Instant::now();
-        if self.guard_at.is_some_and(|at| now < at) {
-            return;
-        }
-        self.guard_at = Some(now + GUARD_AGAIN);
-        for (node, boot) in nodes {
-            let name = self.state.shared.policies().name(node);
-            let text = format!("asking the fence domain to fence {name} if it is lost");
-            self.journal.log_node(node, &text);
-            fence_client::guard(&self.paths.run_dir, node, boot);
-        }
-    }
-
-    fn view(&self) -> View {
-        let acting = self.standing() == Standing::Acting;
-        let fences = self.fences.borrow();
-        let nodes = fences.domain.nodes().iter();
-        let members = nodes.filter(|(_, node)| node.member).map(|(id, _)| *id).collect();
-        let mut services = (**self.state.shared).clone();
-        services.show_suspended_checks(self.checks.names());
-        services.addresses = self.jobs.addresses();
-        View { me: self.me, members, acting, services }
-    }
-
-    fn handle(&mut self, request: control::PendingRequest) {
-        let control::PendingRequest { ask, trusted, answer } = request;
-        let refuse = |code| Answer::Done { code, node: String::new() };
-        let reply = match ask {
-            ControlRequest::Services => Answer::Services(Box::new(self.view())),
-            ControlRequest::Follow => {
-                self.views.send_replace(self.view());
-                Answer::Follow(self.views.subscribe())
-            }
-            ControlRequest::Do { .. } if !trusted => refuse(Code::Permission),
-            ControlRequest::Do { .. } if self.standing() != Standing::Acting => {
-                refuse(Code::Quorum)
-            }
-            ControlRequest::Do { service, wish } => return self.request(service, wish, answer),
-        };
-        // The client may have disconnected.
-        let _ = answer.send(reply);
-    }
-
-    fn request(&mut self, service: String, wish: Operation, answer: oneshot::Sender<Answer>) {
-        self.tickets += 1;
-        let ticket = Ticket { node: self.me, number: self.tickets };
-        self.requests.add(ticket, service.clone(), answer);
-        self.step(Input::Request(Request { ticket, service, wish, at: 0 }));
-    }
-
-    /// Replies to clients whose requests are complete.
-    fn answer(&mut self) {
-        let (now, lost) = (Instant::now(), self.standing() == Standing::Lost);
-        let limit = |name: &str, phase| self.jobs.limit(name, phase);
-        self.requests.answer(&self.state.shared, now, lost, limit);
     }
 }
 
