@@ -2,7 +2,8 @@
 //! cause none.
 
 use health::ServiceState;
-use services::machine::{Event as Step, Goal};
+use services::internal::is_due_to_start;
+use services::machine::Event as Step;
 use services::shell::control::View;
 
 use crate::event::Event;
@@ -13,22 +14,6 @@ pub fn newest(view: &View) -> u64 {
     view.services.events().back().map_or(0, |step| step.number)
 }
 
-/// Whether a step only reports that a service which was not running is due to start. Its reason is
-/// that of the start, and reads as nonsense after "stopped".
-pub(crate) fn is_due_to_start(view: &View, step: &Step) -> bool {
-    let is_idle = |it: &Step| {
-        matches!(ServiceState::of(&it.state), ServiceState::Stopped | ServiceState::Disabled)
-    };
-    let own = || view.services.events().iter().filter(|it| it.service == step.service);
-    // A service that has never run has no node.
-    let was_idle = own().rfind(|it| it.number < step.number).map_or(step.node.is_none(), is_idle);
-    let starts = || match own().find(|it| it.number > step.number) {
-        Some(next) => api::is_start(next) && next.why == step.why,
-        None => view.services.services().get(&step.service).is_some_and(|it| it.goal == Goal::Run),
-    };
-    ServiceState::of(&step.state) == ServiceState::Stopped && was_idle && starts()
-}
-
 /// Events after the state change with number `seen`. Lower numbers mean that all managers have
 /// restarted and count from the beginning.
 #[must_use]
@@ -36,7 +21,7 @@ pub fn news(at: i64, seen: u64, view: &View) -> Vec<Event> {
     let seen = if newest(view) < seen { 0 } else { seen };
     let steps = view.services.events().iter().filter(|step| step.number > seen);
     steps
-        .filter(|step| !is_due_to_start(view, step))
+        .filter(|step| !is_due_to_start(&view.services, step))
         .filter_map(|step| event(at, step, view))
         .collect()
 }

@@ -11,7 +11,7 @@ pub use crate::node_agent::promotion::{Promotions, Records};
 pub use crate::promotion::Record;
 use crate::promotion::{Obstacle, Presence};
 use crate::shell::control::View;
-pub use crate::shell::events::log_entry;
+pub use crate::shell::events::{is_due_to_start, log_entry};
 pub use crate::shell::replicated::Replicated;
 
 /// Whether a service is the primary of a promotable clone.

@@ -53,7 +53,8 @@ fn manager_events(facts: &Facts, findings: &mut Vec<Finding>) -> Vec<Entry> {
     }
     events.extend(facts.fencing.iter().flat_map(fencing_events));
     if let Ok(view) = &facts.services {
-        events.extend(view.services.events().iter().map(|it| log_entry(&view.services, it)));
+        let recent = view.services.events().iter();
+        events.extend(recent.filter_map(|it| log_entry(&view.services, it)));
     }
     let mut seen = BTreeSet::new();
     events.iter().filter(|it| seen.insert(*it)).map(of_manager).collect()

@@ -8,13 +8,13 @@ use health::services::split_instance;
 use health::{Service, duration};
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
+use services::internal::is_due_to_start;
 use services::policy::{Policy, Recovery};
 
 use super::forms::form_page;
 use super::operator::{self, Permission};
 use super::{LocalTime, labelled};
 use crate::judgement::Judgement;
-use crate::service_events::is_due_to_start;
 use crate::state::ClusterState;
 use crate::task::Task;
 
@@ -44,7 +44,7 @@ pub(crate) fn render(
     let clone = policies.clones.get(name).map(|clone| &clone.instance);
     let policy = clone.or(policies.services.get(&first.name));
     let events = view.services.events().iter().rev().filter(|it| is_part(&it.service));
-    let events = events.filter(|it| !is_due_to_start(view, it));
+    let events = events.filter(|it| !is_due_to_start(&view.services, it));
     let content = html! {
         @for service in &parts {
             @if clone.is_some() { h2 { bdi { (service.name) } } }

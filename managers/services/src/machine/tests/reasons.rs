@@ -1,6 +1,7 @@
 //! Reasons and times that operators see after a stop or during an outage.
 
 use super::*;
+use crate::shell::events::log_entry;
 
 fn current() -> Services {
     let mut services = running();
@@ -78,6 +79,20 @@ fn a_running_service_does_not_show_a_condition_that_has_ended() {
         configure(&mut services, |it| it.nodes.values_mut().for_each(|it| it.standby = standby));
     }
     assert_eq!(reason(&services, WWW), "it was stopped for the standby of iscsi1");
+}
+
+#[test]
+fn the_log_has_a_stop_only_for_a_service_that_ran() {
+    let stops = |services: &Services| {
+        let entries = services.events().iter().filter_map(|it| log_entry(services, it));
+        entries.filter(|it| it.text.starts_with("service:www stopped")).count()
+    };
+    let mut services = current();
+    assert!(services.events().iter().any(|it| it.state == "stopped"));
+    assert_eq!(stops(&services), 0);
+    ask(&mut services, 1, Operation::Stop);
+    finish_jobs(&mut services, &Outcome::Started, 3);
+    assert_eq!(stops(&services), 1);
 }
 
 #[test]
