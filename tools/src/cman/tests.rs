@@ -394,6 +394,14 @@ fn wait_q_returns_on_the_quorum_notice() {
 }
 
 #[test]
+fn wait_reconnects_to_a_daemon_that_restarts() {
+    for line in ["wait -t 60", "wait -q"] {
+        let world = FakeCluster { restarts: 2, ..two_nodes() };
+        assert_eq!(run_with(world, line), Output::ok(""), "{line}");
+    }
+}
+
+#[test]
 fn wait_q_times_out() {
     let mut world = two_nodes();
     world.status.quorum.as_mut().unwrap().quorate = false;

@@ -30,7 +30,7 @@ pub(super) fn run(
     let quorate = if options.quorate {
         until(context, WaitFor::Quorum, context.deadline)?.quorum.quorate
     } else {
-        context.connect()?.status()?.quorum.quorate
+        reconnecting(context, context.deadline, Connection::status)?.quorum.quorate
     };
     if options.json {
         print_json(out, &json!({ "quorate": quorate }))?;
@@ -44,32 +44,31 @@ pub(super) fn until(
     what: WaitFor,
     deadline: Option<Instant>,
 ) -> Result<Status, Failure> {
-    // A daemon closes its connections when it begins to start or starts again, but not its socket.
+    reconnecting(context, deadline, |daemon| watch(daemon, what, deadline))?
+        .ok_or(Failure::TimedOut)
+}
+
+/// Repeats `call` on a new connection while the daemon closes them. A daemon does so when it begins
+/// to start or starts again, at any point of a connection, but it keeps its socket open.
+fn reconnecting<T>(
+    context: &Context,
+    deadline: Option<Instant>,
+    call: impl Fn(&mut Connection) -> Result<T, Error>,
+) -> Result<T, Failure> {
     let mut lost = false;
     loop {
-        let mut daemon = match open(context) {
-            // Accepted just before the daemon closed the connection.
-            Err(Error::Lost) if lost => continue,
-            Err(Error::NotRunning(_)) if lost => return Err(Error::Lost.into()),
-            opened => opened?,
-        };
-        match watch(&mut daemon, what, deadline) {
-            Ok(Some(status)) => return Ok(status),
-            Ok(None) => return Err(Failure::TimedOut),
+        match Connection::open(&context.socket, NAME).and_then(|mut daemon| call(&mut daemon)) {
+            Err(Error::Lost) if deadline.is_some_and(|at| Instant::now() >= at) => {
+                return Err(Failure::TimedOut);
+            }
             Err(Error::Lost) => lost = true,
-            Err(error) => return Err(error.into()),
+            Err(Error::NotRunning(_)) if lost => return Err(Error::Lost.into()),
+            result => return Ok(result?),
         }
     }
 }
 
-fn open(context: &Context) -> Result<Connection, Error> {
-    let mut daemon = Connection::open(&context.socket, NAME)?;
-    // The daemon has accepted the connection once it replies.
-    let _ = daemon.status()?;
-    Ok(daemon)
-}
-
-/// The same with one connection; `None` when the time is over.
+/// Waits on one connection until the condition holds; `None` after the deadline.
 fn watch(
     daemon: &mut Connection,
     what: WaitFor,

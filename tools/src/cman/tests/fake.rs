@@ -35,6 +35,8 @@ pub(crate) struct FakeCluster {
     pub(crate) steps: Vec<proto::Step>,
     /// Number of refusals before `leave` succeeds.
     pub(crate) busy: u32,
+    /// Number of connections that are closed at their first request for the status.
+    pub(crate) restarts: u32,
     /// Reply to `Reload`.
     pub(crate) reloaded: Option<reply::What>,
     /// The last `Reload` received.
@@ -101,6 +103,7 @@ impl FakeCluster {
             trial: proto::Trial::default(),
             steps: Vec::new(),
             busy: 0,
+            restarts: 0,
             reloaded: None,
             asked: None,
             text: None,
@@ -142,6 +145,13 @@ impl FakeCluster {
         let Some(next) = self.changes.pop_front() else { return (shown, None) };
         self.status = next;
         (shown, self.status.quorum.clone())
+    }
+
+    /// Whether the daemon closes the connection instead of answering this request.
+    fn restarts_at(&mut self, what: &request::What) -> bool {
+        let restarts = self.restarts > 0 && matches!(what, request::What::Status(_));
+        self.restarts -= u32::from(restarts);
+        restarts
     }
 
     fn leave(&mut self, leave: &proto::Leave) -> reply::What {
@@ -277,7 +287,11 @@ impl<'a> Session<'a> {
         loop {
             while let Some(content) = decoder.take().unwrap() {
                 let request: proto::Request = frame::decode(content).unwrap();
-                self.answer(request.id, &request.what.unwrap());
+                let what = request.what.unwrap();
+                if self.world.lock().unwrap().restarts_at(&what) {
+                    return false;
+                }
+                self.answer(request.id, &what);
                 if self.world.lock().unwrap().left.is_some() {
                     return true;
                 }
