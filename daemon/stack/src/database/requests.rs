@@ -218,6 +218,10 @@ impl Database {
         text: &[u8],
         terms: ProposalOptions,
     ) -> Result<Edition, NotReloaded> {
+        // The ring may have changed while the file was read. The client then tries again.
+        if self.target().is_none() {
+            return Err(NotReloaded::Interrupted);
+        }
         let edition = Edition { version: self.version_of(new), digest: Digest::of(text) };
         self.replica.check_proposal(edition, text, terms).map_err(not_proposed)?;
         Ok(edition)

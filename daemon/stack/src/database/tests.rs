@@ -157,6 +157,27 @@ fn an_unreadable_or_invalid_file_is_refused_with_the_reason() {
     assert!(lines.lines().count() > 1, "all that is wrong: {lines}");
 }
 
+#[test]
+fn a_ring_change_while_the_file_is_read_interrupts_the_reload() {
+    let text = |version: u32| {
+        let nodes = "<clusternodes><clusternode name=\"a\" nodeid=\"1\"/></clusternodes>";
+        format!("<cluster name=\"c\" config_version=\"{version}\">{nodes}</cluster>").into_bytes()
+    };
+    let mut database = database();
+    database.replica = Replica::new(1, database.edition(), 0, text(5).into(), Vec::new());
+    database.set_quorate(true, false);
+    let mut outbox = Outbox::default();
+    let request = RequestId { session: SessionId(3), number: 1 };
+    database.reload(request, Wanted::default(), &mut outbox);
+    outbox.poll();
+    database.on_ended(true, ring(8));
+    database.fetched(request, Ok(("cluster.conf".to_owned(), text(6))), &mut outbox);
+    let Some(Effect::Reply { reply: Reply::Reload(Err(why)), .. }) = outbox.poll() else {
+        panic!("no refusal");
+    };
+    assert_eq!(why, NotReloaded::Interrupted);
+}
+
 proptest! {
     #[test]
     fn arbitrary_bytes_never_panic(bytes: Vec<u8>, kind in 0..4_u8) {
