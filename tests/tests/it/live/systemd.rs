@@ -84,6 +84,7 @@ fn services_start_with_quorum_and_stop_with_the_daemon() {
     let Some(mut hosts) = Machines::new(&image, 2) else { return };
     hosts.boot(0, &[]);
     hosts.until(0, "systemctl is-active clusterd && systemctl is-active multi-user.target");
+    hosts.until(0, "test $(systemctl is-active cman-quorum) != inactive");
     assert_eq!(states(&hosts, 0, "cman-quorum cman.target app"), "activating inactive inactive");
     let status = "systemctl show clusterd -P StatusText";
     hosts.until(0, &format!("{status} | grep '^not quorate, 1 of 3 nodes are members; missing: '"));
@@ -148,6 +149,7 @@ fn a_crash_is_survived(hosts: &Machines) {
 fn the_journal_knows(hosts: &Machines) {
     let warned = "[MAIN  ] cannot resolve node 3 (iscsi3) yet: trying until it resolves\n";
     for filter in ["-u clusterd -p warning", "-t clusterd -p warning"] {
+        hosts.until(0, &format!("journalctl -o cat {filter} | grep 'cannot resolve node 3'"));
         let lines = hosts.run_ok(0, &format!("journalctl -o cat {filter}"));
         assert!(lines.contains(warned), "{filter}: {lines}");
         assert!(lines.lines().all(|line| line.starts_with('[')), "{filter}: {lines}");
@@ -165,14 +167,18 @@ fn a_new_version_is_taken(hosts: &Machines) {
 
 /// Waits until `cluster check --here` reports this, and returns its remedy.
 fn remedy(hosts: &Machines, finding: &str) -> String {
-    hosts.until(0, &format!("cluster check --here | grep '{finding}'"));
-    let line = format!("cluster check --here | grep -A1 '{finding}' | tail -n 1");
-    hosts.run_ok(0, &line).trim().to_owned()
+    hosts.until(0, &format!("cluster check --here | grep -A1 '{finding}' >/root/finding"));
+    hosts.run_ok(0, "tail -n 1 /root/finding").trim().to_owned()
 }
 
 #[test]
 fn recommended_commands_work_on_hosts_with_systemd() {
-    let Some(image) = node(Some(LISTING1)) else { return };
+    // Only the first node is quorate alone. In two-node mode, the second one would start a cluster
+    // with its own file whenever the first one answers late.
+    let conf = LISTING1
+        .replace("<cman two_node=\"1\" expected_votes=\"1\"/>", "<cman/>")
+        .replace("\"iscsi1\" votes=\"1\"", "\"iscsi1\" votes=\"2\"");
+    let Some(image) = node(Some(&conf)) else { return };
     let Some(mut hosts) = Machines::new(&image, 2) else { return };
     hosts.boot(0, &[]);
     hosts.until(0, "systemctl is-active app");
@@ -183,13 +189,14 @@ fn recommended_commands_work_on_hosts_with_systemd() {
     hosts.until(0, "systemctl is-active app");
 
     // The other node has a newer file.
-    let newer = LISTING1.replace("config_version=\"5\"", "config_version=\"9\"");
+    let newer = conf.replace("config_version=\"5\"", "config_version=\"9\"");
     hosts.write(1, "/etc/cluster/cluster.conf", &newer);
     hosts.boot(1, &[]);
     let logs = remedy(&hosts, "although its packets arrive");
     let (_, command) = logs.split_once("see the logs of both nodes: ").expect("a command");
     let advice = "Raise config_version above 9 here, and run cman_tool version -r";
-    let _ = hosts.run_ok(0, &format!("{command} --no-pager | grep '{advice}'"));
+    // The packets arrive before the nodes form a ring and compare their versions.
+    hosts.until(0, &format!("{command} --no-pager | grep '{advice}'"));
     let file = "/etc/cluster/cluster.conf";
     let raise = |edit: &str| {
         let _ = hosts.run_ok(0, &format!("sed -i '{edit}' {file} && cman_tool version -r"));
@@ -202,8 +209,8 @@ fn recommended_commands_work_on_hosts_with_systemd() {
     raise("s/config_version=\"10\"/config_version=\"11\"/; s/nodeid=\"2\"/nodeid=\"7\"/");
     let _ = hosts.run_ok(1, "systemctl start cman.target");
     hosts.until(1, "systemctl is-active app");
-    let _ = hosts.run_ok(1, "journalctl -t clusterd | grep 'restarting to use the version'");
-    let _ = hosts.run_ok(0, "cman_tool nodes -F id,type,name | grep '^7 M iscsi2'");
+    hosts.until(1, "journalctl -t clusterd | grep 'restarting to use the version'");
+    hosts.until(0, "cman_tool nodes -F id,type,name | grep '^7 M iscsi2'");
 }
 
 #[test]
@@ -272,12 +279,14 @@ fn units_of_debian_packages_run_with_clusterd() {
             assert!(units.contains("clusterd.service"), "{unit} {key}: {units}");
         }
     }
-    let _ = hosts.run_ok(0, "systemctl stop clusterd");
+    let _ = hosts.run_ok(0, "systemctl stop clusterd && journalctl --sync");
     let order = hosts.run_ok(0, "journalctl -o cat _PID=1 | grep '^Stopped' | tail -n 3");
     let last = order.lines().last().unwrap_or_default();
     assert!(last.contains("clusterd") && order.contains("pacemaker"), "{order}");
     // `corosync-qdevice` ends with the daemon, and returns with it after a crash.
-    let _ = hosts.run_ok(0, "systemctl start corosync-qdevice && kill -KILL $(pidof clusterd)");
+    let _ = hosts.run_ok(0, "systemctl start corosync-qdevice");
+    hosts.until(0, "pidof tail");
+    let _ = hosts.run_ok(0, "kill -KILL $(pidof clusterd)");
     let restarts = "systemctl show corosync-qdevice -P NRestarts";
     let active = "systemctl is-active corosync-qdevice && systemctl is-active clusterd";
     hosts.until(0, &format!("test $({restarts}) = 1 && {active}"));
