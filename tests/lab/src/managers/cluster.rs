@@ -3,6 +3,7 @@
 
 use std::time::Instant;
 
+use super::engine::{Engine, Transport};
 use super::place::{Condition, Hosts};
 use super::report::Report;
 
@@ -19,9 +20,17 @@ pub fn form(place: &mut Hosts, report: &mut Report<'_>, hosts: &[usize]) -> Resu
         let ran = place.machines[0].run(&format!("cmp {OURS} $(readlink -f {INSTALLED})"))?;
         report.check("our libraries are the installed ones", ran.fine(), &ran.output);
     }
+    // With multicast, Corosync 3.1.7 has stopped answering when a third node started during the
+    // merge of two. Times are compared with knet, where all nodes start together.
+    let setup = place.setup();
+    let one_by_one = setup.engine == Engine::Corosync && setup.transport == Transport::Udp;
     let before = Instant::now();
-    for &host in hosts {
+    for (index, &host) in hosts.iter().enumerate() {
         place.engine(host)?;
+        if one_by_one {
+            let started = &hosts[..=index];
+            members(place, started, started, None)?;
+        }
     }
     let formed = members(place, hosts, hosts, Some(true))?;
     report.took("daemons start: all are quorate", before, formed)

@@ -84,11 +84,11 @@ pub(super) fn files(setup: &Setup, shape: &ClusterShape) -> Result<Vec<(String, 
     })
 }
 
-/// Starts the daemon on a host and waits until it is ready. Returns the process, unless the daemon
-/// moves to the background.
+/// Starts the daemon on a host, and waits until `clusterd` is ready. Returns the process, unless
+/// the daemon moves to the background.
 pub(super) fn start(setup: &Setup, machine: &VirtualHost) -> Result<Option<Process>, String> {
     match setup.engine {
-        // Corosync moves to the background when it is ready.
+        // Corosync moves to the background before it opens its sockets.
         Engine::Corosync => {
             let ran = machine.run("corosync")?;
             if !ran.fine() {

@@ -74,7 +74,7 @@ impl Hosts {
         self.scratch.path()
     }
 
-    /// Starts the cluster daemon on a host and waits until it is ready.
+    /// Starts the cluster daemon on a host. Only `clusterd` is ready afterwards.
     ///
     /// # Errors
     /// The daemon does not start.
