@@ -45,17 +45,25 @@ pub(super) fn start(lab: &Lab) -> Rack<'_> {
 }
 
 mod long {
+    mod isolated;
+
+    use lab::old_release::OldRelease;
+
     use super::*;
+
+    fn former() -> Option<OldRelease> {
+        std::env::var_os("CLUSTER_FORMER").and_then(|_| lab::old_release::former())
+    }
 
     #[test]
     fn texts_pass_the_checks_of_the_commands_and_show_no_secret() {
-        let former = std::env::var_os("CLUSTER_FORMER").and_then(|_| lab::old_release::former());
+        let former = former();
         let Some(lab) = hosts(former.as_ref().map(|it| it.programs.as_path())) else { return };
         let _rack = start(&lab);
         let mut parts = crate::live::script("gate/cases.sh").split("\n\n");
-        let functions = parts.next().expect("it has parts");
+        let prelude = parts.by_ref().take(2).collect::<Vec<_>>().join("\n");
         let failures = parts.filter_map(|case| {
-            let ran = lab.run(0, &format!("cd '{}'\n{functions}\n{case}", lab.scratch().display()));
+            let ran = lab.run(0, &format!("cd '{}'\n{prelude}\n{case}", lab.scratch().display()));
             let title = case.lines().next().unwrap_or_default();
             (ran.code != Some(0)).then(|| format!("{title}\n{}{}\n", ran.stdout, ran.stderr))
         });

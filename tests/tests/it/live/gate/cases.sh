@@ -19,6 +19,8 @@ refused() {
     gives 3 "$1" cluster config restore ./changed
     gives 3 "$1" env EDITOR='cp changed' TMPDIR=. cluster config edit
 }
+
+# Before each case.
 test -e first || cp "$CLUSTER_CONF" first
 cluster config restore ./first --force >/dev/null 2>&1
 cluster service enable www >/dev/null
@@ -79,6 +81,7 @@ gives 3 'service:www is frozen, and stays' env EDITOR='cp changed' TMPDIR=. clus
 # A change of a frozen service takes effect with the remedy.
 sed 's/^start) /&sleep 1; /' job >next && chmod +x next
 gives 0 frozen cluster service freeze www
+trap 'clusvcadm -U www >/dev/null 2>&1 || :' EXIT
 gives 0 'its resources do not change yet' cluster service change www --script "$PWD/next"
 sh -c "$(grep -o -m 1 'cluster service unfreeze [^ ]*' output)"
 test -e next.iscsi1
@@ -210,32 +213,6 @@ done
 echo S3cret >password
 sed 's/password="S3cret"/password-file="password"/' first >changed
 gives 3 'password-file would leave' cluster apply changed
-
-# A name ends with a blank.
-cp job second
-gives 3 'ends with a blank' cluster service add 'second ' --script "$PWD/second"
-
-# A name reverses the direction of its line.
-cp job second
-cluster service add "$(printf 'a\342\200\256b')" --script "$PWD/second" >/dev/null
-gives 0 'a\u{202e}b' sh -c 'cluster status --full; :'
-
-# A clone that serves is not stopped.
-cp job instance
-gives 0 'clone:web runs' cluster service add web --clone --script "$PWD/instance"
-clusvcadm -s clone:web@iscsi2 >/dev/null
-gives 0 '1 of 2 run' sh -c 'cluster status --full | grep "clone:web .* of 2 run" | grep -v " stopped "'
-
-# A crash loop is not OK.
-sed 's,job"/>,job"><action name="status" depth="*" interval="1"/></script>,' first >changed
-gives 0 'the cluster matches' cluster apply changed
-for _ in 1 2 3; do
-    rm job.iscsi1
-    until test -e job.iscsi1; do sleep 0.1; done
-    cluster wait --services >/dev/null
-done
-gives 1 'service:www was restarted 3 times' cluster status --full
-gives 0 'service:www runs' cluster service restart www
 
 # A stop takes longer than the timeout of its command.
 sed 's/^stop) /&sleep 3; /' job >slow && chmod +x slow
