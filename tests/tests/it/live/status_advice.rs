@@ -48,3 +48,28 @@ fn a_silent_member_is_reported_before_it_is_removed() {
     assert!(silent.starts_with("WARNING iscsi3 does not respond"), "{silent}");
     assert!(silent.contains("  iscsi3  member"), "it has not been removed: {silent}");
 }
+
+mod long {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_node_with_another_key_is_not_advised_to_continue_alone() {
+        let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+        for (host, byte) in [1_u8, 2].into_iter().enumerate() {
+            let key = lab.home(host).dir().join("key");
+            fs::write(&key, [byte; 128]).expect("the directory is writable");
+            let key = key.display();
+            let cman = format!(r#"<cman keyfile="{key}"><multicast addr="239.1.2.3"/></cman>"#);
+            let conf = THREE.replace("<cman/>", &cman);
+            fs::write(lab.home(host).config(), conf).expect("the directory is writable");
+        }
+        (0..2).for_each(|host| lab.start(host, &[]));
+        lab.agree(&[0]);
+        let ran = lab.run(0, "until cman_tool status | grep '^Foreign packets'; do sleep .2; done");
+        assert_eq!(ran.code, Some(0), "{}", lab.log(0));
+        let status = lab.run(0, "cluster status --full").stdout;
+        assert!(status.contains("no quorum") && !status.contains("cman_tool expected"), "{status}");
+    }
+}

@@ -55,6 +55,10 @@ impl Host {
     }
 }
 
+/// Ctrl-C ends the loop of a shell.
+const CTRL_C: &str = "setsid -w env --default-signal bash -c 'for n in 1 2; do echo $n; \
+                      LOCK sh -c \"kill -INT -$$; kill -INT \\$\\$\"; done' | cat";
+
 /// Command lines in which `LOCK` stands for either program and its lock.
 const LINES: [&str; 10] = [
     "LOCK -c 'echo $((1 + 2)); exit 7'",
@@ -65,9 +69,7 @@ const LINES: [&str; 10] = [
     "trap '' HUP; LOCK sh -c 'kill -HUP $PPID $$; echo as under nohup'",
     "LOCK -c \"$(echo LOCK | sed 's/ / -n -E 9 /') true\"",
     "LOCK -c \"$(echo LOCK | sed 's/ / -w 2 /') true\"",
-    // Ctrl-C ends the loop of a shell.
-    "setsid -w env --default-signal bash -c \
-     'for n in 1 2; do echo $n; LOCK sh -c \"kill -INT -$$; kill -INT \\$\\$\"; done' | cat",
+    CTRL_C,
     // A daemon that closes the output does not keep the caller waiting.
     "LOCK sh -c 'echo started; sleep 100 >/dev/null 2>&1 9>&- &' 9>&1 | cat",
 ];
@@ -213,4 +215,16 @@ fn holders_and_waiting_requests_survive_a_crash_of_the_cluster_daemon() {
     host.confirm();
     let out = host.run_ok("touch end; until grep -q waiter out; do sleep 0.05; done; cat out");
     assert_eq!(out, "holder\nwaiter\n");
+}
+
+mod long {
+    use super::{CTRL_C, Host};
+
+    /// Uses no option that release 0.4 lacks.
+    #[test]
+    fn ctrl_c_ends_the_loop_of_a_shell() {
+        let Some(host) = Host::new() else { return };
+        host.confirm();
+        assert_eq!(host.run(&CTRL_C.replace("LOCK", "cluster-lock job")).stdout, "1\n");
+    }
 }

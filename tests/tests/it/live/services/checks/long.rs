@@ -9,7 +9,7 @@ use lab::systemd::Machines;
 
 use super::super::figure;
 use super::super::units::managed;
-use super::{CLIENT, URL, with_site};
+use super::{CLIENT, Site, URL, with_site};
 
 const BLOCK: &str = "nft 'add table ip gw; add chain ip gw in { type filter hook input priority 0; \
                      }; add rule ip gw in icmp type echo-reply drop'";
@@ -72,31 +72,48 @@ fn a_wrong_check_never_stops_a_service() {
     });
 }
 
+/// Lines of `cluster log` after [`fence_after_a_failed_stop`].
+const CAUSE: &str = "fencing  *iscsi1 must be fenced, .*: service:www: script:haproxy: ";
+const FENCED: &str = "fencing  *iscsi1 .* fenced by iscsi2";
+const STARTED: &str = "service  *service:www started (iscsi2)";
+
+fn fence_after_a_failed_stop(site: &Site<'_>) {
+    site.add("");
+    let stuck = site.script.replace("/haproxy", "/iscsi1.stuck");
+    site.ok(1, &format!("touch {stuck}; cluster service move www; rm {stuck}"));
+    site.until_served_by(1);
+    for line in [FENCED, STARTED] {
+        site.until(1, &format!("cluster log | grep '{line}'"));
+    }
+}
+
 #[test]
-fn the_log_names_the_resource_behind_a_fencing_after_all_nodes_were_off() {
+fn the_log_names_the_resource_behind_a_fencing() {
     with_site(|site| {
-        site.add("");
-        let stuck = site.script.replace("/haproxy", "/iscsi1.stuck");
-        site.ok(1, &format!("touch {stuck}; cluster service move www; rm {stuck}"));
-        site.until_served_by(1);
-        let lines = [
-            "fencing  *iscsi1 must be fenced, .*: service:www: script:haproxy: ",
-            "fencing  *iscsi1 .* fenced by iscsi2",
-            "service  *service:www started (iscsi2)",
-        ];
-        let lib = "${CLUSTER_LIB_DIR:?}";
-        site.until(1, &format!("grep 'started (iscsi2)' {lib}/service-events.jsonl"));
-        site.until(1, &format!("grep 'fenced by' {lib}/fencing-events.jsonl"));
+        fence_after_a_failed_stop(site);
+        site.ok(1, &format!("cluster log | grep '{CAUSE}'"));
+    });
+}
+
+#[test]
+fn the_log_has_a_fencing_after_all_nodes_were_off() {
+    with_site(|site| {
+        fence_after_a_failed_stop(site);
+        // The managers store their events with a delay. Release 0.4 has no such files.
+        let are_stored = "grep 'started (iscsi2)' service-events.jsonl && grep 'fenced by' \
+                          fencing-events.jsonl";
+        let wait = format!("for _ in $(seq 100); do {are_stored} && break; sleep 0.2; done");
+        site.ok(1, &format!("cd $CLUSTER_LIB_DIR && {wait}"));
         site.ok(1, "cluster service disable www");
         for host in 0..2 {
             site.rack.off(host);
         }
         site.rack.on(&[0, 1]);
         site.until(1, "clustat | grep 'service:www.*disabled'");
-        for line in lines {
+        for line in [FENCED, STARTED, CAUSE] {
             site.ok(1, &format!("cluster log | grep '{line}'"));
         }
-        site.ok(1, &format!("test $(cluster log | grep -c '{}') = 1", lines[2]));
+        site.ok(1, &format!("test $(cluster log | grep -c '{STARTED}') = 1"));
     });
 }
 

@@ -28,6 +28,24 @@ impl Site<'_> {
         command.lines().next().unwrap_or_default().to_owned()
     }
 
+    /// Boots all hosts, and waits until the first one is the primary. Release 0.4 may promote the
+    /// second one first.
+    fn boot_all(&self) {
+        self.rack.on(&[0, 1, 2]);
+        self.until(0, "clustat | grep 'service:db .* started' && cluster service move db iscsi1");
+        self.until(0, "clustat | grep -E 'clone:db@iscsi2 .* started'");
+        self.until_healthy(0);
+    }
+
+    /// The cards of the services on the web page.
+    fn cards(&self) -> String {
+        let fetch = "timeout 50 cluster-monitor >/dev/null 2>&1 & until curl -s -m 5 \
+                     http://127.0.0.1:9664/ | grep 'id=\"services\"'; do sleep 0.2; done; kill $!";
+        let page = self.ok(0, fetch);
+        let (_, rest) = page.split_once("id=\"services\"").expect(&page);
+        rest.split_once("</section>").expect(&page).0.to_owned()
+    }
+
     fn home(&self, host: usize) -> String {
         self.lab.home(host).dir().display().to_string()
     }
@@ -174,19 +192,49 @@ fn the_rule_holds_beside_a_manager_of_release_0_4() {
 #[test]
 fn a_change_of_the_agent_returns_after_the_restart_of_all_instances() {
     with_site(true, |site| {
-        site.rack.on(&[0, 1, 2]);
-        site.until_healthy(0);
+        site.boot_all();
         site.actions();
         // The same directory under another name is a new parameter.
         let change =
             format!("cluster service change db --resource ocf:type=test:db,dir={}/.", site.dir);
-        let watch = "until cluster status --json | grep -q resources_changing; do :; done";
-        site.ok(0, &format!("{change} --force & {watch}; wait $!"));
+        let watch = "while kill -0 $! && ! cluster status --json | grep resources_changing; do :; \
+                     done";
+        let shown = site.ok(0, &format!("{change} --force & {watch}; wait $!"));
         let actions = site.actions();
         for action in ["start iscsi1", "start iscsi2", "promote iscsi1"] {
             assert!(actions.iter().any(|it| it == action), "{action}: {actions:?}");
         }
+        assert!(shown.contains("resources_changing"), "{shown}");
         site.ok(1, "cluster log | grep 'clone:db@iscsi2 changing (iscsi2): its resources follow'");
         site.ok(1, "cluster service show db | grep '^clone:db@iscsi2: started'");
+    });
+}
+
+#[test]
+fn the_web_page_has_one_card_for_the_clone() {
+    with_site(true, |site| {
+        site.boot_all();
+        let cards = site.cards();
+        assert_eq!(cards.matches("<li class=\"tile").count(), 1, "{cards}");
+    });
+}
+
+#[test]
+fn the_web_page_names_the_primary() {
+    with_site(true, |site| {
+        site.boot_all();
+        let cards = site.cards();
+        assert!(cards.contains("primary: <bdi>iscsi1</bdi>; secondary: <bdi>iscsi2"), "{cards}");
+    });
+}
+
+#[test]
+fn the_web_page_warns_of_a_primary_without_a_secondary() {
+    with_site(true, |site| {
+        site.boot_all();
+        site.ok(0, "cluster standby iscsi2 --force");
+        site.until(0, "! clustat | grep -E 'clone:db@iscsi2 .* (started|stopping)'");
+        let cards = site.cards();
+        assert!(cards.contains("tile warning") && cards.contains("no secondary"), "{cards}");
     });
 }

@@ -97,6 +97,28 @@ fn a_removed_node_is_confirmed_by_the_name_that_the_status_prints() {
     site.until(0, "! cluster status | grep 'could not be fenced,\\|could not be fenced$'");
 }
 
+#[test]
+fn a_node_that_was_fenced_before_it_joined_is_off() {
+    let node = |id| {
+        format!(
+            "<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"><fence><method name=\"1\"><device \
+             name=\"switch\" port=\"iscsi{id}\" action=\"off\"/></method></fence></clusternode>"
+        )
+    };
+    let conf = format!(
+        "<cluster name=\"iscsicluster\" config_version=\"1\"><fence_daemon post_join_delay=\"3\"/>\
+         <clusternodes>{}</clusternodes><fencedevices><fencedevice name=\"switch\" \
+         agent=\"fence_lab\"/></fencedevices></cluster>",
+        [1, 2, 3].map(node).concat()
+    );
+    let Some(lab) = Lab::new(&Setup::new(&conf, 4)) else { return };
+    let site = Site { lab: &lab, rack: Rack::new(&lab), script: String::new() };
+    site.rack.on(&[0, 1]);
+    site.until(0, "cluster log | grep 'iscsi3 .* fenced by'");
+    let status = site.ok(0, "! cluster status --full");
+    assert!(status.contains("missing: it is off") && !status.contains("never seen"), "{status}");
+}
+
 /// Two hosts with systemd, whose managers have arrived.
 fn boot(image: &Image) -> Option<Machines> {
     let programs = lab::programs().expect("live tests are enabled");
