@@ -141,9 +141,14 @@ fn services(count: usize) -> Costs {
     let started = wait_for_services(&hosts);
     let (elapsed, highest) = (began.elapsed(), started.iter().max().copied().unwrap_or_default());
     println!("{count} services run {:.1} s after the boot", elapsed.as_secs_f64());
-    let before = ticks("self", 13);
-    run(&lab, "cluster check --here | grep 'nodes checked'");
-    let check = ticks("self", 13) - before;
+    let cost = |line: &str| {
+        let before = ticks("self", 13);
+        run(&lab, line);
+        ticks("self", 13) - before
+    };
+    let check = cost("cluster check --here | grep 'nodes checked'");
+    // The forecast comes before the refusal, which is due to the missing ssh.
+    let stop = cost("cluster stop --all --dry-run --ssh false 2>&1 | grep 'PROBLEM.* iscsi'");
     let _ = rack.crash(2);
     let moved = wait_for_services(&hosts[..2]);
     let failover = moved.iter().zip(&started).map(|(after, before)| *after - *before).max();
@@ -151,6 +156,7 @@ fn services(count: usize) -> Costs {
         ("rgmanager, start", highest),
         ("rgmanager, failover", failover.unwrap_or_default()),
         ("check of running services", check),
+        ("forecast of stop --all", stop),
     ];
     Costs { times, is_within_limits: elapsed <= MAX_ELAPSED && highest <= MAX_CPU }
 }
