@@ -382,13 +382,14 @@ impl Quorum {
         self.lost_by_reconfiguration
     }
 
-    /// Asks all members to count this many votes for `node` (`cman_tool votes`).
+    /// Asks all members to count this many votes for `node` (`cman_tool votes`). Zero needs
+    /// Corosync's rules, and members of release 0.5 or later.
     ///
     /// # Errors
     /// The node is unknown, two partitions could be quorate with this number, or this one could
     /// not.
     pub fn set_votes(&mut self, node: NodeId, votes: Votes) -> Result<(), Refused> {
-        if votes == Votes::ZERO {
+        if votes == Votes::ZERO && !self.follows_corosync() {
             return Err(Refused::Zero);
         }
         self.check_known(node)?;

@@ -42,6 +42,7 @@ impl Features {
     /// Joins that name a silent member as departed, because it was reported to be off.
     pub const REPORTED_OFF: Self = Self(128);
     /// Reports the digest of its own `corosync.conf` at a reload, and remembers a postponed one.
+    /// Accepts a message that leaves a node without a vote.
     pub const FILE_DIGESTS: Self = Self(256);
     /// All features of this release.
     pub const ALL: Self = Self(

@@ -485,7 +485,8 @@ fn refused_by_stack(refusal: &Refusal) -> reply::What {
             refused(Reason::Invalid, text.to_owned())
         }
         Refusal::NotUnderstood => {
-            let text = "votes can be forced only while all members run release 0.3.0 or later";
+            let text = "votes can be forced only while all members run release 0.3.0 or later, \
+                        and set to 0 only with 0.5.0 or later";
             refused(Reason::Invalid, text.to_owned())
         }
         Refusal::Votes(why) => refused(votes_reason(why), votes_refused(why)),

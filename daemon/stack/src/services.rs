@@ -5,9 +5,9 @@
 //!
 //! This is the only definition of the service order.
 
-use totem::{Features, Ring};
+use totem::Ring;
 
-use super::command::Command;
+use super::command::{Command, VoteCommand};
 use super::config::Config;
 use super::effect::{Effect, Refusal, Reply, Status};
 use super::evs::Evs;
@@ -92,10 +92,7 @@ impl Services {
             Command::Agree(agrees) => context.members.agree(request, agrees, context.outbox),
             Command::Kill(node) => context.members.kill(request, node, context.outbox),
             Command::Reload(wanted) => context.members.reload(request, wanted, context.outbox),
-            Command::Vote(command)
-                if command.is_forced()
-                    && !context.ring.common_features().contains(Features::GUARDED_CHANGES) =>
-            {
+            Command::Vote(command) if !is_supported(&command, context) => {
                 context.reply(Reply::Refused(Refusal::NotUnderstood));
             }
             Command::Vote(command) => context.members.vote(now, request, command, context.outbox),
@@ -141,4 +138,10 @@ impl Services {
             pace: ring.gauges(),
         }
     }
+}
+
+/// Whether all members can decode the message for this request.
+fn is_supported(command: &VoteCommand, context: &RequestContext<'_>) -> bool {
+    let required = command.required_features(context.members.database.is_corosync());
+    context.ring.common_features().contains(required)
 }

@@ -83,11 +83,11 @@ impl Voting {
         &self.quorum
     }
 
-    /// Starts a new ring. Forced changes apply only to members of the previous ring, so they are
-    /// refused.
+    /// Starts a new ring. Changes that need a feature apply only to members of the previous ring,
+    /// so they are refused.
     pub(crate) fn on_ring(&mut self, ring: RingId, outbox: &mut Outbox) {
         self.ring = Some(ring);
-        for request in self.pending.give_up_if(is_forced) {
+        for request in self.pending.give_up_if(needs_feature) {
             outbox.reply(request, Reply::Refused(Refusal::TryAgain));
         }
         self.quorum.end_deferral();
@@ -492,7 +492,7 @@ impl Voting {
                 let body = change.encode();
                 let mut message = ServiceId::Voting.message(body.len());
                 message.extend(body);
-                match self.ring.filter(|_| is_forced(&change)) {
+                match self.ring.filter(|_| needs_feature(&change)) {
                     // A node that joins later may not support this message.
                     Some(ring) => outbox.send_on_ring(ring, message),
                     // Sent behind the synchronization barrier, so that a joining node does not miss
@@ -515,8 +515,9 @@ impl Voting {
     }
 }
 
-const fn is_forced(message: &Message) -> bool {
+const fn needs_feature(message: &Message) -> bool {
     matches!(message, Message::ForcedExpected(_) | Message::ForcedVotes { .. })
+        || matches!(message, Message::SetVotes { votes: Votes::ZERO, .. })
 }
 
 fn is_disallowed(node: &Node) -> bool {

@@ -244,14 +244,6 @@ pub const ALL: &[Difference] = &[
         scope: Scope::All,
     },
     Difference {
-        name: "no-vote",
-        subject: "`corosync-quorumtool -v 0`",
-        corosync: "takes the vote of the node",
-        clusterd: "refuses it: set `quorum_votes: 0` in the file",
-        reason: "a reload checks that no second partition could be quorate",
-        scope: Scope::All,
-    },
-    Difference {
         name: "name-is-key",
         subject: "a new `cluster_name` without a key, and one node restarts",
         corosync: "the node joins",

@@ -80,6 +80,17 @@ fn only_a_cancellation_ends_the_wait_for_all() {
 }
 
 #[test]
+fn a_node_loses_its_vote_unless_that_costs_the_quorum() {
+    let mut cluster = started(3, false, None, &Rules::default());
+    cluster.divide(&[0, 0, 0], &NodeSet::new());
+    assert_eq!(cluster.counters[0].set_votes(node(3), Votes::ZERO), Ok(()));
+    deliver(&mut cluster, 0);
+    assert_eq!(cluster.counters[1].verdict().present, Votes::new(2));
+    let refused = Refused::TooMany { needed: 2, present: 1 };
+    assert_eq!(cluster.counters[0].set_votes(node(2), Votes::ZERO), Err(refused));
+}
+
+#[test]
 fn two_node_mode_accepts_any_expected_votes() {
     let mut cluster = started(2, true, None, &Rules::default());
     cluster.divide(&[0, 0], &NodeSet::new());

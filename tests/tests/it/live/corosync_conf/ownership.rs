@@ -351,6 +351,8 @@ mod long {
         assert_eq!(cluster.output(0, RELOAD), RELOADED);
         assert_eq!(cluster.key(1, "totem.token"), "totem.token (u32) = 1000");
         assert_eq!((cluster.text(1), cluster.reports_unused(1)), (edited, [true; 2]));
+        // The last release would drop this message, and count other votes.
+        assert_ne!(cluster.tool(0, "corosync-quorumtool -v 0 -n 1").code, Some(0));
     }
 
     #[test]
