@@ -158,6 +158,12 @@ impl Reader<'_> {
     }
 
     fn key(&mut self, position: Position, name: &str, value: &str) -> Result<(), Full> {
+        // Corosync admits the users and groups of all lines.
+        let is_taken = |it: &Open| it.name == "uidgid" && self.tree.key(it.object, name).is_some();
+        if self.open.last().is_some_and(is_taken) {
+            self.open.pop();
+            self.section(position, "uidgid", "")?;
+        }
         let Some(open) = self.open.last() else {
             let what = format!("{} is in no section and has no effect", quoted(name));
             self.warning(position, Fault::new(what));

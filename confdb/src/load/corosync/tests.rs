@@ -463,6 +463,15 @@ fn the_manual_has_the_table_of_differences() {
 }
 
 #[test]
+fn each_line_of_uidgid_admits_a_user() {
+    let text = format!("{PCS_TWO}uidgid {{\nuid: 7\ngid: 8\nuid: 9\n}}\n");
+    let tree = load("corosync.conf", text.as_bytes()).tree;
+    let sections = tree.children_named(tree.children(Handle::ROOT)[0], "uidgid");
+    let users = sections.filter_map(|it| Some(tree.key(it, "uid")?.value.to_string()));
+    assert_eq!(users.collect::<Vec<_>>(), ["7", "9"]);
+}
+
+#[test]
 fn users_come_from_files_of_their_own() {
     let mut tree = load("corosync.conf", PCS_TWO.as_bytes()).tree;
     let problems = add_users(&mut tree, "uidgid.d/x", b"uidgid {\n uid: haclient\n gid: 107\n}\n");
