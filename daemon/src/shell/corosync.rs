@@ -17,7 +17,6 @@ use confdb::load::corosync::{Details, is_corosync};
 use confdb::replica::Ticket;
 use quorum::Votes;
 use totem::Instant;
-use totem::seal::ClusterKey;
 use tracing::{error, info};
 
 use super::start::evaluate::Evaluation;
@@ -103,9 +102,16 @@ impl Shell {
 
     /// Compares the key file with the key in use. An unreadable file counts as changed, so that the
     /// reload fails with the reason.
-    pub(super) fn on_file_read(&mut self, key: Option<&ClusterKey>, is_outdated: bool) {
+    pub(super) fn on_file_read(
+        &mut self,
+        text: Arc<[u8]>,
+        new: Option<Box<Evaluation>>,
+        is_outdated: bool,
+    ) {
         set_outdated_file(&mut self.stack, is_outdated);
+        let key = new.as_ref().map(|new| &new.keys.current);
         self.stack.set_new_key(key != Some(self.sources.net.keys().current()));
+        self.corosync.read_for_reload = new.map(|new| (text, new));
     }
 
     /// Accepts packets with the key of a proposed `corosync.conf`.
@@ -156,19 +162,14 @@ impl Shell {
         self.stack.command(now, request, command);
     }
 
-    /// Handles a new evaluation of `text`. That for a reload waits for the result of the reload.
-    pub(super) fn on_local_inputs(
+    /// Applies an evaluation of `text` with a key that a program has set.
+    pub(super) fn on_overridden(
         &mut self,
-        request: Option<RequestId>,
-        text: Arc<[u8]>,
+        request: RequestId,
+        text: &[u8],
         new: Result<Box<Evaluation>, String>,
     ) {
-        let inputs = new.ok().map(|new| (text, new));
-        let Some(request) = request else {
-            self.corosync.read_for_reload = inputs;
-            return;
-        };
-        let is_applied = inputs.is_some_and(|(text, new)| self.apply_local_inputs(&text, &new));
+        let is_applied = new.is_ok_and(|new| self.apply_local_inputs(text, &new));
         let expected = "a timeout that is valid in corosync.conf";
         let refused = KeyRefused::BadValue { key: "totem".to_owned(), expected };
         let result = if is_applied { Ok(Found::Done) } else { Err(refused) };

@@ -20,7 +20,7 @@ use confdb::replica::Ticket;
 use confdb::replica::version::{has_revision, shown};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
-use totem::seal::{ClusterKey, Keyring};
+use totem::seal::Keyring;
 use tracing::{error, info};
 
 use self::corosync::{FirstLink, Standing};
@@ -53,13 +53,13 @@ pub enum Done {
     Fetched(RequestId, Result<(String, Vec<u8>), String>),
     /// Facts about the `corosync.conf` of the next [`Done::Fetched`].
     FileRead {
-        /// The key that it names; `None` if that cannot be read.
-        key: Option<ClusterKey>,
+        /// The text in use, and its settings with the present key file and `uidgid.d`.
+        text: Arc<[u8]>,
+        new: Option<Box<Evaluation>>,
         is_outdated: bool,
     },
-    /// Settings from this `corosync.conf`, with the present `uidgid.d`. With a request, they
-    /// include the keys that programs have set. Without one, they were read for a reload.
-    Local(Option<RequestId>, Arc<[u8]>, Result<Box<Evaluation>, String>),
+    /// Settings from this `corosync.conf`, with the keys that programs have set.
+    Overridden(RequestId, Arc<[u8]>, Result<Box<Evaluation>, String>),
     /// Settings that this node would have with another text.
     Tried(RequestId, Result<Box<Evaluation>, String>),
     /// Settings of this node with another text, which is now on disk.

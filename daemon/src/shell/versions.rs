@@ -21,8 +21,8 @@ impl Shell {
         }
         match done {
             Done::Fetched(request, fetched) => self.stack.fetched(now, request, fetched),
-            Done::FileRead { key, is_outdated } => self.on_file_read(key.as_ref(), is_outdated),
-            Done::Local(request, text, new) => self.on_local_inputs(request, text, new),
+            Done::FileRead { text, new, is_outdated } => self.on_file_read(text, new, is_outdated),
+            Done::Overridden(request, text, new) => self.on_overridden(request, &text, new),
             Done::Tried(request, evaluation) => {
                 let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));
                 let result = Reload::fitting(evaluation, self.sources.net.keys());

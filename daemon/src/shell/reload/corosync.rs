@@ -10,15 +10,12 @@ use std::sync::Arc;
 
 use confdb::load::corosync::{Details, common_digest, decoded};
 use confdb::replica::version::{has_revision, rank, shown};
-use totem::seal::ClusterKey;
 use tracing::{info, warn};
 
 use super::files::ConfigFile;
 use super::{Done, Text, Worker, limited, revision};
-use crate::options::Options;
-use crate::settings::{self, Settings};
+use crate::settings::Settings;
 use crate::shell::disk::DiskError;
-use crate::shell::start::keys::Keys;
 use crate::stack::command::RequestId;
 
 /// The first link of a text, as far as it concerns one node.
@@ -42,12 +39,6 @@ impl FirstLink {
 fn read(text: &[u8]) -> Option<confdb::Configuration> {
     let is_corosync = confdb::load::corosync::is_corosync("", text);
     is_corosync.then(|| confdb::load::configuration("", text).ok())?
-}
-
-/// Reads the key that a `corosync.conf` names. `None` if either is unusable.
-fn key(text: &[u8], options: &Options) -> Option<ClusterKey> {
-    let source = settings::key(&read(text)?.cluster, &options.overrides());
-    Keys::read(&source, None).ok().map(|keys| keys.current)
 }
 
 fn config_version(text: &[u8]) -> u32 {
@@ -176,20 +167,18 @@ impl Worker {
     pub(super) async fn read_local_inputs(&self, own: Vec<u8>) -> Result<Vec<u8>, String> {
         let Some(file) = self.own_file() else { return Ok(own) };
         self.share().await;
-        let (options, (version, text)) = (self.options.clone(), self.newest.clone());
-        let read = move || Ok((file.standing(&own, version, &text), key(&own, &options), own));
-        let (standing, key, own) = limited("read", read).await?;
+        let (version, text) = self.newest.clone();
+        let read = move || Ok((file.standing(&own, version, &text), own));
+        let (standing, own) = limited("read", read).await?;
         let is_outdated = standing == Standing::Outdated;
-        let used = Arc::clone(&self.newest.1);
-        let local = match limited("check", self.check(Arc::clone(&used))).await {
+        let text = Arc::clone(&self.newest.1);
+        let new = match limited("check", self.check(Arc::clone(&text))).await {
             Err(why) if is_outdated || standing == Standing::Equal => return Err(why),
             // A changed file may correct the error, and is checked when it is proposed.
-            local => local,
+            new => new.ok(),
         };
-        for done in [Done::FileRead { key, is_outdated }, Done::Local(None, used, local)] {
-            // Fails only when the shell is gone.
-            let _ = self.done.send(done).await;
-        }
+        // Fails only when the shell is gone.
+        let _ = self.done.send(Done::FileRead { text, new, is_outdated }).await;
         Ok(own)
     }
 
@@ -201,7 +190,7 @@ impl Worker {
         if new.is_ok() {
             self.overrides = overrides;
         }
-        Done::Local(Some(request), Arc::clone(&self.newest.1), new)
+        Done::Overridden(request, Arc::clone(&self.newest.1), new)
     }
 
     /// The text in use with these keys of `totem`.
