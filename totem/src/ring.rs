@@ -314,6 +314,15 @@ impl Ring {
         }
     }
 
+    /// Forms a new ring with all nodes that answer. No effect while no ring is installed.
+    pub fn gather(&mut self, now: Instant) {
+        let installed = self.phase.take_if(|phase| matches!(phase, Phase::Operational(_)));
+        if let Some(Phase::Operational(phase)) = installed {
+            let cause = Cause::Gathering(self.local.me());
+            self.phase = Some(phase.gather(&mut self.local, now, cause));
+        }
+    }
+
     /// Leaves the ring with a goodbye. Ends with [`crate::Event::Left`].
     pub fn leave(&mut self, now: Instant) {
         if !matches!(self.phase, Some(Phase::Left(_))) {

@@ -8,7 +8,7 @@
 //! reload. As in Corosync, votes that the file adds are expected only when they are present:
 //! otherwise the restart of the next node could cost the quorum.
 //!
-//! **Writes to the map.** A timeout applies to this node until the next reload.
+//! **Writes to the map.** A key of `totem` or `logging` applies to this node until the next reload.
 
 use std::sync::Arc;
 
@@ -25,12 +25,18 @@ use crate::options::Options;
 use crate::settings::Settings;
 use crate::stack::command::{Command, MapCommand, RequestId, VoteCommand, Wanted};
 use crate::stack::effect::{Found, KeyRefused, NotReloaded, Reply};
-use crate::stack::internal::{cluster_version, set_outdated_file, take_unchanged_reload};
+use crate::stack::internal::{
+    cluster_version, force_gather, set_outdated_file, take_unchanged_reload,
+};
 use crate::stack::map::Which;
 use crate::stack::reconfigure::Reconfiguration;
 
-/// Keys of `totem` that programs may set.
-const TIMEOUTS: [&str; 3] = ["consensus", "token", "token_coefficient"];
+/// Keys that programs may set, besides those that `runtime.config` shows. `logging.logfile` would
+/// let them write to any file.
+const WRITABLE: &str = "logging.debug logging.logfile_priority logging.syslog_facility \
+                        logging.syslog_priority logging.timestamp logging.to_logfile \
+                        logging.to_stderr logging.to_syslog totem.token_coefficient \
+                        totem.token_warning";
 
 /// The request that proposes an edited file.
 pub(super) const PROPOSAL: RequestId = RequestId { session: OWN, number: u64::MAX };
@@ -85,6 +91,12 @@ impl Corosync {
             *step = if new.has_newer_file { Step::Deferred } else { Step::Settled };
             self.keys.clone_from(&new.settings.shown.keys);
         }
+    }
+
+    /// Whether programs may set this key of the file.
+    fn is_writable(&self, key: &str) -> bool {
+        WRITABLE.split(' ').any(|name| name == key)
+            || self.keys.iter().any(|(name, _)| name.strip_prefix("runtime.config.") == Some(key))
     }
 }
 
@@ -147,16 +159,21 @@ impl Shell {
 
     /// Passes a request to the stack, unless it sets a key of the map that has an effect.
     pub(super) fn command(&mut self, now: Instant, request: RequestId, mut command: Command) {
-        if let Command::Map(MapCommand::Set { map: Which::Keys, key, value: Value::U32(value) }) =
-            &command
+        if let Command::Map(MapCommand::Set { map: Which::Keys, key, value }) = &command
             && self.corosync.step.is_some()
         {
-            let name = key.strip_prefix("totem.");
-            if let Some(name) = TIMEOUTS.into_iter().find(|it| name == Some(*it)) {
-                return self.sources.reload.set_timeout(request, name, *value);
+            let word = value.to_string();
+            if self.corosync.is_writable(key) && word.bytes().all(|it| it.is_ascii_alphanumeric()) {
+                return self.sources.reload.set_key(request, key.clone(), word);
             }
-            if key == "quorum.expected_votes" {
-                command = Command::Vote(VoteCommand::Expected(Votes::new(*value)));
+            if key == "runtime.force_gather" {
+                if word != "no" {
+                    force_gather(&mut self.stack, now);
+                }
+                return self.sources.ipc.reply(request, &Reply::Map(Ok(Found::Done)));
+            }
+            if let ("quorum.expected_votes", &Value::U32(votes)) = (key.as_str(), value) {
+                command = Command::Vote(VoteCommand::Expected(Votes::new(votes)));
             }
         }
         self.stack.command(now, request, command);
@@ -170,20 +187,24 @@ impl Shell {
         new: Result<Box<Evaluation>, String>,
     ) {
         let is_applied = new.is_ok_and(|new| self.apply_local_inputs(text, &new));
-        let expected = "a timeout that is valid in corosync.conf";
-        let refused = KeyRefused::BadValue { key: "totem".to_owned(), expected };
+        let expected = "a value that is valid in corosync.conf";
+        let refused = KeyRefused::BadValue { key: "this key".to_owned(), expected };
         let result = if is_applied { Ok(Found::Done) } else { Err(refused) };
         self.sources.ipc.reply(request, &Reply::Map(result));
     }
 
-    /// Applies the timeouts and permissions from an evaluation of `text`, if that is in use.
-    fn apply_local_inputs(&mut self, text: &[u8], new: &Evaluation) -> bool {
-        let new = Reconfiguration { voting: None, ..new.settings.reconfiguration(0) };
+    /// Applies timeouts, logging and permissions from an evaluation of `text`, if that is in use.
+    fn apply_local_inputs(&mut self, text: &[u8], evaluation: &Evaluation) -> bool {
+        let settings = &evaluation.settings;
+        let new = Reconfiguration { voting: None, ..settings.reconfiguration(0) };
         let is_applied = self.stack.text() == text
             && (new.shown.keys == self.corosync.keys
                 || self.stack.reconfigure(self.clock.now(), &new).is_ok());
         if is_applied {
             self.corosync.keys = new.shown.keys;
+            if let Some(logging) = &self.logging {
+                logging.apply(settings.logging.clone(), settings.subsystems.clone());
+            }
         }
         is_applied
     }
@@ -194,7 +215,7 @@ impl Shell {
             && let Some((text, new)) = self.corosync.read_for_reload.take()
             && self.apply_local_inputs(&text, &new)
         {
-            self.sources.reload.clear_timeouts();
+            self.sources.reload.clear_keys();
         }
     }
 

@@ -88,8 +88,8 @@ enum Job {
     Understand,
     /// Store that the cluster shares this version and text of the `corosync.conf`.
     Share(u64, Arc<[u8]>),
-    /// Evaluate the `corosync.conf` in use with this value of a key of `totem`.
-    Override(RequestId, &'static str, u32),
+    /// Evaluate the `corosync.conf` in use with this key and value.
+    Override(RequestId, String, String),
     ClearOverrides,
 }
 
@@ -131,8 +131,8 @@ struct Worker {
     file: ConfigFile,
     /// Place of the staged texts.
     versions: ConfigFile,
-    /// Keys of `totem` that programs have set since the last reload.
-    overrides: BTreeMap<&'static str, u32>,
+    /// Keys that programs have set since the last reload.
+    overrides: BTreeMap<String, String>,
     jobs: mpsc::WeakSender<Job>,
     done: mpsc::Sender<Done>,
     /// Newest version that was to become the file in use, and its text.
@@ -235,13 +235,13 @@ impl Reload {
         self.ask(Job::Share(version, text));
     }
 
-    /// Starts to evaluate the `corosync.conf` in use with another value of a key of `totem`.
-    pub fn set_timeout(&self, request: RequestId, key: &'static str, value: u32) {
+    /// Starts to evaluate the `corosync.conf` in use with another value of a key.
+    pub fn set_key(&self, request: RequestId, key: String, value: String) {
         self.ask(Job::Override(request, key, value));
     }
 
-    /// Drops the values of [`Self::set_timeout`].
-    pub fn clear_timeouts(&self) {
+    /// Drops the values of [`Self::set_key`].
+    pub fn clear_keys(&self) {
         self.ask(Job::ClearOverrides);
     }
 

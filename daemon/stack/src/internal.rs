@@ -1,5 +1,7 @@
 //! Items for other crates of this project. They may change with every release.
 
+use totem::Instant;
+
 use crate::Stack;
 pub use crate::database::arbiter::{Arbiter, Candidate, Verdict};
 
@@ -12,6 +14,14 @@ pub fn set_arbiter(stack: &mut Stack, arbiter: Arbiter) {
 /// this before [`Stack::fetched`].
 pub const fn set_outdated_file(stack: &mut Stack, is_outdated: bool) {
     stack.members.database.set_outdated_file(is_outdated);
+}
+
+/// Makes the members form a new ring.
+pub fn force_gather(stack: &mut Stack, now: Instant) {
+    if !stack.members.has_left() {
+        stack.ring.gather(now);
+        stack.settle(now);
+    }
 }
 
 /// The `config_version` of the text in use.

@@ -236,11 +236,13 @@ pub const ALL: &[Difference] = &[
     },
     Difference {
         name: "map-writes",
-        subject: "a program sets a key of `totem`, `quorum`, `logging` or `runtime`",
-        corosync: "accepts most of them",
-        clusterd: "accepts only those that have an effect; the file stays visible in \
-                   `quorum.expected_votes`",
-        reason: "the map shows no setting that is not in force",
+        subject: "a program sets `logging.logfile`, a key of `quorum`, an invalid value or a key \
+                  of a subsection in the map, or deletes a key of the file",
+        corosync: "accepts it on that node, without a check",
+        clusterd: "refuses it; `quorum.expected_votes` is checked and applied on all members, but \
+                   keeps showing the file",
+        reason: "members never count by different rules, and no program selects a file that root \
+                 writes",
         scope: Scope::All,
     },
     Difference {

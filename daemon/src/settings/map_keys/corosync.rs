@@ -136,6 +136,7 @@ impl Keys {
             self.add("nodelist.local_node_pos", Value::U32(place));
         }
         self.add("quorum.provider", Value::from("corosync_votequorum"));
+        self.add("runtime.force_gather", Value::from("no"));
         // The library registers a quorum device with these votes.
         if let Some(votes) = cluster.voting.device_votes {
             self.add("quorum.device.votes", Value::U32(votes));

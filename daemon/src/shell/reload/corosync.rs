@@ -182,8 +182,8 @@ impl Worker {
         Ok(own)
     }
 
-    /// Overrides a key of `totem` until the next reload, unless the value is invalid.
-    pub(super) async fn set(&mut self, request: RequestId, key: &'static str, value: u32) -> Done {
+    /// Overrides a key until the next reload, unless the value is invalid.
+    pub(super) async fn set(&mut self, request: RequestId, key: String, value: String) -> Done {
         let mut overrides = self.overrides.clone();
         overrides.insert(key, value);
         let new = limited("check", self.check(self.text_with(&overrides))).await;
@@ -193,14 +193,15 @@ impl Worker {
         Done::Overridden(request, Arc::clone(&self.newest.1), new)
     }
 
-    /// The text in use with these keys of `totem`.
-    fn text_with(&self, keys: &BTreeMap<&str, u32>) -> Arc<[u8]> {
+    /// The text in use with these keys.
+    fn text_with(&self, keys: &BTreeMap<String, String>) -> Arc<[u8]> {
         let text = decoded(&self.newest.1).unwrap_or_default();
         let end = if text.contains('\n') { "\n" } else { "\r" };
         // Sections with one name are merged, and the last value of a key counts.
-        let keys = keys.iter().map(|(key, value)| format!("{key}: {value}"));
-        let lines: Vec<String> =
-            [text, "totem {".to_owned()].into_iter().chain(keys).chain(["}".to_owned()]).collect();
-        lines.join(end).into_bytes().into()
+        let sections = keys.iter().filter_map(|(key, value)| {
+            let (section, name) = key.split_once('.')?;
+            Some(format!("{end}{section} {{{end}{name}: {value}{end}}}"))
+        });
+        std::iter::once(text).chain(sections).collect::<String>().into_bytes().into()
     }
 }

@@ -18,6 +18,16 @@ fn graceful(ids: &[u32]) -> Net {
 }
 
 #[test]
+fn a_requested_gather_forms_a_new_ring_with_the_same_members() {
+    let mut net = graceful(&[1, 2, 3]);
+    let (before, now) = (net.rings[&node(1)].in_use(), net.now);
+    net.rings.get_mut(&node(2)).expect("known").gather(now);
+    net.drain(node(2));
+    net.until_one_ring(milliseconds(300));
+    assert_ne!(net.rings[&node(1)].in_use(), before);
+}
+
+#[test]
 fn a_silent_member_stays_for_the_pause_grace() {
     let mut net = graceful(&[1, 2, 3]);
     for _ in 0..3 {
