@@ -22,6 +22,13 @@ pub const FENCE_DEVICES: &str = "runtime.config.fence_devices";
 /// [`FENCE_DEVICES`].
 pub const SERVICES: &str = "runtime.config.services";
 
+/// Key with the differences between the files of this host and the settings in use, as text for
+/// people: those for a reload in the first line, and those for a restart in the second one.
+///
+/// The daemon reads the files for each request. The key is not listed, and absent with a
+/// `cluster.conf` or before release 0.5.0.
+pub const UNUSED: &str = "runtime.config.unused";
+
 /// A map of the daemon.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Map {

@@ -10,8 +10,10 @@
 //!
 //! **Writes to the map.** A key of `totem` or `logging` applies to this node until the next reload.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use client::map::UNUSED;
 use confdb::Value;
 use confdb::load::corosync::{Details, is_corosync};
 use confdb::replica::Ticket;
@@ -58,6 +60,8 @@ pub(super) struct Corosync {
     former_expected: Votes,
     /// The proposal whose key this node accepts already.
     new_key: Option<Ticket>,
+    /// Requests for [`UNUSED`]. They share one job, since every user may send them.
+    comparing: Vec<RequestId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -91,6 +95,12 @@ impl Corosync {
             *step = if new.has_newer_file { Step::Deferred } else { Step::Settled };
             self.keys.clone_from(&new.settings.shown.keys);
         }
+    }
+
+    /// Whether this node can change to the key of these settings. The admission by address
+    /// recognizes only the public key of the name at the start.
+    fn can_use_key(&self, new: &Settings) -> bool {
+        new.key.is_secret() || new.cluster.name == self.name
     }
 
     /// Whether programs may set this key of the file.
@@ -134,9 +144,7 @@ impl Shell {
     ) -> Result<Box<Evaluation>, String> {
         let is_proposed = self.sources.reload.text(ticket).is_some_and(|text| !text.in_use);
         let current = self.sources.net.keys().current().clone();
-        // The admission by address recognizes only the public key of the name at the start.
-        let is_known =
-            new.settings.key.is_secret() || new.settings.cluster.name == self.corosync.name;
+        let is_known = self.corosync.can_use_key(&new.settings);
         if new.details.is_some() && is_proposed && is_known && new.keys.current != current {
             let next = Some(new.keys.current.clone());
             let accepted = self.sources.net.apply_configured_keys(&current, next);
@@ -157,17 +165,26 @@ impl Shell {
 
     // -- settings of this node -------------------------------------------------------------------
 
-    /// Passes a request to the stack, unless it sets a key of the map that has an effect.
+    /// Passes a request to the stack, unless it concerns a key of the map that has an effect.
     pub(super) fn command(&mut self, now: Instant, request: RequestId, mut command: Command) {
+        if let Command::Map(MapCommand::Get { map: Which::Keys, key }) = &command
+            && key == UNUSED
+            && self.corosync.step.is_some()
+        {
+            if self.corosync.comparing.is_empty() {
+                self.sources.reload.compare();
+            }
+            return self.corosync.comparing.push(request);
+        }
         if let Command::Map(MapCommand::Set { map: Which::Keys, key, value }) = &command
             && self.corosync.step.is_some()
         {
-            let word = value.to_string();
-            if self.corosync.is_writable(key) && word.bytes().all(|it| it.is_ascii_alphanumeric()) {
-                return self.sources.reload.set_key(request, key.clone(), word);
+            let is_word = || value.to_string().bytes().all(|it| it.is_ascii_alphanumeric());
+            if self.corosync.is_writable(key) && is_word() {
+                return self.sources.reload.set_key(request, key.clone(), value.to_string());
             }
             if key == "runtime.force_gather" {
-                if word != "no" {
+                if *value != Value::from("no") {
                     force_gather(&mut self.stack, now);
                 }
                 return self.sources.ipc.reply(request, &Reply::Map(Ok(Found::Done)));
@@ -177,6 +194,30 @@ impl Shell {
             }
         }
         self.stack.command(now, request, command);
+    }
+
+    /// Answers the requests for [`UNUSED`]. An error could quote a file, so its text is left out.
+    pub(super) fn on_compared(&mut self, new: Result<Option<Box<Evaluation>>, String>) {
+        let text = match new {
+            Ok(Some(new)) => format!("{}\n{}", self.unused(&new), new.postponed.join("; ")),
+            Ok(None) => "corosync.conf".to_owned(),
+            Err(_) => "corosync.conf, the key or uidgid.d cannot be read".to_owned(),
+        };
+        let reply = Reply::Map(Ok(Found::Value(Value::from(text))));
+        for request in std::mem::take(&mut self.corosync.comparing) {
+            self.sources.ipc.reply(request, &reply);
+        }
+    }
+
+    /// Names the settings that a reload would change.
+    fn unused(&self, new: &Evaluation) -> String {
+        let [used, read] = [&self.corosync.keys, &new.settings.shown.keys]
+            .map(|keys| keys.iter().cloned().collect::<BTreeMap<String, Value>>());
+        let names: BTreeSet<&str> = used.keys().chain(read.keys()).map(String::as_str).collect();
+        let differs = |it: &&str| used.get(*it) != read.get(*it) && !it.starts_with("runtime.");
+        let is_new = new.keys.current != *self.sources.net.keys().current();
+        let key = (is_new && self.corosync.can_use_key(&new.settings)).then_some("the key");
+        names.into_iter().filter(differs).chain(key).collect::<Vec<_>>().join(", ")
     }
 
     /// Applies an evaluation of `text` with a key that a program has set.
@@ -216,6 +257,7 @@ impl Shell {
             && self.apply_local_inputs(&text, &new)
         {
             self.sources.reload.clear_keys();
+            self.sources.names.review();
         }
     }
 

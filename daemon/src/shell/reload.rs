@@ -60,6 +60,8 @@ pub enum Done {
     },
     /// Settings from this `corosync.conf`, with the keys that programs have set.
     Overridden(RequestId, Arc<[u8]>, Result<Box<Evaluation>, String>),
+    /// Settings from the present files; `None` if `corosync.conf` is not the text in use.
+    Compared(Result<Option<Box<Evaluation>>, String>),
     /// Settings that this node would have with another text.
     Tried(RequestId, Result<Box<Evaluation>, String>),
     /// Settings of this node with another text, which is now on disk.
@@ -91,6 +93,7 @@ enum Job {
     /// Evaluate the `corosync.conf` in use with this key and value.
     Override(RequestId, String, String),
     ClearOverrides,
+    Compare,
 }
 
 /// A text that this node may use later.
@@ -245,6 +248,11 @@ impl Reload {
         self.ask(Job::ClearOverrides);
     }
 
+    /// Starts to read all files, for a comparison with the settings in use.
+    pub fn compare(&self) {
+        self.ask(Job::Compare);
+    }
+
     /// Waits for the next result. Can be cancelled at any time without loss.
     pub async fn next(&mut self) -> Done {
         loop {
@@ -321,15 +329,7 @@ impl Worker {
             return self.refuse(job);
         }
         match job {
-            Job::Fetch(request) => {
-                let file = self.file.clone();
-                let read = match limited("read", move || file.read()).await {
-                    Ok(text) => self.read_local_inputs(text).await,
-                    Err(why) => Err(why),
-                };
-                let name = self.file.path().display().to_string();
-                Some(Done::Fetched(request, read.map(|text| (name, text))))
-            }
+            Job::Fetch(request) => Some(self.fetch(request).await),
             Job::Share(version, text) => {
                 // Another text is stored by its activation, which follows.
                 if text == self.newest.1 {
@@ -343,9 +343,9 @@ impl Worker {
                 self.overrides.clear();
                 None
             }
+            Job::Compare => Some(self.compare().await),
             Job::Try(request, text) => {
-                let check = self.check(text);
-                Some(Done::Tried(request, limited("check", check).await))
+                Some(Done::Tried(request, limited("check", self.check(text)).await))
             }
             Job::Stage(text) => {
                 let staged = self.stage(text.clone()).await;
@@ -379,6 +379,16 @@ impl Worker {
         }
     }
 
+    async fn fetch(&self, request: RequestId) -> Done {
+        let file = self.file.clone();
+        let read = match limited("read", move || file.read()).await {
+            Ok(text) => self.read_local_inputs(text).await,
+            Err(why) => Err(why),
+        };
+        let name = self.file.path().display().to_string();
+        Done::Fetched(request, read.map(|text| (name, text)))
+    }
+
     /// Refuses the job on a node without a configuration, which has no file to read or write.
     fn refuse(&self, job: Job) -> Option<Done> {
         let why = || "this node was started without a configuration".to_owned();
@@ -391,7 +401,8 @@ impl Worker {
             | Job::Understand
             | Job::Share(..)
             | Job::Override(..)
-            | Job::ClearOverrides => None,
+            | Job::ClearOverrides
+            | Job::Compare => None,
         }
     }
 

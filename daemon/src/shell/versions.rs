@@ -23,6 +23,7 @@ impl Shell {
             Done::Fetched(request, fetched) => self.stack.fetched(now, request, fetched),
             Done::FileRead { text, new, is_outdated } => self.on_file_read(text, new, is_outdated),
             Done::Overridden(request, text, new) => self.on_overridden(request, &text, new),
+            Done::Compared(new) => self.on_compared(new),
             Done::Tried(request, evaluation) => {
                 let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));
                 let result = Reload::fitting(evaluation, self.sources.net.keys());

@@ -80,7 +80,7 @@ codes! {
     OldConfiguration, "old_configuration", OldConfiguration, Warning,
         "no LDAP server replies, so this node uses its last good copy";
     FileUnused, "file_unused", OldConfiguration, Warning,
-        "the `corosync.conf` of this host is not in use; only in the status of that host";
+        "`corosync.conf`, its key or `uidgid.d` is not in use; only in the status of that host";
     NodeWaits, "node_waits", Waiting, Warning,
         "this node waits, for example for a network or for other nodes";
     VotesMissing, "votes_missing", Waiting, Warning, "the quorum disk or the witness does not vote";

@@ -56,8 +56,8 @@ pub(super) struct HostReport {
     pub(super) conf_exposed: bool,
     /// Whether the daemon uses exactly this content. Older releases do not report it.
     pub(super) conf_in_use: bool,
-    /// Whether the daemon uses another `corosync.conf` than the file.
-    pub(super) is_file_unused: bool,
+    /// Differences between the files and the settings in use: see [`client::map::UNUSED`].
+    pub(super) unused: String,
     /// Content of `corosync.conf`, if there is no `cluster.conf`.
     pub(super) corosync_conf: Option<String>,
     pub(super) key: Option<KeyFile>,

@@ -29,22 +29,13 @@ const DIRECTORIES: [&str; 3] = ["/etc/cluster", "/var/lib/cluster", "/var/log/cl
 /// A file system with less free space counts as full, bytes. A new configuration must fit.
 const MIN_FREE_SPACE: u64 = 1 << 20;
 
-/// Whether the text in use is a `corosync.conf`, and the file of this host has other settings.
-pub(super) fn is_file_unused(environment: &Environment, running: &[u8]) -> bool {
-    let differs =
-        |file: Vec<u8>| corosync::common_digest(&file) != corosync::common_digest(running);
-    corosync::is_corosync("", running) && read_file(environment.file_in_use()).is_ok_and(differs)
-}
-
 /// The report of this host.
 pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> HostReport {
     let (path, file) = (environment.stored_file(), environment.stored_text().ok());
     let other = Some(environment.file_in_use()).filter(|other| *other != path);
     let corosync_conf = other.and_then(|path| read_file(path).ok()).map(|text| utf8(&text));
     let (daemon, running) = daemon::clusterd(&environment.socket).unzip();
-    let running = running.flatten();
-    let is_file_unused = running.as_deref().is_some_and(|it| is_file_unused(environment, it));
-    let conf_in_use = file.is_some() && file == running;
+    let conf_in_use = file.is_some() && file == running.flatten();
     let conf = file.map(|text| utf8(&text));
     let key_path = key_path(corosync_conf.as_deref().or(conf.as_deref()));
     let systemd = Path::new("/run/systemd/system").is_dir();
@@ -73,7 +64,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         stored_keys: stored_keys.unwrap_or_default(),
         conf,
         conf_in_use,
-        is_file_unused,
+        unused: daemon::unused(&environment.socket),
         corosync_conf,
         complaints,
         daemon,

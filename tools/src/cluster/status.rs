@@ -52,7 +52,7 @@ pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8>
         Err(why) => (None, without_daemon(&why), false),
     };
     problems.splice(..0, adopt::unfinished_here());
-    problems.extend(super::diagnosis::files::unused_here(&loader::Environment::from_env()));
+    problems.extend(super::diagnosis::files::unused_here(&socket));
     if json {
         writeln!(out, "{}", object(view.as_ref(), &problems))?;
     } else {

@@ -246,6 +246,15 @@ pub const ALL: &[Difference] = &[
         scope: Scope::All,
     },
     Difference {
+        name: "failed-lookup",
+        subject: "at a reload, a host name resolves to another address or to none, or a user is \
+                  unknown",
+        corosync: "refuses the reload",
+        clusterd: "applies the file, keeps the address in use, and does not admit that user",
+        reason: "a name server cannot block a reload that repairs the cluster",
+        scope: Scope::All,
+    },
+    Difference {
         name: "name-is-key",
         subject: "a new `cluster_name` without a key, and one node restarts",
         corosync: "the node joins",

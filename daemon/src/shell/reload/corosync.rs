@@ -182,6 +182,15 @@ impl Worker {
         Ok(own)
     }
 
+    /// Evaluates the present files like a reload, but stores nothing.
+    pub(super) async fn compare(&self) -> Done {
+        let (file, used) = (self.file.clone(), Arc::clone(&self.newest.1));
+        let check = self.check(Arc::clone(&used));
+        let compare =
+            move || (common_digest(&file.read()?) == common_digest(&used)).then(check).transpose();
+        Done::Compared(limited("compare", compare).await)
+    }
+
     /// Overrides a key until the next reload, unless the value is invalid.
     pub(super) async fn set(&mut self, request: RequestId, key: String, value: String) -> Done {
         let mut overrides = self.overrides.clone();

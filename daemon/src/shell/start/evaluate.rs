@@ -28,6 +28,15 @@ use crate::shell::reload::revision;
 use crate::stack::StoredConfiguration;
 use crate::stack::command::NodeEntry;
 
+/// Keys of a `corosync.conf` that only a start applies. As in Corosync, the map keeps their values.
+const FIXED: [&str; 5] = [
+    "system.sched_rr",
+    "totem.cluster_name",
+    "totem.ip_version",
+    "totem.netmtu",
+    "totem.transport",
+];
+
 /// Result of the evaluation of a configuration text for this host.
 #[derive(Debug)]
 pub struct Evaluation {
@@ -154,6 +163,15 @@ impl Evaluation {
             let (was, is) = (network(running), network(new));
             self.postponed.push(format!("the network changes from {was} to {is}"));
             new.network = running.network;
+        }
+        for name in FIXED {
+            let entry = |it: &Settings| it.shown.keys.iter().rfind(|(key, _)| key == name).cloned();
+            let (was, is) = (entry(running), entry(new));
+            if was != is {
+                self.postponed.push(format!("{name} changes"));
+                new.shown.keys.retain(|(key, _)| key != name);
+                new.shown.keys.extend(was.filter(|_| is.is_some()));
+            }
         }
     }
 

@@ -252,12 +252,15 @@ fn a_change_of_the_transport_waits_for_the_next_start() {
         cluster.lab.logged(host, "this takes effect after a restart of all nodes");
     }
     cluster.lab.agree(&[0, 1]);
+    assert_eq!(cluster.key(0, "totem.transport"), "totem.transport (str) = knet");
+    assert_eq!(cluster.reports(1, "waits for a restart"), [true; 2]);
     for host in 0..2 {
         cluster.lab.terminate(host);
         assert!(cluster.lab.ended(host).success());
     }
     cluster.lab.start_all();
     assert_eq!(cluster.key(0, "totem.transport"), "totem.transport (str) = udp");
+    assert_eq!(cluster.reports(1, "waits for a restart"), [false; 2]);
 }
 
 #[test]

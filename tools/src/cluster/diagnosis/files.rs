@@ -4,8 +4,8 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::path::Path;
 
-use client::Connection;
 use confdb::Severity;
 use confdb::cluster::ring::Key;
 use confdb::load::configuration;
@@ -13,27 +13,36 @@ use confdb::load::corosync::{common_digest, is_corosync};
 use health::internal::{Code, CodedProblem};
 
 use super::{group_by, has_known_cause, names_of, short_list, usual_and_others};
-use crate::cluster::NAME;
 use crate::cluster::finding::{Finding, Level};
 use crate::cluster::host_report::Host;
-use crate::cluster::inspect::is_file_unused;
+use crate::cluster::inspect::daemon;
 use crate::cluster::remote::hostname;
-use crate::loader::Environment;
 use crate::loader::exposure::restriction;
-
-const UNUSED: &str = "its corosync.conf differs from the configuration in use";
 
 /// A reload alone is not sufficient: Corosync copies no file, and `clusterd` no edited one.
 const RELOAD: &str = "copy the right file to all nodes, then run corosync-cfgtool -R on one";
 
-/// The problem for `cluster status` if the daemon of this host does not use its `corosync.conf`.
-pub(in crate::cluster) fn unused_here(environment: &Environment) -> Option<CodedProblem> {
-    let running = Connection::open(&environment.socket, NAME).ok()?.running().ok()?;
-    let what = "corosync.conf differs from the configuration in use";
-    let why = "a reload is missing, was refused, or waits for a node to start or stop";
-    let texts = [what, why, RELOAD].map(str::to_owned);
-    let problem = || CodedProblem::new(Code::FileUnused, vec![hostname()], texts);
-    is_file_unused(environment, &running.text).then(problem)
+const RESTART: &str =
+    "restart the whole cluster: pcs cluster stop --all && pcs cluster start --all";
+
+/// The differences in a value of [`client::map::UNUSED`], with their remedies.
+fn unused(value: &str) -> Vec<(String, &'static str)> {
+    let kinds = [
+        ("a file differs from the configuration in use", RELOAD),
+        ("a setting waits for a restart", RESTART),
+    ];
+    let lines = value.lines().zip(kinds).filter(|(line, _)| !line.is_empty());
+    lines.map(|(line, (what, remedy))| (format!("{what}: {line}"), remedy)).collect()
+}
+
+/// The problems for `cluster status` if the daemon of this host does not use its files.
+pub(in crate::cluster) fn unused_here(socket: &Path) -> Vec<CodedProblem> {
+    let why = "a reload or restart is missing, was refused, or waits for another node";
+    let problem = |(what, remedy): (String, &str)| {
+        let texts = [what, why.to_owned(), remedy.to_owned()];
+        CodedProblem::new(Code::FileUnused, vec![hostname()], texts)
+    };
+    unused(&daemon::unused(socket)).into_iter().map(problem).collect()
 }
 
 /// Checks keys and configurations.
@@ -57,8 +66,11 @@ fn configurations(hosts: &[Host]) -> Vec<Finding> {
     if hosts.iter().any(has_corosync_conf) {
         let mut findings = corosync_files(hosts);
         let is_known = |host: &Host| findings.iter().any(|it| it.is_about(&host.name));
-        let unused = names_of(hosts, |host| host.report.is_file_unused && !is_known(host));
-        findings.extend((!unused.is_empty()).then(|| Finding::warning(unused, UNUSED, RELOAD)));
+        let values = group_by(hosts, |host| (!is_known(host)).then(|| host.report.unused.clone()));
+        for (value, nodes) in &values {
+            let found = unused(value).into_iter();
+            findings.extend(found.map(|(what, remedy)| Finding::warning(nodes, what, remedy)));
+        }
         return findings;
     }
     let mut findings = Vec::new();
@@ -176,7 +188,7 @@ fn exposed_passwords(hosts: &[Host]) -> Vec<Finding> {
     let paths = group_by(hosts, |it| it.report.conf_exposed.then(|| it.conf_path().to_owned()));
     let warning = |(path, nodes): (&String, &Vec<String>)| {
         let what = format!("every user can read the passwords in {path}");
-        Finding::warning(nodes, what, restriction(std::path::Path::new(path)))
+        Finding::warning(nodes, what, restriction(Path::new(path)))
     };
     paths.iter().map(warning).collect()
 }

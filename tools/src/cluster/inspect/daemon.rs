@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use client::corosync::CorosyncState;
 use client::picture::Picture;
-use client::{Connection, Link, Node, NodeState, Way};
+use client::{Connection, Error, Link, Map, Node, NodeState, Way};
 
 use crate::cluster::NAME;
 use crate::cluster::host_report::{Daemon, PeerPath};
@@ -29,6 +29,16 @@ pub(in crate::cluster) fn clusterd(socket: &Path) -> Option<(Daemon, Option<Vec<
     let device_unregistered = matches!(daemon.device(), Ok(None));
     let state = state(picture, daemon.welcome().daemon.clone());
     Some((Daemon { device_unregistered, ..state }, running))
+}
+
+/// The value of [`client::map::UNUSED`]; empty if no daemon with that key runs.
+pub(in crate::cluster) fn unused(socket: &Path) -> String {
+    let Ok(mut daemon) = Connection::open(socket, NAME) else { return String::new() };
+    match daemon.map_get(Map::Keys, client::map::UNUSED) {
+        Ok(value) => value.as_text().unwrap_or_default().to_owned(),
+        Err(Error::Refused { .. }) => String::new(),
+        Err(why) => format!("this is not known, because {why}"),
+    }
 }
 
 /// The state of a cluster that runs Corosync, as this host sees it.

@@ -52,11 +52,17 @@ impl Cluster {
         }
     }
 
-    /// Whether `cluster status` and `cluster check` report that the file of a host is not in use.
-    fn reports_unused(&self, host: usize) -> [bool; 2] {
+    /// Whether `cluster status` and `cluster check` print this text.
+    pub(super) fn reports(&self, host: usize, text: &str) -> [bool; 2] {
         ["cluster status --full", "cluster check --here"].map(|line| {
-            self.lab.run(host, line).stdout.contains("differs from the configuration in use")
+            let printed = self.lab.run(host, line).stdout;
+            printed.split_whitespace().collect::<Vec<_>>().join(" ").contains(text)
         })
+    }
+
+    /// Whether both report that a file of a host is not in use.
+    fn reports_unused(&self, host: usize) -> [bool; 2] {
+        self.reports(host, "differs from the configuration in use")
     }
 }
 
@@ -216,6 +222,26 @@ mod long {
             cluster.lab.start(0, &[]);
             cluster.all_use(&new, 900);
         }
+    }
+
+    #[test]
+    fn the_tools_report_each_input_until_the_reload() {
+        let Some(mut cluster) = three(0) else { return };
+        cluster.lab.start_all();
+        cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
+        let reload = |name: &str| {
+            assert_eq!(cluster.reports(0, &format!("in use: {name}")), [true; 2], "{name}");
+            assert_eq!(cluster.output(0, RELOAD), RELOADED);
+            assert_eq!(cluster.reports_unused(0), [false; 2], "{name}");
+        };
+        let users = cluster.file(0).with_file_name("uidgid.d");
+        std::fs::create_dir(&users).expect("the directory is ours");
+        std::fs::write(users.join("user"), "uidgid {\nuid: 1001\n}\n").expect("it is ours");
+        reload("uidgid.config.uid.1001");
+        std::fs::write(cluster.lab.scratch().join("authkey"), [8; 256]).expect("it is ours");
+        reload("the key");
+        cluster.output(0, "corosync-cmapctl -s totem.token u32 2000");
+        reload("totem.token");
     }
 
     #[test]
