@@ -7,6 +7,7 @@
 pub mod files;
 pub mod generator;
 pub mod history;
+pub mod inputs;
 pub mod plan;
 mod site;
 mod view;

@@ -9,6 +9,7 @@ mod life;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use self::life::RELOAD;
 use super::plan::{Change, Conf, LAST_MAN_WINDOW, Plan, Situation, Step};
 use super::site::{POLL_INTERVAL, Site, let_pass};
 use super::view::View;
@@ -75,7 +76,8 @@ fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, Failure> {
         let [theirs, ours] = settle(&clusters, &now).map_err(place)?;
         if theirs != ours || outcomes[0] != outcomes[1] {
             let step = last.map(|(_, step)| step);
-            return match intended(step, &now, [&theirs, &ours], &outcomes) {
+            let name = life::intended(step, [&theirs, &ours], &outcomes);
+            return match name.or_else(|| intended(step, &now, [&theirs, &ours], &outcomes)) {
                 Some(name) => Ok(Verdict::Intended([name].into())),
                 None => Err(place(describe(&clusters, [&theirs, &ours], &outcomes).into())),
             };
@@ -228,6 +230,8 @@ impl Cluster<'_> {
 
     fn write(&self, host: usize, conf: &Conf) -> Result<(), String> {
         self.site.write(host, "authkey", &[conf.key.unwrap_or(0); 256])?;
+        self.site.write(host, "otherkey", &[!conf.key.unwrap_or(0); 256])?;
+        conf.account.map_or(Ok(()), |id| self.set_account(host, id))?;
         let user = conf.user.map(|user| format!("uidgid {{\nuid: {user}\n}}\n"));
         self.site.write(host, "uidgid.d/user", user.unwrap_or_default().as_bytes())?;
         self.site.write(host, "corosync.conf", conf.text(host, self.hosts - 1).as_bytes())
@@ -283,15 +287,18 @@ impl Cluster<'_> {
                 )?;
             }
             Step::Reload(host, _) => {
-                let (_, before) = View::quorum(&self.site, *host)?;
                 self.write_all(&now.conf)?;
-                tool(&self.site, *host, "corosync-cfgtool -R")?;
-                // A ring that a reload has broken forms again within token + consensus.
-                let_pass(Duration::from_millis(u64::from(now.conf.token) * 5 / 2));
-                let (_, after) = View::quorum(&self.site, *host)?;
-                outcome.set("keeps the ring", (before == after).to_string());
+                let is_kept = self.keeps_ring(*host, now, || tool(&self.site, *host, RELOAD))?;
+                outcome.set("keeps the ring", is_kept.to_string());
             }
-            Step::Set(key, value) => self.set(key, *value, now)?,
+            Step::Set(words) => {
+                let is_kept = self.keeps_ring(0, now, || self.set(words, now))?;
+                outcome.set("keeps the ring", is_kept.to_string());
+            }
+            Step::MoveNames(host) => {
+                self.site.move_names()?;
+                tool(&self.site, *host, RELOAD)?;
+            }
             Step::ReturnOlder(host, _) => self.return_older(*host, now)?,
             Step::ReturnNewer(host, _) => self.return_newer(*host, now)?,
             Step::Remove { stops_first } => self.remove(*stops_first, now)?,

@@ -9,5 +9,10 @@ for directory in /run /dev/shm /var/lib /var/log /sys/fs/cgroup; do
     mount -t tmpfs -o mode=755 none "$directory"
 done
 mkdir /run/corosync-qdevice /run/corosync-qnetd /var/lib/corosync /var/log/corosync
+# A history adds users and groups to these copies.
+for file in passwd group; do
+    tee "/run/$file.old" <"/etc/$file" >"/run/$file"
+    mount --bind "/run/$file" "/etc/$file"
+done
 echo ready
 read -r _

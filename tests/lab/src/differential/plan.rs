@@ -6,7 +6,8 @@ use std::fmt::Write as _;
 
 use fastrand::Rng;
 
-use super::site::address;
+use super::inputs::{CRYPTO, draw_input, draw_write};
+use super::site::{address, ipv4_name};
 
 /// Window of `last_man_standing`, milliseconds.
 pub(super) const LAST_MAN_WINDOW: u64 = 700;
@@ -37,6 +38,16 @@ pub struct Conf {
     pub sections: &'static str,
     /// The user that a file in `uidgid.d` admits.
     pub user: Option<u32>,
+    /// The id of a user and a group that another such file admits by name.
+    pub account: Option<u32>,
+    /// Lines of `totem` that select the cipher, if there is a key.
+    pub crypto: &'static str,
+    /// Lines of the section `interface` of each link.
+    pub link_options: &'static str,
+    /// Timeout of the quorum device, milliseconds.
+    pub device_timeout: u32,
+    /// The links have host names in place of addresses.
+    pub has_names: bool,
 }
 
 /// A change of the file or of the key on all hosts.
@@ -53,6 +64,12 @@ pub enum Change {
     RemoveNode,
     Sections(&'static str),
     User(Option<u32>),
+    Account(u32),
+    Crypto(&'static str),
+    LinkOptions(&'static str),
+    /// Lines of the section `quorum`.
+    Options(&'static str),
+    DeviceTimeout(u32),
     /// Another token timeout, with a lower `config_version` if there is one.
     Restore(u32),
 }
@@ -77,8 +94,10 @@ pub enum Step {
     Votes(usize, u32),
     /// Starts or kills the witness.
     Witness(bool),
-    /// Sets a key of the map to a number on all hosts.
-    Set(&'static str, u32),
+    /// Runs `corosync-cmapctl -s` with these arguments on all hosts.
+    Set(&'static str),
+    /// Lets the host names of the links resolve to other addresses, and reloads on a host.
+    MoveNames(usize),
     /// A host stops, misses the reload with this token timeout, and returns with its older file.
     ReturnOlder(usize, u32),
     /// A host reloads this token timeout while all others are down, and stops. They start with
@@ -136,6 +155,11 @@ impl Conf {
             is_read_only: false,
             sections: "",
             user: None,
+            account: None,
+            crypto: CRYPTO[0],
+            link_options: "",
+            device_timeout: 2000,
+            has_names: false,
         }
     }
 
@@ -147,7 +171,10 @@ impl Conf {
         let mut nodes = String::new();
         // Writing to a string cannot fail.
         if self.key.is_some() {
-            totem += "crypto_cipher: aes256\ncrypto_hash: sha256\n";
+            let _ = writeln!(totem, "{}", self.crypto);
+        }
+        for (link, _) in self.links.iter().filter(|_| !self.link_options.is_empty()) {
+            let _ = writeln!(totem, "interface {{\nlinknumber: {link}\n{}\n}}", self.link_options);
         }
         if *version > 0 {
             let _ = writeln!(totem, "config_version: {version}");
@@ -162,14 +189,15 @@ impl Conf {
             let (host, votes) =
                 (address(witness, 2), if algorithm == "lms" { "" } else { "votes: 1" });
             let net = format!("net {{\ntls: off\nhost: {host}\nalgorithm: {algorithm}\n}}");
-            let times = "timeout: 2000\nsync_timeout: 6000";
+            let times = format!("timeout: {}\nsync_timeout: 6000", self.device_timeout);
             let _ = writeln!(quorum, "device {{\nmodel: net\n{votes}\n{times}\n{net}\n}}");
         }
+        let locate = if self.has_names { ipv4_name } else { address };
         for (host, votes) in self.votes.iter().enumerate() {
             let id = host + 1;
             let _ = writeln!(nodes, "node {{\nname: node{id}\nnodeid: {id}\nquorum_votes: {votes}");
             for (link, network) in &self.links {
-                let _ = writeln!(nodes, "ring{link}_addr: {}", address(host, *network));
+                let _ = writeln!(nodes, "ring{link}_addr: {}", locate(host, *network));
             }
             nodes += "}\n";
         }
@@ -192,6 +220,11 @@ impl Conf {
             Change::RemoveNode => drop(self.votes.pop()),
             Change::Sections(sections) => self.sections = sections,
             Change::User(user) => return self.user = *user,
+            Change::Account(id) => return self.account = Some(*id),
+            Change::Crypto(lines) => self.crypto = lines,
+            Change::LinkOptions(lines) => self.link_options = lines,
+            Change::Options(lines) => self.options = lines,
+            Change::DeviceTimeout(timeout) => self.device_timeout = *timeout,
             Change::Restore(token) => {
                 self.token = *token;
                 return self.version -= u32::from(self.version > 1);
@@ -228,7 +261,8 @@ impl Situation {
             Step::Reload(_, change) | Step::Restart(change) => self.conf.change(change),
             Step::Expected(..) | Step::Votes(..) => self.has_runtime_votes = true,
             Step::Witness(is_up) => self.has_witness = *is_up,
-            Step::Set(key, _) => self.has_runtime_votes |= key.starts_with("quorum."),
+            Step::Set(words) => self.has_runtime_votes |= words.starts_with("quorum.expected"),
+            Step::MoveNames(_) => {}
             Step::ReturnOlder(_, token) | Step::ReturnNewer(_, token) => {
                 self.conf.change(&Change::Token(*token));
             }
@@ -296,6 +330,7 @@ impl Plan {
             (conf.options, conf.witness) = ("", rng.choice(["lms", "ffsplit"]));
         }
         conf.key = conf.key.filter(|_| rng.u8(..5) > 0);
+        conf.has_names = seed.is_multiple_of(4);
         conf.version = 5 * rng.u32(..2);
         conf.links = rng.choice([vec![(0, 0)], vec![(0, 0), (1, 1)]]).unwrap_or_default();
         let mut plan = Self::new(conf, Vec::new());
@@ -352,34 +387,14 @@ fn draw_step(rng: &mut Rng, now: &Situation) -> Option<Step> {
         16 if is_whole => Some(Step::Restart(draw_change(rng, now, false)?)),
         17 if is_plain => Some(Step::Expected(host?, rng.u32(1..=6))),
         18 if is_plain && !now.conf.options.contains("last_man") => {
-            Some(Step::Votes(host?, rng.u32(1..=3)))
+            Some(Step::Votes(host?, rng.u32(..=3)))
         }
         17..=19 if !is_plain && (now.has_witness || may_connect) => {
             Some(Step::Witness(!now.has_witness))
         }
-        20..=22 if is_whole => Some(Step::Reload(host?, draw_input(rng))),
+        20..=22 if is_whole => Some(Step::Reload(host?, draw_input(rng, now)?)),
         23.. if is_whole && is_plain && active.len() == nodes => draw_life(rng, now, host?),
         _ => None,
-    }
-}
-
-/// Sections that a reload adds or removes.
-const SECTIONS: [&str; 6] = [
-    "",
-    "logging {\nsyslog_priority: notice\nlogger_subsys {\nsubsys: QUORUM\ndebug: on\n}\n}\n",
-    "uidgid {\nuid: 1000\ngid: nogroup\n}\n",
-    "totem {\nconsensus: 2000\n}\n",
-    "totem {\njoin: 60\nmax_messages: 20\n}\n",
-    "resources {\nsystem {\nmemory_used {\nrecovery: none\nmax: 99\n}\n}\n}\n",
-];
-
-/// A change of another input of a reload. Corosync reads the file, the key and `uidgid.d`, and
-/// looks up users and groups (`coroparse.c`, `totemconfig.c`).
-fn draw_input(rng: &mut Rng) -> Change {
-    match rng.u8(..3) {
-        0 => Change::Sections(rng.choice(SECTIONS).unwrap_or_default()),
-        1 => Change::User(rng.choice([None, Some(1001), Some(1002)]).flatten()),
-        _ => Change::Restore(rng.u32(10..=15) * 100),
     }
 }
 
@@ -387,12 +402,12 @@ fn draw_input(rng: &mut Rng) -> Change {
 fn draw_life(rng: &mut Rng, now: &Situation, host: usize) -> Option<Step> {
     let (nodes, token) = (now.conf.votes.len(), rng.u32(10..=15) * 100);
     let counts_plainly = now.conf.options.is_empty() && now.conf.votes.iter().all(|it| *it == 1);
-    match rng.u8(..5) {
+    match rng.u8(..7) {
         0 => Some(Step::ReturnOlder(host, token)),
         1 => Some(Step::ReturnNewer(host, token)),
         2 if counts_plainly && nodes > 2 => Some(Step::Remove { stops_first: rng.bool() }),
         3 if counts_plainly && nodes < 5 => Some(Step::Add { starts_first: rng.bool() }),
-        4 => Some(Step::Set("totem.token", token)),
+        4.. => draw_write(rng, now, host),
         _ => None,
     }
 }

@@ -54,6 +54,11 @@ pub(super) fn dual_name(host: usize, network: u8) -> String {
     format!("both{}-{network}", host + 1)
 }
 
+/// A host name with only the IPv4 address.
+pub(super) fn ipv4_name(host: usize, network: u8) -> String {
+    format!("four{}-{network}", host + 1)
+}
+
 /// Hosts named `node1` and so on.
 #[derive(Debug)]
 pub(super) struct Site<'e> {
@@ -83,6 +88,7 @@ impl<'e> Site<'e> {
             let (four, six) = (address(host, network), address6(host, network));
             let name = dual_name(host, network);
             writeln!(file, "{four} {name}\n{six} {name}").map_err(text)?;
+            writeln!(file, "{four} {}", ipv4_name(host, network)).map_err(text)?;
         }
         let (programs, hosts) = (BTreeMap::new(), Vec::new());
         let mut site = Self { programs, hosts, lan, scratch, engines, is_corosync };
@@ -111,6 +117,16 @@ impl<'e> Site<'e> {
         let add = |it| format!("ip address add {}/64 dev eth{it} nodad", address6(host, it));
         let ran = self.run(host, &(0..NETWORKS).map(add).collect::<Vec<_>>().join(" && "))?;
         if ran.code == Some(0) { Ok(()) } else { Err(ran.stderr) }
+    }
+
+    /// Lets the names of [`ipv4_name`] resolve to addresses that no host has.
+    pub(super) fn move_names(&self) -> Result<(), String> {
+        let path = self.scratch.path().join("hosts");
+        let moved = |line: &str| {
+            line.replacen("192.168.1", "192.168.2", usize::from(line.contains(" four"))) + "\n"
+        };
+        let new: String = fs::read_to_string(&path).map_err(text)?.lines().map(moved).collect();
+        fs::write(path, new).map_err(text)
     }
 
     fn etc(&self, host: usize) -> PathBuf {

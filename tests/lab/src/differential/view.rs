@@ -25,6 +25,11 @@ const TIMEOUTS: [&str; 9] = [
     "window_size",
 ];
 
+/// Keys of the map that are not compared. Corosync loses the first one at a reload, and the second
+/// one at a refused reload. It shows no default of the third one, and does not hide the secret key.
+const IGNORED: [&str; 4] =
+    [".bindnetaddr", "nodelist.local_node_pos", "quorum.device.votes", "totem.key"];
+
 impl View {
     /// Members, votes and quorum. Also returns the ring id, which differs between the engines.
     pub(super) fn quorum(site: &Site<'_>, host: usize) -> Result<(Self, String), String> {
@@ -93,8 +98,7 @@ impl View {
         let output =
             site.run(host, "corosync-cmapctl logging. nodelist. quorum. totem. uidgid.")?;
         for (key, value) in output.stdout.lines().filter_map(|line| line.split_once(' ')) {
-            // Corosync loses the first key at a reload, and shows no default of the second one.
-            if !key.ends_with(".bindnetaddr") && key != "quorum.device.votes" {
+            if !IGNORED.iter().any(|name| key.ends_with(name)) {
                 self.set(key, value);
             }
         }

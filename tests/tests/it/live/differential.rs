@@ -102,6 +102,8 @@ fn a_generated_history_has_the_same_results() {
 
 /// Histories that `tests/hosts` runs, since each takes 10 to 30 seconds.
 mod histories {
+    use lab::differential::inputs::{CRYPTO, EXPECT_FIVE, LINK_OPTIONS, SECTIONS, WRITES};
+
     use super::{Change, Conf, Plan, Step, Verdict, assert_history, engines, history};
 
     fn two_links() -> Conf {
@@ -196,9 +198,40 @@ mod histories {
     }
 
     #[test]
-    fn a_token_timeout_in_the_map_applies_until_the_next_reload() {
-        let steps = vec![Step::Set("totem.token", 2000), Step::Reload(0, Change::User(None))];
-        assert_history(Conf::new(2, ""), steps);
+    fn a_reload_reads_all_sections() {
+        let steps = SECTIONS.map(|it| Step::Reload(0, Change::Sections(it)));
+        assert_history(Conf::new(2, ""), steps.into());
+    }
+
+    #[test]
+    fn a_reload_reads_ciphers_keys_link_options_and_accounts() {
+        let ciphers = CRYPTO.into_iter().rev().map(Change::Crypto);
+        let others = [Change::LinkOptions(LINK_OPTIONS), Change::Name("other")];
+        let changes = ciphers.chain(others).chain([2000, 2001].map(Change::Account));
+        assert_history(Conf::new(2, ""), changes.map(|it| Step::Reload(0, it)).collect());
+    }
+
+    #[test]
+    fn writes_to_the_map_apply_until_the_next_reload() {
+        let mut steps = Vec::from(WRITES.map(Step::Set));
+        steps.push(Step::Reload(0, Change::User(None)));
+        assert_history(Conf::new(3, ""), steps);
+    }
+
+    #[test]
+    fn moved_names_and_expected_votes_in_the_map_differ_as_intended() {
+        let Some(engines) = engines() else { return };
+        let cases = [(Step::MoveNames(0), "failed-lookup"), (Step::Set(EXPECT_FIVE), "map-writes")];
+        for (step, name) in cases {
+            let plan = Plan::new(Conf { has_names: true, ..Conf::new(3, "") }, vec![step]);
+            assert_eq!(history::compare(&engines, &plan), Verdict::Intended([name].into()));
+        }
+    }
+
+    #[test]
+    fn a_node_loses_its_vote_until_it_restarts() {
+        let steps = vec![Step::Votes(2, 0), Step::Votes(1, 0), Step::Stop(2), Step::Start(2)];
+        assert_history(Conf::new(3, ""), steps);
     }
 
     #[test]

@@ -3,10 +3,43 @@
 //! Corosync never replaces an older file. So its hosts get the newest one by hand, and `clusterd`
 //! must reach the same state without that.
 
-use super::super::plan::Situation;
-use super::Cluster;
+use std::time::Duration;
 
-const RELOAD: &str = "corosync-cfgtool -R";
+use super::super::inputs::{EXPECT_FIVE, WAIT_FOR_ALL};
+use super::super::plan::{Change, Situation, Step};
+use super::super::site::let_pass;
+use super::super::view::View;
+use super::{Cluster, Views};
+
+pub(super) const RELOAD: &str = "corosync-cfgtool -R";
+
+/// The entry of the table that explains a difference after a change of one input.
+pub(super) fn intended(
+    step: Option<&Step>,
+    [theirs, ours]: [&Views; 2],
+    outcomes: &[View; 2],
+) -> Option<&'static str> {
+    let differ_only_in = |name: &str| {
+        let mut pairs = theirs.values().zip(ours.values());
+        outcomes[0] == outcomes[1]
+            && pairs.all(|(one, other)| one.differing(other).iter().all(|it| *it == name))
+    };
+    let exits = outcomes.each_ref().map(|it| it.get("exit"));
+    match step {
+        Some(Step::Set(words))
+            if *words == EXPECT_FIVE && differ_only_in("quorum.expected_votes") =>
+        {
+            Some("map-writes")
+        }
+        Some(Step::Reload(_, Change::Options(lines)))
+            if *lines == WAIT_FOR_ALL && differ_only_in("Flags") =>
+        {
+            Some("reload-applies-more")
+        }
+        Some(Step::MoveNames(_)) if exits == ["Some(7)", "Some(0)"] => Some("failed-lookup"),
+        Some(_) | None => None,
+    }
+}
 
 impl Cluster<'_> {
     pub(super) fn succeed(&self, host: usize, line: &str) -> Result<(), String> {
@@ -29,8 +62,31 @@ impl Cluster<'_> {
         hosts.iter().try_for_each(|host| self.quorum(*host, &then).map(drop))
     }
 
-    pub(super) fn set(&self, key: &str, value: u32, now: &Situation) -> Result<(), String> {
-        let line = format!("corosync-cmapctl -s {key} u32 {value}");
+    /// Whether a host is on the same ring after some work.
+    pub(super) fn keeps_ring(
+        &self,
+        host: usize,
+        now: &Situation,
+        work: impl FnOnce() -> Result<(), String>,
+    ) -> Result<bool, String> {
+        let (_, before) = View::quorum(&self.site, host)?;
+        work()?;
+        // A broken ring forms again within token + consensus.
+        let_pass(Duration::from_millis(u64::from(now.conf.token) * 5 / 2));
+        Ok(before == View::quorum(&self.site, host)?.1)
+    }
+
+    /// Gives the user and the group `tester` an id, and admits both by name.
+    pub(super) fn set_account(&self, host: usize, id: u32) -> Result<(), String> {
+        for (file, rest) in [("passwd", "1::/:"), ("group", "")] {
+            let line = format!("(cat /run/{file}.old; echo tester:x:{id}:{rest}) >/run/{file}");
+            self.succeed(host, &line)?;
+        }
+        self.site.write(host, "uidgid.d/account", b"uidgid {\nuid: tester\ngid: tester\n}\n")
+    }
+
+    pub(super) fn set(&self, words: &str, now: &Situation) -> Result<(), String> {
+        let line = format!("corosync-cmapctl -s {words}");
         now.active().into_iter().try_for_each(|host| self.succeed(host, &line))
     }
 
