@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 
 use lab::{Lab, Ran, Setup};
 
+use crate::live::cman::begin;
+
 const PCS_TWO: &str = include_str!("../../../../confdb/src/load/testdata/corosync/pcs-two.conf");
 const PCS_THREE: &str =
     include_str!("../../../../confdb/src/load/testdata/corosync/pcs-three.conf");
@@ -70,6 +72,15 @@ impl Cluster {
     /// Runs one of Corosync's tools on a host.
     fn tool(&self, host: usize, line: &str) -> Ran {
         self.lab.run(host, &format!("LD_LIBRARY_PATH={} {line}", self.libraries.display()))
+    }
+
+    /// Starts `corosync-qnetd` or `corosync-qdevice` in the background.
+    fn launch(&self, host: usize, program: &str, options: &str) {
+        let own = self.lab.scratch().join(format!("{program}{host}"));
+        let files = format!("lock_file={0}.pid,local_socket_file={0}.sock", own.display());
+        let libraries = self.libraries.display();
+        let line = format!("LD_LIBRARY_PATH={libraries} {program} -f -S {files} {options}");
+        begin(&self.lab, host, &line, &own.with_extension("log"));
     }
 
     /// Waits until all hosts have this file and use this version of it.

@@ -204,6 +204,7 @@ fn a_lower_version_applies_only_if_all_members_have_it() {
 mod long {
     use lab::old_release::former;
 
+    use super::super::{Cluster, PCS_TWO};
     use super::{RELOAD, RELOADED, changed, listing, three, with_nodes};
 
     #[test]
@@ -221,6 +222,38 @@ mod long {
             cluster.lab.agree(&[1, 2]);
             cluster.lab.start(0, &[]);
             cluster.all_use(&new, 900);
+        }
+    }
+
+    /// A site loses power while its second node is in repair, and that node returns first.
+    #[test]
+    fn a_reload_stays_when_the_witness_votes_for_the_node_with_the_older_file() {
+        let device = "device {\nvotes: 1\nmodel: net\nnet {\nhost: 192.168.10.13\ntls: off\n}\n}";
+        for number in ["", "\nconfig_version: 5"] {
+            let text = PCS_TWO.replace("version: 2", &format!("version: 2\ntoken: 1000{number}"));
+            let text = text.replace("two_node: 1", device);
+            let Some(mut cluster) = Cluster::new(&text, 3) else { return };
+            let vote_for = |cluster: &Cluster, host: usize| {
+                cluster.lab.agree(&[host]);
+                cluster.launch(host, "corosync-qdevice", "");
+                cluster.lab.shows(&[host], "quorum", |status| status.quorum.quorate);
+            };
+            cluster.launch(2, "corosync-qnetd", "-s off");
+            (0..2).for_each(|host| cluster.lab.start(host, &[]));
+            cluster.lab.agree(&[0, 1]);
+            cluster.stop(1);
+            vote_for(&cluster, 0);
+            let new = changed(&cluster.text(0), 900);
+            cluster.edit(0, &new);
+            assert_eq!(cluster.output(0, RELOAD), RELOADED);
+            cluster.stop(0);
+            cluster.lab.start(1, &[]);
+            vote_for(&cluster, 1);
+            cluster.lab.start(0, &[]);
+            cluster.lab.written(1, cluster.file(1), |text| text == new);
+            cluster.lab.agree(&[0, 1]);
+            assert_eq!(cluster.key(1, "totem.token"), "totem.token (u32) = 900");
+            assert_eq!(cluster.text(0), new);
         }
     }
 
@@ -418,7 +451,7 @@ mod long {
         cluster.edit(0, &new);
         cluster.output(0, RELOAD);
         cluster.all_use(&new, 900);
-        let join = |cluster: &super::Cluster, host: usize| {
+        let join = |cluster: &Cluster, host: usize| {
             let mut program = cluster.lab.connect(host).expect("the daemon runs");
             program.join_group(b"pve", 1, false).expect("the group is open");
             program

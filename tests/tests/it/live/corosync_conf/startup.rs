@@ -4,7 +4,6 @@
 use lab::{Lab, Setup};
 
 use super::{Cluster, PCS_TWO};
-use crate::live::cman::begin;
 
 /// Two hosts with these lines in `quorum`. No daemon runs yet.
 fn pair(quorum: &str) -> Option<Cluster> {
@@ -15,16 +14,9 @@ fn pair(quorum: &str) -> Option<Cluster> {
 fn corosync_qdevice_registers_before_the_first_ring() {
     let device = "device {\nvotes: 1\nmodel: net\nnet {\nhost: 192.168.10.12\ntls: off\n}\n}";
     let Some(mut cluster) = pair(device) else { return };
-    let start = |cluster: &Cluster, host: usize, program: &str, options: &str| {
-        let (dir, libraries) = (cluster.lab.scratch(), cluster.libraries.display());
-        let own = dir.join(program);
-        let files = format!("lock_file={0}.pid,local_socket_file={0}.sock", own.display());
-        let line = format!("LD_LIBRARY_PATH={libraries} {program} -f -S {files} {options}");
-        begin(&cluster.lab, host, &line, &own.with_extension("log"));
-    };
-    start(&cluster, 1, "corosync-qnetd", "-s off");
+    cluster.launch(1, "corosync-qnetd", "-s off");
     cluster.lab.start(0, &[]);
-    start(&cluster, 0, "corosync-qdevice", "");
+    cluster.launch(0, "corosync-qdevice", "");
     cluster.lab.shows(&[0], "the vote of the witness", |status| status.quorum.device == 1);
 }
 

@@ -4,6 +4,8 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::time::{Duration, Instant};
 
+use client::map::{Map, UNUSED, Value};
+use confdb::replica::Digest;
 use lab::old_release::{THIRD, built};
 use lab::{Lab, Setup, TIMEOUT, programs};
 
@@ -113,6 +115,48 @@ fn a_cluster_without_link_0_moves_to_the_ports_of_corosync_and_admits_a_downgrad
 fn names_with_both_families_move_to_the_family_of_ip_version() {
     let text = file("ip_version: ipv4", "", 2, "ring0_addr: both@");
     assert_moves(&text, "[fd00::1]:5404 [fd00::1]:5405", "192.168.10.11:5404 192.168.10.11:5405");
+}
+
+/// Waits until a host has this file, and has stored that the cluster shares it.
+fn await_file(lab: &Lab, host: usize, text: &str) {
+    let (home, digest) = (lab.home(host), Digest::of(text.as_bytes()));
+    let hex: String = digest.bytes().iter().map(|byte| format!("{byte:02x}")).collect();
+    lab.written(host, home.config(), |written| written == text);
+    lab.written(host, &home.dir().join("lib/corosync.version"), |line| line.contains(&hex));
+}
+
+/// Reloads another token timeout on the first of these hosts. Returns the file, which all have.
+fn reload(lab: &Lab, hosts: &[usize], token: u32) -> String {
+    let text = file(&format!("token: {token}"), "", 3, LINK0);
+    std::fs::write(lab.home(hosts[0]).config(), &text).expect("the directory is ours");
+    let reloaded = lab.connect(hosts[0]).and_then(|mut daemon| daemon.reload(0, false));
+    assert!(reloaded.is_ok(), "{reloaded:?}\n{}", lab.log(hosts[0]));
+    hosts.iter().for_each(|host| await_file(lab, *host, &text));
+    text
+}
+
+/// Release 0.3.0 leaves its revision in `/var/lib/cluster`, and earlier texts beside the file.
+#[test]
+fn each_node_of_an_adopted_cluster_misses_a_reload_during_its_upgrade() {
+    let Some(mut lab) = start(&file("token: 1000", "", 3, LINK0)) else { return };
+    reload(&lab, &[0, 1, 2], 1100);
+    for (host, token) in [(0, 1200), (1, 1400), (2, 1600)] {
+        let others = [(host + 1) % 3, (host + 2) % 3];
+        lab.terminate(host);
+        assert!(lab.ended(host).success(), "{}", lab.log(host));
+        lab.shows(&others, "two nodes", |it| it.synchronized && it.ring_members.len() == 2);
+        let missed = reload(&lab, &others, token);
+        lab.install(host, &programs().expect("live tests are on"));
+        lab.start(host, &[]);
+        await_file(&lab, host, &missed);
+        lab.shows(&[0, 1, 2], "all votes", |it| it.synchronized && it.quorum.present == 3);
+        reload(&lab, &[host, others[0], others[1]], token + 100);
+    }
+    for host in 0..3 {
+        let get = |key| lab.connect(host).and_then(|mut it| it.map_get(Map::Keys, key)).ok();
+        assert_eq!(get("totem.token"), Some(Value::U32(1700)));
+        assert_eq!(get(UNUSED), Some(Value::text("\n")));
+    }
 }
 
 /// The further cases, which `tests/hosts` runs.
