@@ -36,9 +36,11 @@ impl Reload {
                     }
                     Job::Try(request, text) => Done::Tried(request, checker.check(text).await),
                     Job::Stage(text) => Done::Staged(text.ticket, checker.check(text.text).await),
-                    Job::Unstage(_) | Job::Share(..) | Job::Override(..) | Job::ClearOverrides => {
-                        continue;
-                    }
+                    Job::Unstage(_)
+                    | Job::Share(..)
+                    | Job::Override(..)
+                    | Job::ClearOverrides
+                    | Job::Compare => continue,
                     Job::Activate { text, .. } => {
                         in_use = text.text;
                         Done::Activated(text.ticket, Ok(()))

@@ -48,7 +48,7 @@ pub const LINK_OPTIONS: &str = "knet_link_priority: 5\nknet_ping_interval: 300\n
                                 knet_pong_count: 3";
 
 /// Arguments of `corosync-cmapctl -s`.
-pub const WRITES: [&str; 10] = [
+pub const WRITES: [&str; 9] = [
     "totem.token u32 1400",
     "totem.consensus u32 2500",
     "totem.token_coefficient u32 100",
@@ -57,7 +57,6 @@ pub const WRITES: [&str; 10] = [
     "logging.debug str off",
     "logging.syslog_priority str notice",
     "uidgid.uid.1005 u8 1",
-    "quorum.cancel_wait_for_all u8 1",
     "runtime.force_gather str yes",
 ];
 
