@@ -4,14 +4,32 @@
 //! `corosync.conf`, shell variables, and options inside of values such as mount options. If in
 //! doubt, a value is a secret.
 
+mod command_line;
+
 use std::collections::BTreeSet;
+use std::ops::Range;
+
+use self::command_line::{is_option_letter, login_secret};
 
 /// Replaces a secret.
 pub const HIDDEN: &str = "(hidden)";
 
 /// Parts of the names of secrets.
-const SECRET_PARTS: [&str; 8] =
-    ["pass", "pwd", "secret", "community", "credential", "token", "key", "_kg"];
+const SECRET_PARTS: [&str; 10] = [
+    "pass",
+    "pwd",
+    "secret",
+    "community",
+    "credential",
+    "token",
+    "key",
+    "_kg",
+    "bearer",
+    "authorization",
+];
+
+/// Words that precede the secret in the header `Authorization`.
+const SCHEMES: [&str; 3] = ["basic", "bearer", "token"];
 
 /// Endings of names whose values only describe a secret, such as `passwd_script` or `keyfile`.
 const HARMLESS_ENDINGS: [&str; 8] =
@@ -70,7 +88,11 @@ fn is_secret(name: &str, value: &str) -> bool {
 /// The value of an attribute or parameter as it may be shown.
 #[must_use]
 pub fn redact(name: &str, value: &str) -> String {
-    if is_secret(name, value) { HIDDEN.to_owned() } else { scan(value, Syntax::Value, &mut |_| {}) }
+    if is_secret(name, value) {
+        return HIDDEN.to_owned();
+    }
+    let value = hide_private_keys(value);
+    replace(&value, in_value(&value, &mut |_| {}))
 }
 
 /// Whether the value of an attribute is a secret, or contains one.
@@ -85,16 +107,17 @@ pub fn has_secret(name: &str, value: &str) -> bool {
 #[must_use]
 pub fn inside(value: &str) -> Vec<String> {
     let mut found = Vec::new();
-    scan(value, Syntax::Value, &mut |secret| {
+    in_value(value, &mut |secret| {
         let word = secret.split(SEPARATORS).next().unwrap_or_default();
         // The last value of a JSON object is followed by its end, and its quotes may be escaped.
         let bare = word
             .split_once("\"}")
             .map_or(word, |it| it.0)
             .trim_matches(['"', '\'', '\\', '}', ']']);
-        found.extend([secret, word.trim_matches(QUOTES), bare].map(str::to_owned));
+        let before_pipe = bare.split('|').next().unwrap_or_default();
+        found.extend([secret, word.trim_matches(QUOTES), bare, before_pipe].map(str::to_owned));
     });
-    found.retain(|secret| !secret.is_empty() && secret != HIDDEN);
+    found.retain(|secret| !secret.is_empty() && !secret.contains(HIDDEN));
     found.dedup();
     found
 }
@@ -109,17 +132,14 @@ pub struct Secrets(BTreeSet<String>);
 impl Secrets {
     /// Adds the secrets of a configuration.
     pub fn learn(&mut self, text: &str) {
-        let _ = scan(text, Syntax::File, &mut |value| {
+        let _ = scan_file(text, &mut |value| {
             self.add(value);
         });
     }
 
     /// Adds a secret, in the spelling of XML as well as in its own.
     pub fn add(&mut self, value: &str) {
-        let entities =
-            [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&amp;", "&")];
-        let plain =
-            entities.iter().fold(value.to_owned(), |text, (from, to)| text.replace(from, to));
+        let plain = unescape(value);
         for value in [value.trim(), plain.trim()] {
             if value.chars().count() >= MIN_LEN && value != HIDDEN {
                 self.0.insert(value.to_owned());
@@ -130,7 +150,7 @@ impl Secrets {
     /// The text without any secret.
     #[must_use]
     pub fn hide(&self, text: &str) -> String {
-        let mut text = scan(text, Syntax::File, &mut |_| {});
+        let mut text = scan_file(text, &mut |_| {});
         // The longest first: one secret may contain another one.
         let mut secrets: Vec<&String> = self.0.iter().collect();
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
@@ -143,33 +163,59 @@ impl Secrets {
     }
 }
 
+/// Replaces the predefined entities of XML.
+fn unescape(value: &str) -> String {
+    let entities =
+        [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&amp;", "&")];
+    entities.iter().fold(value.to_owned(), |text, (from, to)| text.replace(from, to))
+}
+
+/// Replaces parts of a text, which may overlap.
+fn replace(text: &str, mut ranges: Vec<Range<usize>>) -> String {
+    ranges.sort_by_key(|range| range.start);
+    let (mut clean, mut done) = (String::with_capacity(text.len()), 0);
+    for range in ranges {
+        if range.start >= done {
+            clean.extend([&text[done..range.start], HIDDEN]);
+        }
+        done = done.max(range.end);
+    }
+    clean + &text[done..]
+}
+
+/// The positions of the secrets in a value, read both as plain text and as a command line. Passes
+/// each secret to `found`.
+fn in_value(value: &str, found: &mut dyn FnMut(&str)) -> Vec<Range<usize>> {
+    let mut ranges = assignments(value, Syntax::Value, found);
+    ranges.extend(command_line::secrets(value, found));
+    ranges
+}
+
 /// Replaces the values of secrets behind their name and `=` or `:`, in options of commands,
 /// private keys, and passwords in web addresses. Passes each value to `found`.
-fn scan(text: &str, syntax: Syntax, found: &mut dyn FnMut(&str)) -> String {
+fn scan_file(text: &str, found: &mut dyn FnMut(&str)) -> String {
     // The blank lets an option at the start look like all others.
-    let text = format!(" {text}");
-    let text = if syntax == Syntax::File { hide_attributes(&text, found) } else { text };
-    let text = hide_options(&text, syntax, found);
-    let text = &text[1..];
-    let mut clean = String::with_capacity(text.len());
-    let mut in_key = false;
+    let text = hide_attributes(&format!(" {text}"), found);
+    let text = hide_private_keys(&hide_options(&text, found)[1..]);
+    replace(&text, assignments(&text, Syntax::File, found))
+}
+
+fn hide_private_keys(text: &str) -> String {
+    let (mut clean, mut in_key) = (String::with_capacity(text.len()), false);
     for line in text.split_inclusive('\n') {
-        let begins = line.contains("-----BEGIN") && line.contains("PRIVATE KEY");
-        if begins || in_key {
-            in_key = !line.contains("-----END");
-            if begins {
-                clean.push_str(HIDDEN);
-                clean.push('\n');
-            }
-            continue;
+        if line.contains("-----BEGIN") && line.contains("PRIVATE KEY") {
+            clean.extend([HIDDEN, "\n"]);
+            in_key = true;
+        } else if !in_key {
+            clean.push_str(line);
         }
-        scan_line(line, syntax, &mut clean, found);
+        in_key &= !line.contains("-----END");
     }
     clean
 }
 
-/// Replaces the quoted values of secrets. In XML, line breaks may stand around the `=` and inside
-/// of the value. They are kept, so that line numbers stay true.
+/// Replaces each quoted value that is a secret or contains one. In XML, line breaks may stand
+/// around the `=` and inside of the value. They are kept, so that line numbers stay true.
 fn hide_attributes(text: &str, found: &mut dyn FnMut(&str)) -> String {
     let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
     while let Some((before, after)) = rest.split_once('=') {
@@ -179,13 +225,14 @@ fn hide_attributes(text: &str, found: &mut dyn FnMut(&str)) -> String {
         let (blanks, quoted) = after.split_at(after.len() - after.trim_start().len());
         let Some(quote @ ('"' | '\'')) = quoted.chars().next() else { continue };
         // An attribute contains no `<`, so a quotation mark without its partner hides little.
-        let Some(end) = quoted[1..].find([quote, '<']).filter(|_| is_secret(name, "any text"))
-        else {
-            continue;
-        };
+        let Some(end) = quoted[1..].find([quote, '<']) else { continue };
         let (value, tail) = quoted[1..].split_at(end);
-        if tail.starts_with(quote) && !value.is_empty() && is_secret(name, value) {
-            found(value);
+        let plain = unescape(value);
+        if tail.starts_with(quote) && has_secret(name, &plain) {
+            let all = if is_secret(name, value) { vec![value.to_owned()] } else { inside(&plain) };
+            for secret in &all {
+                found(secret);
+            }
             clean.extend([blanks, &quoted[..1], HIDDEN, &"\n".repeat(value.matches('\n').count())]);
             rest = tail;
         }
@@ -193,29 +240,23 @@ fn hide_attributes(text: &str, found: &mut dyn FnMut(&str)) -> String {
     clean + rest
 }
 
-/// Replaces secrets in command lines: `--password VALUE`, and the `-pVALUE` of database clients.
-fn hide_options(text: &str, syntax: Syntax, found: &mut dyn FnMut(&str)) -> String {
+/// Replaces `--password VALUE`, and the `-pVALUE` of database clients, in a text such as a log. Its
+/// quotation marks need not be those of a shell.
+fn hide_options(text: &str, found: &mut dyn FnMut(&str)) -> String {
     let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
     let mut has_curl = false;
     while let Some(at) = rest.find(" -") {
         let option = &rest[at + 1..];
-        let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
-        let name = &option[..option.find(|letter| !is_letter(letter)).unwrap_or(option.len())];
+        let name = option.split(|letter| !is_option_letter(letter)).next().unwrap_or_default();
         let is_attached = name.starts_with("-p") && !is_secret_name(name);
         let after = &option[if is_attached { "-p".len() } else { name.len() }..];
         let argument = if is_attached { after } else { after.trim_start_matches([' ', '\t']) };
-        let (start, len) =
-            if syntax == Syntax::File { argument_at(argument) } else { value_at(argument, "") };
+        let (start, len) = argument_at(argument);
         let value = &argument[start..start + len];
-        // Another option with a secret name must stay, so that its value is found.
-        let is_option = value.starts_with('-') && (syntax == Syntax::File || is_secret_name(value));
-        let is_separate = argument.len() < after.len() && !is_option;
-        // Curl takes `-u NAME:PASSWORD`, also after other letters.
+        let is_separate = argument.len() < after.len() && !value.starts_with('-');
         has_curl |= rest[..at].contains("curl");
-        let is_login = name == "--user" || name.ends_with('u') && !name.starts_with("--");
-        let password = value.split_once(':').map(|it| it.1).filter(|_| has_curl && is_login);
-        let password = password.filter(|it| !it.is_empty() && !it.starts_with("//"));
-        let is_secret = password.is_some() || syntax.is_secret(name, value);
+        let password = login_secret(name, value).filter(|_| has_curl);
+        let is_secret = password.is_some() || is_secret(name, value);
         let is_hidden = len > 0 && (is_attached || (is_separate && is_secret));
         let kept = rest.len() - if is_hidden { argument.len() - start } else { after.len() };
         clean.push_str(&rest[..kept]);
@@ -244,45 +285,54 @@ fn argument_at(text: &str) -> (usize, usize) {
     (0, word(text).unwrap_or(text.len()))
 }
 
-fn scan_line(line: &str, syntax: Syntax, clean: &mut String, found: &mut dyn FnMut(&str)) {
-    let mut rest = line;
-    while let Some(at) = rest.find(['=', ':']) {
-        let (before, after) = rest.split_at(at);
-        let (mark, after) = after.split_at(1);
-        clean.push_str(before);
-        clean.push_str(mark);
-        rest = after;
-        let name = before.trim_end().trim_end_matches(['"', '\'', '\\']);
-        let is_letter = |letter: char| letter.is_alphanumeric() || "_-.".contains(letter);
-        let name = match syntax {
-            Syntax::File => name.rsplit(|letter| !is_letter(letter)).next(),
-            Syntax::Value => name.rsplit(SEPARATORS).next(),
-        };
-        let blanks = rest.len() - rest.trim_start_matches([' ', '\t']).len();
-        let (offset, len) = value_at(&rest[blanks..], syntax.ends());
-        let start = blanks + offset;
-        let text = &rest[start..start + len];
-        // Inside of a value, a bare colon also precedes a port, a path or the tag of an image.
-        let is_assigned =
-            syntax == Syntax::File || mark == "=" || start > 0 || name.is_some_and(is_header);
-        // CIFS takes `user=NAME%PASSWORD`.
-        let is_user = matches!(name, Some("user" | "username"));
-        if !text.is_empty() && is_assigned && syntax.is_secret(name.unwrap_or_default(), text) {
-            found(text);
-            clean.push_str(&rest[..start]);
-            clean.push_str(HIDDEN);
-            rest = &rest[start + len..];
-        } else if let Some((user, password)) = text.split_once('%').filter(|_| is_user) {
-            found(password);
-            clean.extend([&rest[..start], user, "%", HIDDEN]);
-            rest = &rest[start + len..];
-        } else if let Some(end) = password_in_address(mark, before, rest, syntax) {
-            found(&rest[..end]);
-            clean.push_str(HIDDEN);
-            rest = &rest[end..];
+/// The positions of the secrets behind `=` or `:`. Passes each secret to `found`.
+fn assignments(text: &str, syntax: Syntax, found: &mut dyn FnMut(&str)) -> Vec<Range<usize>> {
+    let (mut ranges, mut line_end) = (Vec::new(), 0);
+    for mut rest in text.split_inclusive('\n') {
+        line_end += rest.len();
+        while let Some(at) = rest.find(['=', ':']) {
+            let (before, mark) = (&rest[..at], &rest[at..=at]);
+            rest = &rest[at + 1..];
+            if let Some(Range { start, end }) = assigned_secret(before, mark, rest, syntax) {
+                found(&rest[start..end]);
+                let offset = line_end - rest.len();
+                ranges.push(offset + start..offset + end);
+                rest = &rest[end..];
+            }
         }
     }
-    clean.push_str(rest);
+    ranges
+}
+
+/// The position of the secret in the rest of a line, which follows the `mark`.
+fn assigned_secret(before: &str, mark: &str, rest: &str, syntax: Syntax) -> Option<Range<usize>> {
+    let name = before.trim_end().trim_end_matches(['"', '\'', '\\']);
+    let is_letter = |letter: char| letter.is_alphanumeric() || "_-.".contains(letter);
+    let name = match syntax {
+        Syntax::File => name.rsplit(|letter| !is_letter(letter)).next()?,
+        Syntax::Value => name.rsplit(SEPARATORS).next()?,
+    };
+    let mut value = rest.trim_start_matches([' ', '\t']);
+    if name.to_ascii_lowercase().ends_with("authorization")
+        && let Some((scheme, credentials)) = value.split_once(' ')
+        && SCHEMES.iter().any(|it| it.eq_ignore_ascii_case(scheme))
+    {
+        value = credentials.trim_start_matches(' ');
+    }
+    let (offset, len) = value_at(value, syntax.ends());
+    let start = rest.len() - value.len() + offset;
+    let text = &rest[start..start + len];
+    // Inside of a value, a bare colon also precedes a port, a path or the tag of an image.
+    let is_assigned = syntax == Syntax::File || mark == "=" || start > 0 || is_header(name);
+    // CIFS takes `user=NAME%PASSWORD`.
+    let is_user = matches!(name, "user" | "username");
+    if !text.is_empty() && is_assigned && syntax.is_secret(name, text) {
+        Some(start..start + len)
+    } else if let Some(at) = text.find('%').filter(|_| is_user) {
+        Some(start + at + 1..start + len)
+    } else {
+        password_in_address(mark, before, rest, syntax).map(|end| 0..end)
+    }
 }
 
 /// Whether the last word of a name is that of a secret, as in `X-Api-Key`. Names of programs often

@@ -99,3 +99,64 @@ fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
         assert!(!redact("options", value).contains(secret), "{value}");
     }
 }
+
+/// Arguments of `curl`. The shell passes a secret with "S3cret" in each one.
+const ARGUMENTS: [&str; 24] = [
+    "-ume:S3cret",
+    "-fsU me:S3cret",
+    "--proxy-user me:S3cret",
+    "-u S3cret:",
+    "-u me:'a S3cret'",
+    r#"-u "me":"S3cret""#,
+    r"-u me:a\ S3cret\$x",
+    "--oauth2-bearer S3cret",
+    "-H 'Authorization: Bearer S3cret'",
+    "-H 'Proxy-Authorization: Negotiate S3cret'",
+    r#"-d "{\"password\":\"a&S3cret\"}""#,
+    r#"-d "{\"password\": \"a S3cret\"}""#,
+    r#"-d '{"password":"a\"S3cret"}'"#,
+    r#"-d '{"user":"me","password":"a,S3cret"}'"#,
+    "--password=a,S3cret",
+    r"--password=ä\!S3cret",
+    "--password S3cret|cat",
+    "--password\tS3cret",
+    "--password \\\n S3cret",
+    "'--password' S3cret",
+    "--password -keyS3cret",
+    "-p'a S3cret'",
+    "-psecretS3cret",
+    "PGPASSWORD=a,S3cret",
+];
+
+#[test]
+fn no_spelling_leaves_a_part_of_a_secret_in_a_command_line() {
+    for arguments in ARGUMENTS {
+        let line = format!("curl {arguments} -v host");
+        assert!(redact("command", &line).ends_with(" host"), "{line}");
+        let nested = format!("sh -c {}", crate::quote_for_script(&line));
+        for line in [line, nested] {
+            let escaped = line.replace('&', "&amp;").replace('"', "&quot;");
+            let comment = format!("<!-- <run command=\"{escaped}\"/> -->");
+            for shown in [redact("command", &line), Secrets::default().hide(&comment)] {
+                assert!(!shown.contains("S3cret") && shown.contains(HIDDEN), "{line}: {shown}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_secrets_of_a_command_line_are_learned_as_its_program_gets_them() {
+    for (arguments, secret) in [
+        (r"-u me:S3cret\$x", "S3cret$x"),
+        (r"--password=S3cret\!x", "S3cret!x"),
+        ("--password S3cret|cat", "S3cret"),
+        ("-u S3cret:", "S3cret"),
+        ("-H 'Authorization: Bearer S3cret'", "S3cret"),
+        ("-d '{&quot;password&quot;:&quot;S3cret&quot;}'", "S3cret"),
+        ("-print -pS3cret", "-pS3cret"),
+    ] {
+        let mut secrets = Secrets::default();
+        secrets.learn(&format!("<run command=\"curl {arguments} host\"/>"));
+        assert_eq!(secrets.hide(&format!("print [{secret}]")), "print [(hidden)]", "{arguments}");
+    }
+}
