@@ -66,6 +66,15 @@ pub(super) fn any_text(text: &str) -> String {
     document.map_or_else(|_| Secrets::default().hide(text), |it| without_secrets(&it, None))
 }
 
+/// Adds the secrets of a configuration in any format. Those of valid XML may be written with
+/// entities.
+pub(super) fn learn(text: &str, known: &mut Secrets) {
+    known.learn(text);
+    if let Ok(document) = Document::parse(CONF, text.as_bytes()) {
+        secrets(&document).iter().flat_map(|it| &it.1.values).for_each(|it| known.add(it));
+    }
+}
+
 /// Whether a value comes from the output of these functions.
 pub(super) fn is_hidden(value: &str) -> bool {
     value.contains(HIDDEN) || value.contains(HIDDEN_NEW)

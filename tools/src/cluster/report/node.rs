@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use text::internal::password;
 use text::internal::secrets::Secrets;
 
-use crate::cluster::source;
+use crate::cluster::{redact, source};
 use crate::loader::Environment;
 
 /// Maximum size of one file, and of all files of a node, in bytes.
@@ -85,6 +85,14 @@ impl NodeFiles {
         self.files.insert(name.to_owned(), text);
     }
 
+    /// Adds configurations as `cluster config show` prints them, and learns their secrets.
+    fn add_configurations(&mut self, texts: &BTreeMap<&str, String>, secrets: &mut Secrets) {
+        texts.values().for_each(|text| redact::learn(text, secrets));
+        for (name, text) in texts {
+            self.add(name, &redact::any_text(text), secrets);
+        }
+    }
+
     /// Writes the files into a directory. Their names come from another host, and must not lead out
     /// of it.
     pub(super) fn write(&self, dir: &Path) -> io::Result<()> {
@@ -135,17 +143,14 @@ pub(in crate::cluster) fn gather(
     let old = files_in(Path::new("/etc/cluster"), |name| name.contains(".conf"));
     let more = SECRET_FILES.iter().map(PathBuf::from).chain(old);
     for text in more.filter_map(|path| read_end(&path).ok()) {
-        secrets.learn(&text);
+        redact::learn(&text, &mut secrets);
         let password_files = text.lines().filter_map(|line| line.split_once(PASSWORD_FILE));
         for (_, path) in password_files {
             let path = Path::new(path.trim().trim_matches(['"', '\'']));
             learn_password(path, &mut secrets)?;
         }
     }
-    configuration.values().for_each(|text| secrets.learn(text));
-    for (name, text) in &configuration {
-        files.add(name, text, &secrets);
-    }
+    files.add_configurations(&configuration, &mut secrets);
     for (name, line) in COMMANDS {
         let (from, to) = (range.from.to_string(), range.to.to_string());
         files.add(name, &output(&line.replace("FROM", &from).replace("TO", &to)), &secrets);
@@ -283,6 +288,19 @@ mod tests {
         }
         let why = learn_password(dir.path(), &mut Secrets::default()).unwrap_err();
         assert!(why.to_string().starts_with("cannot read "), "{why}");
+    }
+
+    #[test]
+    fn the_secrets_of_parsed_attributes_are_hidden_in_all_files() {
+        let text = r#"<!DOCTYPE cluster [<!ENTITY pw "S3cretA">]><cluster name="c">
+            <fencedevice passwd="&pw;"/><run command="curl -u me:'S3cretB' host"/>
+            <run command="curl -d '{&#34;password&#34;:&#34;S3cretC&#34;}' host"/></cluster>"#;
+        let (mut files, mut secrets) = (NodeFiles::default(), Secrets::default());
+        files.add_configurations(&[("cluster.conf", text.to_owned())].into(), &mut secrets);
+        files.add("a.log", "S3cretA S3cretB S3cretC", &secrets);
+        let shown = &files.files["cluster.conf"];
+        assert!(!shown.contains("S3cret") && shown.contains("curl -u (hidden) host"), "{shown}");
+        assert_eq!(files.files["a.log"], "(hidden) (hidden) (hidden)");
     }
 
     #[test]
