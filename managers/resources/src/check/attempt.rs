@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::Duration;
 
-use agents::{Call, Ended, Outcome, run};
+use agents::{Call, Ended, Outcome, Output, run};
 use nix::errno::Errno;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
@@ -60,7 +60,9 @@ impl Check {
             Target::Gateway(address) => self.ping(*address).await,
             Target::Command(line) => {
                 let outcome = run(&call("/bin/sh", &["-c", line], self.timeout)).await;
-                self.result_of(&outcome)
+                // Every user can read the result, and the output may have a password in any form.
+                let (stdout, stderr) = (Output::new(0), Output::new(0));
+                self.result_of(&Outcome { stdout, stderr, ..outcome })
             }
         }
     }
@@ -74,9 +76,10 @@ impl Check {
             Ended::Exited(0) => CheckResult::Passed,
             Ended::Overdue => self.overdue(),
             // The program is missing or not executable, perhaps during an upgrade.
-            Ended::Exited(126 | 127) | Ended::Impossible(_) => {
-                CheckResult::Unknown(outcome.reason())
+            Ended::Exited(126 | 127) => {
+                CheckResult::Unknown(format!("a program cannot be run: {}", outcome.reason()))
             }
+            Ended::Impossible(_) => CheckResult::Unknown(outcome.reason()),
             Ended::Exited(_) | Ended::Killed(_) => CheckResult::Failed(outcome.reason()),
         }
     }

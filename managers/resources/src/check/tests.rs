@@ -20,10 +20,12 @@ fn failed(why: &str) -> CheckResult {
 }
 
 #[tokio::test]
-async fn the_output_of_a_command_has_none_of_its_secrets() {
-    let element = "check_command command=\"echo curl --password=S3cret -u me:0ther; false\"";
-    let result = format!("{:?}", attempt(element).await);
-    assert!(result.contains("curl --password=(hidden) -u me:(hidden)"), "{result}");
+async fn the_output_of_a_command_is_never_in_its_result() {
+    let command = |line: &str| format!("check_command timeout=\"30\" command=\"{line}\"");
+    let traced = command("set -x; echo -a S3cret; false");
+    assert_eq!(attempt(&traced).await, failed("exit status 1"));
+    let missing = CheckResult::Unknown("a program cannot be run: exit status 127".to_owned());
+    assert_eq!(attempt(&command("/no/S3cret")).await, missing);
 }
 
 /// A server that sends this to every client at once. Returns its address.
@@ -126,7 +128,7 @@ async fn a_check_without_an_answer_has_failed() {
 async fn a_command_that_cannot_run_has_no_result() {
     let command = |line: &str| format!("check_command timeout=\"30\" command=\"{line}\"");
     assert_eq!(attempt(&command("true")).await, CheckResult::Passed);
-    assert_eq!(attempt(&command("echo too slow; false")).await, failed("too slow"));
+    assert_eq!(attempt(&command("exit 3")).await, failed("exit status 3"));
     assert!(matches!(attempt(&command("/no/such")).await, CheckResult::Unknown(_)));
     let check = parse(&command("/no/such -v")).unwrap();
     assert_eq!(check.obstacle(true).as_deref(), Some("there is no /no/such"));
