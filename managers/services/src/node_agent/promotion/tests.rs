@@ -87,7 +87,10 @@ impl Pair {
                         self.services.on_command(id, command);
                         continue;
                     }
-                    Action::Run { service, job: Job::Look } => (service, Outcome::Absent),
+                    Action::Run { service, job: Job::Look } => {
+                        let runs = self.services.services()[&service].owner == Some(id);
+                        (service, if runs { Outcome::Runs } else { Outcome::Absent })
+                    }
                     Action::Run { service, job: Job::Start }
                         if service == PRIMARY && self.broken == Some(id) =>
                     {
