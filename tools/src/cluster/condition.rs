@@ -29,8 +29,12 @@ pub(super) enum Condition {
     },
     /// These services and clones run, unless they are disabled.
     Running(Vec<String>),
-    /// These services were probed after a maintenance, and run again if they had been stopped.
-    Resumed(Vec<String>),
+    /// These services were probed after a maintenance or a freeze, run, and pass their checks.
+    Resumed {
+        names: Vec<String>,
+        /// Those whose checks need not pass, because they did not before the command.
+        failing: Vec<String>,
+    },
     /// A service runs on a node.
     RunsOn(String, String),
     /// All services run that should.
@@ -57,7 +61,7 @@ impl fmt::Display for Condition {
             Self::Settled(_) => f.write_str("no service is starting or stopping"),
             Self::SecondariesReady => f.write_str("the secondaries are ready"),
             Self::Moved { node, .. } => write!(f, "the services of {node} have moved"),
-            Self::Running(_) | Self::Resumed(_) | Self::AllRunning => {
+            Self::Running(_) | Self::Resumed { .. } | Self::AllRunning => {
                 f.write_str("the services run")
             }
             Self::RunsOn(service, node) => write!(f, "{service} runs on {node}"),
@@ -103,7 +107,7 @@ impl Condition {
                 pending_if(view.acting && !unsettled.is_empty(), list(&unsettled))
             }
             Self::Running(names) => running(facts, view()?, names),
-            Self::Resumed(names) => resumed(facts, view()?, names),
+            Self::Resumed { names, failing } => resumed(facts, view()?, names, failing),
             Self::RunsOn(service, node) => runs_on(facts, view()?, service, node),
             Self::AllRunning => {
                 let view = view()?;
@@ -198,11 +202,16 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     Err(Unmet::Failed(lines.collect::<Vec<_>>().join("; ")))
 }
 
-/// A check with a lasting failure is not awaited: the end of a maintenance does not change it.
-fn resumed(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
+fn resumed(
+    facts: &Facts,
+    view: &ServiceView,
+    names: &[String],
+    failing: &[String],
+) -> Result<(), Unmet> {
     settled(view, names)?;
     let is_open = |name: &&String| {
-        check_verdict(&view.services, name) == Some(Verdict::Pending)
+        !failing.contains(name)
+            || check_verdict(&view.services, name) == Some(Verdict::Pending)
             || may_change(&view.services, name)
             || parts(view, name).any(|(name, it)| !is_running(view, name, it))
     };

@@ -1,8 +1,9 @@
 //! `cluster standby`, `unstandby` and `maintenance`, and the lasting part of `cluster service
 //! disable`.
 
-use api::Facts;
 use api::forecast::Change;
+use api::internal::{Verdict, check_verdict};
+use api::{Facts, ServiceView};
 use confdb::directory::names;
 use text::quote;
 
@@ -133,7 +134,7 @@ pub(super) fn standby(
 pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Checked<Plan> {
     let set = ModeChange { mode: Mode::Maintenance, on }.plan(cluster, facts.here())?;
     // A service that is moving would stay stopped.
-    let (waits, ends) = (on && set.is_some() && facts.services.is_ok(), !on && set.is_some());
+    let waits = on && set.is_some() && facts.services.is_ok();
     let settled = waits.then_some(Step::Wait(Condition::Settled(Vec::new())));
     // Both changes are the way out of trouble, so the gate only predicts.
     let effects = gate::check(cluster, facts, &[Change::Maintenance(on)], true)?;
@@ -141,15 +142,12 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
         Some(set) => settled.into_iter().chain([set]).collect(),
         None => gate::await_earlier_run(facts),
     };
-    if let Some(view) = facts.services.as_ref().ok().filter(|view| ends && view.acting) {
-        let all = view.services.services().iter();
-        let running = all.filter(|(name, it)| live::is_running(view, name, it));
-        let running: Vec<String> = running.map(|(name, _)| name.clone()).collect();
-        steps.extend((!running.is_empty()).then_some(Step::Wait(Condition::Resumed(running))));
+    let mut findings = Vec::from_iter(pacemaker::maintenance(facts).filter(|_| on));
+    let scope = if findings.is_empty() { "" } else { ONLY_RGMANAGER };
+    if let Some(view) = facts.services.as_ref().ok().filter(|view| !on && view.acting) {
+        steps.extend(await_resumed(facts, view, &mut findings));
     }
     steps.extend(gate::await_running(gate::expected(&effects)));
-    let findings = Vec::from_iter(pacemaker::maintenance(facts).filter(|_| on));
-    let scope = if findings.is_empty() { "" } else { ONLY_RGMANAGER };
     Ok(Plan {
         steps,
         findings,
@@ -160,6 +158,30 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
         detail: Detail::Waits,
         ..Plan::default()
     })
+}
+
+/// The wait for the running services after a maintenance. A check that does not pass already is
+/// only a warning: the command is not its cause.
+fn await_resumed(facts: &Facts, view: &ServiceView, findings: &mut Vec<Finding>) -> Option<Step> {
+    let all = view.services.services().iter();
+    let running = all.filter(|(name, it)| !it.frozen && live::is_running(view, name, it));
+    let names: Vec<String> = running.map(|(name, _)| name.clone()).collect();
+    if names.is_empty() {
+        return None;
+    }
+    let mut failing = Vec::new();
+    for name in &names {
+        let verdict = check_verdict(&view.services, name);
+        if let Some(Verdict::Unknown(why) | Verdict::Fails(why)) = verdict {
+            let what = format!("{name} runs, but does not pass {why}");
+            findings.push(Finding::warning([facts.here()], what, gate::show_command(name)));
+            failing.push(name.clone());
+        }
+    }
+    let resumed = Condition::Resumed { names, failing };
+    // An earlier run may have ended the mode, but not waited for the result.
+    let is_open = view.services.policies().maintenance || resumed.check(facts).is_err();
+    is_open.then_some(Step::Wait(resumed))
 }
 
 #[cfg(test)]

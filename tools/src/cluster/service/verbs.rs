@@ -80,8 +80,10 @@ pub(in crate::cluster) fn plan(
     plan.steps.extend(requests(&names, operation, is_clone, waits));
     plan.steps
         .extend(target.map(|it| Step::Wait(Condition::RunsOn(name.clone(), it.name.clone()))));
-    if verb == Verb::Unfreeze && !names.is_empty() {
-        plan.steps.push(Step::Wait(Condition::Resumed(names.clone())));
+    if verb == Verb::Unfreeze {
+        // An earlier run may have unfrozen some parts, and ended before the result.
+        let names = parts(view, &name).map(|(part, _)| part.clone()).collect();
+        plan.steps.push(Step::Wait(Condition::Resumed { names, failing: Vec::new() }));
     }
     let mut expected = gate::expected(&plan.effects);
     expected.extend((verb == Verb::Enable).then(|| name.clone()));

@@ -7,7 +7,7 @@ use serde_json::json;
 use services::policy::Policy;
 
 use super::*;
-use crate::cluster::command::{Checked, Plan};
+use crate::cluster::command::{Checked, Plan, Step};
 use crate::cluster::condition::{Condition, Unmet};
 use crate::cluster::flags::StepOptions;
 use crate::cluster::host_report::{Daemon, Host, HostReport};
@@ -279,23 +279,34 @@ fn remedies_can_be_pasted_into_a_shell() {
 }
 
 #[test]
-fn the_end_of_a_maintenance_waits_for_the_result_of_a_check_but_not_for_its_success() {
+fn a_resumed_service_must_pass_its_checks_unless_they_failed_before_a_maintenance_ended() {
     let (model, name) = (cluster(), "service:only3");
-    let state = model.world().state;
-    let (version, generation) = (state.policies().version, state.services()[name].generation);
-    let check = |verdict: serde_json::Value| {
-        let server = json!([generation, verdict]);
-        let status = json!({ "version": version, "gateway": "passes", "server": server });
+    let report = |verdict: &serde_json::Value| {
+        let state = model.world().state;
+        let server = json!([state.services()[name].generation, verdict]);
+        let status = json!({ "version": u32::MAX, "gateway": "passes", "server": server });
         let mut state = json!(state);
-        state["health"][name]["checks"]["3"] = status;
+        // The only recovery was tried already.
+        state["health"][name] = json!({ "checks": { "3": status }, "tried": [3] });
         model.0.borrow_mut().state = serde_json::from_value(state).unwrap();
-        let (names, facts) = (vec![name.to_owned()], model.facts().unwrap());
-        [Condition::Running(names.clone()), Condition::Resumed(names)].map(|it| it.check(&facts))
     };
-    assert!(matches!(check(json!("pending")), [_, Err(Unmet::Pending(_))]));
+    let waits = |plan: &Plan| {
+        plan.steps.iter().try_for_each(|step| {
+            if let Step::Wait(it) = step { it.check(&model.facts().unwrap()) } else { Ok(()) }
+        })
+    };
+    let commands = [Typed::Service(name, Verb::Unfreeze), Typed::Maintenance(false)];
+    report(&json!("pending"));
+    // Both find their change already made, as after an interrupt.
+    let early = commands.map(|it| model.plan(it).unwrap());
+    assert!(early.iter().all(|it| matches!(waits(it), Err(Unmet::Pending(_)))));
     for verdict in [json!({ "fails": "no answer" }), json!({ "unknown": "no program" })] {
-        let results = check(verdict);
-        assert!(matches!(results, [Err(Unmet::Failed(_)), Ok(())]), "{results:?}");
+        report(&verdict);
+        assert!(early.iter().all(|it| matches!(waits(it), Err(Unmet::Failed(_)))), "{verdict}");
+        let [unfreeze, end] = commands.map(|it| model.plan(it).unwrap());
+        assert!(matches!(waits(&unfreeze), Err(Unmet::Failed(_))), "{verdict}");
+        assert_eq!(waits(&end), Ok(()), "{verdict}");
+        assert!(end.findings[0].what.contains("does not pass no "), "{verdict}");
     }
 }
 

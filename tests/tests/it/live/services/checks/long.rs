@@ -66,7 +66,10 @@ fn a_wrong_check_never_stops_a_service() {
         site.until(0, "cluster status | grep 'PROBLEM service:www runs, but its check fails'");
         site.until_served_by(1);
         site.ok(0, "cluster service show www | grep 'restarts *2 in 24 h'");
-        site.ok(0, "cluster maintenance on && cluster maintenance off -t 30");
+        site.ok(0, "cluster maintenance on");
+        site.until(0, "cluster status --full | grep 'service:www runs, but its check fails'");
+        site.ok(0, "cluster maintenance off -t 30");
+        site.ok(0, "cluster service freeze www && ! cluster service unfreeze www");
         site.ok(0, "cluster service change www --without check_command");
         site.ok(0, "! cluster service show www | grep checks");
     });
