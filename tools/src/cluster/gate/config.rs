@@ -311,6 +311,15 @@ impl Proposal {
             let remedy = Remedy::Unfreeze(name.clone()).to_string();
             found.push(Finding::warning([facts.here()], what, remedy));
         }
+        let is_deferred = |id: &&String| {
+            let new = self.after.get(*id).filter(|_| next.maintenance);
+            new.is_some_and(|new| changes_started(&self.before[*id], new))
+        };
+        let deferred = self.before.keys().filter(is_deferred).flat_map(|id| live::parts(view, id));
+        for (name, _) in deferred.filter(|(_, it)| it.owner.is_some()) {
+            let what = format!("the resources of {name} do not change until the maintenance ends");
+            found.push(Finding::warning([facts.here()], what, Remedy::EndMaintenance.to_string()));
+        }
         let removed = self.before.keys().filter(|id| !self.after.contains_key(*id));
         for (name, record) in removed.flat_map(|id| live::parts(view, id)) {
             let Some(owner) = record.owner.map(|id| view.services.policies().name(id)) else {
@@ -325,6 +334,12 @@ impl Proposal {
         }
         found
     }
+}
+
+/// Whether resources other than health checks differ. A check has no start, and changes at once.
+fn changes_started(old: &Definition, new: &Definition) -> bool {
+    let [old, new] = [old, new].map(|it| it.resources.iter().filter(|it| !is_check(&it.0)));
+    old.ne(new)
 }
 
 /// Waits until new and changed services run, and those that the change moves or starts.
@@ -348,12 +363,8 @@ fn await_services(
         Step::Wait(Condition::Applied),
         Step::Attempt(paused, Operation::Enable { target: None, only: false }),
     ];
-    // A health check has no start to wait for.
-    let started = |it: &Definition| {
-        it.resources.iter().filter(|it| !is_check(&it.0)).cloned().collect::<Vec<_>>()
-    };
     let is_edited = |id: &&String| {
-        before.get(*id).zip(after.get(*id)).is_some_and(|(old, new)| started(old) != started(new))
+        before.get(*id).zip(after.get(*id)).is_some_and(|(old, new)| changes_started(old, new))
     };
     let parts = awaited.iter().filter(is_edited).flat_map(|id| live::parts(view, id));
     // The agent of a promotable clone must not be called while it changes its role.

@@ -102,6 +102,13 @@ sed '/<service /d' first >changed
 gives 3 'would keep running until the maintenance ends' cluster apply changed
 gives 0 'maintenance mode is off' cluster maintenance off
 
+# A change in maintenance mode takes effect with the remedy.
+cp job later
+gives 0 'maintenance mode is on' cluster maintenance on
+gives 0 'do not change until the maintenance ends' cluster service change www --script "$PWD/later"
+sh -c "$(grep -o -m 1 'cluster maintenance off' output)"
+ls later.iscsi? >/dev/null
+
 # The order of patterns has a meaning.
 patterns() { sed "s,<rm>,<files><group name=\"g\">$1</group></files>&," first >changed; }
 patterns '<exclude path="/srv/a/b"/><include path="/srv/a"/>' && gives 0 '"changed":true' cluster apply changed --json
