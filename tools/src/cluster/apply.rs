@@ -230,30 +230,33 @@ fn autostarts(tree: &Tree) -> BTreeMap<String, bool> {
     service::plan::all(tree).into_iter().map(entry).collect()
 }
 
-/// Starts the services that get `autostart`, as a new cluster would. Warns of those that run
-/// without it.
+/// Starts the services that get `autostart`, as a new cluster would. Warns of all others whose
+/// state differs from that attribute.
 fn follow_autostart(draft: &Draft, old: &Tree, new: &Tree, plan: &mut Plan) {
     let (Ok(view), old) = (&draft.facts.services, autostarts(old)) else { return };
-    let mut disabled = Vec::new();
+    let mut due = Vec::new();
     for (id, starts) in autostarts(new) {
         let mut parts = live::parts(view, &id);
-        if starts && old.get(&id) == Some(&false) {
-            disabled.extend(parts.filter(|it| it.1.goal == Goal::Off).map(|it| it.0.clone()));
-        } else if starts {
-            // An earlier run may have ended between the activation and the start.
+        if starts {
             let off = parts.filter(|it| matches!(it.1.goal, Goal::Off | Goal::Rest));
-            plan.findings.extend(off.map(|(name, record)| {
+            for (name, record) in off {
+                if old.get(&id) == Some(&false) && !view.services.is_held(name) {
+                    due.push(name.clone());
+                    continue;
+                }
+                // An earlier run may also have ended between the activation and the start.
                 let state = if record.goal == Goal::Off { "disabled" } else { "stopped" };
                 let what = format!("{name} is {state}, although it starts by itself");
-                Finding::warning([&draft.here.name], what, Remedy::Enable(name.clone()).to_string())
-            }));
+                let remedy = Remedy::Enable(name.clone()).to_string();
+                plan.findings.push(Finding::warning([&draft.here.name], what, remedy));
+            }
         } else if parts.any(|(name, it)| live::is_running(view, name, it)) {
             let what = format!("{id} runs, and will not start after a restart of all nodes");
             let remedy = "disable it, or remove autostart from its description";
             plan.findings.push(Finding::warning([&draft.here.name], what, remedy));
         }
     }
-    plan.steps.push(Step::Attempt(disabled, Operation::Enable { target: None, only: false }));
+    plan.steps.push(Step::Attempt(due, Operation::Enable { target: None, only: false }));
 }
 
 fn await_services(conf: &Configuration) -> Option<Step> {

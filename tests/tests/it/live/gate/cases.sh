@@ -136,6 +136,18 @@ gives 0 'service:www is disabled' cluster service disable www
 gives 0 '"changed":true' cluster apply first --json
 gives 0 'service:www: started' cluster service show www
 
+# A description that drops autostart starts a stopped service, or warns that it cannot.
+sed 's/<service /&autostart="0" /' first >changed
+cluster apply changed >/dev/null 2>&1
+clusvcadm -s www >/dev/null
+gives 0 '"changed":true' cluster apply first --json
+gives 0 'service:www: started' cluster service show www
+cluster apply changed >/dev/null 2>&1
+clusvcadm -s www >/dev/null
+gives 0 frozen cluster service freeze www
+gives 0 'service:www is stopped, although it starts by itself' cluster apply first
+cluster service unfreeze www >/dev/null
+
 # An interrupted apply has left a service disabled. The next one names the remedy.
 clusvcadm -d www >/dev/null
 gives 0 'service:www is disabled, although it starts by itself' cluster apply first
