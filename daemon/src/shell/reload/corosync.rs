@@ -87,7 +87,8 @@ impl OwnFile {
     /// Stores a version of the cluster as that of the file, if the file has its text.
     fn record(&self, version: u64, text: &[u8]) -> Result<(), DiskError> {
         let own = self.file.read().ok().filter(|own| common_digest(own) == common_digest(text));
-        own.map_or(Ok(()), |own| revision::store(&self.lib_dir, version, &own))
+        let Some(own) = own else { return Ok(()) };
+        revision::store(&self.lib_dir, version, config_version(&own), &own)
     }
 
     /// Writes a trial copy beside the file, unless that has the text already or is read-only.

@@ -1,16 +1,17 @@
 //! Stores the revision of the `corosync.conf` in use (`confdb::replica::version`), which is not
 //! part of that file.
 //!
-//! `/var/lib/cluster/corosync.version` has the version and the digest of the last file that this
-//! node shared with a cluster, and `corosync.base` beside it the digest of the part that all hosts
-//! share. A file with another digest was edited since, and starts with the next revision.
+//! `/var/lib/cluster/corosync.version` has the version, the digest and the `config_version` of the
+//! last file that this node shared with a cluster, and `corosync.base` beside it the digest of the
+//! part that all hosts share. A file with another digest was edited since, and starts with the next
+//! revision.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use confdb::load::corosync::common_digest;
-use confdb::replica::version::{after, has_revision, name, parse, revised};
+use confdb::replica::version::{after, has_revision, name, number, parse, revised};
 use confdb::replica::{Digest, Edition};
 use host::internal::file;
 
@@ -26,24 +27,36 @@ const BASE: &str = "corosync.base";
 pub(in crate::shell) fn at_start(lib_dir: &Path, new: u32, text: &[u8]) -> u64 {
     let digest = Digest::of(text);
     match last(lib_dir) {
-        Some(last) if last.digest == digest => last.version,
-        Some(last) => after(last.version, new),
-        None => revised(new, 0),
+        Some((last, _)) if last.digest == digest => last.version,
+        // The version keeps the highest number so far, also after a reload of a lower one.
+        Some((last, written)) if new >= written => after(last.version, new.max(highest(last))),
+        // An older file was put back. It must not outrank the files of the other nodes.
+        Some(_) | None => revised(new, 0),
     }
 }
 
-/// Stores the version of a file that this node shares with its cluster.
-pub(super) fn store(lib_dir: &Path, version: u64, text: &[u8]) -> Result<(), DiskError> {
+fn highest(edition: Edition) -> u32 {
+    u32::try_from(number(edition.version)).unwrap_or(u32::MAX)
+}
+
+/// Stores the version of a file that this node shares with its cluster. `written` is its
+/// `config_version`.
+pub(super) fn store(
+    lib_dir: &Path,
+    version: u64,
+    written: u32,
+    text: &[u8],
+) -> Result<(), DiskError> {
     let (edition, common) = (Edition { version, digest: Digest::of(text) }, common_digest(text));
-    if last(lib_dir) != Some(edition) {
-        write(lib_dir, FILE, &format!("{} {}", name(version), hex(edition.digest)))?;
+    if last(lib_dir) != Some((edition, written)) {
+        write(lib_dir, FILE, &format!("{} {} {written}", name(version), hex(edition.digest)))?;
     }
     if base(lib_dir) == Some(common) { Ok(()) } else { write(lib_dir, BASE, &hex(common)) }
 }
 
 /// The stored version, if this is the last text that this node shared with a cluster.
 pub(super) fn of_shared(lib_dir: &Path, text: &[u8]) -> Option<u64> {
-    let last = last(lib_dir)?;
+    let (last, _) = last(lib_dir)?;
     // Release 0.3.0 has stored no base.
     let base = base(lib_dir).unwrap_or(last.digest);
     [common_digest(text), Digest::of(text)].contains(&base).then_some(last.version)
@@ -59,13 +72,16 @@ fn write(lib_dir: &Path, name: &str, line: &str) -> Result<(), DiskError> {
     file::replace(&path, file::PUBLIC, format!("{line}\n").as_bytes()).map_err(fail(&path))
 }
 
-/// Reads the stored version. Without a valid one, the node starts with revision 0, and fetches the
-/// text and revision of the cluster.
-fn last(lib_dir: &Path) -> Option<Edition> {
+/// Reads the stored version and `config_version`. Without a valid version, the node starts with
+/// revision 0, and fetches the text and revision of the cluster.
+fn last(lib_dir: &Path) -> Option<(Edition, u32)> {
     let text = fs::read_to_string(lib_dir.join(FILE)).ok()?;
-    let (version, digest) = text.trim().split_once(' ')?;
-    let version = parse(version).filter(|version| has_revision(*version))?;
-    Some(Edition { version, digest: unhex(digest)? })
+    let mut words = text.split_whitespace();
+    let version = parse(words.next()?).filter(|version| has_revision(*version))?;
+    let edition = Edition { version, digest: unhex(words.next()?)? };
+    // Releases before 0.5.0 neither write nor read the third word.
+    let written = words.next().and_then(|word| word.parse().ok());
+    Some((edition, written.unwrap_or_else(|| highest(edition))))
 }
 
 fn hex(digest: Digest) -> String {
@@ -96,12 +112,24 @@ mod tests {
         let scratch = Scratch::new("cluster-revision").expect("temporary files have a place");
         let dir = scratch.path().join("lib");
         assert_eq!(at_start(&dir, 0, b"a {"), revised(0, 0));
-        store(&dir, revised(0, 5), b"a {").expect("the directory is ours");
+        store(&dir, revised(0, 5), 0, b"a {").expect("the directory is ours");
         assert_eq!(at_start(&dir, 0, b"a {"), revised(0, 5));
         assert_eq!(at_start(&dir, 0, b"b {"), revised(0, 6));
-        assert_eq!(at_start(&dir, 7, b"a {"), revised(7, 0));
+        assert_eq!(at_start(&dir, 7, b"b {"), revised(7, 0));
         assert_eq!([b"a {", b"b {"].map(|it| of_shared(&dir, it)), [Some(revised(0, 5)), None]);
         fs::write(dir.join(FILE), "0.5 abc").expect("the directory is ours");
         assert_eq!(at_start(&dir, 0, b"a {"), revised(0, 0));
+    }
+
+    #[test]
+    fn an_edit_of_a_restored_file_is_newer_than_that_file() {
+        let scratch = Scratch::new("cluster-restored").expect("temporary files have a place");
+        let dir = scratch.path().join("lib");
+        let versions = || [4, 5, 6, 7].map(|new| name(at_start(&dir, new, b"b {")));
+        store(&dir, revised(6, 1), 5, b"a {").expect("the directory is ours");
+        assert_eq!(versions(), ["4.0", "6.2", "6.2", "7.0"]);
+        let of_old_release = format!("6.1 {}\n", hex(Digest::of(b"a {")));
+        fs::write(dir.join(FILE), of_old_release).expect("the directory is ours");
+        assert_eq!(versions(), ["4.0", "5.0", "6.2", "7.0"]);
     }
 }
