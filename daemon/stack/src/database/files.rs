@@ -386,9 +386,7 @@ impl Database {
             Ok(_) => Summary::default(),
             Err(why) => {
                 outbox.report(Report::NotReloaded { why: why.to_string(), later: false });
-                // An unusable file is a change that the reload must not ignore.
-                let digest = self.compares_files.then(|| Digest::of(&[]));
-                Summary { digest, is_changed: self.compares_files, ..Summary::default() }
+                if self.compares_files { Summary::unusable() } else { Summary::default() }
             }
         };
         self.send_about_files(&FileMessage::Answer { survey, asker, file }, outbox);

@@ -5,6 +5,7 @@
 //!    one in use, that must be the file of the node that has received the request.
 //! 3. The reload fails if it would ignore another changed file with that number, or one with a
 //!    lower number than the text in use. It also fails if the requesting node has an older file.
+//! 4. An unusable file fails the reload, whatever the numbers are.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -23,6 +24,13 @@ pub(super) struct Summary {
     pub(super) is_changed: bool,
     /// Whether the key that it names differs from the key in use.
     pub(super) has_new_key: bool,
+}
+
+impl Summary {
+    /// Stands for an unreadable or invalid file. No valid text is empty.
+    pub(super) fn unusable() -> Self {
+        Self { digest: Some(Digest::of(&[])), is_changed: true, ..Self::default() }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -53,7 +61,9 @@ pub(super) fn select(
         None => return Err(Objection::Older),
     };
     let differs = |file: &Summary| file.digest.zip(best.digest).is_some_and(|(a, b)| a != b);
-    let superseded = used.number..best.number;
-    let ignored = changed().find(|(_, file)| !superseded.contains(&file.number) && differs(file));
+    let is_superseded = |file: &Summary| {
+        (used.number..best.number).contains(&file.number) && *file != Summary::unusable()
+    };
+    let ignored = changed().find(|(_, file)| !is_superseded(file) && differs(file));
     ignored.map_or(Ok(node), |(node, _)| Err(Objection::Conflict(*node)))
 }

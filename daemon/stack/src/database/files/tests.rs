@@ -40,6 +40,18 @@ fn a_reload_selects_a_file_or_names_the_objection() {
 }
 
 #[test]
+fn the_first_config_version_does_not_supersede_an_unusable_file() {
+    let id = |id| NodeId::new(id).expect("positive");
+    let used = Summary { is_changed: false, ..changed(0, 0) };
+    for (other, expected) in
+        [(changed(0, 2), Ok(id(1))), (Summary::unusable(), Err(Objection::Conflict(id(2))))]
+    {
+        let files = [(id(1), changed(1, 1)), (id(2), other)].into();
+        assert_eq!(select(id(1), &files, &used), expected);
+    }
+}
+
+#[test]
 fn decoding_returns_the_encoded_message() {
     let node = NodeId::new(7).expect("positive");
     let new_key = Summary { is_changed: false, has_new_key: true, ..changed(9, 1) };
