@@ -417,7 +417,8 @@ mod long {
 
     #[test]
     fn the_refusal_of_an_lms_witness_names_its_votes() {
-        let Some(mut cluster) = three(0) else { return };
+        // With `wait_for_all`, the stopped node could not be quorate, and the reload is accepted.
+        let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
         cluster.lab.start_all();
         cluster.stop(2);
         cluster.lab.agree(&[0, 1]);
