@@ -26,6 +26,7 @@ use confdb::replica::{Digest, Outcome};
 use totem::{Guarantee, NodeId, NodeSet};
 
 use self::message::FileMessage;
+use self::postponed::RESUMED;
 use self::selection::{Objection, Summary, select};
 use super::waiting_clients::{PendingChange, ReplyKind, Requester};
 use super::{Database, refused};
@@ -83,7 +84,11 @@ pub(super) struct Files {
     proposed: (Vec<u8>, Wanted),
     /// Text that cannot be used before a node has started or stopped.
     postponed: Option<Vec<u8>>,
-    /// Whether the nodes have changed since it was proposed.
+    /// Digest of the last text that any member has postponed.
+    announced: Option<Digest>,
+    /// Digest of a postponed text that an edit or a later reload has withdrawn.
+    withdrawn: Option<Digest>,
+    /// Whether the nodes have changed since the postponed text was proposed.
     check_postponed: bool,
     /// Whether the ring of the survey has ended.
     is_broken: bool,
@@ -153,13 +158,6 @@ impl Database {
         std::mem::take(&mut self.files.is_unchanged)
     }
 
-    /// Stores the file of this node. Another file withdraws a postponed one.
-    fn note_file(&mut self, text: Option<&Vec<u8>>) {
-        let digest = text.map(|text| common_digest(text));
-        self.files.postponed.take_if(|it| digest.is_some_and(|own| own != common_digest(it)));
-        self.files.own = text.cloned();
-    }
-
     fn summary(&self, text: &[u8]) -> Summary {
         let read = confdb::load::configuration(OWN, text).ok();
         let digest = common_digest(text);
@@ -180,7 +178,10 @@ impl Database {
     ) {
         let Some((wanted, before)) = self.fetching.remove(&request) else { return };
         let author = Requester { request, confirmation: ReplyKind::Version };
-        self.note_file(own.as_ref().ok());
+        self.note_file(own.as_ref().ok(), outbox);
+        if request == RESUMED && self.files.postponed.is_none() {
+            return;
+        }
         let own = match own {
             Ok(text) => text,
             Err(why) => return self.refuse(&author, why, outbox),
@@ -217,7 +218,11 @@ impl Database {
         // The members compare their keys only for a proposal.
         self.has_new_key |= answers.values().any(|file| file.has_new_key);
         answers.insert(self.me, self.summary(&own));
-        let proposed = match select(self.me, &answers, &self.summary(self.text())) {
+        let selected = select(self.me, &answers, &self.summary(self.text()));
+        if author.request == RESUMED {
+            return self.propose_postponed(&author, selected, outbox);
+        }
+        let proposed = match selected {
             Ok(node) if node == self.me => self.propose_file(&own, wanted),
             Ok(node) => {
                 self.send_about_files(&FileMessage::Delegate { survey, node }, outbox);
@@ -262,7 +267,9 @@ impl Database {
     /// Refuses a request, and logs the reason, since Corosync's tools do not show it.
     fn refuse(&self, author: &Requester, why: NotReloaded, outbox: &mut Outbox) {
         outbox.report(Report::NotReloaded { why: why.to_string(), later: false });
-        author.clone().refuse(why, outbox);
+        if author.request != RESUMED {
+            author.clone().refuse(why, outbox);
+        }
     }
 
     // -- messages -------------------------------------------------------------------------------
@@ -285,7 +292,11 @@ impl Database {
                     self.on_answer(from, survey, file, outbox);
                 }
                 FileMessage::Remember(digest) => self.remember(digest),
-                FileMessage::Unchanged => self.files.is_unchanged |= from != self.me,
+                FileMessage::Withdraw(digest) => self.withdraw(digest, outbox),
+                FileMessage::Unchanged => {
+                    self.files.is_unchanged |= from != self.me;
+                    self.files.withdrawn = self.files.announced.take().or(self.files.withdrawn);
+                }
                 FileMessage::Delegate { survey, node } if node == self.me => {
                     self.on_delegate(from, survey, outbox);
                 }
@@ -379,7 +390,10 @@ impl Database {
         let read = fetched.as_ref().map_err(|why| NotReloaded::Unreadable(why.clone()));
         let read = read
             .and_then(|(source, text)| self.read(Wanted::default(), source, text).map(|_| text));
-        self.note_file(read.as_ref().ok().copied());
+        self.note_file(read.as_ref().ok().copied(), outbox);
+        if let Some(digest) = self.files.withdrawn.filter(|_| self.compares_files) {
+            self.send_about_files(&FileMessage::Withdraw(digest), outbox);
+        }
         let file = match read.map(|text| self.summary(text)) {
             Ok(file) if self.compares_files => file,
             Ok(file) if self.is_newer(&file) => Summary { digest: None, ..file },
@@ -402,7 +416,7 @@ impl Database {
     /// Handles a switch of all nodes to the file of node `by`. The client that waits for it gets
     /// its reply when the file of this node is written.
     pub(super) fn on_switched(&mut self, by: u32) {
-        self.files.postponed = None;
+        (self.files.postponed, self.files.announced, self.files.withdrawn) = (None, None, None);
         let delegate = self.files.delegate.take_if(|(node, ..)| node.get() == by);
         if let (Some((_, _, pending)), Some((_, waiting))) = (delegate, &mut self.switched) {
             *waiting = Some(pending);

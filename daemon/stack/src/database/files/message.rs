@@ -3,15 +3,15 @@
 //! | bytes | content |
 //! |---|---|
 //! | 1 | kind: 1 query, 2 or 6 answer, 3 delegate, 4 it failed, 5 it is postponed, 7 remember, |
-//! |   | 8 the files are unchanged |
-//! | 4 | number of the survey; kinds 7 and 8: 0 |
-//! | 4 | kinds 1, 7 and 8: 0; 3: id of the proposing node; others: id of the requesting node |
+//! |   | 8 the files are unchanged, 9 withdraw |
+//! | 4 | number of the survey; kinds 7 to 9: 0 |
+//! | 4 | kinds 1 and 7 to 9: 0; 3: id of the proposing node; others: id of the requesting node |
 //! | 4 | kind 6: `config_version`; kind 2: the same if it is higher than the one in use, else 0 |
 //! | 1 | kind 6: flags: 1 the file is changed, 2 its key is new |
-//! | 32 | kinds 6 and 7: digest of the file |
+//! | 32 | kinds 6, 7 and 9: digest of the file |
 //! | … | kinds 4 and 5: reason in UTF-8; empty if the survey must be repeated |
 //!
-//! Kinds 6 to 8 need [`totem::Features::FILE_DIGESTS`].
+//! Kinds 6 to 9 need [`totem::Features::FILE_DIGESTS`].
 
 use bytes::Bytes;
 use confdb::replica::Digest;
@@ -36,6 +36,7 @@ pub(super) enum FileMessage {
     Postpone { survey: u32, asker: NodeId, why: String },
     Remember(Digest),
     Unchanged,
+    Withdraw(Digest),
 }
 
 impl FileMessage {
@@ -50,6 +51,7 @@ impl FileMessage {
             Self::Postpone { survey, asker, .. } => (5, *survey, asker.get()),
             Self::Remember(_) => (7, 0, 0),
             Self::Unchanged => (8, 0, 0),
+            Self::Withdraw(_) => (9, 0, 0),
         };
         let mut bytes = vec![kind];
         bytes.extend(survey.to_be_bytes());
@@ -68,7 +70,7 @@ impl FileMessage {
             Self::Fail { why, .. } | Self::Postpone { why, .. } => {
                 bytes.extend(why.bytes().take(MAX_REASON_LEN));
             }
-            Self::Remember(digest) => bytes.extend(digest.bytes()),
+            Self::Remember(digest) | Self::Withdraw(digest) => bytes.extend(digest.bytes()),
         }
         bytes
     }
@@ -101,7 +103,8 @@ impl FileMessage {
             }
             (7, None) => Self::Remember(digest(&mut reader)?),
             (8, None) => Self::Unchanged,
-            (1..=8, _) => return Err(reader.bad("node", node)),
+            (9, None) => Self::Withdraw(digest(&mut reader)?),
+            (1..=9, _) => return Err(reader.bad("node", node)),
             _ => return Err(reader.bad("kind", kind)),
         };
         reader.end().map(|()| message)

@@ -2,6 +2,10 @@
 //! the members may lose their quorum. `pvecm delnode` reloads before it stops the removed one.
 //!
 //! All members with that file remember it, and propose it again after each change of the nodes.
+//! Each attempt is a survey like that of a client, but it proposes no other text.
+//!
+//! Another file on such a member withdraws the text, and so does a reload that finds all files
+//! unchanged. Members send the withdrawal with each answer, since a node may have been cut off.
 //!
 //! Only quorate members postpone a text or propose it again, and they never force it: an absent
 //! node may only be cut off. The ordinary checks count the votes of new nodes on the ring.
@@ -11,13 +15,20 @@
 use confdb::cluster::nodes::ClusterNode;
 use confdb::load::corosync::common_digest;
 use confdb::replica::{Digest, Outcome};
+use totem::NodeId;
 
-use super::super::{Database, quorum_check};
-use super::OWN;
+use super::super::waiting_clients::Requester;
+use super::super::{Database, quorum_check, refused};
 use super::message::FileMessage;
+use super::selection::Objection;
+use super::{CONFLICT, OLDER, OWN};
 use crate::api::versions::{Reloaded, Wanted};
+use crate::command::{RequestId, SessionId};
 use crate::effect::Report;
 use crate::outbox::Outbox;
+
+/// The request of an attempt to apply the postponed text. It has no client.
+pub(super) const RESUMED: RequestId = RequestId { session: SessionId(u64::MAX - 3), number: 0 };
 
 impl Database {
     /// The nodes that a text adds, and the members that it removes.
@@ -70,6 +81,28 @@ impl Database {
     pub(super) fn remember(&mut self, digest: Digest) {
         let own = self.files.own.clone().filter(|own| common_digest(own) == digest);
         self.files.postponed = own.or(self.files.postponed.take());
+        self.files.announced = Some(digest);
+        self.files.withdrawn.take_if(|it| *it == digest);
+    }
+
+    /// Stores the file of this node. Another file withdraws a postponed one.
+    pub(super) fn note_file(&mut self, text: Option<&Vec<u8>>, outbox: &mut Outbox) {
+        self.files.own = text.cloned();
+        let Some(own) = text.map(|text| common_digest(text)) else { return };
+        self.files.withdrawn.take_if(|it| *it == own);
+        let postponed = self.files.postponed.as_deref().map(common_digest);
+        if let Some(digest) = postponed.filter(|it| *it != own) {
+            self.files.withdrawn = Some(digest);
+            self.withdraw(digest, outbox);
+        }
+    }
+
+    /// Drops the postponed text, if it has this digest.
+    pub(super) fn withdraw(&mut self, digest: Digest, outbox: &mut Outbox) {
+        if self.files.postponed.take_if(|it| common_digest(it) == digest).is_some() {
+            let why = "the waiting reload is withdrawn: a corosync.conf has changed since";
+            outbox.report(Report::NotReloaded { why: why.to_owned(), later: true });
+        }
     }
 
     pub(super) fn postponed_reply(&self, why: String) -> Reloaded {
@@ -82,17 +115,43 @@ impl Database {
         self.files.check_postponed = true;
     }
 
-    /// Proposes the postponed text, unless a node that it removes is still a member.
+    /// Whether a text is postponed, and this node is quorate without the nodes that it removes.
+    fn can_resume(&self) -> bool {
+        let Some(text) = &self.files.postponed else { return false };
+        self.replica.state().quorate && self.added_and_removed(text)[1].is_empty()
+    }
+
+    /// Requests a survey for the postponed text, since the files may have changed.
     pub(super) fn resume_postponed(&mut self) {
         if !self.files.check_postponed || !self.is_idle() || !self.replica.state().quorate {
             return;
         }
         self.files.check_postponed = false;
-        let Some(text) = self.files.postponed.clone() else { return };
-        let [_, removed] = self.added_and_removed(&text);
-        if removed.is_empty() {
-            // If it is refused, the log has the reason.
-            let _ = self.propose_file(&text, Wanted::default());
+        if self.can_resume() {
+            self.files.waiting.push((RESUMED, Wanted::default()));
+        }
+    }
+
+    /// Proposes the postponed text, if that survey has selected the file of this node.
+    pub(super) fn propose_postponed(
+        &mut self,
+        author: &Requester,
+        selected: Result<NodeId, Objection>,
+        outbox: &mut Outbox,
+    ) {
+        let Some(text) = self.files.postponed.clone().filter(|_| self.can_resume()) else {
+            // The quorum can return without a change of the nodes.
+            return self.check_postponed();
+        };
+        let proposed = match selected {
+            Ok(node) if node == self.me => self.propose_file(&text, Wanted::default()),
+            Ok(node) | Err(Objection::Conflict(node)) => {
+                Err(refused(node.get(), CONFLICT.to_owned()))
+            }
+            Err(Objection::Older) => Err(refused(self.me.get(), OLDER.to_owned())),
+        };
+        if let Err(why) = proposed {
+            self.refuse(author, why, outbox);
         }
     }
 }

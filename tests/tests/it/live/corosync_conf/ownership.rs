@@ -384,6 +384,48 @@ mod long {
     }
 
     #[test]
+    fn a_restored_file_withdraws_a_waiting_removal() {
+        for restored in [&[0, 1, 2][..], &[1]] {
+            let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
+            cluster.lab.start_all();
+            cluster.lab.shows(&[0, 1, 2], "the releases of all", |it| it.releases.len() == 3);
+            let old = cluster.text(0);
+            (0..3).for_each(|host| cluster.edit(host, &with_nodes(&old, &[1, 2])));
+            assert_eq!(cluster.output(1, RELOAD), RELOADED);
+            // The second reload follows the message that makes the members remember the first.
+            assert_eq!(cluster.output(0, RELOAD), RELOADED);
+            for &host in restored {
+                cluster.edit(host, &old);
+            }
+            cluster.stop(2);
+            (0..2).for_each(|host| cluster.lab.logged(host, "the waiting reload is withdrawn"));
+            cluster.lab.shows(&[0, 1], "three votes", |status| status.quorum.expected == 3);
+            assert_eq!(cluster.text(1), old);
+        }
+    }
+
+    #[test]
+    fn a_member_that_was_cut_off_learns_of_a_withdrawal() {
+        let Some(mut cluster) = listing(&[1, 2, 3, 4], 4) else { return };
+        cluster.lab.start_all();
+        cluster.lab.shows(&[0, 1, 2, 3], "the releases of all", |it| it.releases.len() == 4);
+        let old = cluster.text(0);
+        cluster.edit(0, &with_nodes(&old, &[1, 2, 3]));
+        // The second reload follows the message that makes the members remember the first.
+        (0..2).for_each(|_| assert_eq!(cluster.output(0, RELOAD), RELOADED));
+        cluster.lab.plug(0, 1, false);
+        cluster.lab.cut(0);
+        cluster.lab.agree(&[1, 2, 3]);
+        assert_eq!(cluster.output(1, RELOAD), RELOADED);
+        cluster.lab.heal(0);
+        cluster.lab.agree(&[0, 1, 2, 3]);
+        cluster.stop(3);
+        cluster.lab.logged(0, "the waiting reload is withdrawn");
+        cluster.lab.shows(&[0, 1, 2], "four votes", |status| status.quorum.expected == 4);
+        assert_eq!(cluster.text(1), old);
+    }
+
+    #[test]
     fn a_failed_write_is_repeated() {
         let Some(mut cluster) = three(5) else { return };
         cluster.lab.start_all();
