@@ -31,7 +31,7 @@ use crate::stack::internal::{
     cluster_version, force_gather, set_outdated_file, take_unchanged_reload,
 };
 use crate::stack::map::Which;
-use crate::stack::reconfigure::Reconfiguration;
+use crate::stack::reconfigure::{Reconfiguration, Shown};
 
 /// Keys that programs may set, besides those that `runtime.config` shows. `logging.logfile` would
 /// let them write to any file.
@@ -52,8 +52,8 @@ pub(super) struct Corosync {
     name: String,
     /// `None` with a `cluster.conf`.
     step: Option<Step>,
-    /// Keys of the configuration in the map.
-    keys: Vec<(String, Value)>,
+    /// Keys and objects of the configuration that programs see.
+    shown: Shown,
     /// The text in use, and its settings with the `uidgid.d` that the last reload has read.
     read_for_reload: Option<(Arc<[u8]>, Box<Evaluation>)>,
     /// Votes that the members expected when the edited file was proposed.
@@ -83,7 +83,7 @@ impl Corosync {
         Self {
             details: read.and_then(|read| Details::of(&read.tree, &read.cluster)),
             step: Some(Step::Started),
-            keys: settings.shown.keys.clone(),
+            shown: settings.shown.clone(),
             name: settings.cluster.name.clone(),
             ..Self::default()
         }
@@ -93,7 +93,7 @@ impl Corosync {
     pub(super) fn on_switch(&mut self, new: &Evaluation) {
         if let Some(step) = &mut self.step {
             *step = if new.has_newer_file { Step::Deferred } else { Step::Settled };
-            self.keys.clone_from(&new.settings.shown.keys);
+            self.shown.clone_from(&new.settings.shown);
         }
     }
 
@@ -105,8 +105,9 @@ impl Corosync {
 
     /// Whether programs may set this key of the file.
     fn is_writable(&self, key: &str) -> bool {
+        let keys = &self.shown.keys;
         WRITABLE.split(' ').any(|name| name == key)
-            || self.keys.iter().any(|(name, _)| name.strip_prefix("runtime.config.") == Some(key))
+            || keys.iter().any(|(name, _)| name.strip_prefix("runtime.config.") == Some(key))
     }
 }
 
@@ -211,7 +212,7 @@ impl Shell {
 
     /// Names the settings that a reload would change.
     fn unused(&self, new: &Evaluation) -> String {
-        let [used, read] = [&self.corosync.keys, &new.settings.shown.keys]
+        let [used, read] = [&self.corosync.shown.keys, &new.settings.shown.keys]
             .map(|keys| keys.iter().cloned().collect::<BTreeMap<String, Value>>());
         let names: BTreeSet<&str> = used.keys().chain(read.keys()).map(String::as_str).collect();
         let differs = |it: &&str| used.get(*it) != read.get(*it) && !it.starts_with("runtime.");
@@ -220,14 +221,22 @@ impl Shell {
         names.into_iter().filter(differs).chain(key).collect::<Vec<_>>().join(", ")
     }
 
-    /// Applies an evaluation of `text` with a key that a program has set.
+    /// Applies an evaluation of `text` with a key that a program has set. Only a reload changes the
+    /// permissions, which the objects show too.
     pub(super) fn on_overridden(
         &mut self,
         request: RequestId,
         text: &[u8],
         new: Result<Box<Evaluation>, String>,
     ) {
-        let is_applied = new.is_ok_and(|new| self.apply_local_inputs(text, &new));
+        let is_applied = new.is_ok_and(|mut new| {
+            let is_user = |(key, _): &(String, Value)| key.starts_with("uidgid.");
+            let (shown, used) = (&mut new.settings.shown, &self.corosync.shown);
+            shown.keys.retain(|it| !is_user(it));
+            shown.keys.extend(used.keys.iter().filter(|it| is_user(it)).cloned());
+            shown.objects.clone_from(&used.objects);
+            self.apply_local_inputs(text, &new)
+        });
         let expected = "a value that is valid in corosync.conf";
         let refused = KeyRefused::BadValue { key: "this key".to_owned(), expected };
         let result = if is_applied { Ok(Found::Done) } else { Err(refused) };
@@ -239,10 +248,10 @@ impl Shell {
         let settings = &evaluation.settings;
         let new = Reconfiguration { voting: None, ..settings.reconfiguration(0) };
         let is_applied = self.stack.text() == text
-            && (new.shown.keys == self.corosync.keys
+            && (new.shown.keys == self.corosync.shown.keys
                 || self.stack.reconfigure(self.clock.now(), &new).is_ok());
         if is_applied {
-            self.corosync.keys = new.shown.keys;
+            self.corosync.shown = new.shown;
             if let Some(logging) = &self.logging {
                 logging.apply(settings.logging.clone(), settings.subsystems.clone());
             }

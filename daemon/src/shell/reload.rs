@@ -26,10 +26,10 @@ use tracing::{error, info};
 use self::corosync::{FirstLink, Standing};
 use self::files::ConfigFile;
 use super::start::StartError;
-use super::start::evaluate::{Evaluation, fits, understand};
+use super::start::evaluate::{Evaluation, fits, understand, understand_with_key};
 use crate::names::Known;
 use crate::options::{Loader, Options};
-use crate::settings::{Network, Settings};
+use crate::settings::{KeySource, Network, Settings};
 use crate::stack::command::RequestId;
 use crate::stack::reconfigure::Reconfiguration;
 
@@ -411,6 +411,15 @@ impl Worker {
         &self,
         text: Arc<[u8]>,
     ) -> impl FnOnce() -> Result<Box<Evaluation>, String> + Send + use<> {
+        self.check_with_key(text, None)
+    }
+
+    /// See [`understand_with_key`].
+    fn check_with_key(
+        &self,
+        text: Arc<[u8]>,
+        key: Option<KeySource>,
+    ) -> impl FnOnce() -> Result<Box<Evaluation>, String> + Send + use<> {
         let (options, mut running) = (self.options.clone(), self.running.clone());
         let (mut known, number) = (self.known.borrow().clone(), self.first_link);
         move || {
@@ -418,7 +427,8 @@ impl Worker {
             let keeps_first_link = first.is_none();
             first.into_iter().for_each(|link| known.me = link.host);
             let source = options.config_path().display().to_string();
-            let evaluation = understand(&options, &source, &text, Some(&known));
+            let evaluation =
+                understand_with_key(&options, &source, &text, Some(&known), key.as_ref());
             let is_removed =
                 |why: &StartError| matches!(why, StartError::Local(LocalError::Unknown { .. }));
             let mut evaluation = evaluation.map_err(|why| {

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 
 use super::files::ConfigFile;
 use super::{Done, Text, Worker, limited, revision};
-use crate::settings::Settings;
+use crate::settings::{KeySource, Settings};
 use crate::shell::disk::DiskError;
 use crate::stack::command::RequestId;
 
@@ -196,7 +196,9 @@ impl Worker {
     pub(super) async fn set(&mut self, request: RequestId, key: String, value: String) -> Done {
         let mut overrides = self.overrides.clone();
         overrides.insert(key, value);
-        let new = limited("check", self.check(self.text_with(&overrides))).await;
+        // The key of this evaluation is never used, so the key file need not exist.
+        let unused = Some(KeySource::Name(b"unused".to_vec()));
+        let new = limited("check", self.check_with_key(self.text_with(&overrides), unused)).await;
         if new.is_ok() {
             self.overrides = overrides;
         }

@@ -79,7 +79,7 @@ pub(in crate::shell) fn understand(
     understand_with_key(options, source, text, known, None)
 }
 
-/// Like [`understand`]. `key` replaces the key that the text names.
+/// Like [`understand`]. With a `key`, neither the key that the text names nor `uidgid.d` is read.
 pub(in crate::shell) fn understand_with_key(
     options: &Options,
     source: &str,
@@ -88,7 +88,8 @@ pub(in crate::shell) fn understand_with_key(
     key: Option<&KeySource>,
 ) -> Result<Evaluation, StartError> {
     let path = options.config_path();
-    let Configuration { tree, cluster, warnings } = configuration(options, source, text)?;
+    let load = if key.is_some() { without_user_files } else { configuration };
+    let Configuration { tree, cluster, warnings } = load(options, source, text)?;
     if let Some(why) = options.objection(&cluster.nodes).filter(|_| known.is_none()) {
         return Err(StartError::Unconfigured(why));
     }
@@ -232,16 +233,7 @@ pub(super) fn configuration(
     source: &str,
     text: &[u8],
 ) -> Result<Configuration, StartError> {
-    let local = options.local_config();
-    let own = match files::read("the local configuration", &local) {
-        _ if options.no_config => None,
-        Err(StartError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => None,
-        read => Some(read?),
-    };
-    let local = local.display().to_string();
-    let own = own.as_deref().map(|own| (local.as_str(), own));
-    let read = confdb::load::with_overlay(source, text, own);
-    let mut read = read.map_err(|problems| wrong(problems, text))?;
+    let mut read = without_user_files(options, source, text)?;
     if read.tree.original().is_some() {
         for file in options.user_files() {
             let name = file.display().to_string();
@@ -250,6 +242,22 @@ pub(super) fn configuration(
         }
     }
     Ok(read)
+}
+
+fn without_user_files(
+    options: &Options,
+    source: &str,
+    text: &[u8],
+) -> Result<Configuration, StartError> {
+    let local = options.local_config();
+    let own = match files::read("the local configuration", &local) {
+        _ if options.no_config => None,
+        Err(StartError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => None,
+        read => Some(read?),
+    };
+    let local = local.display().to_string();
+    let own = own.as_deref().map(|own| (local.as_str(), own));
+    confdb::load::with_overlay(source, text, own).map_err(|problems| wrong(problems, text))
 }
 
 /// Converts problems to an error. If the markup is broken, only the first error is kept, because

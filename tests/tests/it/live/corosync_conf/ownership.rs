@@ -270,10 +270,19 @@ mod long {
         let users = cluster.file(0).with_file_name("uidgid.d");
         std::fs::create_dir(&users).expect("the directory is ours");
         std::fs::write(users.join("user"), "uidgid {\nuid: 1001\n}\n").expect("it is ours");
-        reload("uidgid.config.uid.1001");
-        std::fs::write(cluster.lab.scratch().join("authkey"), [8; 256]).expect("it is ours");
-        reload("the key");
+        // A write to the map applies no other input, and needs none.
         cluster.output(0, "corosync-cmapctl -s totem.token u32 2000");
+        assert!(!cluster.output(0, "corosync-cmapctl").contains("uidgid.config.uid.1001"));
+        assert_eq!(cluster.output(0, RELOAD), RELOADED);
+        std::fs::write(users.join("other"), "uidgid {\nuid: 1002\n}\n").expect("it is ours");
+        reload("uidgid.config.uid.1002");
+        let key = cluster.lab.scratch().join("authkey");
+        std::fs::write(&key, [8; 256]).expect("it is ours");
+        reload("the key");
+        std::fs::remove_file(&key).expect("it is ours");
+        cluster.output(0, "corosync-cmapctl -s totem.token u32 2000");
+        assert_eq!(cluster.key(0, "uidgid.config.uid.1001"), "uidgid.config.uid.1001 (u8) = 1");
+        std::fs::write(&key, [8; 256]).expect("it is ours");
         reload("totem.token");
     }
 
