@@ -63,7 +63,8 @@ pub const ALL: &[Difference] = &[
     Difference {
         name: "tie-is-only-kept",
         subject: "`auto_tie_breaker`",
-        corosync: "half of the votes may also become quorate when nodes join, or form a new ring",
+        corosync: "half of the votes may also become quorate when nodes join or form a new ring, \
+                   or when the expected votes are lowered",
         clusterd: "half of the votes only stay quorate",
         reason: "with Corosync, both halves can be quorate",
         scope: Scope::Files(|it| it.cluster.voting.rules.tie_breaker.is_some()),

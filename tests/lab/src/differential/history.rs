@@ -185,6 +185,7 @@ fn intended(
             "start-beside-lms"
         }
         _ if merges && differing().all(wins_tie) => "tie-is-only-kept",
+        Some(Step::Expected(..)) if differing().all(wins_tie) => "tie-is-only-kept",
         _ if merges && now.has_runtime_votes && differing().all(expects_other) => "one-count",
         Some(Step::Resume(_)) if differing().all(waits) => "stale-quorum",
         Some(_) | None => return None,
