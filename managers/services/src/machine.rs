@@ -112,7 +112,7 @@ const RULES_2: u32 = 2;
 pub(crate) const RULES_3: u32 = 3;
 
 /// Since this version of the rules, a primary is placed only where it may be promoted, there are
-/// health checks, restarts are counted, and a service is probed when it is unfrozen.
+/// health checks, and restarts are counted.
 const RULES_4: u32 = 4;
 
 /// Newest version of the rules that this release supports.

@@ -29,7 +29,7 @@ pub(super) enum Condition {
     },
     /// These services and clones run, unless they are disabled.
     Running(Vec<String>),
-    /// These services were probed after a maintenance or a freeze, run, and pass their checks.
+    /// These services run after a maintenance or a freeze, and pass their checks.
     Resumed {
         names: Vec<String>,
         /// Those whose checks need not pass, because they did not before the command.

@@ -49,18 +49,18 @@ impl Services {
             }
         }
         if before.maintenance && !self.policies.maintenance {
-            self.look_again(|_| true);
+            self.look_again();
         }
     }
 
-    /// Makes every node probe the selected services again. During a maintenance or a freeze,
-    /// somebody may have started or stopped them by hand.
-    pub(super) fn look_again(&mut self, is_selected: impl Fn(&str) -> bool) {
+    /// Makes every node probe the services again. During the maintenance, somebody may have started
+    /// or stopped them by hand.
+    fn look_again(&mut self) {
         let here = self.nodes.iter().filter(|(_, node)| node.here).map(|(id, _)| *id);
         let here: Vec<u32> = here.collect();
         let settled =
             |it: &Service| !it.frozen && !matches!(it.phase, Phase::Starting | Phase::Stopping);
-        for (name, service) in self.services.iter_mut().filter(|it| is_selected(it.0)) {
+        for (name, service) in &mut self.services {
             // The record of a removed service lists the nodes that still have to stop it.
             if !settled(service) || !self.policies.services.contains_key(name) {
                 continue;

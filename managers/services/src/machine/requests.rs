@@ -88,9 +88,6 @@ impl Services {
         if std::mem::replace(&mut service.frozen, frozen) != frozen {
             let why = if frozen { "an operator froze it" } else { "an operator unfroze it" };
             self.log_event(name, why);
-            if self.rules >= RULES_4 && !self.is_held(name) {
-                self.look_again(|it| it == name);
-            }
         }
         Code::Success
     }

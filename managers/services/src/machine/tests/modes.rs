@@ -1,7 +1,7 @@
 //! Standby nodes and the maintenance mode.
 
 use super::{WWW, arrive, ask, done, job, report, running, words};
-use crate::machine::{Code, Command, Job, Operation, Outcome, Phase, RULES, RULES_3, Services};
+use crate::machine::{Code, Command, Job, Operation, Outcome, Phase, RULES, Services};
 use crate::policy::ClusterPolicy;
 
 /// Applies a changed policy.
@@ -102,27 +102,6 @@ fn every_node_is_probed_after_the_maintenance() {
     assert_eq!((job(&services, 1), job(&services, 2)), (None, Some(Job::Look)));
     done(&mut services, 2, Outcome::Runs);
     assert_eq!((job(&services, 1), job(&services, 2)), (None, Some(Job::Watch)));
-}
-
-#[test]
-fn an_unfrozen_service_is_probed_unless_an_older_manager_is_a_member() {
-    let unfrozen = |rules| {
-        let mut services = new();
-        services.on_rules(rules);
-        for wish in [Operation::Freeze, Operation::Thaw] {
-            assert_eq!(ask(&mut services, 1, wish), Some(Code::Success));
-        }
-        services
-    };
-    let jobs = |services: &Services| [1, 2].map(|id| job(services, id));
-    assert_eq!(jobs(&unfrozen(RULES_3)), [Some(Job::Watch), None]);
-    // An administrator has moved it by hand.
-    let mut services = unfrozen(RULES);
-    assert_eq!(jobs(&services), [Some(Job::Look); 2]);
-    done(&mut services, 1, Outcome::Absent);
-    assert_eq!(jobs(&services), [None, Some(Job::Look)]);
-    done(&mut services, 2, Outcome::Runs);
-    assert_eq!(jobs(&services), [None, Some(Job::Watch)]);
 }
 
 #[test]

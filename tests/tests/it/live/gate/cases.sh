@@ -86,12 +86,6 @@ gives 0 'its resources do not change yet' cluster service change www --script "$
 sh -c "$(grep -o -m 1 'cluster service unfreeze [^ ]*' output)"
 test -e next.iscsi1
 
-# A service was stopped by hand while it was frozen.
-gives 0 frozen cluster service freeze www
-./job stop
-gives 0 'service:www runs on' cluster service unfreeze www
-ls job.iscsi? >/dev/null
-
 # An operator has stopped a service.
 clusvcadm -s www >/dev/null
 gives 0 'service:www is stopped, although it starts by itself' cluster apply first
