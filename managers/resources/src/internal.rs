@@ -19,3 +19,8 @@ pub async fn stop(runner: &Runner, service: &Service, hang: Option<Duration>) ->
         None => runner.stop(service).await,
     }
 }
+
+/// Makes the next check of a service include all its resources, whatever their intervals are.
+pub fn expire_checks(runner: &Runner, service: &str) {
+    runner.expire_checks(service);
+}

@@ -17,6 +17,8 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(3600);
 pub struct Watch {
     /// Time of the last check, by resource and check depth.
     last: BTreeMap<(String, u32), Duration>,
+    /// Whether the checks were interrupted. The least thorough one of each resource is due then.
+    is_stale: bool,
     /// Times of the tolerated failures of each resource.
     ignored: BTreeMap<String, Vec<Duration>>,
     /// Times of the restarts of each resource.
@@ -43,9 +45,15 @@ impl Watch {
         }
     }
 
+    /// Makes a check of every resource due, whatever its interval is.
+    pub(crate) const fn expire(&mut self) {
+        self.is_stale = true;
+    }
+
     /// Returns the resources to check now, with the deepest check that is due for each.
     pub fn due(&mut self, layout: &Layout<'_>, now: Duration) -> Vec<(usize, u32)> {
         let mut due = Vec::new();
+        let is_stale = std::mem::take(&mut self.is_stale);
         for place in 0..layout.count() {
             let resource = layout.resource(place);
             let id = resource.id();
@@ -58,7 +66,10 @@ impl Watch {
                 let waited = now.saturating_sub(last.unwrap_or_default());
                 !action.interval.is_zero() && waited >= action.interval
             });
-            let Some(depth) = ready.map(|action| action.depth).max() else { continue };
+            let deepest = ready.map(|action| action.depth).max();
+            let lightest = || checks(layout, place).iter().map(|it| it.1).min();
+            let depth = if is_stale { deepest.or_else(lightest) } else { deepest };
+            let Some(depth) = depth else { continue };
             // A deep check includes the less thorough ones.
             let seen = self.last.iter_mut().filter(|((of, at), _)| *of == id && *at <= depth);
             seen.for_each(|(_, last)| *last = now);

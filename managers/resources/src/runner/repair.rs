@@ -75,6 +75,13 @@ impl Runner {
         Checked { outcome, repaired, unanswered, next: watch.next(&layout, self.now()) }
     }
 
+    /// Makes the next [`Runner::check`] of a service include all its resources.
+    pub(crate) fn expire_checks(&self, service: &str) {
+        if let Some(watch) = self.memory().watches.get_mut(service) {
+            watch.expire();
+        }
+    }
+
     /// Records checks without a result. Returns all resources whose last check had none.
     fn unanswered(
         &self,

@@ -27,6 +27,9 @@ fn checks_are_scheduled_by_interval_and_depth() {
     watch.without.insert("ip:10.0.0.1".into(), "gone".into());
     assert_eq!(watch.due(&layout, at(189)), []);
     assert_eq!(watch.next(&layout, at(189)), at(1));
+    watch.expire();
+    assert!(matches!(watch.due(&layout, at(189))[..], [(1, _)]));
+    assert_eq!(watch.due(&layout, at(189)), []);
 }
 
 #[test]

@@ -235,6 +235,10 @@ impl Jobs {
         if let Some(work) = self.works.get_mut(name) {
             work.handle.abort();
             work.number = 0;
+            if work.job == Job::Watch {
+                // Somebody may stop a resource by hand before the checks resume, as in a freeze.
+                resources::internal::expire_checks(&self.runner, name);
+            }
         }
     }
 
