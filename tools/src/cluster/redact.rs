@@ -2,7 +2,9 @@
 
 use confdb::Handle;
 use confdb::edit::Document;
-use text::internal::secrets::{HIDDEN, Secrets, has_secret, inside, is_secret_name, redact};
+use text::internal::secrets::{
+    HIDDEN, Secrets, has_secret, hide_entities, inside, is_secret_name, redact,
+};
 
 use super::CONF;
 use super::edit::{descendants, value};
@@ -45,7 +47,7 @@ pub(super) fn without_secrets(document: &Document, before: Option<&Document>) ->
         let _ = hidden.set(object, &secret.attribute, &shown);
         secret.values.iter().for_each(|it| known.add(it));
     }
-    hide_in_declarations(&hidden.text(), &known)
+    hide_in_declarations(&hide_entities(&hidden.text()), &known)
 }
 
 /// Hides secrets in comments and in the definitions of entities.
@@ -54,7 +56,7 @@ fn hide_in_declarations(text: &str, known: &Secrets) -> String {
     while let Some((before, after)) = rest.split_once("<!") {
         let end = after.find(if after.starts_with("--") { "-->" } else { "<" });
         let (declaration, after) = after.split_at(end.unwrap_or(after.len()));
-        clean.extend([before, "<!", &known.hide(declaration)]);
+        clean.extend([before, &known.hide(&format!("<!{declaration}"))]);
         rest = after;
     }
     clean + rest
@@ -98,6 +100,15 @@ mod tests {
         assert_eq!(shown.matches(HIDDEN).count(), 10, "{shown}");
         assert!(!shown.contains("S3cret") && shown.contains("token=\"3000\""), "{shown}");
         assert!(shown.contains("/etc/key") && shown.contains("ro,password="), "{shown}");
+    }
+
+    #[test]
+    fn comments_and_entities_show_no_part_of_a_command_line() {
+        let text = r#"<!DOCTYPE cluster [<!ENTITY db "S3cretA">]><cluster name="c">
+            <!-- curl -u me:'S3cretB' host --><run command="mysql -p&db;"/></cluster>"#;
+        let shown = any_text(text);
+        assert!(!shown.contains("S3cret"), "{shown}");
+        assert!(shown.contains("<!-- curl -u (hidden) host -->"), "{shown}");
     }
 
     #[test]

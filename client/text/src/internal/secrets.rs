@@ -150,7 +150,9 @@ impl Secrets {
     /// The text without any secret.
     #[must_use]
     pub fn hide(&self, text: &str) -> String {
-        let mut text = scan_file(text, &mut |_| {});
+        // An attribute in a comment may span lines, so attributes come first.
+        let text = hide_comments(&hide_attributes(&hide_entities(text), &mut |_| {}));
+        let mut text = scan_file(&text, &mut |_| {});
         // The longest first: one secret may contain another one.
         let mut secrets: Vec<&String> = self.0.iter().collect();
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
@@ -200,10 +202,60 @@ fn scan_file(text: &str, found: &mut dyn FnMut(&str)) -> String {
     replace(&text, assignments(&text, Syntax::File, found))
 }
 
+/// Replaces the values of all XML entities: any of them may be a part of a password.
+#[must_use]
+pub fn hide_entities(text: &str) -> String {
+    let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
+    while let Some((before, after)) = rest.split_once("<!ENTITY") {
+        let (name, quoted) = after.split_at(after.find(['"', '\'', '>']).unwrap_or(after.len()));
+        clean.extend([before, "<!ENTITY", name]);
+        rest = quoted;
+        let Some(quote @ ('"' | '\'')) = quoted.chars().next() else { continue };
+        let inner = &quoted[1..];
+        let end = inner.find(quote).or_else(|| inner.find('\n')).unwrap_or(inner.len());
+        let (value, tail) = inner.split_at(end);
+        clean.extend([&quoted[..1], HIDDEN, &"\n".repeat(value.matches('\n').count())]);
+        rest = tail;
+    }
+    clean + rest
+}
+
+/// Replaces the secrets in XML comments. Each line is read as a command line.
+fn hide_comments(text: &str) -> String {
+    let hide_line = |line: &str| {
+        let mut ranges = in_value(line, &mut |_| {});
+        // `hide_private_keys` needs the first line of a key intact, and then removes it.
+        ranges.retain(|it| !begins_private_key(line) && !is_last_attribute(line, it.start));
+        replace(line, ranges)
+    };
+    let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
+    while let Some((before, after)) = rest.split_once("<!--") {
+        let (comment, tail) = after.split_at(after.find("-->").unwrap_or(after.len()));
+        let lines: Vec<String> = comment.split('\n').map(hide_line).collect();
+        clean.extend([before, "<!--", &lines.join("\n")]);
+        rest = tail;
+    }
+    clean + rest
+}
+
+/// Whether the last attribute value of a tag begins at `start`. Its shell word would include the
+/// end of the tag, so it is left to [`hide_attributes`].
+fn is_last_attribute(line: &str, start: usize) -> bool {
+    let (before, after) = line.split_at(start);
+    let quote = before.chars().next_back().filter(|it| QUOTES.contains(it));
+    let tail = quote.and_then(|quote| after.split_once(quote)).map_or("", |it| it.1);
+    before.trim_end_matches(QUOTES).ends_with('=')
+        && (tail.starts_with("/>") || tail.starts_with('>'))
+}
+
+fn begins_private_key(line: &str) -> bool {
+    line.contains("-----BEGIN") && line.contains("PRIVATE KEY")
+}
+
 fn hide_private_keys(text: &str) -> String {
     let (mut clean, mut in_key) = (String::with_capacity(text.len()), false);
     for line in text.split_inclusive('\n') {
-        if line.contains("-----BEGIN") && line.contains("PRIVATE KEY") {
+        if begins_private_key(line) {
             clean.extend([HIDDEN, "\n"]);
             in_key = true;
         } else if !in_key {

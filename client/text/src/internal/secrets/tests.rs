@@ -11,6 +11,11 @@ fn secrets_of_all_sources_are_hidden() {
         r#"<run command="reload --password S3cret --fast"/><run command="mysql -pS3cret a"/>"#,
         r#"<run command="a --api-key 'b S3cret' -passwd &quot;c S3cret&quot;"/>"#,
         "<fencedevice passwd=\n  \"S3cret\" community\r\n= 'a\nS3cret'/>",
+        "<!-- old: curl -u me:'S3cret' host -->",
+        "<!-- old:\n curl -ume:S3cret host\n curl --user=me:S3cret host -->",
+        "<!-- don't use: mysql --password=a,S3cret -->",
+        "<!-- key: -----BEGIN PRIVATE KEY-----\nS3cret\n-----END PRIVATE KEY-----\n-->",
+        r#"<!DOCTYPE a [<!ENTITY db "S3cret"><!ENTITY % b 'a">S3cret'>]><a b="mysql -p&db;"/>"#,
         "totem {\n  key: S3cret\n}\n",
         "COROSYNC_LDAP_BINDPWD=\"S3cret\"\nexport PASSWORD=S3cret\n",
         "nodes { \"apiToken\": \"S3cret\" }",
@@ -28,6 +33,7 @@ fn everything_else_is_kept() {
         r#"<cman keyfile="/etc/cluster/key" two_node="1"/><totem token="3000" consensus="1"/>"#,
         "Nov 20 10:40:00 rgmanager service:www is started on http://192.0.2.1:80/\n",
         "a: b = c\n\n",
+        "<!-- Don't change:\n <totem token=\"3000\"/> --><a/>",
         "mkdir -p /srv/a; b --keyfile /etc/key --token 3000 --password --next -",
     ] {
         assert_eq!(Secrets::default().hide(text), text);

@@ -288,8 +288,7 @@ mod long {
 
     #[test]
     fn a_revision_of_a_former_cluster_does_not_make_a_file_newer() {
-        let text = PCS_THREE.replace("token: 5000", "token: 1000").replace("wait_for_all: 1", "");
-        let Some(mut cluster) = Cluster::new(&text, 3) else { return };
+        let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
         let lib = cluster.lab.home(2).dir().join("lib");
         std::fs::create_dir_all(&lib).expect("the directory is ours");
         std::fs::write(lib.join("corosync.version"), format!("0.6 {}\n", "0".repeat(64)))
