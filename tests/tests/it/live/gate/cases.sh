@@ -252,6 +252,7 @@ watches() {
     echo "<configuration><nodes><node id='2' uname='iscsi2'/></nodes><resources><primitive id='d' class='stonith' type='$1'>
         <instance_attributes>$pairs</instance_attributes><meta_attributes><nvpair name='trust_status' value='1'/>
         </meta_attributes></primitive></resources></configuration>" >cib
+    : >watched
     PATH=$PWD/pacemaker:$PATH cluster fence watch >watched 2>&1 &
     until grep -q 'power state\|trust' watched; do sleep 0.1; done
     kill $! && grep -q "$3" watched || { cat watched && false; }
