@@ -224,10 +224,7 @@ impl Runner {
         let unsure = found.unsure.iter().chain(&found.unanswered).map(|it| &it.resource);
         found.running.iter().chain(unsure).for_each(|id| self.set_ran(&service.name, id, true));
         found.stopped.iter().for_each(|id| self.set_ran(&service.name, id, false));
-        // Without any resource to probe, a service runs from its start until its stop.
-        let is_blank = found.is_stopped() && found.stopped.is_empty();
-        let is_started = is_blank && self.memory().watches.contains_key(&service.name);
-        found.is_up = !lacks && (is_started || !found.running.is_empty());
+        found.is_up = !lacks && !found.running.is_empty();
         if found.is_up {
             let mut watch = Watch::new(&layout, self.now());
             watch.without = without;

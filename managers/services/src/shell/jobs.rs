@@ -160,14 +160,13 @@ impl Jobs {
         let changes = matches!(job, Job::Start | Job::Stop) && !service.root.children.is_empty();
         let locked = changes.then(|| self.clone_locks.queue(&service));
         let primaries = self.primaries(&service);
-        let was_watched = self.works.get(name).is_some_and(|work| work.job == Job::Watch);
         self.spawn(name, job, async move {
             let _alone = match locked {
                 Some(locked) => locked.await,
                 None => None,
             };
             match job {
-                Job::Look => look(&runner, &service, was_watched, &journal, &reports).await,
+                Job::Look => look(&runner, &service, &journal, &reports).await,
                 Job::Start if ran => started(&runner.start(&service.as_it_ran()).await),
                 Job::Start => started(&runner.start(&service).await),
                 Job::Stop => match demote(&runner, &primaries).await {
@@ -297,7 +296,7 @@ impl Jobs {
                 Some(new) if idle && old.root != new.root => {
                     let (runner, journal) = (Arc::clone(&self.runner), self.journal.clone());
                     let reports = self.reports.0.clone();
-                    let look = async move { look(&runner, &new, false, &journal, &reports).await };
+                    let look = async move { look(&runner, &new, &journal, &reports).await };
                     self.spawn(&name, Job::Look, look);
                 }
                 Some(_) => {}
@@ -385,22 +384,16 @@ impl Jobs {
 }
 
 /// Probes a service until its agents answer. Without an answer, the service counts neither as
-/// running nor as stopped. A service that `was_watched` until now, as at the end of a maintenance,
-/// still counts as running if its periodic checks can handle the result.
+/// running nor as stopped.
 async fn look(
     runner: &Runner,
     service: &Service,
-    was_watched: bool,
     journal: &Journal,
     reports: &mpsc::Sender<News>,
 ) -> Outcome {
     let mut reason = String::new();
     let found = loop {
         let found = runner.probe(service).await;
-        if was_watched && resources::internal::is_left_to_checks(service, &found) {
-            runner.hold_triggers(service, true).await;
-            return Outcome::Runs;
-        }
         let Some(unanswered) = found.unanswered.first() else { break found };
         let now = format!("{}: {}", unanswered.resource, unanswered.reason);
         if now != reason {
@@ -412,7 +405,7 @@ async fn look(
         }
         tokio::time::sleep(RETRY_DELAY).await;
     };
-    runner.hold_triggers(service, found.is_up || !found.is_stopped()).await;
+    runner.hold_triggers(service, !found.is_stopped()).await;
     if found.is_up {
         return Outcome::Runs;
     }

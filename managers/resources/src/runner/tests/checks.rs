@@ -3,7 +3,6 @@
 use std::fs;
 
 use super::{Lab, OFTEN, failed};
-use crate::internal::is_left_to_checks;
 use crate::runner::Outcome;
 
 #[tokio::test]
@@ -21,7 +20,6 @@ async fn a_check_without_a_result_is_no_failure() {
     assert_eq!(unanswered.reason, "its status took longer than 1 s");
     let found = lab.runner.probe(&service).await;
     assert!(!found.is_up && !found.is_stopped() && found.unanswered.len() == 1, "{found:?}");
-    assert!(is_left_to_checks(&service, &found));
     assert_eq!(lab.log(), Vec::<String>::new(), "no agent is called");
     fs::remove_file(mute).unwrap();
     assert_eq!(lab.runner.check(&service).await.unanswered, []);
@@ -79,30 +77,4 @@ async fn a_missing_agent_is_no_failure() {
     fs::remove_file(lab.dir.join("ocf/resource.d/test/thing")).unwrap();
     let checked = lab.runner.check(&service).await;
     assert_eq!((checked.outcome, checked.unanswered.len()), (Outcome::Done, 1));
-}
-
-#[tokio::test]
-async fn a_service_without_resources_is_up_from_its_start_until_its_stop() {
-    let lab = Lab::new("blank");
-    let service = lab.service("").await;
-    assert!(!lab.runner.probe(&service).await.is_up);
-    assert_eq!(lab.runner.start(&service).await, Outcome::Done);
-    assert!(lab.runner.probe(&service).await.is_up);
-    assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
-    assert!(!lab.runner.probe(&service).await.is_up);
-}
-
-#[tokio::test]
-async fn a_probe_leaves_only_failures_with_a_local_recovery_to_the_checks() {
-    let lab = Lab::new("left");
-    let parts = r#"<thing name="disk"/><thing name="db"/>
-        <thing name="web" __independent_subtree="1"/>
-        <thing name="mail" __max_failures="5" __failure_expire_time="600"/>"#;
-    let service = lab.service(parts).await;
-    assert_eq!(lab.runner.start(&service).await, Outcome::Done);
-    for (name, is_left) in [("web", true), ("mail", true), ("db", false), ("disk", false)] {
-        fs::remove_file(lab.dir.join(name)).unwrap();
-        let found = lab.runner.probe(&service).await;
-        assert_eq!(is_left_to_checks(&service, &found), is_left, "{name}");
-    }
 }
