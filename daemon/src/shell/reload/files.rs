@@ -47,6 +47,7 @@ const MIN_KEPT: usize = 8;
 /// Configuration file in use, with its staged and earlier versions.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(in crate::shell) struct ConfigFile {
+    /// The name as it was given, which may be a symbolic link.
     path: PathBuf,
     /// Whether only the owner can read the file, because its source requires a login.
     private: bool,
@@ -55,8 +56,12 @@ pub(in crate::shell) struct ConfigFile {
 impl ConfigFile {
     /// The file with this name. If the name is a symbolic link, its target is replaced.
     pub(in crate::shell) fn new(path: &Path) -> Self {
-        let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-        Self { path, private: false }
+        Self { path: path.to_owned(), private: false }
+    }
+
+    /// The file that the name refers to now. An operator may change a link at any time.
+    fn target(&self) -> PathBuf {
+        fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone())
     }
 
     /// The file for a node with these options.
@@ -83,7 +88,7 @@ impl ConfigFile {
         }
         let read = confdb::load::configuration("", &old).ok();
         let from = read.map_or(0, |read| u64::from(read.cluster.config_version));
-        make_dir(self.dir())?;
+        make_dir(&self.dir())?;
         self.activate(version, text, from, &old)
     }
 
@@ -94,7 +99,8 @@ impl ConfigFile {
 
     /// Why no new version can be written beside the one in use; `None` if it can.
     pub(in crate::shell) fn closed(&self) -> Option<String> {
-        let dir = self.path.parent()?;
+        let target = self.target();
+        let dir = target.parent()?;
         let why = io::Error::from(access(dir, Access::WRITE_OK).err()?);
         Some(format!(
             "{} cannot be written ({why}): this node refuses new versions of the configuration; \
@@ -125,8 +131,9 @@ impl ConfigFile {
     pub(in crate::shell) fn separate(&self) -> Result<(), DiskError> {
         let text = bounded(&self.path).unwrap_or_default();
         let Some(Separated { conf, name, part }) = own_file::separate(&text) else { return Ok(()) };
-        let path = self.path.with_file_name(name);
-        if self.private || path == self.path {
+        let target = self.target();
+        let path = target.with_file_name(name);
+        if self.private || path == target {
             return Ok(());
         }
         if bounded(&path).is_ok_and(|old| old != part) {
@@ -134,7 +141,7 @@ impl ConfigFile {
             let _ = fs::remove_file(&old);
             fs::hard_link(&path, &old).map_err(fail("keep the old file as", &old))?;
         }
-        for (path, text) in [(&path, part), (&self.path, conf)] {
+        for (path, text) in [(&path, part), (&target, conf)] {
             let new = path.with_extension("conf.new");
             replace_with(path, &new, |new| self.write(new, &text)).map_err(fail("write", path))?;
         }
@@ -151,8 +158,9 @@ impl ConfigFile {
     /// Replaces the content `old` of the file. Does nothing if it has been edited in the meantime.
     pub(super) fn replace(&self, version: u64, old: &[u8], text: &[u8]) -> Result<(), DiskError> {
         let replaced = self.stage(version, text).and_then(|()| {
-            if bounded(&self.path).is_ok_and(|now| now == old) {
-                commit(&self.path, &self.new_name(version)).map_err(fail("replace", &self.path))?;
+            let target = self.target();
+            if bounded(&target).is_ok_and(|now| now == old) {
+                commit(&target, &self.new_name(version)).map_err(fail("replace", &target))?;
             }
             Ok(())
         });
@@ -206,13 +214,13 @@ impl ConfigFile {
         self.keep(from, old)?;
         if self.in_use().is_ok_and(|now| now == text) {
             self.unstage(version);
-            sync_directory_of(&self.path).map_err(fail("sync directory", self.dir()))?;
+            sync_directory_of(&self.target()).map_err(fail("sync directory", &self.dir()))?;
         } else {
             let new = self.new_name(version);
             if !bounded(&new).is_ok_and(|staged| staged == text) {
                 self.stage(version, text)?;
             }
-            commit(&self.path, &new).map_err(fail("replace", &self.path))?;
+            commit(&self.target(), &new).map_err(fail("replace", &self.path))?;
         }
         self.clean(version);
         self.separate()
@@ -226,7 +234,7 @@ impl ConfigFile {
         }
         let _ = fs::remove_file(&old);
         if bounded(&self.path).is_ok_and(|now| now == text)
-            && fs::hard_link(&self.path, &old).is_ok()
+            && fs::hard_link(self.target(), &old).is_ok()
         {
             return Ok(());
         }
@@ -294,7 +302,8 @@ impl ConfigFile {
     }
 
     fn beside(&self) -> Vec<(PathBuf, Kind)> {
-        let Some(base) = self.path.file_name().map(|name| format!("{}.", name.to_string_lossy()))
+        let target = self.target();
+        let Some(base) = target.file_name().map(|name| format!("{}.", name.to_string_lossy()))
         else {
             return Vec::new();
         };
@@ -320,14 +329,15 @@ impl ConfigFile {
     }
 
     fn named(&self, end: &str) -> PathBuf {
-        let mut name = self.path.clone().into_os_string();
+        let mut name = self.target().into_os_string();
         name.push(end);
         name.into()
     }
 
-    fn dir(&self) -> &Path {
-        let parent = self.path.parent().filter(|dir| !dir.as_os_str().is_empty());
-        parent.unwrap_or(Path::new("."))
+    fn dir(&self) -> PathBuf {
+        let target = self.target();
+        let parent = target.parent().filter(|dir| !dir.as_os_str().is_empty());
+        parent.unwrap_or(Path::new(".")).to_owned()
     }
 }
 
@@ -352,7 +362,7 @@ pub(in crate::shell) fn complete(path: &Path, text: Vec<u8>) -> Result<Vec<u8>, 
         .map_err(|problems| problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
 }
 
-fn fail(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> DiskError {
+fn fail(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> DiskError + use<> {
     let path = path.to_owned();
     move |source| DiskError::Io { what, path, source }
 }

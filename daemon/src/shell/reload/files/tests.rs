@@ -77,6 +77,14 @@ fn the_target_of_a_symbolic_link_is_replaced() {
     linked.activate(6, &text(6), 5, &text(5)).expect("staged");
     assert!(link.is_symlink());
     assert_eq!(file.read(), Ok(text(6)));
+    // The link gets another target.
+    let other = scratch.path().join("other.conf");
+    fs::write(&other, text(7)).expect("writable");
+    fs::remove_file(&link).expect("writable");
+    std::os::unix::fs::symlink(&other, &link).expect("writable");
+    assert_eq!(linked.read(), Ok(text(7)));
+    linked.activate(8, &text(8), 7, &text(7)).expect("writable");
+    assert_eq!([file.read(), ConfigFile::new(&other).read()], [Ok(text(6)), Ok(text(8))]);
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! The administrator owns `corosync.conf`: no edit is lost, a reload that has succeeded stays, and
 //! the tools report a file that is not in use.
 
+mod history;
+
 use super::{Cluster, PCS_THREE, RELOADED};
 
 const RELOAD: &str = "corosync-cfgtool -R";
