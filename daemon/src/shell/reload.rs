@@ -57,6 +57,8 @@ pub enum Done {
         text: Arc<[u8]>,
         new: Option<Box<Evaluation>>,
         is_outdated: bool,
+        /// The highest version that this node has used, if it has started with a lower number.
+        before_restore: Option<u64>,
     },
     /// Settings from this `corosync.conf`, with the keys that programs have set.
     Overridden(RequestId, Arc<[u8]>, Result<Box<Evaluation>, String>),

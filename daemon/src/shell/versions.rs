@@ -10,6 +10,7 @@ use super::start::evaluate::{Evaluation, first_addresses};
 use super::{OWN, Shell};
 use crate::stack::command::{Command, NodeEntry, RequestId};
 use crate::stack::effect::FileJob;
+use crate::stack::internal::set_version_before_restore;
 use crate::stack::reconfigure::Reconfiguration;
 
 impl Shell {
@@ -21,7 +22,10 @@ impl Shell {
         }
         match done {
             Done::Fetched(request, fetched) => self.stack.fetched(now, request, fetched),
-            Done::FileRead { text, new, is_outdated } => self.on_file_read(text, new, is_outdated),
+            Done::FileRead { text, new, is_outdated, before_restore } => {
+                set_version_before_restore(&mut self.stack, before_restore);
+                self.on_file_read(text, new, is_outdated);
+            }
             Done::Overridden(request, text, new) => self.on_overridden(request, &text, new),
             Done::Compared(new) => self.on_compared(new),
             Done::Tried(request, evaluation) => {

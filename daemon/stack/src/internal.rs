@@ -16,6 +16,12 @@ pub const fn set_outdated_file(stack: &mut Stack, is_outdated: bool) {
     stack.members.database.set_outdated_file(is_outdated);
 }
 
+/// Sets the highest version that this node has used before it started with a lower
+/// `config_version`. The next text that it proposes ranks above that one.
+pub const fn set_version_before_restore(stack: &mut Stack, version: Option<u64>) {
+    stack.members.database.set_version_before_restore(version);
+}
+
 /// Makes the members form a new ring.
 pub fn force_gather(stack: &mut Stack, now: Instant) {
     if !stack.members.has_left() {

@@ -2,6 +2,10 @@
 //!
 //! The file belongs to the administrator. It is replaced only if it is [`Standing::Outdated`], and
 //! the node works without that on a read-only file system.
+//!
+//! A higher revision does not make a file [`Standing::Newer`], since nodes that are apart count
+//! revisions independently. The file must descend from the present version of the cluster, like a
+//! fast-forward in Git, or have a higher `config_version` than all texts of the cluster so far.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -9,7 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use confdb::load::corosync::{Details, common_digest, decoded};
-use confdb::replica::version::{has_revision, rank, shown};
+use confdb::replica::version::{has_revision, number, rank, shown};
 use tracing::{info, warn};
 
 use super::files::ConfigFile;
@@ -56,7 +60,7 @@ pub(super) enum Standing {
     Equal,
     /// Not edited since this node shared it with the cluster, which has a later version now.
     Outdated,
-    /// An edit of that text, a later version, or one with a higher `config_version`.
+    /// A descendant of that version, or a file with a higher `config_version`.
     Newer,
     /// Both were changed, or their order is unknown.
     Diverged,
@@ -74,12 +78,17 @@ pub(super) struct OwnFile {
 impl OwnFile {
     /// Compares the content `own` of the file with a version of the cluster.
     pub(super) fn standing(&self, own: &[u8], version: u64, text: &[u8]) -> Standing {
-        let is_edit = || revision::of_shared(&self.lib_dir, text).is_some();
-        match revision::of_shared(&self.lib_dir, own).map(rank) {
-            _ if common_digest(own) == common_digest(text) => Standing::Equal,
+        let stored = |text: &[u8]| revision::of_shared(&self.lib_dir, text).map(rank);
+        let is_same = |other: &[u8]| common_digest(other) == common_digest(text);
+        let was_used = || self.versions.kept(version).is_some_and(|kept| is_same(&kept));
+        match stored(own) {
+            _ if is_same(own) => Standing::Equal,
             Some(shared) if shared < rank(version) => Standing::Outdated,
-            Some(shared) if shared > rank(version) => Standing::Newer,
-            None if is_edit() || config_version(own) > config_version(text) => Standing::Newer,
+            _ if u64::from(config_version(own)) > number(version) => Standing::Newer,
+            // The members have missed a reload.
+            Some(shared) if shared > rank(version) && was_used() => Standing::Newer,
+            // The file was edited, and the cluster has not changed since this node shared it.
+            None if stored(text).is_some_and(|shared| shared >= rank(version)) => Standing::Newer,
             Some(_) | None => Standing::Diverged,
         }
     }
@@ -169,8 +178,10 @@ impl Worker {
         let Some(file) = self.own_file() else { return Ok(own) };
         self.share().await;
         let (version, text) = self.newest.clone();
-        let read = move || Ok((file.standing(&own, version, &text), own));
-        let (standing, own) = limited("read", read).await?;
+        let read = move || {
+            Ok((file.standing(&own, version, &text), revision::before_restore(&file.lib_dir), own))
+        };
+        let (standing, before_restore, own) = limited("read", read).await?;
         let is_outdated = standing == Standing::Outdated;
         let text = Arc::clone(&self.newest.1);
         let new = match limited("check", self.check(Arc::clone(&text))).await {
@@ -179,7 +190,7 @@ impl Worker {
             new => new.ok(),
         };
         // Fails only when the shell is gone.
-        let _ = self.done.send(Done::FileRead { text, new, is_outdated }).await;
+        let _ = self.done.send(Done::FileRead { text, new, is_outdated, before_restore }).await;
         Ok(own)
     }
 

@@ -243,6 +243,11 @@ impl ConfigFile {
         commit(&old, &new).map_err(fail("keep the old configuration as", &old))
     }
 
+    /// The text that was in use as this version, if it is still kept.
+    pub(super) fn kept(&self, version: u64) -> Option<Vec<u8>> {
+        bounded(&self.old_name(version)).ok()
+    }
+
     /// Returns the texts that this node may have accepted before it was stopped: the newest
     /// complete ones beside the file in use, in ascending order. Removes files that are no longer
     /// needed.

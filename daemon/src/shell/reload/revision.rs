@@ -5,13 +5,16 @@
 //! last file that this node shared with a cluster, and `corosync.base` beside it the digest of the
 //! part that all hosts share. A file with another digest was edited since, and starts with the next
 //! revision.
+//!
+//! After a start with a lower `config_version`, `corosync.highest` has the version before. The next
+//! change ranks above it, since a node that was down may still have that version.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use confdb::load::corosync::common_digest;
-use confdb::replica::version::{after, has_revision, name, number, parse, revised};
+use confdb::replica::version::{after, has_revision, name, number, parse, rank, revised};
 use confdb::replica::{Digest, Edition};
 use host::internal::file;
 
@@ -23,20 +26,32 @@ const FILE: &str = "corosync.version";
 /// Name of the file with the digest of the last shared text.
 const BASE: &str = "corosync.base";
 
+/// Name of the file with the highest version before a restore.
+const HIGHEST: &str = "corosync.highest";
+
 /// Version of the text that this node starts with. `new` is its `config_version`.
 pub(in crate::shell) fn at_start(lib_dir: &Path, new: u32, text: &[u8]) -> u64 {
     let digest = Digest::of(text);
     match last(lib_dir) {
         Some((last, _)) if last.digest == digest => last.version,
         // The version keeps the highest number so far, also after a reload of a lower one.
-        Some((last, written)) if new >= written => after(last.version, new.max(highest(last))),
+        Some((last, written)) if new >= written => {
+            let latest = before_restore(lib_dir).unwrap_or(last.version);
+            after(latest, new.max(highest(latest)))
+        }
         // An older file was put back. It must not outrank the files of the other nodes.
         Some(_) | None => revised(new, 0),
     }
 }
 
-fn highest(edition: Edition) -> u32 {
-    u32::try_from(number(edition.version)).unwrap_or(u32::MAX)
+fn highest(version: u64) -> u32 {
+    u32::try_from(number(version)).unwrap_or(u32::MAX)
+}
+
+/// The highest version that this node has shared, if the stored one is lower.
+pub(super) fn before_restore(lib_dir: &Path) -> Option<u64> {
+    let version = parse(fs::read_to_string(lib_dir.join(HIGHEST)).ok()?.trim())?;
+    (has_revision(version) && rank(version) > rank(last(lib_dir)?.0.version)).then_some(version)
 }
 
 /// Stores the version of a file that this node shares with its cluster. `written` is its
@@ -48,7 +63,11 @@ pub(super) fn store(
     text: &[u8],
 ) -> Result<(), DiskError> {
     let (edition, common) = (Edition { version, digest: Digest::of(text) }, common_digest(text));
-    if last(lib_dir) != Some((edition, written)) {
+    let stored = last(lib_dir);
+    if let Some((old, _)) = stored.filter(|(old, _)| number(old.version) > number(version)) {
+        write(lib_dir, HIGHEST, &name(before_restore(lib_dir).unwrap_or(old.version)))?;
+    }
+    if stored != Some((edition, written)) {
         write(lib_dir, FILE, &format!("{} {} {written}", name(version), hex(edition.digest)))?;
     }
     if base(lib_dir) == Some(common) { Ok(()) } else { write(lib_dir, BASE, &hex(common)) }
@@ -81,7 +100,7 @@ fn last(lib_dir: &Path) -> Option<(Edition, u32)> {
     let edition = Edition { version, digest: unhex(words.next()?)? };
     // Releases before 0.5.0 neither write nor read the third word.
     let written = words.next().and_then(|word| word.parse().ok());
-    Some((edition, written.unwrap_or_else(|| highest(edition))))
+    Some((edition, written.unwrap_or_else(|| highest(version))))
 }
 
 fn hex(digest: Digest) -> String {
@@ -131,5 +150,12 @@ mod tests {
         let of_old_release = format!("6.1 {}\n", hex(Digest::of(b"a {")));
         fs::write(dir.join(FILE), of_old_release).expect("the directory is ours");
         assert_eq!(versions(), ["4.0", "5.0", "6.2", "7.0"]);
+        for number in [4, 3] {
+            store(&dir, revised(number, 0), number, b"c {").expect("the directory is ours");
+            assert_eq!(before_restore(&dir), Some(revised(6, 1)));
+            assert_eq!(versions(), ["6.2", "6.2", "6.2", "7.0"]);
+        }
+        store(&dir, revised(6, 2), 5, b"d {").expect("the directory is ours");
+        assert_eq!(before_restore(&dir), None);
     }
 }

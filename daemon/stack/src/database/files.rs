@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use confdb::Configuration;
 use confdb::load::corosync::common_digest;
-use confdb::replica::version::{after, has_revision, number};
+use confdb::replica::version::{after, has_revision, number, rank};
 use confdb::replica::{Digest, Outcome};
 use totem::{Guarantee, NodeId, NodeSet};
 
@@ -78,6 +78,8 @@ pub(super) struct Files {
     is_outdated: bool,
     /// Version that this node has started with.
     started: u64,
+    /// Highest version before a start with a lower number. Absent nodes may still have it.
+    before_restore: Option<u64>,
     /// This node has proposed its file for this survey.
     delegated_by: Option<PeerSurvey>,
     /// Last proposed text, and the options of the request.
@@ -137,6 +139,9 @@ impl Database {
         let accepted = self.replica.state().accepted.into_iter().max();
         let known = [Some(self.replica.edition()), self.target(), accepted];
         let latest = known.into_iter().flatten().max().map_or(0, |edition| edition.version);
+        // Earlier releases require that a text has the number of its version.
+        let former = self.files.before_restore.filter(|_| self.compares_files);
+        let latest = former.filter(|it| rank(*it) > rank(latest)).unwrap_or(latest);
         let highest = u32::try_from(number(latest)).unwrap_or(u32::MAX).max(written);
         // Absent nodes may have the later revision that this node has started with.
         let started = Some(self.files.started).filter(|it| number(*it) == u64::from(highest));
@@ -151,6 +156,10 @@ impl Database {
     /// Sets whether the file of this node is an unedited predecessor of the text in use.
     pub(crate) const fn set_outdated_file(&mut self, is_outdated: bool) {
         self.files.is_outdated = is_outdated;
+    }
+
+    pub(crate) const fn set_version_before_restore(&mut self, version: Option<u64>) {
+        self.files.before_restore = version;
     }
 
     /// Whether a reload has succeeded without another text since the last call.

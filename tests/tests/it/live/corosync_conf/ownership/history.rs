@@ -3,7 +3,27 @@
 mod long {
     use std::fs;
 
-    use super::super::{RELOAD, RELOADED, changed, three};
+    use super::super::{Cluster, RELOAD, RELOADED, changed, listing, three};
+
+    /// Puts a file on these hosts, and reloads on the first one.
+    fn reload(cluster: &Cluster, hosts: &[usize], text: &str) {
+        for &host in hosts {
+            cluster.edit(host, text);
+        }
+        assert_eq!(cluster.output(hosts[0], RELOAD), RELOADED);
+    }
+
+    /// Starts the third node, whose file must neither apply nor be replaced.
+    fn assert_third_keeps_its_file(cluster: &mut Cluster) {
+        let files = [0, 1, 2].map(|host| cluster.text(host));
+        let token = cluster.key(0, "totem.token");
+        cluster.lab.start(2, &[]);
+        cluster.lab.logged(2, "stays as it is: it has other changes");
+        cluster.lab.shows(&[0, 1, 2], "all votes", |status| status.quorum.present == 3);
+        assert_eq!(cluster.reports_unused(2), [true; 2]);
+        assert_eq!([0, 1, 2].map(|host| cluster.text(host)), files);
+        assert_eq!(cluster.key(2, "totem.token"), token);
+    }
 
     #[test]
     fn a_reload_follows_a_symbolic_link_that_has_changed() {
@@ -31,5 +51,66 @@ mod long {
         cluster.all_use(&last, 800);
         assert!(links[1].is_symlink());
         assert_eq!(fs::read_to_string(links[1].with_file_name("v1.conf")).ok(), Some(old));
+    }
+
+    #[test]
+    fn an_edit_does_not_apply_if_the_cluster_has_changed_and_gone_back() {
+        let Some(mut cluster) = three(0) else { return };
+        cluster.lab.start_all();
+        let (old, new) = (cluster.text(0), changed(&cluster.text(0), 900));
+        reload(&cluster, &[2, 0, 1], &new);
+        cluster.stop(2);
+        cluster.lab.agree(&[0, 1]);
+        reload(&cluster, &[0, 1, 2], &old);
+        reload(&cluster, &[0, 1], &new);
+        assert_third_keeps_its_file(&mut cluster);
+    }
+
+    #[test]
+    fn more_reloads_in_the_past_do_not_replace_the_text_of_the_members() {
+        let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
+        cluster.lab.start_all();
+        let old = cluster.text(0);
+        (0..2).for_each(|host| cluster.stop(host));
+        cluster.lab.agree(&[2]);
+        for token in [900, 800] {
+            reload(&cluster, &[2], &changed(&old, token));
+        }
+        cluster.stop(2);
+        (0..2).for_each(|host| cluster.lab.start(host, &[]));
+        cluster.lab.shows(&[0, 1], "quorum", |status| status.quorum.quorate);
+        reload(&cluster, &[0, 1], &changed(&old, 700));
+        assert_third_keeps_its_file(&mut cluster);
+    }
+
+    #[test]
+    fn a_reload_after_a_restore_outranks_the_versions_before() {
+        for is_cold_start in [false, true] {
+            let Some(mut cluster) = three(5) else { return };
+            cluster.lab.start_all();
+            let old = cluster.text(0);
+            reload(&cluster, &[0, 1, 2], &changed(&old, 900));
+            reload(&cluster, &[0, 1, 2], &old);
+            for host in 0..3 {
+                let stored = cluster.lab.home(host).dir().join("lib/corosync.version");
+                cluster.lab.written(host, &stored, |line| line.starts_with("6.1 "));
+            }
+            (0..3).for_each(|host| cluster.stop(host));
+            for host in 0..2 {
+                cluster.edit(host, &old.replace("_version: 5", "_version: 4"));
+                cluster.lab.start(host, &[]);
+            }
+            cluster.lab.agree(&[0, 1]);
+            let new = old.replace("token: 1000", "token: 800");
+            reload(&cluster, &[0, 1], &new);
+            if is_cold_start {
+                (0..2).for_each(|host| cluster.stop(host));
+            }
+            cluster.lab.start(2, &[]);
+            if is_cold_start {
+                (0..2).for_each(|host| cluster.lab.start(host, &[]));
+            }
+            cluster.all_use(&new, 800);
+        }
     }
 }
