@@ -88,6 +88,10 @@ pub(super) struct Files {
     postponed: Option<Vec<u8>>,
     /// Digest of the last text that any member has postponed.
     announced: Option<Digest>,
+    /// Nodes that have had that text as their file.
+    holders: NodeSet,
+    /// Digests of the files in the last answers of the nodes, to any survey.
+    digests: BTreeMap<NodeId, Digest>,
     /// Digest of a postponed text that an edit or a later reload has withdrawn.
     withdrawn: Option<Digest>,
     /// Whether the nodes have changed since the postponed text was proposed.
@@ -228,6 +232,7 @@ impl Database {
         self.has_new_key |= answers.values().any(|file| file.has_new_key);
         answers.insert(self.me, self.summary(&own));
         let selected = select(self.me, &answers, &self.summary(self.text()));
+        let selected = selected.and_then(|node| self.check_holders(node, &answers, outbox));
         if author.request == RESUMED {
             return self.propose_postponed(&author, selected, outbox);
         }
@@ -268,6 +273,7 @@ impl Database {
         if self.is_in_use(text) {
             return Err(NotReloaded::Unchanged);
         }
+        self.check_own_removal(text)?;
         let warnings = self.propose(&new, text, wanted.force)?;
         self.files.proposed = (text.to_vec(), wanted);
         Ok(warnings)
@@ -293,6 +299,7 @@ impl Database {
     /// Handles queued messages, and a postponed text.
     pub(super) fn step_files(&mut self, outbox: &mut Outbox) {
         while let Some((from, message)) = self.files.received.pop_front() {
+            self.note_digest(from, &message);
             match message {
                 FileMessage::Query { survey } if from != self.me && self.is_current(self.me) => {
                     self.on_ask(from, survey, outbox);
@@ -300,7 +307,7 @@ impl Database {
                 FileMessage::Answer { survey, asker, file } if asker == self.me => {
                     self.on_answer(from, survey, file, outbox);
                 }
-                FileMessage::Remember(digest) => self.remember(digest),
+                FileMessage::Remember(digest) => self.remember(from, digest),
                 FileMessage::Withdraw(digest) => self.withdraw(digest, outbox),
                 FileMessage::Unchanged => {
                     self.files.is_unchanged |= from != self.me;
@@ -368,7 +375,11 @@ impl Database {
         match own.and_then(|text| self.propose_file(&text, Wanted::default())) {
             Ok(_) => self.files.delegated_by = Some((asker, survey)),
             Err(why) => {
-                let why = if is_outdated(&why) { String::new() } else { why.to_string() };
+                let why = match why {
+                    NotReloaded::Refused { reason, .. } => reason,
+                    why if is_outdated(&why) => String::new(),
+                    why => why.to_string(),
+                };
                 self.send_about_files(&FileMessage::Fail { survey, asker, why }, outbox);
             }
         }

@@ -6,11 +6,14 @@
 //!
 //! Another file on such a member withdraws the text, and so does a reload that finds all files
 //! unchanged. Members send the withdrawal with each answer, since a node may have been cut off.
+//! A restart makes a node forget the text, so the other members also remember which nodes had it.
 //!
 //! Only quorate members postpone a text or propose it again, and they never force it: an absent
 //! node may only be cut off. The ordinary checks count the votes of new nodes on the ring.
 //!
 //! A text that adds a node and removes a running one is refused.
+
+use std::collections::BTreeMap;
 
 use confdb::cluster::nodes::ClusterNode;
 use confdb::load::corosync::common_digest;
@@ -20,15 +23,18 @@ use totem::NodeId;
 use super::super::waiting_clients::Requester;
 use super::super::{Database, quorum_check, refused};
 use super::message::FileMessage;
-use super::selection::Objection;
+use super::selection::{Objection, Summary};
 use super::{CONFLICT, OLDER, OWN};
-use crate::api::versions::{Reloaded, Wanted};
+use crate::api::versions::{NotReloaded, Reloaded, Wanted};
 use crate::command::{RequestId, SessionId};
 use crate::effect::Report;
 use crate::outbox::Outbox;
 
 /// The request of an attempt to apply the postponed text. It has no client.
 pub(super) const RESUMED: RequestId = RequestId { session: SessionId(u64::MAX - 3), number: 0 };
+
+const ONLY_HERE: &str = "its corosync.conf removes this node, and no remaining member has that \
+                         file: copy the right file to all nodes, and reload";
 
 impl Database {
     /// The nodes that a text adds, and the members that it removes.
@@ -77,8 +83,60 @@ impl Database {
         Some(why)
     }
 
-    /// Keeps the file of this node, if another node has postponed the same text.
-    pub(super) fn remember(&mut self, digest: Digest) {
+    /// Tracks the files of the nodes. The node that starts a survey does not send its own.
+    pub(super) fn note_digest(&mut self, from: NodeId, message: &FileMessage) {
+        if let FileMessage::Answer { file: Summary { digest: Some(digest), .. }, .. } = message {
+            self.files.digests.insert(from, *digest);
+        } else if matches!(message, FileMessage::Query { .. } | FileMessage::Answer { .. }) {
+            self.files.digests.remove(&from);
+        }
+    }
+
+    /// The members that have answered with this file.
+    fn members_with(&self, digest: Digest) -> Vec<NodeId> {
+        let members = self.replica.current().filter_map(NodeId::new);
+        members.filter(|node| self.files.digests.get(node) == Some(&digest)).collect()
+    }
+
+    /// Refuses a text that removes this node, if no member would remain to activate it.
+    pub(super) fn check_own_removal(&self, text: &[u8]) -> Result<(), NotReloaded> {
+        let [_, removed] = self.added_and_removed(text);
+        let is_removed = |node: NodeId| removed.iter().any(|it| it.id.get() == node.get());
+        let holders = self.members_with(common_digest(text));
+        if is_removed(self.me) && holders.into_iter().all(is_removed) {
+            return Err(refused(self.me.get(), ONLY_HERE.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Rejects and withdraws the file of `selected` if it is the postponed text, and a member that
+    /// has had it has another file now. The text would replace a restored file there.
+    pub(super) fn check_holders(
+        &mut self,
+        selected: NodeId,
+        files: &BTreeMap<NodeId, Summary>,
+        outbox: &mut Outbox,
+    ) -> Result<NodeId, Objection> {
+        let digest = files.get(&selected).and_then(|file| file.digest);
+        let Some(digest) = digest.filter(|it| Some(*it) == self.files.announced) else {
+            return Ok(selected);
+        };
+        let edited = files.iter().find(|(node, file)| {
+            self.files.holders.contains(node) && file.digest.is_some_and(|it| it != digest)
+        });
+        let Some((&node, _)) = edited else { return Ok(selected) };
+        self.withdraw(digest, outbox);
+        Err(Objection::Conflict(node))
+    }
+
+    /// Keeps the file of this node, if the node `from` has postponed the same text.
+    pub(super) fn remember(&mut self, from: NodeId, digest: Digest) {
+        if self.files.announced != Some(digest) {
+            self.files.holders.clear();
+        }
+        for node in self.members_with(digest).into_iter().chain([from]) {
+            self.files.holders.insert(node);
+        }
         let own = self.files.own.clone().filter(|own| common_digest(own) == digest);
         self.files.postponed = own.or(self.files.postponed.take());
         self.files.announced = Some(digest);

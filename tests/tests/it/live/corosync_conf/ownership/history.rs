@@ -3,7 +3,7 @@
 mod long {
     use std::fs;
 
-    use super::super::{Cluster, RELOAD, RELOADED, changed, listing, three};
+    use super::super::{Cluster, RELOAD, RELOADED, changed, listing, three, with_nodes};
 
     /// Puts a file on these hosts, and reloads on the first one.
     fn reload(cluster: &Cluster, hosts: &[usize], text: &str) {
@@ -111,6 +111,44 @@ mod long {
                 (0..2).for_each(|host| cluster.lab.start(host, &[]));
             }
             cluster.all_use(&new, 800);
+        }
+    }
+
+    #[test]
+    fn a_waiting_removal_does_not_replace_a_restored_file() {
+        for restarts in [true, false] {
+            let Some(mut cluster) = three(5) else { return };
+            cluster.lab.start_all();
+            cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
+            let old = cluster.text(0);
+            // The second reload follows the message that makes the members remember the first.
+            for _ in 0..2 {
+                reload(&cluster, &[0, 1, 2], &with_nodes(&changed(&old, 900), &[1, 2]));
+            }
+            cluster.edit(1, &old);
+            if restarts {
+                cluster.stop(1);
+                cluster.lab.start(1, &[]);
+                cluster.lab.agree(&[0, 1, 2]);
+            } else {
+                assert_eq!(cluster.tool(1, RELOAD).code, Some(7));
+            }
+            cluster.stop(2);
+            cluster.lab.logged(0, "the waiting reload is withdrawn");
+            cluster.lab.shows(&[0, 1], "three votes", |status| status.quorum.expected == 3);
+            assert_eq!(cluster.text(1), old);
+        }
+    }
+
+    #[test]
+    fn a_removal_fails_if_only_the_removed_node_has_the_file() {
+        let Some(mut cluster) = three(5) else { return };
+        cluster.lab.start_all();
+        cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
+        cluster.edit(2, &with_nodes(&changed(&cluster.text(2), 900), &[1, 2]));
+        for host in [0, 2] {
+            assert_eq!(cluster.tool(host, RELOAD).code, Some(7));
+            cluster.lab.logged(host, "no remaining member has that file");
         }
     }
 }
