@@ -28,7 +28,7 @@ use crate::settings::Settings;
 use crate::stack::command::{Command, MapCommand, RequestId, VoteCommand, Wanted};
 use crate::stack::effect::{Found, KeyRefused, NotReloaded, Reply};
 use crate::stack::internal::{
-    cluster_version, force_gather, set_outdated_file, take_unchanged_reload,
+    cluster_version, force_gather, set_outdated_file, take_unchanged_reload, vote_differences,
 };
 use crate::stack::map::Which;
 use crate::stack::reconfigure::{Reconfiguration, Shown};
@@ -198,9 +198,15 @@ impl Shell {
     }
 
     /// Answers the requests for [`UNUSED`]. An error could quote a file, so its text is left out.
+    /// Votes have a third line if they differ, since a reload keeps them.
     pub(super) fn on_compared(&mut self, new: Result<Option<Box<Evaluation>>, String>) {
         let text = match new {
-            Ok(Some(new)) => format!("{}\n{}", self.unused(&new), new.postponed.join("; ")),
+            Ok(Some(new)) => {
+                let mut lines = vec![self.unused(&new), new.postponed.join("; ")];
+                let votes = vote_differences(&self.stack, &new.settings.nodes);
+                lines.extend((!votes.is_empty()).then(|| votes.join(", ")));
+                lines.join("\n")
+            }
             Ok(None) => "corosync.conf".to_owned(),
             Err(_) => "corosync.conf, the key or uidgid.d cannot be read".to_owned(),
         };

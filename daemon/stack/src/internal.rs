@@ -3,6 +3,7 @@
 use totem::Instant;
 
 use crate::Stack;
+use crate::command::NodeEntry;
 pub use crate::database::arbiter::{Arbiter, Candidate, Verdict};
 
 /// Sets the arbiter for the next rings.
@@ -28,6 +29,12 @@ pub fn force_gather(stack: &mut Stack, now: Instant) {
         stack.ring.gather(now);
         stack.settle(now);
     }
+}
+
+/// Describes the votes of the members that differ from those of the file with these nodes.
+#[must_use]
+pub fn vote_differences(stack: &Stack, nodes: &[NodeEntry]) -> Vec<String> {
+    if stack.is_member() { stack.members.voting.differences(nodes) } else { Vec::new() }
 }
 
 /// The `config_version` of the text in use.

@@ -13,7 +13,7 @@ use quorum::{Departure, DeviceRefused, Message, Output, Quorum, State, Votes};
 use totem::{Instant, Lane, NodeId, NodeSet, RingId};
 
 use self::releases::OlderNodes;
-use super::command::{DeviceCommand, RequestId, SessionId, VoteCommand};
+use super::command::{DeviceCommand, NodeEntry, RequestId, SessionId, VoteCommand};
 use super::effect::{Node, NodeState, Notice, Refusal, Reply, Report};
 use super::nodes::Departed;
 use super::outbox::Outbox;
@@ -81,6 +81,29 @@ impl Voting {
 
     pub(crate) const fn quorum(&self) -> &Quorum {
         &self.quorum
+    }
+
+    /// Describes the votes that differ from those of the file with these nodes. Expected votes that
+    /// the rules of the file explain do not count.
+    pub(crate) fn differences(&self, nodes: &[NodeEntry]) -> Vec<String> {
+        let quorum = &self.quorum;
+        let differs = |node: &NodeEntry| {
+            let (name, votes, file) = (&node.name, quorum.voter(node.id).votes.get(), node.votes);
+            (votes != file).then(|| format!("{name} has {votes} instead of {file}"))
+        };
+        let mut found: Vec<String> = nodes.iter().filter_map(differs).collect();
+        let (verdict, rules) = (quorum.verdict(), quorum.rules());
+        let (expected, file) = (verdict.expected.to_u64(), quorum.config().expected().to_u64());
+        let sum: u64 = nodes.iter().map(|node| u64::from(node.votes)).sum();
+        let device = quorum.device().map_or(0, |device| device.votes.to_u64());
+        // The expected votes rise to those present. Those of a device may be expected only later.
+        let max = file.max(sum + device).max(verdict.present.to_u64());
+        let may_drop = rules.last_man_standing.is_some() || rules.allow_downscale;
+        let min = if may_drop { 0 } else { file.min(sum) };
+        if !(min..=max).contains(&expected) {
+            found.push(format!("{expected} are expected instead of {file}"));
+        }
+        found
     }
 
     /// Starts a new ring. Changes that need a feature apply only to members of the previous ring,

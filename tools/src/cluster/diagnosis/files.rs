@@ -25,11 +25,15 @@ const RELOAD: &str = "copy the right file to all nodes, then run corosync-cfgtoo
 const RESTART: &str =
     "restart the whole cluster: pcs cluster stop --all && pcs cluster start --all";
 
+const VOTES: &str = "set the numbers of the file with corosync-quorumtool -v and -e, or put the \
+                     new ones into the file and reload";
+
 /// The differences in a value of [`client::map::UNUSED`], with their remedies.
 fn unused(value: &str) -> Vec<(String, &'static str)> {
     let kinds = [
         ("a file differs from the configuration in use", RELOAD),
         ("a setting waits for a restart", RESTART),
+        ("the votes differ from corosync.conf", VOTES),
     ];
     let lines = value.lines().zip(kinds).filter(|(line, _)| !line.is_empty());
     lines.map(|(line, (what, remedy))| (format!("{what}: {line}"), remedy)).collect()
@@ -37,7 +41,8 @@ fn unused(value: &str) -> Vec<(String, &'static str)> {
 
 /// The problems for `cluster status` if the daemon of this host does not use its files.
 pub(in crate::cluster) fn unused_here(socket: &Path) -> Vec<CodedProblem> {
-    let why = "a reload or restart is missing, was refused, or waits for another node";
+    let why = "a setting was changed at run time, or a reload or restart is missing, was refused, \
+               or waits for another node";
     let problem = |(what, remedy): (String, &str)| {
         let texts = [what, why.to_owned(), remedy.to_owned()];
         CodedProblem::new(Code::FileUnused, vec![hostname()], texts)

@@ -6,6 +6,10 @@ type Row = (&'static str, &'static str);
 /// Live tests, with the remedies whose commands they run.
 pub(super) const TESTED: &[(&str, &[Row])] = &[
     (
+        "the_tools_report_votes_that_were_set_at_run_time",
+        &[("diagnosis/files.rs", "with corosync-quorumtool -v and -e")],
+    ),
+    (
         "the_key_is_created_and_changed_whatever_step_is_interrupted",
         &[
             ("daemon/src/settings.rs", "cluster key rotate"),

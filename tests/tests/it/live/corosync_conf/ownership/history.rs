@@ -151,4 +151,23 @@ mod long {
             cluster.lab.logged(host, "no remaining member has that file");
         }
     }
+
+    #[test]
+    fn the_tools_report_votes_that_were_set_at_run_time() {
+        let Some(mut cluster) = three(0) else { return };
+        cluster.lab.start_all();
+        cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
+        let is_clean = || cluster.reports(0, "the votes differ") == [false; 2];
+        assert!(is_clean());
+        for (line, difference) in [
+            ("corosync-cmapctl -s quorum.expected_votes u32 5", "5 are expected instead of 3"),
+            ("corosync-quorumtool -v 3", "node1 has 3 instead of 1"),
+        ] {
+            cluster.output(0, line);
+            assert_eq!(cluster.reports(0, difference), [true; 2], "{line}");
+            cluster.output(0, "corosync-quorumtool -v 1");
+            cluster.output(0, "corosync-quorumtool -e 3");
+            assert!(is_clean(), "{line}");
+        }
+    }
 }
