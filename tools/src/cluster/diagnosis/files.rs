@@ -228,7 +228,8 @@ pub(in crate::cluster) fn keys(hosts: &[Host]) -> Vec<Finding> {
     };
     let fingerprints = group_by(hosts, |host| Some(host.report.key.as_ref()?.fingerprint.clone()));
     let holder = key_to_use(hosts, &fingerprints);
-    let none = names_of(hosts, |host| host.report.key.is_none() && host.report.conf.is_some());
+    // An invalid configuration names no key file.
+    let none = names_of(hosts, |host| host.report.key.is_none() && host.conf().is_some());
     if !none.is_empty() {
         let remedy = match holder {
             Some((holder, _)) => replace_command(holder, &none),

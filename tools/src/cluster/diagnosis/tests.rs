@@ -93,6 +93,13 @@ fn healthy_cluster_has_no_findings() {
 }
 
 #[test]
+fn an_invalid_configuration_is_not_reported_as_a_missing_key() {
+    let mut hosts = hosts();
+    (hosts[2].report.conf, hosts[2].report.key) = (Some("<cluster".to_owned()), None);
+    assert_eq!(files::keys(&hosts), []);
+}
+
+#[test]
 fn each_fault_is_one_finding_with_a_remedy() {
     let found = third(|host| {
         host.report.names.insert("iscsi3".to_owned(), vec![[127, 0, 1, 1].into()]);
