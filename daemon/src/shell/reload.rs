@@ -57,7 +57,7 @@ pub enum Done {
         text: Arc<[u8]>,
         new: Option<Box<Evaluation>>,
         is_outdated: bool,
-        /// The highest version that this node has used, if it has started with a lower number.
+        /// An earlier version of this node, above which a new text must rank.
         before_restore: Option<u64>,
     },
     /// Settings from this `corosync.conf`, with the keys that programs have set.

@@ -179,7 +179,8 @@ impl Worker {
         self.share().await;
         let (version, text) = self.newest.clone();
         let read = move || {
-            Ok((file.standing(&own, version, &text), revision::before_restore(&file.lib_dir), own))
+            let before_restore = revision::to_outrank(&file.lib_dir, &own);
+            Ok((file.standing(&own, version, &text), before_restore, own))
         };
         let (standing, before_restore, own) = limited("read", read).await?;
         let is_outdated = standing == Standing::Outdated;

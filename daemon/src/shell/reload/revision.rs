@@ -49,9 +49,16 @@ fn highest(version: u64) -> u32 {
 }
 
 /// The highest version that this node has shared, if the stored one is lower.
-pub(super) fn before_restore(lib_dir: &Path) -> Option<u64> {
+fn before_restore(lib_dir: &Path) -> Option<u64> {
     let version = parse(fs::read_to_string(lib_dir.join(HIGHEST)).ok()?.trim())?;
     (has_revision(version) && rank(version) > rank(last(lib_dir)?.0.version)).then_some(version)
+}
+
+/// The version above which a reload of the file `own` must rank. A restored file is not stored
+/// before the node is quorate, so the stored version may still be that before the restore.
+pub(super) fn to_outrank(lib_dir: &Path, own: &[u8]) -> Option<u64> {
+    let stored = last(lib_dir).filter(|_| of_shared(lib_dir, own).is_none());
+    before_restore(lib_dir).or(stored.map(|(edition, _)| edition.version))
 }
 
 /// Stores the version of a file that this node shares with its cluster. `written` is its
@@ -150,6 +157,7 @@ mod tests {
         let of_old_release = format!("6.1 {}\n", hex(Digest::of(b"a {")));
         fs::write(dir.join(FILE), of_old_release).expect("the directory is ours");
         assert_eq!(versions(), ["4.0", "5.0", "6.2", "7.0"]);
+        assert_eq!(to_outrank(&dir, b"b {"), Some(revised(6, 1)));
         for number in [4, 3] {
             store(&dir, revised(number, 0), number, b"c {").expect("the directory is ours");
             assert_eq!(before_restore(&dir), Some(revised(6, 1)));

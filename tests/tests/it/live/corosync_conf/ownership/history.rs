@@ -100,7 +100,7 @@ mod long {
                 cluster.edit(host, &old.replace("_version: 5", "_version: 4"));
                 cluster.lab.start(host, &[]);
             }
-            cluster.lab.agree(&[0, 1]);
+            cluster.lab.shows(&[0, 1], "both", |it| it.synchronized && it.releases.len() == 2);
             let new = old.replace("token: 1000", "token: 800");
             reload(&cluster, &[0, 1], &new);
             if is_cold_start {
@@ -130,6 +130,7 @@ mod long {
                 cluster.stop(1);
                 cluster.lab.start(1, &[]);
                 cluster.lab.agree(&[0, 1, 2]);
+                cluster.lab.shows(&[0, 1, 2], "the releases of all", |it| it.releases.len() == 3);
             } else {
                 assert_eq!(cluster.tool(1, RELOAD).code, Some(7));
             }
