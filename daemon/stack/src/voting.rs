@@ -99,7 +99,8 @@ impl Voting {
         // The expected votes rise to those present. Those of a device may be expected only later.
         let max = file.max(sum + device).max(verdict.present.to_u64());
         let may_drop = rules.last_man_standing.is_some() || rules.allow_downscale;
-        let min = if may_drop { 0 } else { file.min(sum) };
+        let required = if quorum.config().has_device() { file.min(sum) } else { file };
+        let min = if may_drop { 0 } else { required };
         if !(min..=max).contains(&expected) {
             found.push(format!("{expected} are expected instead of {file}"));
         }
