@@ -88,8 +88,8 @@ pub(super) struct Files {
     postponed: Option<Vec<u8>>,
     /// Digest of the last text that any member has postponed.
     announced: Option<Digest>,
-    /// Nodes that have had that text as their file.
-    holders: NodeSet,
+    /// A remaining member whose file differs from the last proposed text.
+    differing: Option<NodeId>,
     /// Digests of the files in the last answers of the nodes, to any survey.
     digests: BTreeMap<NodeId, Digest>,
     /// Digest of a postponed text that an edit or a later reload has withdrawn.
@@ -232,12 +232,13 @@ impl Database {
         self.has_new_key |= answers.values().any(|file| file.has_new_key);
         answers.insert(self.me, self.summary(&own));
         let selected = select(self.me, &answers, &self.summary(self.text()));
-        let selected = selected.and_then(|node| self.check_holders(node, &answers, outbox));
+        let digests = answers.iter().filter_map(|(node, file)| Some((*node, file.digest?)));
+        self.note_differing(&own, &digests.collect(), None);
         if author.request == RESUMED {
             return self.propose_postponed(&author, selected, outbox);
         }
         let proposed = match selected {
-            Ok(node) if node == self.me => self.propose_file(&own, wanted),
+            Ok(node) if node == self.me => self.propose_file(&own, wanted, outbox),
             Ok(node) => {
                 self.send_about_files(&FileMessage::Delegate { survey, node }, outbox);
                 self.files.delegate =
@@ -268,12 +269,18 @@ impl Database {
         is_free && !self.replica.is_busy() && self.target().is_some()
     }
 
-    fn propose_file(&mut self, text: &[u8], wanted: Wanted) -> Result<Vec<String>, NotReloaded> {
+    fn propose_file(
+        &mut self,
+        text: &[u8],
+        wanted: Wanted,
+        outbox: &mut Outbox,
+    ) -> Result<Vec<String>, NotReloaded> {
         let new = self.read(Wanted::default(), OWN, text)?;
         if self.is_in_use(text) {
             return Err(NotReloaded::Unchanged);
         }
         self.check_own_removal(text)?;
+        self.check_waiting_text(text, outbox)?;
         let warnings = self.propose(&new, text, wanted.force)?;
         self.files.proposed = (text.to_vec(), wanted);
         Ok(warnings)
@@ -307,7 +314,7 @@ impl Database {
                 FileMessage::Answer { survey, asker, file } if asker == self.me => {
                     self.on_answer(from, survey, file, outbox);
                 }
-                FileMessage::Remember(digest) => self.remember(from, digest),
+                FileMessage::Remember(digest) => self.remember(digest),
                 FileMessage::Withdraw(digest) => self.withdraw(digest, outbox),
                 FileMessage::Unchanged => {
                     self.files.is_unchanged |= from != self.me;
@@ -372,13 +379,24 @@ impl Database {
     fn on_delegate(&mut self, asker: NodeId, survey: u32, outbox: &mut Outbox) {
         let is_newer = |text: &Vec<u8>| self.is_newer(&self.summary(text));
         let own = self.files.own.clone().filter(is_newer).ok_or(NotReloaded::Interrupted);
-        match own.and_then(|text| self.propose_file(&text, Wanted::default())) {
+        let proposed = own.and_then(|text| {
+            // A running proposal still needs the result of its own comparison.
+            if self.replica.is_busy() {
+                return Err(NotReloaded::Interrupted);
+            }
+            let digests = self.files.digests.clone();
+            self.note_differing(&text, &digests, Some(asker));
+            self.propose_file(&text, Wanted::default(), outbox)
+        });
+        match proposed {
             Ok(_) => self.files.delegated_by = Some((asker, survey)),
             Err(why) => {
-                let why = match why {
-                    NotReloaded::Refused { reason, .. } => reason,
-                    why if is_outdated(&why) => String::new(),
-                    why => why.to_string(),
+                let why = if let NotReloaded::Refused { reason, .. } = why {
+                    reason
+                } else if is_outdated(&why) {
+                    String::new()
+                } else {
+                    why.to_string()
                 };
                 self.send_about_files(&FileMessage::Fail { survey, asker, why }, outbox);
             }
@@ -447,7 +465,7 @@ impl Database {
     /// of a `cluster.conf`.
     pub(super) fn on_file_proposal_ended(
         &mut self,
-        outcome: Outcome,
+        mut outcome: Outcome,
         outbox: &mut Outbox,
     ) -> Option<Outcome> {
         if !self.is_corosync() || outcome == Outcome::Switched {
@@ -457,7 +475,7 @@ impl Database {
         let (text, wanted) = std::mem::take(&mut self.files.proposed);
         let is_outdated = matches!(outcome, Outcome::Busy { .. } | Outcome::Interrupted);
         self.files.check_postponed |= is_outdated;
-        let postponed = self.postpone(&outcome, text, outbox);
+        let postponed = self.postpone(&mut outcome, text, outbox);
         if let Some((asker, survey)) = self.files.delegated_by.take() {
             let message = match (postponed, outcome) {
                 (Some(why), _) => FileMessage::Postpone { survey, asker, why },

@@ -6,7 +6,9 @@
 //!
 //! Another file on such a member withdraws the text, and so does a reload that finds all files
 //! unchanged. Members send the withdrawal with each answer, since a node may have been cut off.
-//! A restart makes a node forget the text, so the other members also remember which nodes had it.
+//!
+//! A text waits, and applies afterwards, only if all remaining members have it as their file. So it
+//! never replaces a restored file, even if a restart has made that node forget the text.
 //!
 //! Only quorate members postpone a text or propose it again, and they never force it: an absent
 //! node may only be cut off. The ordinary checks count the votes of new nodes on the ring.
@@ -36,6 +38,16 @@ pub(super) const RESUMED: RequestId = RequestId { session: SessionId(u64::MAX - 
 const ONLY_HERE: &str = "its corosync.conf removes this node, and no remaining member has that \
                          file: copy the right file to all nodes, and reload";
 
+const NOT_HERE: &str = "its corosync.conf removes this node: reload on a node that remains";
+
+fn differs(node: NodeId) -> String {
+    format!(
+        "node {} has another corosync.conf, and a change that waits for a node must be in all \
+         files: copy the right file to all nodes, and reload",
+        node.get()
+    )
+}
+
 impl Database {
     /// The nodes that a text adds, and the members that it removes.
     fn added_and_removed(&self, text: &[u8]) -> [Vec<ClusterNode>; 2] {
@@ -51,9 +63,10 @@ impl Database {
     }
 
     /// Keeps a text that was refused because of such a node. Returns the message for the client.
+    /// If a remaining member has another file, that becomes the reason of the refusal instead.
     pub(super) fn postpone(
         &mut self,
-        outcome: &Outcome,
+        outcome: &mut Outcome,
         text: Vec<u8>,
         outbox: &mut Outbox,
     ) -> Option<String> {
@@ -74,6 +87,11 @@ impl Database {
         } else {
             return None;
         };
+        if let Some(other) = self.files.differing {
+            (*node, *reason) = (self.me.get(), differs(other));
+            outbox.report(Report::NotReloaded { why: reason.clone(), later: false });
+            return None;
+        }
         let why = format!("the new corosync.conf will be used when {event}");
         outbox.report(Report::NotReloaded { why: why.clone(), later: true });
         if self.compares_files {
@@ -104,39 +122,48 @@ impl Database {
         let is_removed = |node: NodeId| removed.iter().any(|it| it.id.get() == node.get());
         let holders = self.members_with(common_digest(text));
         if is_removed(self.me) && holders.into_iter().all(is_removed) {
-            return Err(refused(self.me.get(), ONLY_HERE.to_owned()));
+            let why = if self.compares_files { ONLY_HERE } else { NOT_HERE };
+            return Err(refused(self.me.get(), why.to_owned()));
         }
         Ok(())
     }
 
-    /// Rejects and withdraws the file of `selected` if it is the postponed text, and a member that
-    /// has had it has another file now. The text would replace a restored file there.
-    pub(super) fn check_holders(
+    /// Looks for a remaining member with another file than `text`, before that is proposed.
+    /// An `asker` delegates only if it has another file.
+    pub(super) fn note_differing(
         &mut self,
-        selected: NodeId,
-        files: &BTreeMap<NodeId, Summary>,
-        outbox: &mut Outbox,
-    ) -> Result<NodeId, Objection> {
-        let digest = files.get(&selected).and_then(|file| file.digest);
-        let Some(digest) = digest.filter(|it| Some(*it) == self.files.announced) else {
-            return Ok(selected);
+        text: &[u8],
+        digests: &BTreeMap<NodeId, Digest>,
+        asker: Option<NodeId>,
+    ) {
+        let ([_, removed], digest) = (self.added_and_removed(text), common_digest(text));
+        let has_other = |node: &NodeId| {
+            Some(*node) == asker || digests.get(node).is_some_and(|it| *it != digest)
         };
-        let edited = files.iter().find(|(node, file)| {
-            self.files.holders.contains(node) && file.digest.is_some_and(|it| it != digest)
-        });
-        let Some((&node, _)) = edited else { return Ok(selected) };
-        self.withdraw(digest, outbox);
-        Err(Objection::Conflict(node))
+        let members = self.replica.current().filter_map(NodeId::new);
+        let differing = members
+            .filter(|node| *node != self.me && removed.iter().all(|it| it.id.get() != node.get()))
+            .find(has_other);
+        self.files.differing = differing.filter(|_| self.compares_files);
     }
 
-    /// Keeps the file of this node, if the node `from` has postponed the same text.
-    pub(super) fn remember(&mut self, from: NodeId, digest: Digest) {
-        if self.files.announced != Some(digest) {
-            self.files.holders.clear();
-        }
-        for node in self.members_with(digest).into_iter().chain([from]) {
-            self.files.holders.insert(node);
-        }
+    /// Refuses and withdraws a text that has waited, if a remaining member has another file.
+    pub(super) fn check_waiting_text(
+        &mut self,
+        text: &[u8],
+        outbox: &mut Outbox,
+    ) -> Result<(), NotReloaded> {
+        let digest = common_digest(text);
+        let known = [self.files.announced, self.files.postponed.as_deref().map(common_digest)];
+        let Some(node) = self.files.differing.filter(|_| known.contains(&Some(digest))) else {
+            return Ok(());
+        };
+        self.withdraw(digest, outbox);
+        Err(refused(self.me.get(), differs(node)))
+    }
+
+    /// Keeps the file of this node, if a member has postponed the same text.
+    pub(super) fn remember(&mut self, digest: Digest) {
         let own = self.files.own.clone().filter(|own| common_digest(own) == digest);
         self.files.postponed = own.or(self.files.postponed.take());
         self.files.announced = Some(digest);
@@ -202,7 +229,7 @@ impl Database {
             return self.check_postponed();
         };
         let proposed = match selected {
-            Ok(node) if node == self.me => self.propose_file(&text, Wanted::default()),
+            Ok(node) if node == self.me => self.propose_file(&text, Wanted::default(), outbox),
             Ok(node) | Err(Objection::Conflict(node)) => {
                 Err(refused(node.get(), CONFLICT.to_owned()))
             }

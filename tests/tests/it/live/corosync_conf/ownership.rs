@@ -379,7 +379,8 @@ mod long {
     fn a_removal_keeps_waiting_in_a_partition_without_quorum() {
         let Some(mut cluster) = listing(&[1, 2, 3, 4, 5], 5) else { return };
         cluster.lab.start_all();
-        cluster.edit(0, &with_nodes(&cluster.text(0), &[1, 2, 3]));
+        let new = with_nodes(&cluster.text(0), &[1, 2, 3]);
+        (0..3).for_each(|host| cluster.edit(host, &new));
         assert_eq!(cluster.output(0, RELOAD), RELOADED);
         cluster.lab.plug(0, 1, false);
         cluster.lab.cut(0);
@@ -420,12 +421,13 @@ mod long {
         cluster.lab.start_all();
         cluster.lab.shows(&[0, 1, 2, 3], "the releases of all", |it| it.releases.len() == 4);
         let old = cluster.text(0);
-        cluster.edit(0, &with_nodes(&old, &[1, 2, 3]));
+        (0..3).for_each(|host| cluster.edit(host, &with_nodes(&old, &[1, 2, 3])));
         // The second reload follows the message that makes the members remember the first.
         (0..2).for_each(|_| assert_eq!(cluster.output(0, RELOAD), RELOADED));
         cluster.lab.plug(0, 1, false);
         cluster.lab.cut(0);
         cluster.lab.agree(&[1, 2, 3]);
+        (1..3).for_each(|host| cluster.edit(host, &old));
         assert_eq!(cluster.output(1, RELOAD), RELOADED);
         cluster.lab.heal(0);
         cluster.lab.agree(&[0, 1, 2, 3]);

@@ -136,6 +136,9 @@ mod long {
             }
             cluster.stop(2);
             cluster.lab.logged(0, "the waiting reload is withdrawn");
+            cluster.lab.agree(&[0, 1]);
+            assert_eq!(cluster.tool(1, RELOAD).code, Some(7));
+            cluster.lab.logged(1, "node 2 has another corosync.conf");
             cluster.lab.shows(&[0, 1], "three votes", |status| status.quorum.expected == 3);
             assert_eq!(cluster.text(1), old);
         }
@@ -151,6 +154,10 @@ mod long {
             assert_eq!(cluster.tool(host, RELOAD).code, Some(7));
             cluster.lab.logged(host, "no remaining member has that file");
         }
+        // The removal cannot wait before all remaining members have the file.
+        cluster.edit(0, &cluster.text(2));
+        assert_eq!(cluster.tool(0, RELOAD).code, Some(7));
+        cluster.lab.logged(0, "node 2 has another corosync.conf");
     }
 
     #[test]
