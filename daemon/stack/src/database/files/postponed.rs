@@ -7,8 +7,8 @@
 //! Another file on such a member withdraws the text, and so does a reload that finds all files
 //! unchanged. Members send the withdrawal with each answer, since a node may have been cut off.
 //!
-//! A text waits, and applies afterwards, only if all remaining members have it as their file. So it
-//! never replaces a restored file, even if a restart has made that node forget the text.
+//! A text that has waited applies only if all remaining members have it as their file. A node that
+//! has started since has no record of the wait, and proposes the text as an ordinary reload.
 //!
 //! Only quorate members postpone a text or propose it again, and they never force it: an absent
 //! node may only be cut off. The ordinary checks count the votes of new nodes on the ring.
@@ -90,6 +90,8 @@ impl Database {
         if let Some(other) = self.files.differing {
             (*node, *reason) = (self.me.get(), differs(other));
             outbox.report(Report::NotReloaded { why: reason.clone(), later: false });
+            // Proxmox VE reloads once, perhaps before the last node has written the file.
+            self.files.postponed = Some(text);
             return None;
         }
         let why = format!("the new corosync.conf will be used when {event}");

@@ -154,10 +154,13 @@ mod long {
             assert_eq!(cluster.tool(host, RELOAD).code, Some(7));
             cluster.lab.logged(host, "no remaining member has that file");
         }
-        // The removal cannot wait before all remaining members have the file.
+        // Proxmox VE may reload before all remaining members have the file.
         cluster.edit(0, &cluster.text(2));
         assert_eq!(cluster.tool(0, RELOAD).code, Some(7));
         cluster.lab.logged(0, "node 2 has another corosync.conf");
+        cluster.edit(1, &cluster.text(2));
+        cluster.stop(2);
+        cluster.lab.shows(&[0, 1], "two votes", |status| status.quorum.expected == 2);
     }
 
     #[test]
