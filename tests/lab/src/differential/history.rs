@@ -177,6 +177,10 @@ fn intended(
             "reload-keeps-quorum"
         }
         _ if outcomes[0] != outcomes[1] => return None,
+        // These steps contain a reload, at which Corosync discards such votes.
+        Some(Step::ReturnOlder(..) | Step::ReturnNewer(..)) if now.had_runtime_votes => {
+            "reload-keeps-quorum"
+        }
         Some(Step::Restart(Change::Votes(..))) if differing().all(expects_more) => {
             "restart-lowers-votes"
         }
