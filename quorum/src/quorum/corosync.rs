@@ -90,6 +90,11 @@ impl Quorum {
         self.votequorum.tie = keeps.then_some((count.total, expected));
     }
 
+    /// Ends the tie, because the members expect only their own votes now.
+    pub(super) const fn end_tie(&mut self) {
+        self.votequorum.tie = None;
+    }
+
     /// Whether this electorate keeps its quorum if it has half of the votes.
     pub(super) fn keeps_tie(&self, electorate: &Electorate) -> bool {
         let count = electorate.count();

@@ -48,6 +48,7 @@ impl Quorum {
     pub(super) fn on_last_man_standing(&mut self, votes: u64) {
         if self.may_lower_expected() && self.electorate.votes_present() == votes {
             self.electorate.force_expected(Votes::saturated(votes));
+            self.end_tie();
             self.recount(Lowering::Allowed);
         }
     }

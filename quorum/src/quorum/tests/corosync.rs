@@ -67,6 +67,16 @@ fn deliver(cluster: &mut Cluster, from: usize) {
 }
 
 #[test]
+fn the_last_node_cannot_return_to_the_tie_that_it_has_won() {
+    let rules = Rules { last_man_standing: Some(core::time::Duration::ZERO), ..lowest(true) };
+    let mut cluster = started(2, false, None, &rules);
+    assert_eq!(quorate_after(&mut cluster, &[&[0, 0], &[0, 1]]), [[0]; 2]);
+    assert_eq!(cluster.counters[0].on_message(node(1), &Message::LastManStanding(1)), Ok(()));
+    let refused = cluster.counters[0].set_expected(Votes::new(2));
+    assert_eq!(refused, Err(Refused::TooMany { needed: 2, present: 1 }));
+}
+
+#[test]
 fn only_a_cancellation_ends_the_wait_for_all() {
     let mut cluster = started(3, false, None, &Rules { wait_for_all: true, ..Rules::default() });
     cluster.divide(&[0, 0, 2], &NodeSet::new());
