@@ -151,7 +151,11 @@ fn intended(
     };
     let expects_more = |(theirs, ours): (&View, &View)| expects_less((ours, theirs));
     let expects_other = |(theirs, ours): (&View, &View)| {
-        expects_less((theirs, ours)) || theirs.is_quorate() && expects_more((theirs, ours))
+        // A node of Corosync can also keep the quorum of the votes that it expected before.
+        let needs_more = theirs.differing(ours) == ["Quorum"].into()
+            && theirs.number("Quorum") > ours.number("Quorum");
+        expects_less((theirs, ours))
+            || theirs.is_quorate() && (expects_more((theirs, ours)) || needs_more)
     };
     let wins_tie = |(theirs, ours): (&View, &View)| {
         let is_tie = theirs.number("Total votes") == theirs.number("Expected votes") / 2;

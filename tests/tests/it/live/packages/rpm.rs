@@ -83,6 +83,8 @@ fn rpm_packages_are_installed_upgraded_and_removed() {
     let running = run(PROCESSES);
     run("dnf -qy install /root/1/*.rpm && test -f /etc/sysconfig/cman -a -f /usr/lib64/libcman.so");
     assert_eq!(run(PROCESSES), running, "the installation stops nothing");
+    // The linker of RHEL has /usr/lib64 built in, and that of this host /usr/lib.
+    run("ln -s ../lib64/libcluster_abi.so.1 /usr/lib");
     run("systemctl is-enabled cman.target && ! systemctl is-enabled clusterd");
     run("! rpm -q --provides libcluster1 | grep libcpg");
     run("corosync-quorumtool -s && ! ldconfig -p | grep /clusterd/");
