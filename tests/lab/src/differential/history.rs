@@ -133,6 +133,11 @@ fn settle(clusters: &[Cluster<'_>; 2], now: &Situation) -> Result<[Views; 2], Fa
     }
 }
 
+/// Whether a node of Corosync only keeps the quorum of the votes that it expected before.
+fn needs_more(theirs: &View, ours: &View) -> bool {
+    theirs.differing(ours) == ["Quorum"].into() && theirs.number("Quorum") > ours.number("Quorum")
+}
+
 /// The entry of the table that explains a difference.
 fn intended(
     step: Option<&Step>,
@@ -151,11 +156,8 @@ fn intended(
     };
     let expects_more = |(theirs, ours): (&View, &View)| expects_less((ours, theirs));
     let expects_other = |(theirs, ours): (&View, &View)| {
-        // A node of Corosync can also keep the quorum of the votes that it expected before.
-        let needs_more = theirs.differing(ours) == ["Quorum"].into()
-            && theirs.number("Quorum") > ours.number("Quorum");
         expects_less((theirs, ours))
-            || theirs.is_quorate() && (expects_more((theirs, ours)) || needs_more)
+            || theirs.is_quorate() && (expects_more((theirs, ours)) || needs_more(theirs, ours))
     };
     let wins_tie = |(theirs, ours): (&View, &View)| {
         let is_tie = theirs.number("Total votes") == theirs.number("Expected votes") / 2;
