@@ -55,6 +55,8 @@ mod device;
 mod digest;
 mod electorate;
 mod error;
+#[doc(hidden)]
+pub mod internal;
 mod invariants;
 mod message;
 mod planted;
