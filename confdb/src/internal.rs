@@ -1,5 +1,7 @@
 //! Items for the other crates of this project. They may change in every release.
 
+pub mod witness;
+
 pub use crate::cluster::fencing::limits::{MAX_DEVICES, excess_fencing};
 pub use crate::resources::checks::is_check;
 

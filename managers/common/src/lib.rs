@@ -11,6 +11,8 @@
 pub mod control;
 pub mod descriptors;
 pub mod host_paths;
+#[doc(hidden)]
+pub mod internal;
 pub mod log;
 pub mod now;
 pub mod outage;

@@ -1,0 +1,3 @@
+//! Items for the other crates of this project. They may change in every release.
+
+pub mod witness;

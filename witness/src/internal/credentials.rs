@@ -1,0 +1,81 @@
+//! The file with the credentials of a bucket.
+//!
+//! It has lines `NAME=VALUE` with the names of the clouds' own tools, or is the JSON key of a
+//! Google service account. The line `instance_credentials=yes` selects the credentials of the
+//! virtual machine. Nothing else causes a request to a metadata address.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+/// Maximum size of the file in bytes.
+const MAX_FILE: u64 = 64 << 10;
+
+/// Name under which a JSON key is kept.
+pub(super) const SERVICE_ACCOUNT: &str = "google_service_account_key";
+
+/// Values by their names in lower case.
+#[derive(Clone, PartialEq, Eq, Default)]
+pub struct Credentials(BTreeMap<String, String>);
+
+impl Credentials {
+    /// Reads the file.
+    ///
+    /// # Errors
+    /// It is unreadable or invalid. The error contains neither the path nor a part of the file.
+    pub fn read(path: &Path) -> io::Result<Self> {
+        let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
+        let mut bytes = Vec::new();
+        File::open(path)?.take(MAX_FILE + 1).read_to_end(&mut bytes)?;
+        if u64::try_from(bytes.len()).is_ok_and(|size| size > MAX_FILE) {
+            return Err(invalid(format!("it has more than the {MAX_FILE} bytes that are allowed")));
+        }
+        let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+        let text = text.ok_or_else(|| invalid("it is not UTF-8: save it again".to_owned()))?;
+        Self::parse(text.trim_start_matches('\u{feff}')).map_err(invalid)
+    }
+
+    fn parse(text: &str) -> Result<Self, String> {
+        if text.trim_start().starts_with('{') {
+            return Ok(Self([(SERVICE_ACCOUNT.to_owned(), text.to_owned())].into()));
+        }
+        let mut values = BTreeMap::new();
+        for (line, number) in text.replace("\r\n", "\n").split(['\r', '\n']).zip(1..) {
+            let line = line.trim();
+            if line.is_empty() || line.starts_with(['#', ';', '[']) {
+                continue;
+            }
+            let (name, value) = (line.trim_start_matches("export ").split_once('='))
+                .ok_or_else(|| format!("line {number} is not NAME=VALUE"))?;
+            let value = value.trim().trim_matches(['"', '\'']);
+            if values.insert(name.trim().to_ascii_lowercase(), value.to_owned()).is_some() {
+                return Err(format!("line {number} repeats a name: keep only one profile"));
+            }
+        }
+        Ok(Self(values))
+    }
+
+    /// The value with this name in lower case, unless it is empty.
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn are_of_the_instance(&self) -> bool {
+        self.get("instance_credentials").is_some_and(|it| it.eq_ignore_ascii_case("yes"))
+    }
+
+    /// Hides all values in a message, because a store may repeat them.
+    pub(super) fn hide(&self, message: &str) -> String {
+        let secrets = self.0.values().filter(|value| value.len() > 3);
+        let hide = |text: String, it: &String| text.replace(it, text::internal::secrets::HIDDEN);
+        secrets.fold(message.to_owned(), hide)
+    }
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        to.debug_struct("Credentials").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,321 @@
+//! Serves the claims of one node: connects the rule with a register, the keys and the disk.
+//!
+//! **Keys.** A record is signed with the present key. During a rotation, a write with the previous
+//! key may still arrive after this node has dropped that key. So the node remembers dropped keys
+//! until a write of its own has succeeded, which makes all earlier writes fail.
+
+use std::convert::Infallible;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep_until, timeout};
+use tracing::{info, warn};
+
+use super::register::{Register, StoreError, Version};
+use super::rule::{Arbiter, Memory, Record, Request};
+use super::seal::{self, Key};
+
+/// Time after which a request has failed.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Interval of the read and the write that show whether the witness works.
+pub const PROBE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Backoff after the first failure. It doubles up to [`MAX_BACKOFF`].
+const MIN_BACKOFF: Duration = Duration::from_millis(50);
+
+const MAX_BACKOFF: Duration = Duration::from_secs(5);
+
+/// Conflicts in a row that are no failure of the witness. Each is the write of another node.
+const MAX_CONFLICTS: u32 = 32;
+
+/// Number of keys that a node remembers.
+const MAX_KEYS: usize = 16;
+
+/// What a session needs from its host.
+pub trait Environment: Send + Sync + 'static {
+    fn random(&self) -> u64;
+
+    /// Durably replaces the state that the next [`Session::new`] gets. It contains secrets.
+    fn save(&self, state: Vec<u8>) -> impl Future<Output = io::Result<()>> + Send;
+}
+
+/// The result of the last access.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Health {
+    /// No access has ended yet.
+    Unknown,
+    Working,
+    Failing(StoreError),
+}
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Saved {
+    id: u64,
+    generation: u64,
+    keys: Vec<Key>,
+}
+
+/// The state of a session.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct State {
+    pub arbiter: Arbiter,
+    pub health: Health,
+    /// Number of accesses that have ended. One that ends after a probe may have begun before it.
+    pub accesses: u64,
+    /// The key that signs, other keys of the node, and then those that it has dropped.
+    keys: Vec<Key>,
+    /// Number of keys that are not dropped.
+    present: usize,
+    /// The key of the last record that was read or written.
+    signer: Option<Key>,
+}
+
+impl State {
+    /// Whether the last record had the present key, and no dropped key is still accepted.
+    #[must_use]
+    pub fn is_key_current(&self) -> bool {
+        self.keys.len() == self.present && self.signer.as_ref() == self.keys.first()
+    }
+
+    fn set_keys(&mut self, signing: Key, others: Vec<Key>) {
+        let earlier = std::mem::replace(&mut self.keys, vec![signing]);
+        let add = |keys: &mut Vec<Key>, key| {
+            if !keys.contains(&key) && keys.len() < MAX_KEYS {
+                keys.push(key);
+            }
+        };
+        others.into_iter().for_each(|key| add(&mut self.keys, key));
+        self.present = self.keys.len();
+        earlier.into_iter().for_each(|key| add(&mut self.keys, key));
+    }
+
+    fn saved(&self) -> Saved {
+        let Memory { id, generation } = self.arbiter.memory();
+        Saved { id, generation, keys: self.keys.clone() }
+    }
+}
+
+/// A handle to the claims of a node. They are served while [`Session::run`] runs.
+#[derive(Clone, Debug)]
+pub struct Session(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    state: Mutex<State>,
+    /// A caller has changed the state.
+    work: Notify,
+    changes: watch::Sender<()>,
+}
+
+/// What the last read returned, which the next write replaces.
+struct Found {
+    version: Version,
+    hash: String,
+    key: Key,
+}
+
+impl Session {
+    /// Creates the session of a node. `saved` is the last state of [`Environment::save`]. If there
+    /// is none or it is damaged, the node is a new copy with the id `random`.
+    #[must_use]
+    pub fn new(node: u32, saved: Option<&[u8]>, key: Key, random: u64) -> Self {
+        let parsed = saved.map(serde_json::from_slice).transpose().unwrap_or_else(|why| {
+            warn!("the state for the witness is damaged, so this node counts as new: {why}");
+            None
+        });
+        let Saved { id, generation, keys } =
+            parsed.unwrap_or(Saved { id: random, generation: 0, keys: Vec::new() });
+        let arbiter = Arbiter::new(node, Memory { id, generation });
+        let health = Health::Unknown;
+        let mut state = State { arbiter, health, accesses: 0, keys, present: 0, signer: None };
+        state.set_keys(key, Vec::new());
+        let changes = watch::Sender::new(());
+        Self(Arc::new(Shared { state: Mutex::new(state), work: Notify::new(), changes }))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.state.lock().expect("no holder has panicked")
+    }
+
+    /// Reads the state.
+    pub fn read<R>(&self, read: impl FnOnce(&State) -> R) -> R {
+        read(&self.lock())
+    }
+
+    /// Changes the claims or permits, or requests a probe. A change ends a backoff.
+    pub fn change(&self, change: impl FnOnce(&mut Arbiter)) {
+        let mut state = self.lock();
+        let before = state.arbiter.clone();
+        change(&mut state.arbiter);
+        if state.arbiter != before {
+            self.0.work.notify_one();
+            self.0.changes.send_replace(());
+        }
+    }
+
+    /// Accesses the witness now, also during a backoff.
+    pub fn probe(&self) {
+        self.lock().arbiter.probe();
+        self.0.work.notify_one();
+    }
+
+    /// Sets the key that signs, and the other keys that the node accepts during a rotation.
+    pub fn set_keys(&self, signing: Key, others: Vec<Key>) {
+        let mut state = self.lock();
+        let before = state.keys[..state.present].to_vec();
+        state.set_keys(signing, others);
+        if state.keys[..state.present] != before {
+            state.arbiter.probe();
+            self.0.work.notify_one();
+            self.0.changes.send_replace(());
+        }
+    }
+
+    /// Returns a receiver that is notified of each change of the state.
+    #[must_use]
+    pub fn subscribe(&self) -> watch::Receiver<()> {
+        self.0.changes.subscribe()
+    }
+
+    /// Serves the claims until the future is dropped. Call it once.
+    pub async fn run(self, register: impl Register, environment: impl Environment) -> Infallible {
+        // A slow disk delays no decision.
+        tokio::select! {
+            biased;
+            never = self.save(&environment) => never,
+            never = self.serve(&register, &environment) => never,
+        }
+    }
+
+    async fn save(&self, environment: &impl Environment) -> Infallible {
+        let (mut changes, mut last, mut has_failed) = (self.subscribe(), None, false);
+        loop {
+            let saved = self.lock().saved();
+            if last.as_ref() != Some(&saved) {
+                let text = serde_json::to_vec(&saved).expect("it has only numbers");
+                let result = environment.save(text).await;
+                match &result {
+                    Ok(()) => {
+                        let memory = Memory { id: saved.id, generation: saved.generation };
+                        self.lock().arbiter.on_stored(memory);
+                        last = Some(saved);
+                    }
+                    Err(_) if has_failed => {}
+                    Err(why) => warn!("cannot store the state for the witness: {why}"),
+                }
+                has_failed = result.is_err();
+            }
+            changes.changed().await.expect("the session has the sender");
+        }
+    }
+
+    async fn serve(&self, register: &impl Register, environment: &impl Environment) -> Infallible {
+        let (mut backoff, mut conflicts, mut probe_at) = (MIN_BACKOFF, 0, Instant::now());
+        loop {
+            if self.lock().arbiter.poll().is_none() {
+                if !self.wait(probe_at).await {
+                    self.lock().arbiter.probe();
+                }
+                continue;
+            }
+            let result = self.access(register, environment.random()).await;
+            probe_at = Instant::now() + PROBE_INTERVAL;
+            if result == Err(StoreError::Conflict) && conflicts < MAX_CONFLICTS {
+                conflicts += 1;
+                self.lock().arbiter.on_failure();
+            } else if self.finish(result) {
+                (backoff, conflicts) = (MIN_BACKOFF, 0);
+            } else {
+                self.wait(Instant::now() + backoff).await;
+                backoff = MAX_BACKOFF.min(2 * backoff);
+            }
+        }
+    }
+
+    /// Waits for a change of a caller. Returns false at the deadline.
+    async fn wait(&self, deadline: Instant) -> bool {
+        tokio::select! {
+            biased;
+            () = self.0.work.notified() => true,
+            () = sleep_until(deadline) => false,
+        }
+    }
+
+    /// Reads the record, and writes it if the rule has a write.
+    async fn access(&self, register: &impl Register, random: u64) -> Result<(), StoreError> {
+        let (record, found) = self.fetch(register).await?;
+        let (record, keys) = {
+            let mut state = self.lock();
+            let id = state.arbiter.memory().id;
+            state.signer = found.as_ref().map(|it| it.key.clone());
+            state.arbiter.on_read(record, random);
+            if state.arbiter.memory().id != id {
+                warn!("the disk of this node is older than the witness notes: it counts as new");
+            }
+            match state.arbiter.poll() {
+                Some(Request::Write(record)) => (record, state.keys[..state.present].to_vec()),
+                // The next access does this read.
+                Some(Request::Read) => {
+                    state.arbiter.on_failure();
+                    return Ok(());
+                }
+                None => return Ok(()),
+            }
+        };
+        self.0.changes.send_replace(());
+        let (hash, earlier) = found.as_ref().map(|it| (it.hash.clone(), &it.key)).unzip();
+        let text = seal::seal(record, hash, &keys[0], earlier)?;
+        in_time(register.write(text, found.map(|it| it.version))).await?;
+        let mut state = self.lock();
+        state.arbiter.on_written();
+        state.signer = Some(keys[0].clone());
+        if state.keys[..state.present] == keys {
+            state.keys = keys;
+        }
+        Ok(())
+    }
+
+    async fn fetch(
+        &self,
+        register: &impl Register,
+    ) -> Result<(Option<Record>, Option<Found>), StoreError> {
+        let Some((text, version)) = in_time(register.read()).await? else {
+            return Ok((None, None));
+        };
+        let keys = self.lock().keys.clone();
+        let (record, key) = seal::open(&text, &keys)?;
+        Ok((Some(record), Some(Found { version, hash: seal::hash(&text), key: key.clone() })))
+    }
+
+    /// Publishes the result of an access, and returns whether it has succeeded.
+    fn finish(&self, result: Result<(), StoreError>) -> bool {
+        let mut state = self.lock();
+        match (&state.health, &result) {
+            (Health::Failing(_), Ok(())) => info!("the witness works again"),
+            (Health::Unknown | Health::Working, Err(why)) => warn!("the witness failed: {why}"),
+            (Health::Failing(_), Err(_)) | (Health::Unknown | Health::Working, Ok(())) => {}
+        }
+        if result.is_err() {
+            state.arbiter.on_failure();
+        }
+        state.health = result.map_or_else(Health::Failing, |()| Health::Working);
+        state.accesses += 1;
+        self.0.changes.send_replace(());
+        state.health == Health::Working
+    }
+}
+
+/// Fails a request after [`REQUEST_TIMEOUT`].
+///
+/// # Errors
+/// That, or the error of the request.
+pub async fn in_time<T>(
+    request: impl Future<Output = Result<T, StoreError>>,
+) -> Result<T, StoreError> {
+    let late = || format!("no reply within {} s", REQUEST_TIMEOUT.as_secs());
+    timeout(REQUEST_TIMEOUT, request).await.unwrap_or_else(|_| Err(StoreError::Unavailable(late())))
+}

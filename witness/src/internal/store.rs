@@ -1,0 +1,93 @@
+//! The real witnesses: buckets through `object_store`, and `cluster-witness serve`.
+
+mod bucket;
+mod server;
+
+use std::error::Error;
+
+use self::bucket::Bucket;
+use self::server::Server;
+use super::credentials::Credentials;
+use super::register::{Register, StoreError, Version};
+use super::{Address, Kind};
+
+/// Maximum length of a store's own words in a message, in characters.
+const MAX_REASON: usize = 300;
+
+/// One of the two objects that a cluster has in a store.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Object {
+    Record,
+    /// Scratch space for the proof that the store refuses stale writes.
+    Test,
+}
+
+impl Object {
+    /// The last part of its path.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Record => "record",
+            Self::Test => "test",
+        }
+    }
+}
+
+/// A client for one object. It connects at the first request, and keeps the connection.
+#[derive(Debug)]
+pub struct Store(Client);
+
+#[derive(Debug)]
+enum Client {
+    Server(Server),
+    Bucket(Bucket),
+}
+
+impl Store {
+    /// Creates the client. A server needs no credentials.
+    ///
+    /// # Errors
+    /// The credentials are incomplete, or the host has no certificates for TLS.
+    pub fn new(
+        address: &Address,
+        object: Object,
+        credentials: &Credentials,
+    ) -> Result<Self, StoreError> {
+        // This fails if the program has chosen a provider, which then applies.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        Ok(Self(match address.kind {
+            Kind::Server => Client::Server(Server::new(address, object)?),
+            Kind::S3 | Kind::Azure | Kind::Google => {
+                Client::Bucket(Bucket::new(address, object, credentials)?)
+            }
+        }))
+    }
+}
+
+impl Register for Store {
+    async fn read(&self) -> Result<Option<(Vec<u8>, Version)>, StoreError> {
+        match &self.0 {
+            Client::Server(server) => server.read().await,
+            Client::Bucket(bucket) => bucket.read().await,
+        }
+    }
+
+    async fn write(&self, content: Vec<u8>, replaces: Option<Version>) -> Result<(), StoreError> {
+        match &self.0 {
+            Client::Server(server) => server.write(content, replaces).await,
+            Client::Bucket(bucket) => bucket.write(content, replaces).await,
+        }
+    }
+}
+
+/// The innermost cause of an error. The outer ones repeat the URL, which can contain a signature.
+fn cause(error: &(dyn Error + 'static)) -> String {
+    let causes = std::iter::successors(Some(error), |it| (*it).source());
+    causes.last().unwrap_or(error).to_string()
+}
+
+/// Makes one short line of the words of a store.
+fn one_line(reason: &str) -> String {
+    let words: Vec<&str> = reason.split_whitespace().collect();
+    words.join(" ").chars().filter(|it| !it.is_control()).take(MAX_REASON).collect()
+}
