@@ -17,7 +17,7 @@ use self::alerts::ALERT;
 pub(super) use self::attributes::TOTEM;
 use self::attributes::{
     ALTMULTICAST, ALTNAME, CLUSTER, CLUSTERNODE, DEVICE, FENCE_DAEMON, FENCEDEVICE, LOGGING,
-    METHOD, MULTICAST, QUORUM_DEVICE, UIDGID,
+    METHOD, MULTICAST, QUORUM_DEVICE, UIDGID, WITNESS,
 };
 pub use self::attributes::{Applies, Attribute, Values};
 use self::cman::CMAN;
@@ -156,6 +156,7 @@ const ROOT: ElementSchema = documented(
         documented("fencedevices", &[], &[device("fencedevice", FENCEDEVICE)]),
         documented("fence_daemon", FENCE_DAEMON, &[]),
         QUORUM,
+        documented("witness", WITNESS, &[]),
         documented(
             "logging",
             LOGGING,

@@ -4,6 +4,7 @@
 //! brain) is refused. A suspicious one causes a warning.
 
 mod rules;
+mod witness;
 
 use core::num::NonZeroU32;
 use core::ops::RangeInclusive;
@@ -29,7 +30,7 @@ pub struct Voting {
     pub expected_votes_configured: Option<u32>,
     /// Nodes that rejoin with state are kept out of the cluster (CMAN's "disallowed" nodes).
     pub disallowed: bool,
-    /// Votes of the quorum device of `corosync-qdevice`; `None` without a device.
+    /// Votes of the witness, or of the device of `corosync-qdevice`; `None` without either.
     pub device_votes: Option<u32>,
     /// Time without a poll after which the quorum device loses its votes; `None` for the token
     /// timeout.
@@ -78,9 +79,11 @@ pub(super) fn read(
     let two_node = reader.is_enabled(cman, &rows::TWO_NODE);
     let configured = reader.number_or_default(cman, &rows::EXPECTED_VOTES);
     let sum = nodes.iter().fold(0_u32, |sum, node| sum.saturating_add(node.votes));
-    let device_votes = device.map(|_| {
+    let has_witness = witness::read(reader, device);
+    let device_votes = has_witness.then_some(1).or_else(|| {
+        device?;
         let votes = optional(reader, device, "votes", 0..=*any.end());
-        votes.unwrap_or_else(|| default_device_votes(nodes, configured))
+        Some(votes.unwrap_or_else(|| default_device_votes(nodes, configured)))
     });
     let beside = device_votes.filter(|_| !two_node).unwrap_or(0);
     // The more specific element overrides `quorum_dev_poll`.
@@ -114,6 +117,9 @@ pub(super) fn read(
             check_two_node(reader, cman, nodes);
         }
         rules::check(reader, cman, &voting, nodes);
+    }
+    if has_witness {
+        witness::check_votes(reader, cman, &voting, sum);
     }
     // Invalid nodes are missing in the list, which would cause misleading problems.
     if !reader.has_errors() {

@@ -70,6 +70,9 @@ impl Context<'_> {
             (["quorum", "device"], Some("sync_timeout")) => {
                 Effect::Live("applies from the next loss of a member".into())
             }
+            (["witness", ..] | ["quorum", "device", "witness", ..], _) => Effect::Live(
+                "the vote of the previous witness or quorum device no longer counts".into(),
+            ),
             (["quorum", ..], _) => kept("read by corosync-qdevice"),
             (_, _) => kept("not used"),
         }

@@ -4,6 +4,11 @@ use std::fmt;
 
 use text::quote;
 
+use crate::tree::{Handle, Tree};
+
+/// The `model` of the quorum device that stands for a witness.
+pub const MODEL: &str = "witness";
+
 /// TCP port of `cluster-witness serve`.
 pub const DEFAULT_PORT: u16 = 5406;
 
@@ -156,6 +161,40 @@ impl Address {
             region: region.map(str::to_owned),
         })
     }
+}
+
+/// The witness of a configuration, which was loaded from any source. `None` if it has none, or an
+/// invalid one, which [`Cluster::read`](crate::Cluster::read) refuses.
+#[must_use]
+pub fn of(tree: &Tree) -> Option<Address> {
+    address(tree, *elements(tree).first()?).ok()
+}
+
+/// All `witness` elements: those below `cluster`, then those in a quorum device of this model, as
+/// in a `corosync.conf`.
+#[must_use]
+pub fn elements(tree: &Tree) -> Vec<Handle> {
+    let below = |parents: &[Handle], name: &str| -> Vec<Handle> {
+        let children = parents.iter().flat_map(|parent| tree.children(*parent));
+        children.copied().filter(|child| tree.name(*child) == name).collect()
+    };
+    let cluster = below(&[Handle::ROOT], "cluster");
+    let mut devices = below(&below(&cluster, "quorum"), "device");
+    devices.truncate(1);
+    devices.retain(|device| has_model(tree, *device));
+    [below(&cluster, "witness"), below(&devices, "witness")].concat()
+}
+
+/// Whether a quorum device has the model [`MODEL`].
+pub(crate) fn has_model(tree: &Tree, device: Handle) -> bool {
+    tree.key(device, "model").is_some_and(|key| key.value.to_string().trim() == MODEL)
+}
+
+/// Parses the attributes of a `witness` element.
+pub(crate) fn address(tree: &Tree, element: Handle) -> Result<Address, AddressError> {
+    let text = |key: &str| tree.key(element, key).map(|it| it.value.to_string().trim().to_owned());
+    let (url, endpoint, region) = (text("url"), text("endpoint"), text("region"));
+    Address::new(&url.unwrap_or_default(), endpoint.as_deref(), region.as_deref())
 }
 
 impl fmt::Display for Address {

@@ -284,7 +284,7 @@ pub(super) const LOGGING: &[Attribute] = &[
 ];
 
 pub(super) const QUORUM_DEVICE: &[Attribute] = &[
-    key("model", "net", "model of corosync-qdevice"),
+    key("model", "net or witness", "net for corosync-qdevice; witness to set timeouts of a witness"),
     key("votes", "number (one less than the votes of all nodes)", "votes of the quorum device"),
     key(
         "timeout",
@@ -292,4 +292,10 @@ pub(super) const QUORUM_DEVICE: &[Attribute] = &[
         "the device loses its votes after this time without a poll",
     ),
     key("sync_timeout", "ms (30000)", "time for the device to vote on a new membership"),
+];
+
+pub(super) const WITNESS: &[Attribute] = &[
+    key("url", "address", "http://HOST/NAME, or a bucket: s3://, az:// or gs://; adds one vote"),
+    key("endpoint", "address", "server of the bucket, if it is not the default one of the cloud"),
+    key("region", "name", "region of an S3 bucket"),
 ];

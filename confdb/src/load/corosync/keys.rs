@@ -117,8 +117,11 @@ pub(super) const QUORUM: [&str; 12] = [
     "wait_for_all",
 ];
 
-/// Keys of `device`. Only `corosync-qdevice` reads the sections in it.
+/// Keys of `device`. Only `corosync-qdevice` reads the sections in it, except `witness`.
 pub(super) const DEVICE: [&str; 5] = ["master_wins", "model", "sync_timeout", "timeout", "votes"];
+
+/// Keys of `witness` in `device`.
+pub(super) const WITNESS: [&str; 3] = ["endpoint", "region", "url"];
 
 /// Keys of `logging` and `logger_subsys` that are converted.
 pub(super) const LOGGING: [&str; 11] = [

@@ -1,9 +1,10 @@
 //! Converts `quorum`. Votes are counted as documented in votequorum(5), and options that exclude
 //! each other are turned off as by Corosync.
 
-use super::keys::{DEVICE, QUORUM};
+use super::keys::{DEVICE, QUORUM, WITNESS};
 use super::translation::Translation;
 use crate::error::quoted;
+use crate::internal::witness::MODEL;
 use crate::tree::Handle;
 
 /// Default of `device.timeout`, milliseconds.
@@ -145,8 +146,18 @@ fn tie_breaker(text: &str) -> Option<String> {
 /// Converts the quorum device. Like Corosync, ignores a device without a model.
 fn device(it: &mut Translation<'_>, quorum: Option<Handle>, rules: &Rules, nodes: usize) {
     let Some(device) = it.sections(quorum, "device").first().copied() else { return };
-    if it.text(Some(device), "model").is_none() || it.text(quorum, "provider").is_none() {
+    let Some((model, _)) = it.text(Some(device), "model") else { return };
+    let is_witness = model == MODEL;
+    if it.text(quorum, "provider").is_none() {
+        if is_witness {
+            it.error(quorum, None, format!("a witness needs provider: {PROVIDER}"));
+        }
         return;
+    }
+    if is_witness {
+        for witness in it.sections(Some(device), "witness") {
+            it.check_keys(Some(witness), &[&WITNESS]);
+        }
     }
     it.check_keys(Some(device), &[&DEVICE]);
     for (key, on) in [
@@ -161,7 +172,7 @@ fn device(it: &mut Translation<'_>, quorum: Option<Handle>, rules: &Rules, nodes
             it.error(quorum, Some(key), what);
         }
     }
-    let has_votes = it.text(Some(device), "votes").is_some();
+    let has_votes = is_witness || it.text(Some(device), "votes").is_some();
     if !has_votes && it.positive(quorum, "expected_votes").is_some() {
         let what = "the device has no votes, which it needs beside expected_votes: add votes, or \
                     remove expected_votes";
