@@ -284,7 +284,11 @@ pub(super) const LOGGING: &[Attribute] = &[
 ];
 
 pub(super) const QUORUM_DEVICE: &[Attribute] = &[
-    key("model", "net or witness", "net for corosync-qdevice; witness to set timeouts of a witness"),
+    key(
+        "model",
+        "net or witness",
+        "net for corosync-qdevice; witness to set timeouts of a witness",
+    ),
     key("votes", "number (one less than the votes of all nodes)", "votes of the quorum device"),
     key(
         "timeout",

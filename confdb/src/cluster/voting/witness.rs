@@ -86,7 +86,7 @@ mod tests {
             <clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/>
             </clusternodes></cluster>"#
         );
-        let tree = xml::parse("cluster.conf", text.as_bytes()).unwrap();
+        let tree = xml::load("cluster.conf", text.as_bytes()).tree;
         let voting = Cluster::read(&tree).map_err(|all| format!("{all:?}"))?.cluster.voting;
         Ok((of(&tree).unwrap().url, voting.expected_votes, voting.device_votes))
     }
@@ -117,6 +117,18 @@ mod tests {
             let problems = read(&format!("{WITNESS}{other}")).unwrap_err();
             assert!(problems.contains(message), "{problems}");
         }
+    }
+
+    #[test]
+    fn a_corosync_conf_has_the_witness_in_its_device() {
+        let text = "totem {\nversion: 2\ncluster_name: web\n}\n\
+                    nodelist {\nnode {\nring0_addr: 10.0.0.1\nnodeid: 1\n}\n\
+                    node {\nring0_addr: 10.0.0.2\nnodeid: 2\n}\n}\n\
+                    quorum {\nprovider: corosync_votequorum\n\
+                    device {\nmodel: witness\nwitness {\nurl: s3://bucket/web\n}\n}\n}\n";
+        let conf = crate::load::configuration("corosync.conf", text.as_bytes()).unwrap();
+        assert_eq!(of(&conf.tree).unwrap().url, "s3://bucket/web");
+        assert_eq!(conf.cluster.voting.expected_votes, 3);
     }
 
     #[test]
