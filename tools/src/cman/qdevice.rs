@@ -15,12 +15,15 @@ use client::map::Map;
 /// Key of the running configuration that exists if a quorum device is configured.
 const KEY: &str = "quorum.device.model";
 
+/// Key that exists if the quorum device is a witness.
+const WITNESS_KEY: &str = "quorum.device.witness.url";
+
 const PROGRAM: &str = "corosync-qdevice";
 
 /// Starts `corosync-qdevice` if the configuration has a quorum device. It becomes a background
 /// process and exits with the daemon.
 pub(super) fn start(daemon: &mut Connection, err: &mut dyn Write) -> io::Result<()> {
-    if Path::new("/run/systemd/system").is_dir() || daemon.map_get(Map::Keys, KEY).is_err() {
+    if Path::new("/run/systemd/system").is_dir() || !is_configured(daemon) {
         return Ok(());
     }
     let null = Stdio::null;
@@ -32,4 +35,9 @@ pub(super) fn start(daemon: &mut Connection, err: &mut dyn Write) -> io::Result<
         Err(why) => why.to_string(),
     };
     writeln!(err, "cman_tool: the quorum device has no vote, {PROGRAM} did not start: {why}")
+}
+
+/// Whether a quorum device is configured, other than the witness of `cluster-witness`.
+fn is_configured(daemon: &mut Connection) -> bool {
+    daemon.map_get(Map::Keys, KEY).is_ok() && daemon.map_get(Map::Keys, WITNESS_KEY).is_err()
 }
