@@ -363,6 +363,14 @@ impl Settings {
         })
     }
 
+    /// Adds the witness of a configuration, whose address is only in the tree.
+    pub(crate) fn with_witness(mut self, tree: &confdb::Tree) -> Self {
+        if let Some(witness) = confdb::internal::witness::of(tree) {
+            self.voting = self.voting.with_witness(witness.url, witness.endpoint);
+        }
+        self
+    }
+
     /// The settings that a running stack can adopt, with a fingerprint of the keys.
     #[must_use]
     pub fn reconfiguration(&self, keys: u64) -> Reconfiguration {

@@ -4,6 +4,7 @@
 //! errors of `two_node` have CMAN's texts.
 
 use alloc::collections::BTreeMap;
+use alloc::string::String;
 use core::time::Duration;
 
 use totem::NodeId;
@@ -30,6 +31,7 @@ pub struct Config {
     /// Expected votes without those of the quorum device, unless the file sets `expected_votes`.
     pub(crate) expected_without_device: Votes,
     pub(crate) device: Option<Votes>,
+    pub(crate) witness: Option<Witness>,
     /// The expected votes are the sum of the votes of the nodes and the device.
     derives_expected: bool,
     pub(crate) two_node: bool,
@@ -41,6 +43,14 @@ pub struct Config {
     pub(crate) no_node_list: bool,
     #[cfg(feature = "planted")]
     pub(crate) planted: Option<Planted>,
+}
+
+/// The witness that `cluster-witness` asks for its vote.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Witness {
+    /// The only name under which a device may register.
+    pub(crate) url: String,
+    pub(crate) endpoint: Option<String>,
 }
 
 /// Quorum rules that CMAN does not have, named as in Corosync's votequorum. All are off by default.
@@ -121,6 +131,7 @@ impl Config {
             expected,
             expected_without_device: expected,
             device: None,
+            witness: None,
             derives_expected,
             two_node,
             rules: Rules::default(),
@@ -168,6 +179,21 @@ impl Config {
                 Votes::saturated(self.expected_without_device.to_u64() + votes.to_u64());
         }
         self
+    }
+
+    /// Adds a witness: a quorum device with one vote, whose name is `url`. Every node expects the
+    /// vote by itself, because a member of release 0.4 would not request it.
+    #[must_use]
+    pub fn with_witness(self, url: String, endpoint: Option<String>) -> Self {
+        let config = self.with_device(Votes::ONE);
+        let witness = Some(Witness { url, endpoint });
+        Self { witness, expected_without_device: config.expected, ..config }
+    }
+
+    /// The URL of the witness, if one is configured.
+    #[must_use]
+    pub fn witness(&self) -> Option<&str> {
+        self.witness.as_ref().map(|witness| witness.url.as_str())
     }
 
     /// Adds rules that CMAN does not have.

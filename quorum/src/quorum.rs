@@ -151,7 +151,9 @@ impl Quorum {
             config.me
         );
         let was_quorate = self.verdict.quorate;
-        if config.device != self.config.device {
+        if config.witness != self.config.witness {
+            self.discard_device();
+        } else if config.device != self.config.device {
             self.replace_device(config.device);
         }
         self.config = config.clone();

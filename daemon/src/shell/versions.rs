@@ -2,7 +2,7 @@
 //! sockets, the names and the logs.
 
 use confdb::replica::Ticket;
-use totem::NodeSet;
+use totem::{NodeSet, Release};
 use tracing::{error, info, warn};
 
 use super::reload::{Done, Reload, Text};
@@ -12,6 +12,9 @@ use crate::stack::command::{Command, NodeEntry, RequestId};
 use crate::stack::effect::FileJob;
 use crate::stack::internal::set_version_before_restore;
 use crate::stack::reconfigure::Reconfiguration;
+
+/// The first release that counts the vote of a witness.
+const WITNESS_RELEASE: Release = Release { major: 0, minor: 5, patch: 0 };
 
 impl Shell {
     /// Handles the result of a job on a text of the configuration.
@@ -29,7 +32,7 @@ impl Shell {
             Done::Overridden(request, text, new) => self.on_overridden(request, &text, new),
             Done::Compared(new) => self.on_compared(new),
             Done::Tried(request, evaluation) => {
-                let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));
+                let separates = evaluation.as_ref().ok().and_then(|new| self.objection(new));
                 let result = Reload::fitting(evaluation, self.sources.net.keys());
                 let result = result.map(|evaluation| Reload::reconfiguration(&evaluation));
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
@@ -37,7 +40,7 @@ impl Shell {
             }
             Done::Staged(ticket, staged) => {
                 let staged = staged.and_then(|new| self.accept_key(ticket, new));
-                let separates = staged.as_ref().ok().and_then(|new| self.separation(new));
+                let separates = staged.as_ref().ok().and_then(|new| self.objection(new));
                 let keys = self.sources.net.keys();
                 let result = self.sources.reload.keep(ticket, staged, keys);
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
@@ -62,6 +65,29 @@ impl Shell {
             }
         }
         self.drain(now);
+    }
+
+    /// Why this node refuses a configuration unless the change is forced.
+    fn objection(&self, new: &Evaluation) -> Option<String> {
+        self.unsupported_witness(new).or_else(|| self.separation(new))
+    }
+
+    /// Refuses to add a witness while a member would ignore it.
+    fn unsupported_witness(&self, new: &Evaluation) -> Option<String> {
+        if new.settings.voting.witness().is_none() || self.stack.has_witness() {
+            return None;
+        }
+        let releases = self.stack.releases();
+        let is_older =
+            |node: &&NodeEntry| releases.get(&node.id).is_some_and(|it| *it < WITNESS_RELEASE);
+        let names: Vec<&str> =
+            new.settings.nodes.iter().filter(is_older).map(|node| node.name.as_str()).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "a witness needs release {WITNESS_RELEASE} on all members: upgrade {} first",
+                names.join(", "),
+            )
+        })
     }
 
     /// Why this node would lose the connection to members with another configuration.

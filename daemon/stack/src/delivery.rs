@@ -42,9 +42,9 @@ impl Stack {
         }
         let (configuration, judges) = self.members.on_ring(now, configuration, &mut self.outbox);
         let Self { ring, members, services, outbox, .. } = self;
-        services
-            .managers
-            .announce_to_device(&configuration, &mut Context { now, ring, members, outbox });
+        let off = services.lookup.powered_off(&configuration.members);
+        let context = &mut Context { now, ring, members, outbox };
+        services.managers.announce_to_device(&configuration, off, context);
         if judges.is_empty() || members.is_ending() {
             return self.install(now, &configuration, BTreeMap::new());
         }

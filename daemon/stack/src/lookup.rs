@@ -90,6 +90,12 @@ impl Service for Lookup {
 }
 
 impl Lookup {
+    /// Nodes that were reported to be off, without the `members` of a new ring.
+    pub(super) fn powered_off(&mut self, members: &totem::NodeSet) -> totem::NodeSet {
+        self.silence.off.retain(|node| !members.contains(node));
+        self.silence.off.clone()
+    }
+
     /// Executes a request about a key-value map.
     pub(super) fn look_up(&mut self, command: MapCommand, context: &mut RequestContext<'_>) {
         if let MapCommand::Set { map: Which::Keys, key, value } = &command

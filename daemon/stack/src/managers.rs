@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use totem::{Configuration, NodeSet, RingId};
+use totem::{Configuration, Evidence, NodeSet, RingId};
 
 use super::api::managers::{ClusterView, Counting, ManageCommand, ViewPart, ViewParts};
 use super::api::membership::MembershipEvent;
@@ -140,10 +140,12 @@ impl Managers {
     }
 
     /// Announces a ring to the quorum device program before all others, because its vote depends on
-    /// it.
+    /// it. For a witness, `left` has the nodes that are proven to be gone and will not ask for the
+    /// vote: those that have left or crashed, and those in `off`.
     pub(super) fn announce_to_device(
         &mut self,
         configuration: &Configuration,
+        off: NodeSet,
         context: &mut Context<'_>,
     ) {
         self.foretold = None;
@@ -153,7 +155,18 @@ impl Managers {
         let Some(view) = self.view(context.members) else { return };
         let (ring, members) = (configuration.ring, configuration.members.clone());
         self.foretold = Some((to, ring, members.clone()));
-        let view = ClusterView { ring, members, ..view };
+        let mut left = NodeSet::new();
+        if context.members.voting.quorum().config().witness().is_some() {
+            left = off;
+            for (&node, why) in &configuration.change.evidence {
+                let has_ended =
+                    matches!(why, Evidence::Left | Evidence::Refused | Evidence::Restarted);
+                if has_ended && !members.contains(&node) {
+                    left.insert(node);
+                }
+            }
+        }
+        let view = ClusterView { ring, members, left, ..view };
         send_view(context.outbox, to, &view, &[ViewPart::Members]);
     }
 

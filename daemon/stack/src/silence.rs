@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use confdb::Value;
-use totem::{Instant, NodeId, Ring};
+use totem::{Instant, NodeId, NodeSet, Ring};
 
 use super::map::KeyRefused;
 
@@ -26,6 +26,8 @@ pub(super) struct Silence {
     /// Time of the next round of probes; `None` while no client tracks the keys.
     pub(super) due: Option<Instant>,
     shown: BTreeMap<NodeId, Instant>,
+    /// Nodes that were reported to be off on this node, and have not been on a ring since.
+    pub(super) off: NodeSet,
 }
 
 impl Silence {
@@ -45,7 +47,7 @@ impl Silence {
 
     /// Handles a report about the member whose id is `id`.
     pub(super) fn report_off(
-        &self,
+        &mut self,
         now: Instant,
         ring: &mut Ring,
         id: &str,
@@ -55,7 +57,10 @@ impl Silence {
             id.parse() == Ok(node.get()) && *value == Value::U64(since.as_nanos())
         };
         match self.shown.iter().find(is_meant) {
-            Some((&node, &since)) if ring.report_off(now, node, since) => Ok(()),
+            Some((&node, &since)) if ring.report_off(now, node, since) => {
+                self.off.insert(node);
+                Ok(())
+            }
             Some(_) | None => Err(KeyRefused::Absent(format!("{SILENT}{id}"))),
         }
     }

@@ -68,8 +68,14 @@ impl Quorum {
     /// The file belongs to another node.
     pub fn keep_votes(&mut self, config: &Config) {
         assert!(config.me == self.config.me, "a file of node {} for another", config.me);
-        if !self.replace_deferred(config) {
+        if self.replace_deferred(config) {
+            return;
+        }
+        if config.witness == self.config.witness {
             self.config = config.clone();
+        } else {
+            // A proposer of release 0.4 does not compare the witnesses.
+            self.reconfigure(config);
         }
     }
 

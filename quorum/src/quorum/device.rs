@@ -10,7 +10,7 @@ use core::time::Duration;
 use totem::{Instant, NodeId, NodeSet};
 
 use super::{Departure, Lowering, Output, Quorum};
-use crate::device::RegisteredDevice;
+use crate::device::{Device, RegisteredDevice};
 use crate::error::{DeviceRefused, Refused};
 use crate::message::Message;
 use crate::planted::planted;
@@ -36,10 +36,18 @@ impl Quorum {
         if self.config.rules.tie_breaker.is_some() || self.config.rules.lowers_expected() {
             return Err(DeviceRefused::Rules);
         }
+        self.check_witness(name)?;
         let before = self.device_votes();
         self.device.register(name, votes)?;
         self.on_new_votes(before);
         Ok(())
+    }
+
+    /// Refuses every other device beside a configured witness, and a witness that is no longer
+    /// configured. Their programs may still be running.
+    fn check_witness(&self, name: &str) -> Result<(), DeviceRefused> {
+        let is_allowed = self.config.witness().map_or(!name.contains("://"), |url| url == name);
+        if is_allowed { Ok(()) } else { Err(DeviceRefused::Other) }
     }
 
     /// Handles a heartbeat of a plain device, valid for one timeout. `alive` is false when the
@@ -180,6 +188,7 @@ impl Quorum {
     /// # Errors
     /// No device is registered, or the name is invalid.
     pub fn update_device(&mut self, name: &str, votes: Votes) -> Result<(), DeviceRefused> {
+        self.check_witness(name)?;
         let before = self.device_votes();
         self.device.update(name, votes)?;
         self.on_new_votes(before);
@@ -250,6 +259,13 @@ impl Quorum {
         let after = votes.unwrap_or(Votes::ZERO);
         self.electorate.replace_device(before, votes);
         self.device.set_votes(after);
+    }
+
+    /// Unregisters the device and discards its votes on all members, when a witness is added,
+    /// replaced or removed. Two devices could vote for different partitions.
+    pub(super) fn discard_device(&mut self) {
+        self.electorate.replace_device(Votes::ZERO, None);
+        self.device = Device::default();
     }
 
     /// Votes that the device of this node adds now. With `master_wins` they are at least those of

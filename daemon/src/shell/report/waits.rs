@@ -71,7 +71,7 @@ impl Waits {
         let device = self.device.map(|ring| {
             format!(
                 "the quorum device to vote on ring {ring}: if this takes long, check \
-                 corosync-qdevice and its witness"
+                 cluster-witness or corosync-qdevice, and its witness"
             )
         });
         let apart = self.apart.as_ref().map(|why| format!("the cluster to admit this node: {why}"));

@@ -108,6 +108,7 @@ pub(in crate::shell) fn understand_with_key(
         details.is_some() && running.is_none() && presence(me.address) == AddressState::Usable;
     me.address = known.filter(|_| !moves).and_then(Known::own).unwrap_or(me.address);
     let settings = settings_with(&cluster, details.as_ref(), &me, &resolved, &options.overrides())?;
+    let settings = settings.with_witness(&tree);
     let log_file = options.log_dir.join(LOG_FILE);
     let (users, unknown) = users::resolve(&tree);
     let mut settings = Settings { log_file, ..settings }.showing(&tree, &cluster, &users);

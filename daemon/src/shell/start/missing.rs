@@ -176,7 +176,7 @@ fn provisional(
     for node in &mut settings.nodes {
         node.addresses.retain(|address| !address.is_unspecified());
     }
-    Ok(settings.showing(&tree, &cluster, &Users::default()))
+    Ok(settings.with_witness(&tree).showing(&tree, &cluster, &Users::default()))
 }
 
 /// Adds an entry without votes for a host that may be any of the nodes.

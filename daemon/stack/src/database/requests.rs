@@ -190,7 +190,10 @@ impl Database {
         new: &Configuration,
         forced: bool,
     ) -> ProposalOptions {
-        let same = running.is_some_and(|it| it.cluster.counts_votes_like(&new.cluster));
+        let witness = confdb::internal::witness::of;
+        let same = running.is_some_and(|it| {
+            it.cluster.counts_votes_like(&new.cluster) && witness(&it.tree) == witness(&new.tree)
+        });
         ProposalOptions { forced, guarded: self.guards, keeps_votes: self.guards && same }
     }
 

@@ -354,3 +354,28 @@ fn a_device_lost_or_polled_elsewhere_does_not_lower_the_quorum() {
     deliver(&mut elsewhere, 1);
     assert_eq!(shown(&elsewhere), (3, 4, 3, true));
 }
+
+#[test]
+fn only_the_configured_witness_has_a_vote() {
+    const OLD: &str = "http://old:5406/web";
+    const NEW: &str = "http://new:5406/web";
+    let mut quorum = with_device();
+    let plain = quorum.config().clone();
+    let mut previous = "/dev/loop0";
+    for url in [Some(OLD), Some(NEW), None] {
+        quorum.poll_witness(NOW, true).expect("registered");
+        deliver(&mut quorum, 1);
+        assert_eq!(shown(&quorum), (3, 3, 2, true));
+        let config = plain.clone();
+        quorum.reconfigure(&match url {
+            Some(url) => config.with_witness(url.to_string(), None),
+            None => config,
+        });
+        assert_eq!(shown(&quorum), (3, 2, 2, true), "quorate without the previous vote");
+        deliver(&mut quorum, 1);
+        assert_eq!(quorum.poll_witness(NOW, true), Err(DeviceRefused::None));
+        assert_eq!(quorum.register_device(previous, Votes::ONE), Err(DeviceRefused::Other));
+        previous = url.unwrap_or("/dev/loop0");
+        quorum.register_device(previous, Votes::ONE).expect("the configured device");
+    }
+}
