@@ -13,6 +13,7 @@ pub use services::machine::Job;
 pub use crate::failures::{checks_text, restarts_text};
 pub use crate::power::ignored_trust;
 pub use crate::resource_lists::{fence_device_lines, resource_lines, resource_lists};
+pub use crate::witness::{ask_witness, witness};
 use crate::{Assessment, Facts, Sources};
 
 /// The problems of an assessment, with their codes.

@@ -21,6 +21,7 @@ mod power;
 mod problems;
 pub mod questions;
 mod resource_lists;
+mod witness;
 
 pub use fence::domain::{Proof, Record as FenceRecord};
 pub use fence::shell::control::{

@@ -61,15 +61,18 @@ impl From<io::Error> for Unknown {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Managers {
     run_dir: PathBuf,
-    query_timeout: Duration,
+    pub(crate) query_timeout: Duration,
 }
 
 impl Managers {
     /// The managers whose sockets are in the same directory as that of the cluster daemon.
     #[must_use]
     pub fn beside(socket: &Path) -> Self {
-        let run_dir = socket.parent().unwrap_or(Path::new("/")).to_owned();
-        Self { run_dir, query_timeout: QUERY_TIMEOUT }
+        Self::in_dir(socket.parent().unwrap_or(Path::new("/")))
+    }
+
+    pub(crate) fn in_dir(run_dir: &Path) -> Self {
+        Self { run_dir: run_dir.to_owned(), query_timeout: QUERY_TIMEOUT }
     }
 
     /// Replaces the timeout of queries, which is 5 s.
@@ -152,7 +155,11 @@ impl Managers {
         connect(socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None)?, &address)
     }
 
-    fn send<Q: Question>(&self, request: &Q, timeout: Duration) -> Result<Q::Answer, Unknown> {
+    pub(crate) fn send<Q: Question>(
+        &self,
+        request: &Q,
+        timeout: Duration,
+    ) -> Result<Q::Answer, Unknown> {
         // A blocking connect would wait without a limit if the queue is full.
         self.probe::<Q>().map_err(io::Error::from)?;
         let mut connection = Asker::<Q>::open(&self.run_dir)?;
@@ -165,7 +172,7 @@ fn refusal(reply: FenceReply) -> Unknown {
     if let FenceReply::Refused(why) = reply { Unknown::Refused(why) } else { wrong_reply() }
 }
 
-fn wrong_reply() -> Unknown {
+pub(crate) fn wrong_reply() -> Unknown {
     Unknown::Broken("it belongs to another request".to_owned())
 }
 
