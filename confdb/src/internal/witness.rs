@@ -18,6 +18,10 @@ pub const MAX_URL: usize = 255;
 /// Maximum length of the name of a record on a server, in bytes.
 pub const MAX_NAME: usize = 64;
 
+/// Key in the map of the daemon that is 1 while the configuration has a witness. Every user may
+/// read it.
+pub const MAP_KEY: &str = "runtime.config.witness";
+
 /// The protocol of a witness.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {

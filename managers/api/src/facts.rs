@@ -9,12 +9,14 @@ use client::map::{FENCE_DEVICES, SERVICES};
 use client::picture::Picture;
 use client::{Connection, Error, HistoryEvent};
 use confdb::cluster::modes::Modes;
+use confdb::internal::witness::MAP_KEY;
 use health::internal::{CodedProblem, MoreFacts, without_codes};
 use health::{
     FencedNode, Headline, ManagerView, MissingProgram, Problem, Programs, Service, Times,
 };
 use services::machine::LocalState;
 
+use crate::witness::{self, Witness};
 use crate::{FenceView, Managers, Proof, ServiceView, Unknown, problems};
 
 /// Process group of Pacemaker's controller.
@@ -37,6 +39,7 @@ pub struct Facts {
     pub files: Vec<Problem>,
     /// Names of the members that run Pacemaker.
     pub(crate) pacemaker: Vec<String>,
+    pub(crate) witness: Option<Witness>,
 }
 
 impl Facts {
@@ -52,6 +55,7 @@ impl Facts {
             services: Err(Unknown::NotRunning),
             files: Vec::new(),
             pacemaker: Vec::new(),
+            witness: None,
         }
     }
 
@@ -62,11 +66,12 @@ impl Facts {
     pub fn collect(daemon: &mut Connection, managers: &Managers) -> Result<Self, Error> {
         // The managers may take long, and the members should be the more recent information.
         // They are queried in parallel, so that several hanging ones cost one timeout.
-        let (fencing, files, mut services) = thread::scope(|scope| {
+        let (fencing, files, view, mut services) = thread::scope(|scope| {
+            let view = scope.spawn(|| witness::status(managers));
             let (fencing, files) =
                 (scope.spawn(|| managers.fencing()), scope.spawn(|| managers.files()));
             let services = managers.services();
-            (joined(fencing), joined(files), services)
+            (joined(fencing), joined(files), joined(view), services)
         });
         let picture = Picture::take(daemon)?;
         if let Ok(view) = &mut services {
@@ -85,7 +90,8 @@ impl Facts {
             (Err(_), Err(_)) => Modes::default(),
         };
         let (required, pacemaker) = (required(daemon)?, pacemaker(daemon, &picture)?);
-        Ok(Self { picture, history, required, modes, fencing, services, files, pacemaker })
+        let witness = daemon.map_has_any(MAP_KEY)?.then_some(Witness { view });
+        Ok(Self { picture, history, required, modes, fencing, services, files, pacemaker, witness })
     }
 
     /// Name of the node that has replied.
@@ -107,7 +113,7 @@ impl Facts {
             services: self.services.as_ref(),
             files: &self.files,
         };
-        Assessment::beside(&sources, &self.pacemaker, now)
+        Assessment::beside(&sources, &self.pacemaker, self.witness.as_ref(), now)
     }
 }
 
@@ -176,11 +182,16 @@ impl Assessment {
     /// Judges replies at the Unix time `now`.
     #[must_use]
     pub fn of(sources: &Sources<'_>, now: i64) -> Self {
-        Self::beside(sources, &[], now)
+        Self::beside(sources, &[], None, now)
     }
 
     /// `pacemaker` are the members that run Pacemaker.
-    pub(crate) fn beside(sources: &Sources<'_>, pacemaker: &[String], now: i64) -> Self {
+    pub(crate) fn beside(
+        sources: &Sources<'_>,
+        pacemaker: &[String],
+        witness: Option<&Witness>,
+        now: i64,
+    ) -> Self {
         let fencing = sources.fencing.ok().map(|view| view.domain.facts());
         let services = sources.services.ok().map(services_of);
         let rgmanagers: Option<Vec<u32>> =
@@ -213,6 +224,9 @@ impl Assessment {
             problems::explain_fencings(&mut coded, sources);
             coded.extend(problems::of_managers(sources, picture, &missing, now));
             coded.extend(problems::pacemaker(sources, pacemaker));
+            if let Some(witness) = witness {
+                witness.explain(&mut coded, picture);
+            }
             coded.sort_by_key(|problem| (problem.severity, problem.kind));
         }
         let (headline, times) = (health::internal::headline(&facts, &coded), Times::of(&facts));

@@ -1,5 +1,6 @@
 //! Items for the other crates of this project. They may change in any release.
 
+pub use common::internal::witness as vote;
 pub use common::replica::common_rules;
 pub use fence::internal::{FENCING_LOG, LogEntry, SERVICE_LOG, read_events};
 pub use fence::tools::HostPaths;
@@ -13,7 +14,7 @@ pub use services::machine::Job;
 pub use crate::failures::{checks_text, restarts_text};
 pub use crate::power::ignored_trust;
 pub use crate::resource_lists::{fence_device_lines, resource_lines, resource_lists};
-pub use crate::witness::{ask_witness, witness};
+pub use crate::witness::{Witness, ask_witness, witness};
 use crate::{Assessment, Facts, Sources};
 
 /// The problems of an assessment, with their codes.
@@ -22,14 +23,25 @@ pub fn problems(assessment: &Assessment) -> &[CodedProblem] {
     &assessment.coded
 }
 
-/// Like [`Assessment::of`], with the result of [`pacemaker_nodes`].
+/// Like [`Assessment::of`], with the results of [`pacemaker_nodes`] and [`witness_of`].
 #[must_use]
-pub fn assess(sources: &Sources<'_>, pacemaker: &[String], now: i64) -> Assessment {
-    Assessment::beside(sources, pacemaker, now)
+pub fn assess(
+    sources: &Sources<'_>,
+    pacemaker: &[String],
+    witness: Option<&Witness>,
+    now: i64,
+) -> Assessment {
+    Assessment::beside(sources, pacemaker, witness, now)
 }
 
 /// The names of the members that run Pacemaker.
 #[must_use]
 pub fn pacemaker_nodes(facts: &Facts) -> &[String] {
     &facts.pacemaker
+}
+
+/// The witness; `None` if the configuration has none.
+#[must_use]
+pub const fn witness_of(facts: &Facts) -> Option<&Witness> {
+    facts.witness.as_ref()
 }

@@ -36,6 +36,8 @@ codes! {
     DaemonDown, "daemon_down", DaemonDown, Critical,
         "the cluster daemon of this node does not answer";
     NotQuorate, "not_quorate", NotQuorate, Critical, "this node has no quorum";
+    WitnessRefuses, "witness_refuses", NotQuorate, Critical,
+        "this node has no quorum, because the witness does not know it to be current";
     ServiceFailed, "service_failed", ServiceFailed, Critical, "a service could not be stopped";
     ServiceDown, "service_down", ServiceDown, Critical, "a service should run, and does not";
     CheckFails, "check_fails", ServiceDown, Critical, "a service runs, and its health check fails";
@@ -84,6 +86,20 @@ codes! {
     NodeWaits, "node_waits", Waiting, Warning,
         "this node waits, for example for a network or for other nodes";
     VotesMissing, "votes_missing", Waiting, Warning, "the quorum disk or the witness does not vote";
+    WitnessUnavailable, "witness_unavailable", Waiting, Warning,
+        "the witness is slow, gone or full";
+    WitnessDenied, "witness_denied", Waiting, Warning,
+        "the witness refuses the credentials of this node";
+    WitnessForeign, "witness_foreign", Waiting, Warning,
+        "the record of the witness has another key, or is damaged";
+    WitnessRecordMissing, "witness_record_missing", Waiting, Warning,
+        "the witness has no record of this cluster";
+    WitnessNotCurrent, "witness_not_current", Waiting, Warning,
+        "the witness does not list a member as current, so that it could not take over";
+    WitnessProgramMissing, "witness_program_missing", ProgramMissing, Warning,
+        "a member does not run `cluster-witness vote`";
+    WitnessUnknown, "witness_unknown", ProgramMissing, Warning,
+        "`cluster-witness vote` does not answer on this node, or has no result yet";
     NonMember, "non_member", Waiting, Warning, "a host is in the ring without being a member";
     ServicesLoading, "services_loading", Waiting, Warning,
         "`rgmanager` has not loaded the configuration yet";

@@ -77,9 +77,16 @@ groups:
     annotations:
       summary: 'Link {{ $labels.link }} to {{ $labels.node }} does not work'
       description: 'All paths: cman_tool links'
+  - alert: ClusterWitnessDown
+    expr: clusterd_witness_up == 0
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $labels.instance }} cannot use the witness, so the next failure may stop the cluster'
+      description: 'Reason and remedy: cluster status --full'
   # Every other warning and problem of "cluster status". The label severity is that of the metric.
   - alert: ClusterProblem
-    expr: max by (job, code, severity, name) (clusterd_problem{severity!="note",code!~"daemon_down|not_quorate|service_(down|failed)|check_fails|crash_loop|fencing_(failed|pending)|node_(missing|left|fenced)|no_fence_method|fence_device_fails|link_down"})
+    expr: max by (job, code, severity, name) (clusterd_problem{severity!="note",code!~"daemon_down|not_quorate|service_(down|failed)|check_fails|crash_loop|fencing_(failed|pending)|node_(missing|left|fenced)|no_fence_method|fence_device_fails|link_down|witness_(refuses|unavailable|denied|foreign|record_missing)"})
     for: 2m
     annotations:
       summary: '{{ $labels.code }} {{ $labels.name }}'

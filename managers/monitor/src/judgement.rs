@@ -34,7 +34,7 @@ pub(crate) fn assess(state: &ClusterState, now: i64) -> Assessment {
         services: state.services().ok_or(no_services),
         files: state.file_problems(),
     };
-    api::internal::assess(&sources, state.pacemaker_nodes(), now)
+    api::internal::assess(&sources, state.pacemaker_nodes(), state.witness(), now)
 }
 
 impl Judgement {

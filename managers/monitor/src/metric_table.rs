@@ -224,6 +224,18 @@ const LATER_METRICS: &[Metric] = &[
     ),
     gauge("clusterd_service_check_failed", "service", "1 for a service whose health check fails"),
     gauge(
+        "clusterd_witness_up",
+        "",
+        "Whether the last access of this node to the witness found a valid record; absent without \
+         a witness",
+    ),
+    gauge(
+        "clusterd_witness_current",
+        "",
+        "Whether the last known record lists this node as current",
+    ),
+    gauge("clusterd_witness_vote", "", "Whether this node has the vote of the witness"),
+    gauge(
         "clusterd_problem",
         "code severity name",
         "1 for each present problem; label name is its service or node, or empty",

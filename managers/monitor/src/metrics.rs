@@ -59,6 +59,12 @@ pub fn text(state: &ClusterState, took: Duration, hooks: [(&str, u64); 3]) -> St
     });
     if let Some(picture) = picture {
         cluster(&mut values, picture);
+        if let Some(witness) = state.witness() {
+            values.flag("clusterd_witness_up", &[], witness.is_up());
+            values.flag("clusterd_witness_current", &[], witness.is_current(picture.status.me.id));
+            let votes = witness.view.as_ref().is_ok_and(|view| view.votes);
+            values.flag("clusterd_witness_vote", &[], votes);
+        }
         exporter::corosync(&mut values, picture);
         if state.has_own_managers() {
             exporter::nodes(&mut values, picture, state);

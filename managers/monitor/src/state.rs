@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use api::internal::Witness;
 use api::{Facts, Unknown};
 use client::HistoryEvent;
 use client::picture::{News, Picture};
@@ -39,6 +40,7 @@ pub struct ClusterState {
     has_other_managers: bool,
     /// Names of the members that run Pacemaker now.
     pacemaker_nodes: Vec<String>,
+    witness: Option<Witness>,
     open_problems: OpenProblems,
     fencing: Option<View>,
     /// Last state from `rgmanager`.
@@ -105,6 +107,7 @@ impl ClusterState {
     /// from their subscriptions, which miss no change.
     pub(crate) fn update_facts(&mut self, at: i64, facts: Facts, first: bool) -> Vec<Event> {
         self.pacemaker_nodes = api::internal::pacemaker_nodes(&facts).to_vec();
+        self.set_witness(api::internal::witness_of(&facts).cloned());
         self.has_other_managers |= !self.pacemaker_nodes.is_empty();
         let Facts { picture, history, required, fencing, services, files, .. } = facts;
         let runs = |why: &Unknown| *why != Unknown::NotRunning;
@@ -112,6 +115,15 @@ impl ClusterState {
             (fencing.err().filter(runs), services.err().filter(runs));
         (self.history, self.required, self.file_problems) = (history, required, files);
         self.update(at, picture, first)
+    }
+
+    /// `None` if the configuration has no witness.
+    pub(crate) const fn witness(&self) -> Option<&Witness> {
+        self.witness.as_ref()
+    }
+
+    pub(crate) fn set_witness(&mut self, witness: Option<Witness>) {
+        self.witness = witness;
     }
 
     pub(crate) fn pacemaker_nodes(&self) -> &[String] {

@@ -174,3 +174,28 @@ fn edited_files_are_counted_by_group() {
         assert!(text.contains(&format!("\nclusterd_{line}\n")), "{line} in\n{text}");
     }
 }
+
+#[test]
+fn a_witness_has_metrics_and_is_down_while_its_state_is_unknown() {
+    use api::internal::{Witness, vote};
+    let mut state = ClusterState::default();
+    let _ = state.update(1, picture(loss), true);
+    assert!(!rendered(&state).contains("clusterd_witness_"));
+    let claim = vote::Claim { term: 1, copies: [(1, 7)].into() };
+    let view = vote::View {
+        url: Some("s3://x/y".to_owned()),
+        health: vote::Health::Working,
+        votes: true,
+        identities: claim.copies.clone(),
+        recorded: [(vote::VOTE.to_owned(), claim)].into(),
+        ..vote::View::default()
+    };
+    for (view, is_known) in [(Ok(view), true), (Err(api::Unknown::NoReply), false)] {
+        state.set_witness(Some(Witness { view }));
+        let text = rendered(&state);
+        for name in ["clusterd_witness_up", "clusterd_witness_current", "clusterd_witness_vote"] {
+            assert_eq!(value(&text, name) > 0.5, is_known, "{name}");
+        }
+        assert_eq!(text.contains("code=\"witness_unknown\""), !is_known);
+    }
+}
