@@ -273,7 +273,8 @@ impl Session<'_, '_, '_> {
         let nodes = if named.is_empty() { all.clone() } else { named.to_vec() };
         let remote = self.remote(&all).with_addresses(&conf.cluster.nodes);
         if only_here {
-            let report = inspect::inspect(&collect::request(&conf), &Environment::from_env());
+            let request = ReportRequest { probe_witness: true, ..collect::request(&conf) };
+            let report = inspect::inspect(&request, &Environment::from_env());
             let here = Host { report, ..here };
             return Ok(self.report(nodes.len(), |show| check::here(&remote, here, &conf, show))?);
         }

@@ -157,7 +157,8 @@ impl Context {
     /// Adds the condition of the cluster to a timeout message, such as missing quorum. The daemon
     /// reports its status even while a request is delayed.
     fn with_condition(&self, text: &str) -> String {
-        let condition = self.connect().ok().and_then(|mut daemon| condition::query(&mut daemon));
+        let condition =
+            self.connect().ok().and_then(|mut daemon| condition::query(&mut daemon, &self.socket));
         condition.map_or(text.to_owned(), |condition| format!("{text}: {}", condition.sentence()))
     }
 

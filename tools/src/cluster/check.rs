@@ -94,7 +94,7 @@ pub(super) fn all(
 /// Collects the reports. If this host has missed the version that names the next key of the
 /// cluster, a second round asks for that key.
 fn reports(remote: &Remote, nodes: &[String], conf: &Configuration) -> (Vec<Host>, Vec<Unreached>) {
-    let request = request(conf);
+    let request = ReportRequest { probe_witness: true, ..request(conf) };
     let (hosts, unreached) = collect::replies(remote, nodes, &request);
     let next_key = diagnosis::files::next_key_of_cluster(&hosts);
     if next_key.is_none() || next_key == request.next_key {

@@ -190,7 +190,7 @@ pub(super) fn request(conf: &Configuration) -> ReportRequest {
     let names = conf.cluster.nodes.iter().map(|node| node.host().to_owned()).collect();
     let next_key = conf.cluster.ring.next_key.clone();
     let engine = conf.tree.original().is_some();
-    ReportRequest { names, engine, keeps_engine: true, next_key, stored_keys: false }
+    ReportRequest { names, engine, keeps_engine: true, next_key, ..ReportRequest::default() }
 }
 
 /// Prepares reports of a cluster with a `corosync.conf`. Its node names need not resolve: the

@@ -11,6 +11,7 @@ pub(super) mod members;
 pub(super) mod names;
 pub(super) mod network;
 pub(super) mod safety;
+pub(super) mod witness;
 
 use std::collections::BTreeMap;
 

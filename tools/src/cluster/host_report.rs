@@ -27,6 +27,8 @@ pub(super) struct ReportRequest {
     pub(super) next_key: Option<String>,
     /// Whether to report the keys of earlier versions, too.
     pub(super) stored_keys: bool,
+    /// Whether to access the witness again, instead of reporting the last result.
+    pub(super) probe_witness: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -77,6 +79,8 @@ pub(super) struct HostReport {
     pub(super) complaints: Vec<String>,
     /// State of `corosync-qdevice`.
     pub(super) device: QdeviceState,
+    /// `None` unless the daemon runs with a witness of `cluster-witness`.
+    pub(super) witness: Option<WitnessReport>,
     /// Whether `fenced` runs.
     pub(super) fenced: bool,
     /// `None` in reports of older releases.
@@ -211,6 +215,29 @@ pub(super) struct PeerPath {
     pub(super) unheard: bool,
     /// Path MTU in bytes; 0 if unknown.
     pub(super) fits: u32,
+}
+
+/// The witness as one host sees it.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct WitnessReport {
+    /// Whether `cluster-witness` is not installed.
+    pub(super) is_absent: bool,
+    /// Whether it runs, but would not start at boot.
+    pub(super) is_disabled: bool,
+    /// Path of the credentials, if users other than the owner have access.
+    pub(super) exposed_credentials: Option<String>,
+    pub(super) problems: Vec<WitnessProblem>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct WitnessProblem {
+    pub(super) is_critical: bool,
+    /// The affected members; empty for the reporting host.
+    pub(super) nodes: Vec<String>,
+    pub(super) what: String,
+    pub(super) remedy: String,
 }
 
 /// State of `corosync-qdevice`, the client of the witness.

@@ -69,6 +69,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         complaints,
         daemon,
         device: device(),
+        witness: super::diagnosis::witness::report(environment, request.probe_witness),
         fenced: managers.is_running::<FenceRequest>(),
         fenced_installed: Some(is_installed("fenced")),
         rgmanager: engine::will_run("rgmanager.service") || managers.is_running::<ServiceRequest>(),
@@ -89,7 +90,11 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
 }
 
 pub(super) fn is_disabled_at_boot() -> bool {
-    let state = || run("systemctl", &["is-enabled", "cman.target"]);
+    is_disabled("cman.target")
+}
+
+pub(super) fn is_disabled(unit: &str) -> bool {
+    let state = || run("systemctl", &["is-enabled", unit]);
     Path::new("/run/systemd/system").is_dir() && state().is_some_and(|it| it.1.trim() == "disabled")
 }
 

@@ -36,20 +36,23 @@ const OF_PACEMAKER: &str = "those of Pacemaker are not checked here: crm_mon -1"
 
 /// The parts of the screen that the problems do not decide.
 #[derive(Clone, Copy, Default)]
-struct Screen {
+struct Screen<'a> {
     /// Whether long lists are complete.
     full: bool,
     has_pacemaker: bool,
+    /// The line about the witness.
+    witness: Option<&'a str>,
 }
 
 /// Prints the state. The exit status is 1 if something is wrong.
 pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8> {
     let socket = Environment::from_env().socket();
     let view = Connection::open(&socket, NAME)
-        .and_then(|mut daemon| Overview::query(&mut daemon, &socket));
-    let (view, mut problems, has_pacemaker) = match view.or_else(|why| corosync().ok_or(why)) {
-        Ok(Overview { view, problems, has_pacemaker }) => (Some(view), problems, has_pacemaker),
-        Err(why) => (None, without_daemon(&why), false),
+        .and_then(|mut daemon| Overview::query(&mut daemon, &socket))
+        .or_else(|why| corosync().ok_or(why));
+    let (view, mut problems, has_pacemaker, witness) = match view {
+        Ok(it) => (Some(it.view), it.problems, it.has_pacemaker, it.witness),
+        Err(why) => (None, without_daemon(&why), false, None),
     };
     problems.splice(..0, adopt::unfinished_here());
     problems.extend(super::diagnosis::files::unused_here(&socket));
@@ -59,7 +62,7 @@ pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8>
         let (zone, now) = (TimeZone::system(), Timestamp::now().as_second());
         // Corosync does not list Pacemaker, and it may not have joined yet.
         let has_pacemaker = has_pacemaker || engine::will_run(engine::PACEMAKER);
-        let screen = Screen { full, has_pacemaker };
+        let screen = Screen { full, has_pacemaker, witness: witness.as_deref() };
         out.write_all(text(view.as_ref(), &problems, screen, &zone, now).as_bytes())?;
         if !uses_corosync_conf(&loader::Environment::from_env()) && is_disabled_at_boot() {
             writeln!(
@@ -112,7 +115,7 @@ fn object(view: Option<&ClusterView>, problems: &[CodedProblem]) -> Value {
 fn text(
     view: Option<&ClusterView>,
     problems: &[CodedProblem],
-    screen: Screen,
+    screen: Screen<'_>,
     zone: &TimeZone,
     now: i64,
 ) -> String {
@@ -154,6 +157,7 @@ fn text(
         lines.extend(section("Services", rows));
         lines.extend(section("Nodes", nodes(view, problems, &times, now, screen.full)));
         lines.extend(section("Votes", vec![votes(view)]));
+        lines.extend(section("Witness", Vec::from_iter(screen.witness.map(str::to_owned))));
         lines.extend(section("Links", vec![links(view)]));
         lines.extend(section("Fencing", fencing(view, screen, zone)));
     }
@@ -288,7 +292,7 @@ fn links(view: &ClusterView) -> String {
     }
 }
 
-fn fencing(view: &ClusterView, screen: Screen, zone: &TimeZone) -> Vec<String> {
+fn fencing(view: &ClusterView, screen: Screen<'_>, zone: &TimeZone) -> Vec<String> {
     let managers = &view.managers;
     let mut rows = Vec::new();
     match &managers.fencing {

@@ -27,6 +27,8 @@ pub(crate) struct Overview {
     pub(crate) problems: Vec<CodedProblem>,
     /// Whether a member is known to run Pacemaker.
     pub(crate) has_pacemaker: bool,
+    /// The state of the witness in one line, if the cluster has one.
+    pub(crate) witness: Option<String>,
 }
 
 impl Overview {
@@ -37,15 +39,16 @@ impl Overview {
         let managers = Managers::of(&facts, &assessment, managers::warnings(daemon));
         let problems = api::internal::problems(&assessment).to_vec();
         let has_pacemaker = !api::internal::pacemaker_nodes(&facts).is_empty();
+        let witness = api::internal::witness_of(&facts).map(|it| it.summary(&facts.picture));
         let view = ClusterView { picture: facts.picture, history: facts.history, managers };
-        Ok(Self { view, problems, has_pacemaker })
+        Ok(Self { view, problems, has_pacemaker, witness })
     }
 
     /// See [`ClusterView::corosync`].
     pub(crate) fn corosync() -> Option<Self> {
         let view = ClusterView::corosync()?;
         let problems = health::internal::problems(&view.facts(), &MoreFacts::default());
-        Some(Self { view, problems, has_pacemaker: false })
+        Some(Self { view, problems, has_pacemaker: false, witness: None })
     }
 }
 

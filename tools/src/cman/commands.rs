@@ -71,7 +71,9 @@ pub(super) static COMMANDS: [Command; 15] = [
             "show this node and the cluster; with --ring, the counters,\n\
              timers and limits of the ring",
         )],
-        run: |call| status::run(call.options, &mut call.context.connect()?, call.out),
+        run: |call| {
+            status::run(call.options, &call.context.socket, &mut call.context.connect()?, call.out)
+        },
     },
     Command {
         name: "nodes",
@@ -166,7 +168,9 @@ pub(super) static COMMANDS: [Command; 15] = [
             "show which nodes may fail without loss of quorum, or the quorum\n\
              after each of these steps",
         )],
-        run: |call| what_if::run(call.options, &mut call.context.connect()?, call.out),
+        run: |call| {
+            what_if::run(call.options, &call.context.socket, &mut call.context.connect()?, call.out)
+        },
     },
 ];
 

@@ -19,6 +19,7 @@ mod ring;
 
 use std::fmt::Write as _;
 use std::io::{IsTerminal, Write};
+use std::path::Path;
 
 use client::{Connection, NodeState, Origin, Status};
 use health::access;
@@ -37,6 +38,7 @@ const PORT: u8 = 0;
 
 pub(super) fn run(
     options: &Options,
+    socket: &Path,
     daemon: &mut Connection,
     out: &mut dyn Write,
 ) -> Result<(), Failure> {
@@ -46,6 +48,7 @@ pub(super) fn run(
     }
     let nodes = daemon.nodes()?;
     let condition = Condition::of(&status, &nodes);
+    let condition = condition.map(|it| condition::with_witness(it, daemon, socket));
     let non_members = access::non_members(&status, &nodes);
     let warning = access::has_no_key(&status).then(access::no_key_warning);
     let fencing = managers::warnings(daemon);

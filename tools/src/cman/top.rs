@@ -65,9 +65,10 @@ pub(crate) fn object(view: &ClusterView, problems: &[CodedProblem]) -> Value {
             "unheard": path.unheard, "largest_packet": path.fits,
         })
     };
+    let state = picture.condition().map(|it| condition::with_refusal(it, problems));
     json!({
         "status": status::object(&picture.status),
-        "condition": picture.condition().as_ref().map(condition::object),
+        "condition": state.as_ref().map(condition::object),
         "nodes": picture.nodes.iter().map(nodes::object).collect::<Vec<_>>(),
         "ways": picture.status.ways.iter().map(path).collect::<Vec<_>>(),
         "fencing": managers.warnings,

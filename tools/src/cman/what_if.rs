@@ -13,11 +13,18 @@
 //!
 //! Nodes are given by name or id. No time passes between two steps, so timeouts such as that of
 //! last man standing do not expire. `--json` prints `now`, `may_fail` and `each` for the current
-//! state, and `steps`: `step`, and the quorum after it.
+//! state, and `steps`: `step`, and the quorum after it. Problems of the witness follow the table,
+//! or are in `witness_problems`.
+
+mod witness;
 
 use std::fmt::Write as _;
 use std::io::Write;
+use std::path::Path;
 
+use api::Managers;
+use api::internal::Witness;
+use client::picture::Picture;
 use client::{Connection, Node, Step, Trial, Verdict};
 use serde_json::{Value, json};
 
@@ -27,19 +34,34 @@ use super::print_json;
 
 pub(super) fn run(
     options: &Options,
+    socket: &Path,
     daemon: &mut Connection,
     out: &mut dyn Write,
 ) -> Result<(), Failure> {
     let nodes = daemon.nodes()?;
     let steps = steps(&options.steps, &nodes)?;
-    let trial = daemon.what_if(&steps)?;
+    let mut trial = daemon.what_if(&steps)?;
+    let mut problems = Vec::new();
+    if let Some(state) = Witness::query(daemon, &Managers::beside(socket))? {
+        let picture = Picture::take(daemon)?;
+        let members: Vec<u32> = trial.each.iter().map(|(id, _)| *id).collect();
+        witness::correct(&mut trial, &steps, &members, &state.unable_members(&picture));
+        problems = state.problems(&picture);
+    }
     if options.json {
-        print_json(out, &object(&trial, &steps, &nodes))?;
-    } else if steps.is_empty() {
+        let mut object = object(&trial, &steps, &nodes);
+        if !problems.is_empty() {
+            object["witness_problems"] = json!(problems);
+        }
+        print_json(out, &object)?;
+        return Ok(());
+    }
+    if steps.is_empty() {
         out.write_all(failure_table(&trial, &nodes).as_bytes())?;
     } else {
         out.write_all(step_table(&trial, &steps, &nodes).as_bytes())?;
     }
+    problems.iter().try_for_each(|it| writeln!(out, "Witness: {}: {}", it.what, it.why))?;
     Ok(())
 }
 

@@ -61,6 +61,11 @@ fn remedies_for_quorum_devices_the_root_in_memory_and_log_lines_work() {
 }
 
 #[test]
+fn remedies_for_the_witness_work() {
+    play("witness.txt", 3);
+}
+
+#[test]
 fn remedies_for_clusters_with_a_corosync_conf_work() {
     play("corosync.txt", 3);
 }

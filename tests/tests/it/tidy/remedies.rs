@@ -12,8 +12,9 @@ use self::tables::{NO_REMEDIES, NOT_TESTED, TESTED};
 use super::{nothing, root, sources, walk};
 
 /// Source files with remedies.
-const FILES: [&str; 7] = [
+const FILES: [&str; 8] = [
     "daemon/src/",
+    "managers/api/src/witness/",
     "managers/health/src/",
     "managers/memroot/src/prepare.rs",
     "managers/memroot/src/report.rs",

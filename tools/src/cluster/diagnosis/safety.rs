@@ -56,6 +56,9 @@ pub(in crate::cluster) fn quorum_device(
     cluster: &Cluster,
     causes: &[Finding],
 ) -> Vec<Finding> {
+    if hosts.iter().any(|host| host.report.witness.is_some()) {
+        return super::witness::findings(hosts);
+    }
     let witness = cluster.voting.device_votes;
     let disk = cluster.quorum_disk.as_ref().map(|disk| disk.votes);
     let Some(votes) = witness.or(disk).filter(|votes| *votes > 0) else { return Vec::new() };

@@ -27,7 +27,8 @@ const MAX_NODE: usize = 8 << 20;
 const TIMEOUT: &str = "20";
 
 /// Files whose passwords are removed from all texts. They may have been used in the past.
-const SECRET_FILES: [&str; 6] = [
+const SECRET_FILES: [&str; 7] = [
+    "/etc/cluster/witness.credentials",
     "/etc/default/cman",
     "/etc/sysconfig/cman",
     "/etc/default/cluster-monitor",
@@ -51,15 +52,15 @@ const COMMANDS: [(&str, &str); 9] = [
         "system.txt",
         "uname -a; uptime; date; ip address; ip route; df -h /etc/cluster /var/log /var/lib; \
          systemctl --no-pager status clusterd fenced rgmanager cluster-monitor cluster-actions \
-         cluster-alerts corosync corosync-qdevice pacemaker; \
+         cluster-alerts cluster-witness corosync corosync-qdevice pacemaker; \
          dpkg-query -W 'clusterd' 'fenced' 'rgmanager' 'cluster-monitor' 'libcluster1' \
-         'corosync*' 'pacemaker*' 'fence-agents*' 'resource-agents*'",
+         'cluster-witness' 'corosync*' 'pacemaker*' 'fence-agents*' 'resource-agents*'",
     ),
     (
         "journal.txt",
         "journalctl -q --no-pager -o short-iso --since=@FROM --until=@TO -u clusterd -u fenced \
          -u rgmanager -u cluster-monitor -u cluster-actions -u cluster-alerts -u corosync \
-         -u corosync-qdevice -u pacemaker",
+         -u cluster-witness -u corosync-qdevice -u pacemaker",
     ),
     ("kernel.txt", "journalctl -q --no-pager -o short-iso --since=@FROM --until=@TO -k -p warning"),
 ];
@@ -154,6 +155,12 @@ pub(in crate::cluster) fn gather(
     for (name, line) in COMMANDS {
         let (from, to) = (range.from.to_string(), range.to.to_string());
         files.add(name, &output(&line.replace("FROM", &from).replace("TO", &to)), &secrets);
+    }
+    let run_dir = environment.socket.parent().unwrap_or(Path::new("/"));
+    match api::internal::witness(run_dir) {
+        Ok(view) => files.add("witness.txt", &format!("{view:#?}\n"), &secrets),
+        Err(api::Unknown::NotRunning) => {}
+        Err(why) => files.add("witness.txt", &format!("cluster-witness {why}\n"), &secrets),
     }
     for path in files_in(&log_dir(), |name| name.contains(".log")) {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();

@@ -192,3 +192,10 @@ fn without_a_daemon_the_problem_is_shown() {
                     To do: cluster start, or find the cause with: cluster check --here\n";
     assert_eq!(text, expected);
 }
+
+#[test]
+fn the_witness_has_one_line() {
+    let screen = Screen { witness: Some("s3://x/y votes"), ..Screen::default() };
+    let shown = text(Some(&cluster(2, false)), &[], screen, &TimeZone::UTC, NOW);
+    assert!(shown.contains("\nWitness   s3://x/y votes\nLinks "), "{shown}");
+}

@@ -1,15 +1,50 @@
 //! Condition of the cluster as text and JSON: missing quorum, missing nodes, and what the cluster
 //! waits for. The texts come from [`client::picture`], so that all tools print the same ones.
 
+use std::path::Path;
+
+use api::Managers;
+use api::internal::Witness;
 use client::Connection;
 pub(in crate::cman) use client::picture::Condition;
 use client::picture::Picture;
+use health::internal::{Code, CodedProblem};
 use serde_json::{Value, json};
 
 /// The condition, to explain a timeout. `None` if the cluster is healthy or the daemon does not
 /// reply.
-pub(in crate::cman) fn query(daemon: &mut Connection) -> Option<Condition> {
-    Picture::take(daemon).ok()?.condition()
+pub(in crate::cman) fn query(daemon: &mut Connection, socket: &Path) -> Option<Condition> {
+    let condition = Picture::take(daemon).ok()?.condition()?;
+    Some(with_witness(condition, daemon, socket))
+}
+
+/// Queries the witness of a node without quorum, and applies [`with_refusal`].
+pub(super) fn with_witness(
+    condition: Condition,
+    daemon: &mut Connection,
+    socket: &Path,
+) -> Condition {
+    let mut problems = || {
+        let witness = Witness::query(daemon, &Managers::beside(socket)).ok()??;
+        Some(witness.problems(&Picture::take(daemon).ok()?))
+    };
+    let problems = if condition.quorate { None } else { problems() };
+    with_refusal(condition, &problems.unwrap_or_default())
+}
+
+/// Replaces the advice to lower the expected votes if the witness refuses this node. That command
+/// would start it with old data.
+pub(in crate::cman) fn with_refusal(
+    mut condition: Condition,
+    problems: &[CodedProblem],
+) -> Condition {
+    if let Some(refusal) = problems.iter().find(|it| it.code == Code::WitnessRefuses) {
+        condition.remedy = None;
+        condition
+            .waits
+            .push(format!("the vote of the witness: {}; {}", refusal.why, refusal.remedy));
+    }
+    condition
 }
 
 pub(in crate::cman) fn object(condition: &Condition) -> Value {
