@@ -9,6 +9,7 @@ mod corosync;
 use std::time::Duration;
 
 use client::map::{FENCE_DEVICES, SERVICES};
+use confdb::internal::witness;
 use confdb::load::corosync::Details;
 use confdb::{Cluster, Handle, Tree, Value};
 
@@ -90,10 +91,14 @@ pub(super) fn keys(
     settings: &Settings,
     users: &Users,
 ) -> Vec<(String, Value)> {
+    let witness = witness::of(tree).map(|_| (witness::MAP_KEY.to_owned(), Value::U32(1)));
     if let Some(written) = tree.original() {
-        return corosync::keys(written, Details::of(tree, cluster), cluster, settings, users);
+        let mut keys =
+            corosync::keys(written, Details::of(tree, cluster), cluster, settings, users);
+        keys.extend(witness);
+        return keys;
     }
-    let mut keys = Keys::default();
+    let mut keys = Keys(Vec::from_iter(witness));
     keys.logging();
     keys.as_written(tree);
     keys.users(users);

@@ -131,3 +131,10 @@ fn the_configured_device_timeout_takes_precedence_over_quorum_dev_poll() {
     assert_eq!(keys.get("quorum.device.timeout"), Some(&Value::U32(3000)));
     assert!(keys.contains_key("quorum.device.votes"), "default value");
 }
+
+#[test]
+fn every_user_can_see_that_there_is_a_witness() {
+    let key = witness::MAP_KEY;
+    assert_eq!(with("<witness url=\"s3://bucket/path\"/>").get(key), Some(&Value::U32(1)));
+    assert_eq!(with("").get(key), None);
+}
