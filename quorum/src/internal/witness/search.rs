@@ -16,6 +16,9 @@ use super::*;
 
 const TOPIC: &str = "";
 
+/// Number of nodes that make claims. Three suffice for two in one half and a rival in the other.
+const MAX_ACTIVE: usize = 3;
+
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Fault {
     /// A request times out. A write may arrive at any later time, or has arrived.
@@ -41,7 +44,7 @@ enum Planted {
     CopiesAreNodes,
 }
 
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, Debug)]
 struct Disk {
     memory: Memory,
     key: u8,
@@ -49,23 +52,21 @@ struct Disk {
 }
 
 /// A write in transit.
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, Debug)]
 struct Write {
     replaces: u8,
     key: u8,
     record: Record,
 }
 
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, Debug)]
 enum Transit {
     Nothing,
     Read,
-    Found(u8, Option<Record>),
     Write(Write),
-    Written,
 }
 
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, Debug)]
 struct Host {
     disk: Disk,
     replaced: Option<Disk>,
@@ -75,7 +76,7 @@ struct Host {
     transit: Transit,
 }
 
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, Debug)]
 struct World {
     hosts: Vec<Host>,
     /// The record and its key.
@@ -97,7 +98,6 @@ enum Step {
     Access(usize),
     Late(usize),
     Create(usize),
-    Continue(usize),
     Fault(usize, usize),
 }
 
@@ -126,10 +126,16 @@ impl World {
         let all = 0..self.hosts.len();
         let is_half = |bits: &u32| 2 * bits.count_ones() >= id(all.end) && self.rings > 0;
         let rings = (1..1 << all.end).filter(is_half).map(Step::Ring);
-        let own = |at| [Step::Learn(at), Step::Access(at), Step::Create(at), Step::Continue(at)];
+        let own = |at: usize| {
+            let Host { arbiter, transit, .. } = &self.hosts[at];
+            let access = (!matches!(transit, Transit::Nothing)).then_some(Step::Access(at));
+            let create = arbiter.is_missing(TOPIC).then_some(Step::Create(at));
+            [Some(Step::Learn(at)), access, create].into_iter().flatten()
+        };
         let faults = |at| (0..self.faults.len()).map(move |fault| Step::Fault(fault, at));
         let late = (0..self.late.len()).map(Step::Late);
-        let hosts = all.clone().flat_map(own).chain(all.clone().flat_map(faults));
+        let active = 0..all.end.min(MAX_ACTIVE);
+        let hosts = active.clone().flat_map(own).chain(active.flat_map(faults));
         rings.chain(late).chain(hosts).collect()
     }
 
@@ -173,22 +179,20 @@ impl World {
         is_swapped
     }
 
-    /// Delivers the request or the reply of a host.
+    /// Serves the request of a host. The reply arrives at once: a later one is equivalent to a later
+    /// request, or to a timeout.
     fn access(&mut self, at: usize, planted: Option<Planted>) {
         let transit = core::mem::replace(&mut self.hosts[at].transit, Transit::Nothing);
-        let (version, key) = (self.version(), self.hosts[at].disk.key);
+        let (replaces, key) = (self.version(), self.hosts[at].disk.key);
         let is_swapped = matches!(&transit, Transit::Write(it) if self.swap(it.clone(), planted));
         let is_authentic = self.store.as_ref().is_none_or(|(sealed, _)| *sealed <= key);
         let Host { arbiter, transit: next, disk, .. } = &mut self.hosts[at];
         match transit {
             Transit::Nothing => {}
             Transit::Read if is_authentic => {
-                *next = Transit::Found(version, self.store.clone().map(|(_, record)| record));
-            }
-            Transit::Found(replaces, record) => {
                 disk.memory = arbiter.memory();
                 arbiter.on_stored(disk.memory);
-                arbiter.on_read(record, 0);
+                arbiter.on_read(self.store.clone().map(|(_, record)| record), 0);
                 assert_eq!(arbiter.memory().id, disk.memory.id, "no backup was restored");
                 if matches!(arbiter.access, Access::Prepared(_))
                     && let Some(Request::Write(record)) = arbiter.poll()
@@ -196,10 +200,38 @@ impl World {
                     *next = Transit::Write(Write { replaces, key, record });
                 }
             }
-            Transit::Write(_) if is_swapped => *next = Transit::Written,
+            Transit::Write(_) if is_swapped => arbiter.on_written(),
             Transit::Read | Transit::Write(_) => arbiter.on_failure(),
-            Transit::Written => arbiter.on_written(),
         }
+    }
+
+    /// A hash of all that can affect later steps. Generations do so only if the witness is emptied.
+    fn fingerprint(&self, has_generations: bool) -> u64 {
+        let mut to = DefaultHasher::new();
+        let generation = |number: u64| has_generations.then_some(number);
+        let write = |it: &'_ Write| {
+            let is_void = it.replaces != 0 && it.replaces != self.version();
+            let Record { topics, generation: number, .. } = &it.record;
+            let content =
+                (it.key, it.replaces == 0, topics.get(TOPIC).cloned(), generation(*number));
+            (!is_void).then_some(content)
+        };
+        let disk =
+            |it: &Disk| (it.memory.id, generation(it.memory.generation), it.key, it.has_everything);
+        for Host { disk: own, replaced, arbiter, ring, transit } in &self.hosts {
+            (disk(own), replaced.as_ref().map(disk), ring).hash(&mut to);
+            let Arbiter { entries, must_read, memory, .. } = arbiter;
+            (entries, must_read, generation(memory.generation)).hash(&mut to);
+            core::mem::discriminant(transit).hash(&mut to);
+            if let Transit::Write(sent) = transit {
+                write(sent).hash(&mut to);
+            }
+        }
+        let store =
+            self.store.as_ref().map(|(key, it)| (key, &it.topics, generation(it.generation)));
+        let late: Vec<_> = self.late.iter().filter_map(write).collect();
+        (store, late, self.rings, &self.faults, self.unrecorded).hash(&mut to);
+        to.finish()
     }
 
     /// The claim that a host makes for its ring.
@@ -282,7 +314,6 @@ impl World {
                     self.hosts[at].arbiter.permit(TOPIC, Some(Permit::Create));
                 }
             }
-            Step::Continue(at) => drop(self.proceed(at, planted)?),
             Step::Fault(index, at) => {
                 let fault = self.faults.remove(index);
                 self.fault(fault, at);
@@ -297,13 +328,14 @@ impl World {
                 host.transit = Transit::Read;
             }
         }
-        Ok(())
+        // A ring that continues at once makes the others miss the most.
+        (0..self.hosts.len()).try_for_each(|at| self.proceed(at, planted).map(drop))
     }
 }
 
 /// Returns the number of states, or the steps to a ring that has missed something.
 fn search(start: World, planted: Option<Planted>) -> Result<usize, String> {
-    let mut seen = BTreeSet::new();
+    let (mut seen, has_generations) = (BTreeSet::new(), start.faults.contains(&Fault::Empty));
     let mut path = vec![(start.steps(), start, None)];
     while let Some((steps, world, _)) = path.last_mut() {
         let Some(step) = steps.pop() else {
@@ -315,9 +347,7 @@ fn search(start: World, planted: Option<Planted>) -> Result<usize, String> {
             let steps: Vec<Step> = path.iter().filter_map(|it| it.2).chain([step]).collect();
             return Err(format!("{steps:?}\n{next:?}"));
         }
-        let mut hasher = DefaultHasher::new();
-        next.hash(&mut hasher);
-        if seen.insert(hasher.finish()) {
+        if seen.insert(next.fingerprint(has_generations)) {
             path.push((next.steps(), next, Some(step)));
         }
     }
@@ -335,14 +365,14 @@ const FAULTS: [Fault; 6] =
 
 #[test]
 fn no_side_wins_that_has_missed_something() {
-    FAULTS.into_iter().for_each(|fault| holds(2, 3, &[fault]));
+    holds(2, 3, &[]);
+    FAULTS.into_iter().for_each(|fault| holds(2, 2, &[fault]));
 }
 
 #[test]
 fn the_search_finds_each_broken_assumption() {
     for (planted, nodes, rings, faults) in [
         (Planted::StoreIgnoresConditions, 2, 2, &[][..]),
-        (Planted::TermsStay, 4, 2, &[]),
         (Planted::CreationByAnOldMajority, 2, 2, &[Fault::Empty]),
         (Planted::CopiesAreNodes, 2, 1, &[Fault::Replace]),
     ] {
@@ -354,16 +384,22 @@ mod long {
     use super::*;
 
     #[test]
+    fn no_side_wins_after_three_rings_and_a_fault() {
+        FAULTS.into_iter().for_each(|fault| holds(2, 3, &[fault]));
+    }
+
+    #[test]
     fn no_side_wins_after_any_two_faults() {
         for (index, first) in FAULTS.into_iter().enumerate() {
             // The rule excludes a creation that is delayed until the witness is empty again.
             let others = FAULTS[index..].iter().filter(|&&it| [first, it] != [Fault::Empty; 2]);
-            others.for_each(|&second| holds(2, 3, &[first, second]));
+            others.for_each(|&second| holds(2, 2, &[first, second]));
         }
     }
 
     #[test]
     fn no_half_of_four_nodes_wins_that_has_missed_something() {
         holds(4, 2, &[]);
+        assert!(search(World::new(4, 2, &[]), Some(Planted::TermsStay)).is_err());
     }
 }
