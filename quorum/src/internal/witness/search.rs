@@ -305,11 +305,14 @@ impl World {
             }
             Step::Create(at) => {
                 let Host { arbiter, ring, disk, .. } = &self.hosts[at];
-                let is_confirmed = arbiter.standing(TOPIC, ring).is_some()
-                    && (self.whole_ring(at).is_some()
-                        || planted == Some(Planted::CreationByAnOldMajority));
+                // A majority that lacks something is a loss that no witness has caused.
+                let is_confirmed = match self.whole_ring(at) {
+                    Some(_) => disk.has_everything,
+                    None => planted == Some(Planted::CreationByAnOldMajority),
+                };
                 let is_new = arbiter.entries.values().all(|it| it.permit.is_none());
-                let may = self.is_majority(ring) && is_confirmed && disk.has_everything;
+                let is_claimed = arbiter.standing(TOPIC, ring).is_some();
+                let may = self.is_majority(ring) && is_claimed && is_confirmed;
                 if arbiter.is_missing(TOPIC) && may && is_new {
                     self.hosts[at].arbiter.permit(TOPIC, Some(Permit::Create));
                 }
