@@ -10,7 +10,6 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::hash::{Hash, Hasher};
-use std::hash::DefaultHasher;
 
 use super::*;
 
@@ -207,7 +206,8 @@ impl World {
 
     /// A hash of all that can affect later steps. Generations do so only if the witness is emptied.
     fn fingerprint(&self, has_generations: bool) -> u64 {
-        let mut to = DefaultHasher::new();
+        #[expect(deprecated, reason = "its successor needs the standard library")]
+        let mut to = core::hash::SipHasher::new();
         let generation = |number: u64| has_generations.then_some(number);
         let write = |it: &'_ Write| {
             let is_void = it.replaces != 0 && it.replaces != self.version();
@@ -245,7 +245,7 @@ impl World {
         claim
     }
 
-    /// Lets the ring of a host continue. Returns its members if it can, and an error if it must not.
+    /// Lets the ring of a host continue. Returns its members, or an error if it must not.
     fn proceed(&mut self, at: usize, planted: Option<Planted>) -> Result<Option<Vec<usize>>, ()> {
         let Some(members) = self.whole_ring(at) else { return Ok(None) };
         let Host { arbiter, ring, disk, .. } = &self.hosts[at];
@@ -360,7 +360,7 @@ fn search(start: World, planted: Option<Planted>) -> Result<usize, String> {
 fn holds(nodes: usize, rings: u8, faults: &[Fault]) {
     let states = search(World::new(nodes, rings, faults), None);
     let states = states.unwrap_or_else(|steps| panic!("{faults:?}: {steps}"));
-    std::println!("{nodes} nodes, {rings} rings, {faults:?}: {states} states");
+    assert!(states > 1_000, "{faults:?}: the search ended after {states} states");
 }
 
 const FAULTS: [Fault; 6] =
