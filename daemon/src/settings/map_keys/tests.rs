@@ -135,6 +135,9 @@ fn the_configured_device_timeout_takes_precedence_over_quorum_dev_poll() {
 #[test]
 fn every_user_can_see_that_there_is_a_witness() {
     let key = witness::MAP_KEY;
-    assert_eq!(with("<witness url=\"s3://bucket/path\"/>").get(key), Some(&Value::U32(1)));
+    let text = "<cluster name=\"iscsicluster\" config_version=\"5\"><clusternodes><clusternode \
+                name=\"iscsi1\" nodeid=\"1\"/><clusternode name=\"iscsi2\" nodeid=\"2\"/>\
+                </clusternodes><witness url=\"s3://bucket/path\"/></cluster>";
+    assert_eq!(keys(text).get(key), Some(&Value::U32(1)));
     assert_eq!(with("").get(key), None);
 }

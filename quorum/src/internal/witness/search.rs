@@ -178,8 +178,8 @@ impl World {
         is_swapped
     }
 
-    /// Serves the request of a host. The reply arrives at once: a later one is equivalent to a later
-    /// request, or to a timeout.
+    /// Serves the request of a host. The reply arrives at once: a later one is equivalent to a
+    /// later request, or to a timeout.
     fn access(&mut self, at: usize, planted: Option<Planted>) {
         let transit = core::mem::replace(&mut self.hosts[at].transit, Transit::Nothing);
         let (replaces, key) = (self.version(), self.hosts[at].disk.key);
