@@ -1,3 +1,5 @@
-//! `cluster-witness`: the vote of a witness on a node, and a small server that is a witness.
+//! Entry point of `cluster-witness`.
 
-fn main() {}
+fn main() -> std::process::ExitCode {
+    witness_program::internal::main()
+}

@@ -1,0 +1,45 @@
+//! The log lines about the vote.
+
+use tracing::{info, warn};
+
+use super::policy::{Refusal, Vote};
+use super::settings::Settings;
+
+const ACCEPT: &str = "run here: cluster witness accept-loss";
+
+pub(super) fn log(vote: &Vote, settings: &Settings) {
+    let names = |nodes: &[u32], word: &str| {
+        let name = |id| settings.nodes.get(id).map_or(format!("node {id}"), |it| it.0.clone());
+        nodes.iter().map(name).collect::<Vec<_>>().join(word)
+    };
+    match vote {
+        Vote::Yes(copies) => {
+            let current = names(&Vec::from_iter(copies.keys().copied()), ", ");
+            info!("this node has the vote of the witness; current nodes: {current}");
+        }
+        Vote::Undecided => {}
+        Vote::No(Refusal::TooFew) => {
+            info!("not asking the witness: the members would have no quorum even with its vote");
+        }
+        Vote::No(Refusal::Failing) => {
+            warn!("the vote of the witness is withdrawn until it works: the nodes have a quorum");
+        }
+        Vote::No(Refusal::Creating) => info!("the witness has no record: creating it"),
+        Vote::No(Refusal::Missing) => warn!(
+            "no vote: the witness has no record, and only a majority of the nodes can create it. \
+             If the other nodes are off and have nothing newer, {ACCEPT}"
+        ),
+        Vote::No(Refusal::Joining(nodes)) => {
+            info!("waiting for {} to list this node as current", names(nodes, " or "));
+        }
+        Vote::No(Refusal::Outdated(nodes)) => warn!(
+            "no vote: this node is outdated, and waits for {}, which the witness lists as current. \
+             If that state is lost for good, {ACCEPT}",
+            names(nodes, " or ")
+        ),
+        Vote::No(Refusal::Superseded) => warn!(
+            "no vote: the witness has recorded a later membership. If this lasts and no other \
+             node runs, {ACCEPT}"
+        ),
+    }
+}

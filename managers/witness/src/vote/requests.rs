@@ -1,0 +1,181 @@
+//! The requests of the control socket: claims for data, probes, and the consent to a loss.
+
+use std::time::Duration;
+
+use common::control::PendingRequest;
+use common::internal::witness::{Claim, ClaimState, Health, Reply, Request, Standing, VOTE, View};
+use tokio::sync::oneshot;
+use witness::internal::register::StoreError;
+use witness::internal::rule::{self, Permit};
+use witness::internal::session::{self, Session, State};
+
+/// Time after which a consent is withdrawn.
+const CONSENT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Limits of requests that wait for the witness, of claims, and of the bytes of a topic.
+const MAX_WAITING: usize = 64;
+const MAX_CLAIMS: usize = 256;
+const MAX_TOPIC: usize = 255;
+
+/// The event that a request waits for.
+enum Awaited {
+    /// The view that follows the request.
+    View,
+    /// The end of a later access than this one. It may have begun before the request, unless it is
+    /// the second one.
+    Access {
+        after: u64,
+        is_second: bool,
+    },
+    Grant {
+        topic: String,
+        claim: rule::Claim,
+        until: Duration,
+    },
+}
+
+#[derive(Default)]
+pub(super) struct Requests(Vec<(Awaited, oneshot::Sender<Reply>)>);
+
+impl Requests {
+    /// Starts a request that concerns the witness. [`Requests::step`] sends the reply.
+    pub(super) fn begin(&mut self, now: Duration, session: &Session, it: PendingRequest<Request>) {
+        let begun = if self.0.len() < MAX_WAITING {
+            begin(now, session, it.ask)
+        } else {
+            Err("too many requests wait for the witness".to_owned())
+        };
+        match begun {
+            Ok(awaited) => self.0.push((awaited, it.answer)),
+            Err(why) => drop(it.answer.send(Reply::Refused(why))),
+        }
+    }
+
+    /// Replies to the requests that have ended.
+    pub(super) fn step(&mut self, now: Duration, session: &Session, view: &View) {
+        for (mut awaited, answer) in std::mem::take(&mut self.0) {
+            // The consent ends with the command that gave it.
+            let now = if answer.is_closed() { Duration::MAX } else { now };
+            match awaited.result(now, session, view) {
+                Some(Ok(())) => drop(answer.send(Reply::View(view.clone()))),
+                Some(Err(why)) => drop(answer.send(Reply::Refused(why))),
+                None => self.0.push((awaited, answer)),
+            }
+        }
+    }
+}
+
+fn begin(now: Duration, session: &Session, request: Request) -> Result<Awaited, String> {
+    let of_rule = |Claim { term, copies }| rule::Claim { term, copies };
+    match request {
+        Request::Status | Request::Follow => {}
+        Request::Probe => {
+            session.probe();
+            return Ok(Awaited::Access { after: session.read(|it| it.accesses), is_second: false });
+        }
+        Request::Claim { topic, .. }
+        | Request::Release { topic }
+        | Request::Create { topic, .. }
+            if topic == VOTE || topic.len() > MAX_TOPIC =>
+        {
+            return Err(format!("a topic has at most {MAX_TOPIC} bytes, and is not \"{VOTE}\""));
+        }
+        Request::Claim { topic, claim } => {
+            let others = |it: &State| it.arbiter.claims().filter(|it| it.0 != topic).count();
+            if session.read(others) >= MAX_CLAIMS {
+                return Err(format!("this node already has {MAX_CLAIMS} claims"));
+            }
+            session.change(|it| it.claim(&topic, of_rule(claim)));
+        }
+        Request::Release { topic } => session.change(|it| it.release(&topic)),
+        Request::Create { topic, claim } => session.change(|it| {
+            if it.standing(&topic, &of_rule(claim)).is_some() && it.is_missing(&topic) {
+                it.permit(&topic, Some(Permit::Create));
+            }
+        }),
+        Request::AcceptLoss { topic } => {
+            let present =
+                |it: &State| it.arbiter.claims().find(|it| it.0 == topic).map(|it| it.1.clone());
+            let claim = session.read(present).ok_or(if topic == VOTE {
+                "this node does not claim the vote: the members are too few for a quorum even \
+                 with it, or have just changed"
+            } else {
+                "this node does not claim these data"
+            })?;
+            session.change(|it| it.permit(&topic, Some(Permit::AcceptLoss)));
+            return Ok(Awaited::Grant { topic, claim, until: now + CONSENT_TIMEOUT });
+        }
+    }
+    Ok(Awaited::View)
+}
+
+impl Awaited {
+    fn result(
+        &mut self,
+        now: Duration,
+        session: &Session,
+        view: &View,
+    ) -> Option<Result<(), String>> {
+        match self {
+            Self::View => Some(Ok(())),
+            Self::Access { after, is_second } => {
+                let accesses = session.read(|it| it.accesses);
+                if accesses == *after {
+                    return None;
+                }
+                if *is_second || view.health != Health::Working {
+                    return Some(Ok(()));
+                }
+                (*after, *is_second) = (accesses, true);
+                session.probe();
+                None
+            }
+            Self::Grant { topic, claim, until } => {
+                let result = match session.read(|it| it.arbiter.standing(topic, claim).cloned()) {
+                    None => return Some(Err("the members have changed: try again".to_owned())),
+                    Some(rule::Standing::Granted) => Ok(()),
+                    Some(_) if now < *until => return None,
+                    Some(_) => Err(match session.read(|it| it.health.clone()) {
+                        session::Health::Failing(why) => format!("the witness failed: {why}"),
+                        session::Health::Unknown | session::Health::Working => {
+                            "the witness has not replied in time".to_owned()
+                        }
+                    }),
+                };
+                session.change(|it| it.permit(topic, None));
+                Some(result)
+            }
+        }
+    }
+}
+
+/// The parts of the view that follow from a session.
+pub(super) fn view(state: &State) -> View {
+    let of_view = |it: &rule::Claim| Claim { term: it.term, copies: it.copies.clone() };
+    let claims = state.arbiter.claims().map(|(topic, claim, standing)| {
+        let standing = match standing {
+            rule::Standing::Pending => Standing::Pending,
+            rule::Standing::Granted => Standing::Granted,
+            rule::Standing::Outdated(copies) => Standing::Outdated(copies.clone()),
+            rule::Standing::Superseded => Standing::Superseded,
+            rule::Standing::Missing => Standing::Missing,
+        };
+        let is_missing = state.arbiter.is_missing(topic);
+        (topic.to_owned(), ClaimState { claim: of_view(claim), standing, is_missing })
+    });
+    let health = match &state.health {
+        session::Health::Unknown => Health::Unknown,
+        session::Health::Working => Health::Working,
+        session::Health::Failing(StoreError::Denied(why)) => Health::Denied(why.clone()),
+        session::Health::Failing(StoreError::Foreign) => Health::Foreign,
+        session::Health::Failing(why) => Health::Unavailable(why.to_string()),
+    };
+    let recorded = state.arbiter.topics().iter().map(|(topic, it)| (topic.clone(), of_view(it)));
+    View {
+        health,
+        is_key_current: state.is_key_current(),
+        claims: claims.collect(),
+        recorded: recorded.collect(),
+        ..View::default()
+    }
+}

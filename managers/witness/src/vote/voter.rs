@@ -1,0 +1,115 @@
+//! The session with one witness, and its two files: the identity of the node, and the grant that a
+//! restarted program continues.
+
+use std::path::PathBuf;
+use std::{fs, io};
+
+use common::host_paths::HostPaths;
+use ring::rand::{SystemRandom, generate};
+use tokio::sync::watch;
+use tokio::task::{JoinSet, spawn_blocking};
+use tracing::warn;
+use witness::internal::Address;
+use witness::internal::rule::{Claim, Copies};
+use witness::internal::seal::Key;
+use witness::internal::session::{Environment, Session};
+
+use super::policy::Policy;
+use super::requests::Requests;
+use super::settings::{Client, Latest};
+
+/// File in the state directory.
+const STATE: &str = "witness.json";
+
+/// File in the run directory, which does not survive a reboot.
+const GRANT: &str = "witness.grant";
+
+pub(super) struct Voter {
+    address: Address,
+    pub(super) session: Session,
+    pub(super) changes: watch::Receiver<()>,
+    pub(super) policy: Policy,
+    pub(super) requests: Requests,
+    client: watch::Sender<Client>,
+    grant_file: PathBuf,
+    /// The content of that file.
+    kept: Option<Claim>,
+    /// Ends the session when it is dropped.
+    _task: JoinSet<std::convert::Infallible>,
+}
+
+impl Voter {
+    pub(super) fn start(
+        paths: &HostPaths,
+        me: u32,
+        address: &Address,
+        key: Key,
+        client: Client,
+    ) -> Result<Self, String> {
+        let (disk, grant_file) = (Disk(paths.lib_dir.join(STATE)), paths.run_dir.join(GRANT));
+        let saved = match fs::read(&disk.0) {
+            Err(why) if why.kind() == io::ErrorKind::NotFound => None,
+            read => Some(read.map_err(|why| format!("cannot read {}: {why}", disk.0.display()))?),
+        };
+        let session = Session::new(me, saved.as_deref(), key, disk.random());
+        let stored: Option<(String, Option<String>, u64, Copies)> =
+            fs::read(&grant_file).ok().and_then(|text| serde_json::from_slice(&text).ok());
+        let kept = stored.filter(|it| it.0 == address.url && it.1 == address.endpoint);
+        let kept = kept.map(|(.., term, copies)| Claim { term, copies });
+        let policy = Policy::new(me, kept.clone(), disk.random());
+        let (client, mut task) = (watch::Sender::new(client), JoinSet::new());
+        task.spawn(session.clone().run(Latest(client.subscribe()), disk));
+        let (address, changes, requests) =
+            (address.clone(), session.subscribe(), Requests::default());
+        Ok(Self {
+            address,
+            session,
+            changes,
+            policy,
+            requests,
+            client,
+            grant_file,
+            kept,
+            _task: task,
+        })
+    }
+
+    pub(super) fn set_client(&self, client: Client) {
+        let last = self.client.send_replace(client);
+        if !last.has_credentials_of(&self.client.borrow()) {
+            self.session.probe();
+        }
+    }
+
+    /// Stores the grant of the policy for the next process, or removes it.
+    pub(super) fn keep_grant(&mut self) {
+        if self.kept.as_ref() == self.policy.grant() {
+            return;
+        }
+        self.kept = self.policy.grant().cloned();
+        let Address { url, endpoint, .. } = &self.address;
+        let stored = self.kept.as_ref().map(|it| (url, endpoint, it.term, &it.copies));
+        let text = serde_json::to_vec(&stored).expect("it has only texts and numbers");
+        if let Err(why) = fs::write(&self.grant_file, text) {
+            warn!(
+                "cannot write {}, so a restart needs the witness: {why}",
+                self.grant_file.display()
+            );
+        }
+    }
+}
+
+/// The path of [`STATE`].
+struct Disk(PathBuf);
+
+impl Environment for Disk {
+    fn random(&self) -> u64 {
+        let bytes = generate(&SystemRandom::new()).expect("the kernel has random numbers");
+        u64::from_le_bytes(bytes.expose())
+    }
+
+    async fn save(&self, state: Vec<u8>) -> io::Result<()> {
+        let path = self.0.clone();
+        spawn_blocking(move || host::internal::file::replace(&path, 0o600, &state)).await?
+    }
+}
