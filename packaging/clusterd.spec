@@ -71,6 +71,14 @@ Requires: clusterd >= %{version}
 %description -n qdiskd
 Shared storage that adds votes to one part of a cluster.
 
+%package -n cluster-witness
+Summary: Third vote for a cluster of two hosts
+Recommends: ca-certificates
+
+%description -n cluster-witness
+Gives a node the vote of a witness that remembers which hosts are current. The
+witness is a bucket, or the server in this package, which runs only when enabled.
+
 %package -n cluster-files
 Summary: Identical files on all nodes of a cluster
 Requires: clusterd >= %{version}, diffutils
@@ -195,6 +203,15 @@ ldconfig
 %postun -n qdiskd
 %unlabel qdiskd
 
+%post -n cluster-witness
+%enable_once cluster-witness.service
+
+%preun -n cluster-witness
+%stop_at_removal cluster-witness.service cluster-witness-server.service
+
+%postun -n cluster-witness
+%restart_at_upgrade cluster-witness.service cluster-witness-server.service
+
 %post -n cluster-files
 %enable_once cluster-files.service
 
@@ -240,6 +257,7 @@ fi
 %files -f %{stage}/clusterd.files
 %files -n fenced -f %{stage}/fenced.files
 %files -n qdiskd -f %{stage}/qdiskd.files
+%files -n cluster-witness -f %{stage}/cluster-witness.files
 %files -n cluster-files -f %{stage}/cluster-files.files
 %files -n cluster-monitor -f %{stage}/cluster-monitor.files
 %files -n rgmanager -f %{stage}/rgmanager.files

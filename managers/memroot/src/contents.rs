@@ -22,12 +22,13 @@ const LINK_SIZE: u64 = 1024;
 
 /// Programs of the cluster, their helpers, and a few that an operator needs while the disk hangs.
 /// Those that are not installed are left out.
-const PROGRAMS: [&str; 37] = [
+const PROGRAMS: [&str; 38] = [
     "bash",
     "cat",
     "chroot",
     "cluster-lock",
     "cluster-memory-root",
+    "cluster-witness",
     "clusterd",
     "clusterd-directory",
     "cman_tool",

@@ -25,15 +25,23 @@ pub(in crate::live) const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.
 const FORMER: [&str; 4] = ["clusterd", "libcluster1", "cluster-monitor", "fenced"];
 
 /// All tested packages.
-const ALL: [&str; 6] =
-    ["clusterd", "libcluster1", "cluster-monitor", "fenced", "qdiskd", "cluster-files"];
+const ALL: [&str; 7] = [
+    "clusterd",
+    "libcluster1",
+    "cluster-monitor",
+    "fenced",
+    "qdiskd",
+    "cluster-files",
+    "cluster-witness",
+];
 
 /// Programs that release 0.1.0 did not have. The packages cannot be built without them.
-const MANAGERS: [&str; 15] = [
+const MANAGERS: [&str; 16] = [
     "cluster-files",
     "cluster-lock",
     "cluster-memory-root",
     "cluster-monitor",
+    "cluster-witness",
     "clustat",
     "clusvcadm",
     "dlm_fenced",
@@ -256,7 +264,7 @@ fn packages_are_installed_upgraded_and_removed() {
         let state = hosts.run(host, "systemctl is-active clusterd; systemctl --failed -q").stdout;
         assert_eq!(state, "inactive\n", "no unit starts or fails");
     }
-    let untold = "for it in $(dpkg -L clusterd fenced qdiskd cluster-files | \
+    let untold = "for it in $(dpkg -L clusterd fenced qdiskd cluster-files cluster-witness | \
         sed -n s,^/usr/sbin/,,p); do \
         test -s /usr/share/man/man8/$it.8.gz || echo $it; done";
     assert_eq!(hosts.run_ok(1, untold), "", "every program has its manual page");
@@ -303,8 +311,8 @@ fn remove(hosts: &Machines) {
     let _ = hosts.run_ok(0, "apt-get remove -qy clusterd");
     hosts.until(1, "cman_tool status | grep '^Nodes: 1'");
     let _ = hosts.run_ok(0, "! pidof clusterd && test -s /etc/cluster/key -a -s /etc/default/cman");
-    let _ = hosts
-        .run_ok(0, "apt-get purge -qy clusterd cluster-files cluster-monitor fenced libcluster1");
+    let all = "clusterd cluster-files cluster-monitor cluster-witness fenced libcluster1";
+    let _ = hosts.run_ok(0, &format!("apt-get purge -qy {all}"));
     let left = "find / -xdev -path /root -prune -o -path /proc -prune -o -name 'cluster*' -print \
                 | sort";
     let kept = "/etc/cluster\n/etc/cluster/cluster.conf\n/etc/cluster/cluster.conf.1\n";
