@@ -4,6 +4,7 @@ use std::path::Path;
 
 use crate::file_watch::FileWatch;
 pub use crate::systemd::power::{Hardware, Plug, Template};
+pub use crate::witness::Witnessed;
 
 /// Waits until a file in this directory is written, but at most half a second.
 ///

@@ -37,6 +37,7 @@ pub mod systemd;
 pub mod transcript;
 mod wait;
 mod watch;
+mod witness;
 
 use std::fs;
 use std::os::unix::net::UnixStream;

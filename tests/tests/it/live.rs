@@ -68,6 +68,7 @@ mod tutorial;
 mod units;
 mod upgrades;
 mod versions;
+mod witness;
 
 use std::time::Duration;
 

@@ -1,0 +1,40 @@
+//! `cluster-witness vote` on real daemons, with `cluster-witness serve` on a further host.
+
+mod long;
+
+use lab::internal::Witnessed;
+
+/// The end of the line that an outdated node logs.
+const REFUSED: &str = "If that state is lost for good, run here: cluster witness accept-loss";
+
+/// Running nodes with a token timeout of 2 s.
+fn running(nodes: usize) -> Option<Witnessed> {
+    Witnessed::running(&Witnessed::conf(nodes, "", "<totem token=\"2000\"/>"), nodes)
+}
+
+/// Number of times that the daemon of a host has lost its quorum.
+fn losses(site: &Witnessed, host: usize) -> usize {
+    site.lab.whole_log(host).matches("quorum lost").count()
+}
+
+fn is_quorate(site: &Witnessed, host: usize) -> bool {
+    site.lab.connect(host).and_then(|mut it| it.status()).expect("the daemon runs").quorum.quorate
+}
+
+/// Starts a host alone, and checks that it waits for the other one.
+fn start_refused(site: &mut Witnessed, host: usize, waits_for: &str) {
+    site.start(host);
+    site.until_logged(host, REFUSED);
+    assert!(site.log(host).contains(&format!("waits for {waits_for},")), "{}", site.logs());
+    assert!(!site.log(host).contains("has the vote") && !is_quorate(site, host), "{}", site.logs());
+}
+
+#[test]
+fn one_host_takes_over_without_a_gap_and_the_other_one_is_outdated() {
+    let Some(mut site) = running(2) else { return };
+    site.kill(0);
+    site.until_current(&[1]);
+    assert_eq!(losses(&site, 1), 0, "{}", site.lab.log(1));
+    site.kill(1);
+    start_refused(&mut site, 0, "iscsi2");
+}

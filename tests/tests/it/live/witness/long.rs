@@ -1,0 +1,241 @@
+//! Hosts that return in an old state, faults of the witness, and restarts.
+
+mod pacemaker;
+mod services;
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use common::control::Asker;
+use common::internal::witness::{Health, Reply, Request, VOTE, View};
+use lab::internal::Witnessed;
+
+use super::{REFUSED, is_quorate, losses, running, start_refused};
+use crate::live::figure_of;
+
+fn ask(site: &Witnessed, host: usize, request: &Request) -> Result<View, String> {
+    let vote = Asker::open_until(site.lab.home(host).dir(), Some(Instant::now() + lab::TIMEOUT));
+    match vote.and_then(|mut it| it.ask(request)).expect("the vote runs") {
+        Reply::View(view) => Ok(view),
+        Reply::Refused(why) => Err(why),
+        Reply::Follow(_) => unreachable!("it is never sent"),
+    }
+}
+
+fn probe(site: &Witnessed, host: usize) -> View {
+    ask(site, host, &Request::Probe).expect("root may probe")
+}
+
+fn accept_loss(site: &Witnessed, host: usize) -> Result<View, String> {
+    ask(site, host, &Request::AcceptLoss { topic: VOTE.to_owned() })
+}
+
+/// Switches all nodes off without a takeover.
+fn stop_all(site: &mut Witnessed, nodes: usize) {
+    (0..nodes).for_each(|host| site.kill_vote(host));
+    (0..nodes).for_each(|host| _ = site.lab.kill(host));
+}
+
+/// Checks that no member or vote changes for this time.
+fn stays(site: &Witnessed, host: usize, seconds: u64) {
+    let is_quiet = site.lab.watch(host).is_quiet(Duration::from_secs(seconds));
+    assert!(is_quiet && is_quorate(site, host), "{}{}", site.logs(), site.lab.log(host));
+}
+
+#[test]
+fn after_all_were_off_only_a_current_host_starts_alone() {
+    let Some(mut site) = running(2) else { return };
+    for (first, other, name) in [(0, 1, "iscsi1"), (1, 0, "iscsi2")] {
+        stop_all(&mut site, 2);
+        site.start(first);
+        site.until_current(&[first]);
+        site.kill(first);
+        start_refused(&mut site, other, name);
+        site.start(first);
+        site.until_current(&[0, 1]);
+    }
+}
+
+#[test]
+fn wiped_and_restored_hosts_are_refused_until_the_loss_is_accepted() {
+    let Some(mut site) = running(2) else { return };
+    let state = site.lab.home(0).dir().join("lib/witness.json");
+    for is_wiped in [true, false] {
+        let backup = site.lab.written(0, &state, |it| !it.is_empty());
+        (0..2).for_each(|_| drop(probe(&site, 0)));
+        stop_all(&mut site, 2);
+        let changed = if is_wiped { fs::remove_file(&state) } else { fs::write(&state, backup) };
+        changed.expect("the test owns it");
+        start_refused(&mut site, 0, "iscsi1 or iscsi2");
+        assert!(accept_loss(&site, 0).is_ok_and(|view| view.votes), "{}", site.logs());
+        site.until_current(&[0]);
+        site.kill(0);
+        start_refused(&mut site, 1, "iscsi1");
+        site.start(0);
+        site.until_current(&[0, 1]);
+    }
+}
+
+#[test]
+fn a_consent_ends_if_the_witness_does_not_reply() {
+    let Some(mut site) = running(2) else { return };
+    site.kill(0);
+    site.until_current(&[1]);
+    site.kill(1);
+    start_refused(&mut site, 0, "iscsi2");
+    site.stop_server();
+    assert!(accept_loss(&site, 0).is_err_and(|why| why.starts_with("the witness failed")));
+    site.start_server();
+    let view = probe(&site, 0);
+    assert!(view.health == Health::Working && !view.votes && !is_quorate(&site, 0), "{view:?}");
+}
+
+#[test]
+fn no_fault_of_the_witness_stops_two_hosts() {
+    let Some(mut site) = running(2) else { return };
+    let survives_a_failure = |site: &Witnessed| {
+        site.lab.connect(0).and_then(|mut it| it.what_if(&[])).expect("the daemon runs").any > 0
+    };
+    // A read-only disk refuses writes like a full one.
+    let full = |site: &mut Witnessed| {
+        let records = site.file("records").display().to_string();
+        site.shell(site.host(), &format!("mount -o remount,ro,bind {records}"));
+    };
+    let writable = |site: &mut Witnessed| {
+        let records = site.file("records").display().to_string();
+        site.shell(site.host(), &format!("mount -o remount,rw,bind {records}"));
+    };
+    site.stop_server();
+    site.shell(site.host(), &format!("mount --bind {0} {0}", site.file("records").display()));
+    site.start_server();
+    let faults: [[&dyn Fn(&mut Witnessed); 2]; 4] = [
+        [&|it| it.set_delay(Duration::from_secs(6)), &|it| it.set_delay(Duration::ZERO)],
+        [&|it| _ = it.lab.cut(2), &|it| _ = it.lab.heal(2)],
+        [&Witnessed::stop_server, &Witnessed::start_server],
+        [&full, &writable],
+    ];
+    for [begin, end] in faults {
+        begin(&mut site);
+        for host in 0..2 {
+            let view = probe(&site, host);
+            assert!(matches!(view.health, Health::Unavailable(_)) && !view.votes, "{view:?}");
+        }
+        site.lab.shows(&[0, 1], "no vote", |it| it.quorum.device == 0);
+        assert!(!survives_a_failure(&site));
+        end(&mut site);
+        site.until_current(&[0, 1]);
+        site.lab.shows(&[0], "the vote of both", |_| survives_a_failure(&site));
+    }
+    assert_eq!([0, 1].map(|host| losses(&site, host)), [0, 0]);
+}
+
+#[test]
+fn only_both_hosts_create_a_lost_record() {
+    let Some(mut site) = running(2) else { return };
+    site.empty_server();
+    probe(&site, 0);
+    site.until_current(&[0, 1]);
+    assert_eq!(probe(&site, 1).recorded[VOTE].copies.len(), 2, "{}", site.logs());
+    site.kill(0);
+    site.until_current(&[1]);
+    site.empty_server();
+    assert!(probe(&site, 1).recorded.is_empty());
+    stays(&site, 1, 3);
+    assert_eq!(losses(&site, 1), 0);
+    site.kill(1);
+    site.start(1);
+    site.until_logged(1, "have nothing newer, run here: cluster witness accept-loss");
+    assert!(!is_quorate(&site, 1));
+    site.start(0);
+    site.until_current(&[0, 1]);
+}
+
+#[test]
+fn a_restart_of_the_vote_does_not_cost_the_last_host_its_quorum() {
+    let conf = Witnessed::conf(2, "", "<totem token=\"4000\"/>");
+    let Some(mut site) = Witnessed::running(&conf, 2) else { return };
+    site.kill(0);
+    site.until_current(&[1]);
+    site.stop_server();
+    for stop in [Witnessed::stop_vote, Witnessed::kill_vote] {
+        stop(&mut site, 1);
+        site.start_vote(1);
+        stays(&site, 1, 5);
+    }
+    assert_eq!(losses(&site, 1), 0, "{}", site.lab.log(1));
+    // The vote outlives the daemon, but its grant does not.
+    site.lab.kill(1);
+    site.lab.start(1, &[]);
+    site.lab.agree(&[1]);
+    assert!(!probe(&site, 1).votes && !is_quorate(&site, 1));
+    site.start_server();
+    site.until_current(&[1]);
+    site.kill_vote(1);
+    site.lab.logged(1, "quorum lost");
+}
+
+#[test]
+fn the_record_follows_a_rotation_of_the_key_while_a_host_is_away() {
+    let Some(mut site) = running(2) else { return };
+    site.kill(1);
+    site.until_current(&[0]);
+    let [old, new] = ["key", "next"].map(|it| site.file(it).display().to_string());
+    site.shell(0, &format!("umask 077; head -c 128 /dev/urandom >{new}"));
+    let file = site.lab.home(0).config().to_owned();
+    let first = fs::read_to_string(&file).expect("the test owns it");
+    let steps = [format!("{old}\" next_keyfile=\"{new}"), new];
+    for (version, key) in (2..).zip(steps) {
+        let text =
+            first.replace("version=\"1", &format!("version=\"{version}")).replace(&old, &key);
+        fs::write(&file, text).expect("the test owns it");
+        site.shell(0, "cman_tool version -r");
+    }
+    // The vote reads the keys a moment after the daemon.
+    stays(&site, 0, 1);
+    assert!(probe(&site, 0).is_key_current);
+    site.kill(0);
+    site.start(1);
+    site.lab.agree(&[1]);
+    let view = probe(&site, 1);
+    assert!(view.health == Health::Foreign && !is_quorate(&site, 1), "{view:?}");
+    site.kill(1);
+    fs::copy(&file, site.lab.home(1).config()).expect("the test owns it");
+    start_refused(&mut site, 1, "iscsi1");
+    site.start(0);
+    site.until_current(&[0, 1]);
+}
+
+#[test]
+fn one_half_of_four_nodes_wins() {
+    let Some(mut site) = running(4) else { return };
+    let before = [0, 1, 2, 3].map(|host| losses(&site, host));
+    site.partition([&[0, 1], &[2, 3]]);
+    site.lab.agree(&[0, 1]);
+    site.lab.agree(&[2, 3]);
+    let (won, lost) = if is_quorate(&site, 0) { ([0, 1], [2, 3]) } else { ([2, 3], [0, 1]) };
+    site.until_current(&won);
+    assert!(won.iter().all(|host| losses(&site, *host) == before[*host]), "{}", site.logs());
+    lost.iter().for_each(|host| site.until_logged(*host, REFUSED));
+    assert!(!lost.iter().any(|host| is_quorate(&site, *host)));
+    site.kill(won[0]);
+    site.until_logged(won[1], "no quorum even with its vote");
+    site.join();
+    site.start(won[0]);
+    site.until_current(&[0, 1, 2, 3]);
+    site.stop_server();
+    site.kill(3);
+    site.lab.agree(&[0, 1, 2]);
+    assert!(is_quorate(&site, 0), "three nodes need no witness");
+}
+
+#[test]
+fn a_healthy_node_sends_two_requests_a_minute() {
+    let Some(site) = running(2) else { return };
+    stays(&site, 0, 2);
+    (0..2).for_each(|host| drop(probe(&site, host)));
+    let before = site.requests();
+    stays(&site, 0, 90);
+    let requests = site.requests() - before;
+    figure_of("requests of two healthy nodes in 90 s", &requests.to_string());
+    assert_eq!(requests, 4);
+}
