@@ -5,6 +5,8 @@
 //! loss of the member, `fenced` the fencing, and an HTTP request the page. Every step has a
 //! timeout, and all processes and files are removed at the end.
 
+mod two_hosts;
+
 use std::fmt::Display;
 use std::fs;
 use std::io::{self, Write};
@@ -24,6 +26,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
+use self::two_hosts::Witness;
 use crate::host::{Host, Paths, cut_power, power_off};
 use crate::{fence_agent, page, programs};
 
@@ -48,6 +51,8 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 /// The running demonstration. Dropping it ends all processes of the hosts.
 struct Demo {
     hosts: Vec<Host>,
+    /// Only with two hosts.
+    witness: Option<Witness>,
     page: SocketAddr,
     begin: Instant,
     scratch: Scratch,
@@ -55,17 +60,17 @@ struct Demo {
 
 impl Drop for Demo {
     fn drop(&mut self) {
-        for host in &self.hosts {
+        for host in self.hosts.iter().chain(self.witness.iter().map(|it| &it.host)) {
             // Processes that cannot be killed exit with this one.
             let _ = power_off(host.home.dir());
         }
     }
 }
 
-pub(crate) fn main() -> ExitCode {
+pub(crate) fn main(has_two_hosts: bool) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let result = runtime.map_err(Into::into).and_then(|runtime| {
-        let result = runtime.block_on(run_until_signal());
+        let result = runtime.block_on(run_until_signal(has_two_hosts));
         // Blocked threads must not delay the exit.
         runtime.shutdown_background();
         result
@@ -79,9 +84,9 @@ pub(crate) fn main() -> ExitCode {
     }
 }
 
-async fn run_until_signal() -> Result<u8, Failure> {
+async fn run_until_signal(has_two_hosts: bool) -> Result<u8, Failure> {
     let (mut ends, mut hangs) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
-    let demo = Demo::new()?;
+    let demo = Demo::new(has_two_hosts)?;
     let status = tokio::select! {
         result = demo.run() => result.map(|()| 0)?,
         _ = tokio::signal::ctrl_c() => INTERRUPTED,
@@ -98,7 +103,7 @@ async fn run_until_signal() -> Result<u8, Failure> {
 }
 
 impl Demo {
-    fn new() -> Result<Self, Failure> {
+    fn new(has_two_hosts: bool) -> Result<Self, Failure> {
         let scratch = Scratch::new("failover")?;
         scratch.go_on_panic();
         let (hosts, programs) = (scratch.path().join("hosts"), scratch.path().join("programs"));
@@ -107,19 +112,21 @@ impl Demo {
         for name in programs::NAMES {
             symlink(&this, programs.join(name))?;
         }
-        let names = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
+        let names = &["127.0.0.1", "127.0.0.2", "127.0.0.3"][..if has_two_hosts { 2 } else { 3 }];
         let config = scratch.path().join("cluster.conf");
         let port = testbed::loopback::free_port(names.len())?;
-        fs::write(&config, conf(&names, port, &programs.join(page::NAME)))?;
         let page = free_address()?;
         let paths = Paths { hosts, programs, page };
+        let witness = has_two_hosts.then(|| Witness::new(&config, &paths)).transpose()?;
+        let more = witness.as_ref().map(Witness::conf).transpose()?.unwrap_or_default();
+        fs::write(&config, conf(names, port, &paths.programs.join(page::NAME), &more))?;
         let host = |name: &&str| Host::new(name, &config, &paths);
         let hosts = names.iter().map(host).collect::<io::Result<Vec<Host>>>()?;
-        Ok(Self { hosts, page, begin: Instant::now(), scratch })
+        Ok(Self { hosts, witness, page, begin: Instant::now(), scratch })
     }
 
     async fn run(&self) -> Result<(), Failure> {
-        print_line(INTRODUCTION)?;
+        print_line(if self.witness.is_some() { two_hosts::INTRODUCTION } else { INTRODUCTION })?;
         print_line(format_args!("http://{}/\n", self.page))?;
         self.start_cluster().await?;
         let serves = self.wait_for_page(None).await?;
@@ -128,10 +135,10 @@ impl Demo {
         let lost = self.hosts.iter().position(|host| host.name == serves);
         let lost = lost.ok_or_else(|| format!("{serves} is not one of the hosts"))?;
         // This is also the host that asks the power switch.
-        let witness = self.hosts.iter().find(|host| host.name != serves);
-        let witness = witness.ok_or("no other host is left")?;
-        let (dir, id) = (witness.home.dir().to_owned(), u32::try_from(lost + 1)?);
-        let daemon = Daemon::open(witness.home.socket(), "failover").await?;
+        let other = self.hosts.iter().find(|host| host.name != serves);
+        let other = other.ok_or("no other host is left")?;
+        let (dir, id) = (other.home.dir().to_owned(), u32::try_from(lost + 1)?);
+        let daemon = Daemon::open(other.home.socket(), "failover").await?;
         daemon.ask(|daemon| daemon.watch(true)).await?;
         timeout(STEP_TIMEOUT, wait_until_trusted(&daemon, id)).await??;
 
@@ -139,11 +146,16 @@ impl Demo {
         let before = Instant::now();
         cut_power(self.hosts[lost].home.dir())?;
         timeout(STEP_TIMEOUT, wait_for_ring(&daemon, |ring| !ring.contains(&id))).await??;
-        self.step(before, "the other nodes have detected the loss")?;
+        let alone = "the other host has detected the loss, and the witness votes for it alone";
+        let detected = "the other nodes have detected the loss";
+        self.step(before, if self.witness.is_some() { alone } else { detected })?;
         timeout(STEP_TIMEOUT, spawn_blocking(move || wait_until_fenced(&dir, id))).await???;
         self.step(before, "the power switch has fenced it")?;
         let serves = self.wait_for_page(Some(&serves)).await?;
         self.step(before, format_args!("the page answers, served by {serves}"))?;
+        if self.witness.is_some() {
+            return self.refuse_outdated(&self.hosts[lost], other).await;
+        }
         print_line(CONCLUSION)
     }
 
@@ -160,12 +172,16 @@ impl Demo {
         daemon.ask(|daemon| daemon.watch(true)).await?;
         let all = self.hosts.len();
         timeout(STEP_TIMEOUT, wait_for_ring(&daemon, |ring| ring.len() == all)).await??;
-        self.step(self.begin, "the three hosts have formed a cluster")?;
+        let count = if all == 2 { "two" } else { "three" };
+        self.step(self.begin, format_args!("the {count} hosts have formed a cluster"))?;
+        if let Some(witness) = &self.witness {
+            self.start_witness(witness).await?;
+        }
         for host in &self.hosts {
-            host.start("fenced")?;
+            host.start("fenced", &[])?;
             let dir = host.home.dir().to_owned();
             spawn_blocking(move || join(&dir)).await??;
-            host.start("rgmanager")?;
+            host.start("rgmanager", &[])?;
         }
         Ok(())
     }
@@ -264,7 +280,7 @@ fn free_address() -> io::Result<SocketAddr> {
 }
 
 /// The `cluster.conf` of the hosts.
-fn conf(names: &[&str], port: u16, script: &Path) -> String {
+fn conf(names: &[&str], port: u16, script: &Path, more: &str) -> String {
     let node = |(index, name): (usize, &&str)| {
         format!(
             "    <clusternode name=\"{name}\" nodeid=\"{}\"><fence><method name=\"power\">\n      \
@@ -280,7 +296,7 @@ fn conf(names: &[&str], port: u16, script: &Path) -> String {
          <fencedevices><fencedevice name=\"switch\" agent=\"{}\" trust_status=\"1\"/>\
          </fencedevices>\n  \
          <rm><service name=\"web\" recovery=\"relocate\">\n    \
-         <script name=\"page\" file=\"{}\"/></service></rm>\n</cluster>\n",
+         <script name=\"page\" file=\"{}\"/></service></rm>\n{more}</cluster>\n",
         fence_agent::AGENT,
         script.display()
     )

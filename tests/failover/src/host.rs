@@ -43,6 +43,8 @@ impl Host {
 
     /// Starts the cluster daemon. It writes to the returned pipe when it is ready.
     pub(crate) fn boot(&self) -> io::Result<Option<ChildStdout>> {
+        // The file exists only after a loss of power.
+        let _ = fs::remove_file(self.home.dir().join(POWERLESS));
         let mut daemon = self.home.daemon(&self.paths.programs.join("clusterd"), &[])?;
         self.set_environment(&mut daemon);
         // The demonstration must not compete with other programs for real-time priority.
@@ -51,13 +53,13 @@ impl Host {
     }
 
     /// Starts a manager, such as `fenced`.
-    pub(crate) fn start(&self, program: &str) -> io::Result<()> {
+    pub(crate) fn start(&self, program: &str, arguments: &[&str]) -> io::Result<()> {
         let log = File::create(self.home.dir().join(format!("{program}.out")))?;
         let mut command = Command::new(self.paths.programs.join(program));
         self.home.settle(&mut command);
         self.set_environment(&mut command);
         // Signals from the terminal, such as Ctrl-C, must not reach the program.
-        command.process_group(0);
+        command.args(arguments).process_group(0);
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn().map(drop)
     }
 

@@ -20,13 +20,14 @@ use crate::{fence_agent, page};
 /// Environment variable with the process id of the demonstration.
 pub(crate) const OWNER: &str = "FAILOVER_OWNER";
 
-pub(crate) const NAMES: [&str; 5] =
-    ["clusterd", "fenced", "rgmanager", fence_agent::AGENT, page::NAME];
+pub(crate) const NAMES: [&str; 6] =
+    ["clusterd", "cluster-witness", "fenced", "rgmanager", fence_agent::AGENT, page::NAME];
 
 /// The `main` function of the program with this name.
 pub(crate) fn find(name: &str) -> Option<fn() -> ExitCode> {
     let part = match name {
         "clusterd" => clusterd,
+        "cluster-witness" => witness_program::internal::main,
         "fenced" => fenced,
         "rgmanager" => rgmanager,
         fence_agent::AGENT => fence_agent::main,

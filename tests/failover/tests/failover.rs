@@ -5,9 +5,24 @@ use std::process::Command;
 
 #[test]
 fn page_is_served_again_after_its_host_fails() {
-    let place = std::env::temp_dir().join(format!("page-{}", std::process::id()));
+    demonstrate(&[]);
+}
+
+mod long {
+    #[test]
+    fn of_two_hosts_one_takes_over_and_the_outdated_one_is_refused() {
+        let printed = super::demonstrate(&["--two-hosts"]);
+        assert!(printed.contains("this node is outdated, and waits for 127.0.0."), "{printed}");
+    }
+}
+
+/// Checks the takeover, and returns the output.
+fn demonstrate(arguments: &[&str]) -> String {
+    let place =
+        std::env::temp_dir().join(format!("page{}-{}", arguments.len(), std::process::id()));
     fs::create_dir_all(&place).expect("temporary files have a place");
-    let ran = Command::new(env!("CARGO_BIN_EXE_failover")).env("TMPDIR", &place).output();
+    let ran =
+        Command::new(env!("CARGO_BIN_EXE_failover")).args(arguments).env("TMPDIR", &place).output();
     let ran = ran.expect("it is a program");
     let (printed, complaints) =
         (String::from_utf8_lossy(&ran.stdout), String::from_utf8_lossy(&ran.stderr));
@@ -19,4 +34,5 @@ fn page_is_served_again_after_its_host_fails() {
     let left = fs::read_dir(&place).expect("it was not removed").count();
     assert_eq!(left, 0, "files are left behind");
     fs::remove_dir(&place).expect("it is empty");
+    printed.into_owned()
 }

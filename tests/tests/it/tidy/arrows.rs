@@ -49,7 +49,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("simulator", &["daemon", "kit"]),
     ("races", &["daemon", "lab"]),
     ("kernel", &["fence", "lab"]),
-    ("failover", &["daemon", "services"]),
+    ("failover", &["cluster-witness", "daemon"]),
     ("world", &[]),
     ("tests", &["races", "simulator"]),
 ];
