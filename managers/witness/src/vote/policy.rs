@@ -214,7 +214,12 @@ impl Policy {
         arbiter.claim(VOTE, claim.clone());
         let is_listed = |(node, id): (&u32, &u64)| claim.copies.get(node) == Some(id);
         match arbiter.standing(VOTE, &claim) {
-            Some(Standing::Granted) => self.grant = Some(claim.clone()),
+            // A grant remains while added copies are written, and those are not current yet.
+            Some(Standing::Granted) => {
+                let recorded = arbiter.topics().get(VOTE).filter(|it| it.term == claim.term);
+                let recorded = recorded.filter(|it| it.copies.iter().all(is_listed));
+                self.grant = recorded.cloned().or(self.grant.take());
+            }
             Some(Standing::Pending | Standing::Missing) => {
                 self.grant.take_if(|it| !it.copies.iter().all(is_listed));
             }
