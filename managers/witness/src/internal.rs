@@ -27,11 +27,7 @@ enum Command {
 pub fn main() -> ExitCode {
     let result = match Command::parse() {
         Command::Vote => vote::run(),
-        Command::Serve(options) => {
-            // This is the first log of the process.
-            let _ = common::log::start("witness", None);
-            serve::run(&options)
-        }
+        Command::Serve(options) => serve::run(&options),
         Command::Test(options) => proof::run(&options),
     };
     if let Err(why) = &result {

@@ -40,6 +40,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Longest interval between two votes.
 const MAX_HEARTBEAT: Duration = Duration::from_secs(1);
 
+const NO_DAEMON: &str = "waiting for the cluster daemon";
+
 /// Runs until SIGTERM or SIGINT.
 pub(crate) fn run() -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -226,12 +228,14 @@ impl Node {
         }
         let applied = settings.as_ref().zip(client).map_or(Ok(()), |(settings, client)| {
             let (key, others) = settings.keys.clone()?;
-            if let (None, Some(Device { me, .. })) = (&self.voter, &self.device) {
+            if let (None, Some(Device { me, .. })) = (&self.voter, &self.device)
+                && self.running.borrow().as_ref() == Some(&settings.running)
+            {
                 let Settings { address, .. } = settings;
                 self.voter =
                     Some(Voter::start(&self.paths, *me, address, key.clone(), client.clone())?);
             }
-            let voter = self.voter.as_ref().ok_or("the cluster daemon does not run")?;
+            let voter = self.voter.as_ref().ok_or(NO_DAEMON)?;
             voter.session.set_keys(key, others);
             voter.set_client(client);
             Ok::<(), String>(())
@@ -301,15 +305,14 @@ impl Node {
 
     fn disconnect(&mut self, why: &Error) {
         if self.device.take().is_some() && self.voter.is_some() {
-            info!("waiting for the cluster daemon: {why}");
+            info!("{NO_DAEMON}: {why}");
         }
         (self.cast, self.logged) = (None, Vote::Undecided);
         self.heartbeat_at = self.start.elapsed() + RETRY_DELAY;
         self.hello.send_replace(None);
-        if let Some(Voter { session, policy, .. }) = &mut self.voter {
-            policy.on_disconnect();
-            session.change(|it| policy.step(Duration::ZERO, it));
-        }
+        // The node may return with another id, or after its state was erased.
+        self.voter = None;
+        self.problem = self.settings.as_ref().map(|_| NO_DAEMON.to_owned());
     }
 
     /// Updates the view, and replies to the requests that waited for it.

@@ -134,11 +134,6 @@ impl Policy {
         self.services = services;
     }
 
-    /// Handles the end of the cluster daemon.
-    pub(super) fn on_disconnect(&mut self) {
-        *self = Self::new(self.me, self.grant.take(), self.token);
-    }
-
     /// Handles a new ring, or a change of the present one.
     pub(super) fn on_ring(&mut self, now: Duration, ring: Ring) {
         let generation = ring.generation;

@@ -13,6 +13,8 @@ use lab::internal::Witnessed;
 use super::{REFUSED, is_quorate, losses, running, start_refused};
 use crate::live::figure_of;
 
+type Step<'a> = &'a dyn Fn(&mut Witnessed);
+
 fn ask(site: &Witnessed, host: usize, request: &Request) -> Result<View, String> {
     let vote = Asker::open_until(site.lab.home(host).dir(), Some(Instant::now() + lab::TIMEOUT));
     match vote.and_then(|mut it| it.ask(request)).expect("the vote runs") {
@@ -92,23 +94,20 @@ fn a_consent_ends_if_the_witness_does_not_reply() {
 
 #[test]
 fn no_fault_of_the_witness_stops_two_hosts() {
-    let Some(mut site) = running(2) else { return };
+    let Some(mut site) = Witnessed::new(&Witnessed::conf(2, "", ""), 2) else { return };
     let survives_a_failure = |site: &Witnessed| {
         site.lab.connect(0).and_then(|mut it| it.what_if(&[])).expect("the daemon runs").any > 0
     };
-    // A read-only disk refuses writes like a full one.
-    let full = |site: &mut Witnessed| {
-        let records = site.file("records").display().to_string();
-        site.shell(site.host(), &format!("mount -o remount,ro,bind {records}"));
-    };
-    let writable = |site: &mut Witnessed| {
-        let records = site.file("records").display().to_string();
-        site.shell(site.host(), &format!("mount -o remount,rw,bind {records}"));
-    };
+    let (records, filler) = (site.file("records"), site.file("records/filler"));
+    let (records, filler) = (records.display(), filler.display());
+    let full = |it: &mut Witnessed| it.shell(2, &format!("! cat /dev/zero >{filler}"));
+    let writable = |it: &mut Witnessed| it.shell(2, &format!("rm {filler}"));
     site.stop_server();
-    site.shell(site.host(), &format!("mount --bind {0} {0}", site.file("records").display()));
+    site.shell(2, &format!("mount -t tmpfs -o size=256k small {records}"));
     site.start_server();
-    let faults: [[&dyn Fn(&mut Witnessed); 2]; 4] = [
+    (0..2).for_each(|host| site.start(host));
+    site.until_current(&[0, 1]);
+    let faults: [[Step<'_>; 2]; 4] = [
         [&|it| it.set_delay(Duration::from_secs(6)), &|it| it.set_delay(Duration::ZERO)],
         [&|it| _ = it.lab.cut(2), &|it| _ = it.lab.heal(2)],
         [&Witnessed::stop_server, &Witnessed::start_server],
