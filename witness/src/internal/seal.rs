@@ -3,7 +3,8 @@
 //! The first line is the record in JSON. The second line has an Ed25519 public key and its
 //! signature of the first line, in Base64. The key pair is derived from the cluster key, so a
 //! server can check a write without a secret. After a rotation, a third line has the signature of
-//! the key that signed the previous record: that hands the record over.
+//! the key that signed the previous record: that hands the record over. It covers the new public
+//! key too, so that an eavesdropper cannot hand a record over to itself.
 //!
 //! The first line names the hash of the text that it replaces, so a server refuses a replay.
 
@@ -93,12 +94,18 @@ pub fn seal(
     let stored = stored.into_iter().map(|(node, it)| (node, (it.id, it.generation))).collect();
     let body = Body { format: FORMAT, replaces, generation, nonce, topics, stored };
     let body = serde_json::to_string(&body).expect("all keys are strings or numbers");
-    let line = |key: &Key| {
-        format!("{} {}\n", key.public(), BASE64.encode(key.pair().sign(body.as_bytes())))
+    let line = |key: &Key, message: &str| {
+        format!("{} {}\n", key.public(), BASE64.encode(key.pair().sign(message.as_bytes())))
     };
-    let handover = earlier.filter(|it| *it != key).map(line).unwrap_or_default();
-    let text = format!("{body}\n{}{handover}", line(key)).into_bytes();
+    let earlier = earlier.filter(|it| *it != key);
+    let third = earlier.map(|it| line(it, &handover(&body, &key.public())));
+    let text = format!("{body}\n{}{}", line(key, &body), third.unwrap_or_default()).into_bytes();
     if text.len() > MAX_RECORD { Err(StoreError::TooLarge) } else { Ok(text) }
+}
+
+/// The message that the earlier key signs. It has two lines, so it is never the body of a record.
+fn handover(body: &str, key: &str) -> String {
+    format!("{body}\n{key}")
 }
 
 /// A text with valid signatures. Anybody can make one: check its keys.
@@ -123,14 +130,14 @@ impl<'a> Signed<'a> {
         }
         let mut lines = str::from_utf8(text).ok()?.lines();
         let body = lines.next()?;
-        let signer = |line: &'a str| {
+        let signer = |line: &'a str, message: &str| {
             let (key, signature) = line.split_once(' ')?;
             let public = UnparsedPublicKey::new(&ED25519, BASE64.decode(key).ok()?);
-            public.verify(body.as_bytes(), &BASE64.decode(signature).ok()?).ok().map(|()| key)
+            public.verify(message.as_bytes(), &BASE64.decode(signature).ok()?).ok().map(|()| key)
         };
-        let key = signer(lines.next()?)?;
+        let key = signer(lines.next()?, body)?;
         let earlier_key = match lines.next() {
-            Some(line) => Some(signer(line)?),
+            Some(line) => Some(signer(line, &handover(body, key))?),
             None => None,
         };
         let Head { replaces } = serde_json::from_str(body).ok()?;
@@ -175,6 +182,18 @@ mod tests {
         let signed = Signed::verify(&text).unwrap();
         assert_eq!(signed.earlier_key, Some(keys[0].public().as_str()));
         assert_eq!(signed.replaces, Some(hash(b"")));
+    }
+
+    #[test]
+    fn no_signature_of_a_write_hands_the_record_to_another_key() {
+        let [old, new, other] = ["old", "new", "other"].map(|it| Key::derive("web", it.as_bytes()));
+        let text = |key, earlier| String::from_utf8(seal(record(), None, key, earlier).unwrap());
+        for seen in [text(&old, None), text(&new, Some(&old))] {
+            for line in seen.unwrap().lines().skip(1) {
+                let forged = format!("{}{line}\n", text(&other, None).unwrap());
+                assert!(Signed::verify(forged.as_bytes()).is_none());
+            }
+        }
     }
 
     #[test]
