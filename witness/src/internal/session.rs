@@ -59,6 +59,19 @@ struct Saved {
     keys: Vec<Key>,
 }
 
+impl Saved {
+    /// JSON with a checksum. With a damaged generation, a valid record would count as missing.
+    fn text(&self) -> Vec<u8> {
+        let state = serde_json::to_vec(self).expect("it has only numbers");
+        serde_json::to_vec(&(self, seal::hash(&state))).expect("it has only numbers and a string")
+    }
+
+    fn parse(text: &[u8]) -> Option<Self> {
+        let (saved, checksum): (Self, String) = serde_json::from_slice(text).ok()?;
+        (seal::hash(&serde_json::to_vec(&saved).ok()?) == checksum).then_some(saved)
+    }
+}
+
 /// The state of a session.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct State {
@@ -123,10 +136,10 @@ impl Session {
     /// is none or it is damaged, the node is a new copy with the id `random`.
     #[must_use]
     pub fn new(node: u32, saved: Option<&[u8]>, key: Key, random: u64) -> Self {
-        let parsed = saved.map(serde_json::from_slice).transpose().unwrap_or_else(|why| {
-            warn!("the state for the witness is damaged, so this node counts as new: {why}");
-            None
-        });
+        let parsed = saved.and_then(Saved::parse);
+        if saved.is_some() && parsed.is_none() {
+            warn!("the state for the witness is damaged, so this node counts as new");
+        }
         let Saved { id, generation, keys } =
             parsed.unwrap_or(Saved { id: random, generation: 0, keys: Vec::new() });
         let arbiter = Arbiter::new(node, Memory { id, generation });
@@ -196,8 +209,7 @@ impl Session {
         loop {
             let saved = self.lock().saved();
             if last.as_ref() != Some(&saved) {
-                let text = serde_json::to_vec(&saved).expect("it has only numbers");
-                let result = environment.save(text).await;
+                let result = environment.save(saved.text()).await;
                 match &result {
                     Ok(()) => {
                         let memory = Memory { id: saved.id, generation: saved.generation };
@@ -319,3 +331,6 @@ pub async fn in_time<T>(
     let late = || format!("no reply within {} s", REQUEST_TIMEOUT.as_secs());
     timeout(REQUEST_TIMEOUT, request).await.unwrap_or_else(|_| Err(StoreError::Unavailable(late())))
 }
+
+#[cfg(test)]
+mod tests;
