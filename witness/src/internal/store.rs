@@ -2,8 +2,11 @@
 
 mod bucket;
 mod server;
+mod transport;
 
 use std::error::Error;
+
+use reqwest::{ClientBuilder, redirect};
 
 use self::bucket::Bucket;
 use self::server::Server;
@@ -81,9 +84,16 @@ impl Register for Store {
 }
 
 /// The innermost cause of an error. The outer ones repeat the URL, which can contain a signature.
-fn cause(error: &(dyn Error + 'static)) -> String {
-    let causes = std::iter::successors(Some(error), |it| (*it).source());
-    causes.last().unwrap_or(error).to_string()
+fn cause<'a>(error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
+    std::iter::successors(Some(error), |it| (*it).source()).last().unwrap_or(error)
+}
+
+/// An HTTP client that reaches only this URL: it follows no redirect, and ignores the proxies of
+/// the environment. It trusts the certificates of the system, or those of `SSL_CERT_FILE`.
+fn http_client(url: &str) -> ClientBuilder {
+    let builder = ClientBuilder::new().no_proxy().redirect(redirect::Policy::none());
+    // Without TLS, the host needs no certificates.
+    if url.starts_with("http:") { builder.tls_certs_only([]) } else { builder }
 }
 
 /// Makes one short line of the words of a store.

@@ -2,12 +2,12 @@
 
 use object_store::aws::AmazonS3Builder;
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
+use object_store::client::HttpConnector;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
-use object_store::{
-    ClientOptions, Error, GetOptions, ObjectStore, PutMode, RetryConfig, UpdateVersion,
-};
+use object_store::{Error, GetOptions, ObjectStore, PutMode, RetryConfig, UpdateVersion};
 
+use super::transport::Transport;
 use super::{Object, cause, one_line};
 use crate::internal::credentials::{Credentials, SERVICE_ACCOUNT};
 use crate::internal::register::{MAX_RECORD, StoreError, Version};
@@ -30,15 +30,14 @@ fn no_retry() -> RetryConfig {
     RetryConfig { max_retries: 0, ..RetryConfig::default() }
 }
 
-fn options(address: &Address) -> ClientOptions {
-    let is_plain = address.endpoint.as_ref().is_some_and(|it| it.starts_with("http:"));
-    ClientOptions::new().with_allow_http(is_plain).with_no_system_certificates(is_plain)
-}
-
-fn s3(address: &Address, credentials: &Credentials) -> Result<Box<dyn ObjectStore>, Error> {
+fn s3(
+    address: &Address,
+    credentials: &Credentials,
+    http: impl HttpConnector,
+) -> Result<Box<dyn ObjectStore>, Error> {
     let mut builder = AmazonS3Builder::new()
         .with_bucket_name(&address.authority)
-        .with_client_options(options(address))
+        .with_http_connector(http)
         .with_retry(no_retry());
     type Setter = fn(AmazonS3Builder, String) -> AmazonS3Builder;
     let settings: [(Option<&str>, Setter); 5] = [
@@ -56,10 +55,14 @@ fn s3(address: &Address, credentials: &Credentials) -> Result<Box<dyn ObjectStor
     Ok(Box::new(builder.build()?))
 }
 
-fn azure(address: &Address, credentials: &Credentials) -> Result<Box<dyn ObjectStore>, Error> {
+fn azure(
+    address: &Address,
+    credentials: &Credentials,
+    http: impl HttpConnector,
+) -> Result<Box<dyn ObjectStore>, Error> {
     let mut builder = MicrosoftAzureBuilder::new()
         .with_container_name(&address.authority)
-        .with_client_options(options(address))
+        .with_http_connector(http)
         .with_retry(no_retry());
     for (value, key) in [
         (address.endpoint.as_deref(), AzureConfigKey::Endpoint),
@@ -74,10 +77,14 @@ fn azure(address: &Address, credentials: &Credentials) -> Result<Box<dyn ObjectS
     Ok(Box::new(builder.build()?))
 }
 
-fn google(address: &Address, credentials: &Credentials) -> Result<Box<dyn ObjectStore>, Error> {
+fn google(
+    address: &Address,
+    credentials: &Credentials,
+    http: impl HttpConnector,
+) -> Result<Box<dyn ObjectStore>, Error> {
     let mut builder = GoogleCloudStorageBuilder::new()
         .with_bucket_name(&address.authority)
-        .with_client_options(options(address))
+        .with_http_connector(http)
         .with_retry(no_retry());
     if let Some(endpoint) = &address.endpoint {
         builder = builder.with_base_url(endpoint);
@@ -108,14 +115,35 @@ fn check(kind: Kind, credentials: &Credentials) -> Result<(), StoreError> {
     Err(StoreError::Denied(format!("their file needs {needed}, or instance_credentials=yes")))
 }
 
-fn failure(error: &Error, credentials: &Credentials) -> StoreError {
-    let reason = one_line(&credentials.hide(&cause(error)));
-    if matches!(error, Error::AlreadyExists { .. } | Error::Precondition { .. }) {
-        StoreError::Conflict
-    } else if matches!(error, Error::PermissionDenied { .. } | Error::Unauthenticated { .. }) {
-        StoreError::Denied(reason)
+/// Checks the lines that decide where requests go. Other tools obey an endpoint in this file, so
+/// ignoring it would send requests to a cloud that the operator has not meant.
+fn check_place(address: &Address, credentials: &Credentials) -> Result<(), StoreError> {
+    let region =
+        (address.kind == Kind::S3).then(|| address.region.as_deref().unwrap_or("us-east-1"));
+    let differs =
+        |name, own| credentials.named(name).any(|it| Some(it.trim_end_matches('/')) != own);
+    let account = credentials.get("azure_storage_account");
+    let is_account = |it: &str| it.bytes().all(|it| it.is_ascii_alphanumeric());
+    Err(StoreError::Denied(String::from(if differs("endpoint", address.endpoint.as_deref()) {
+        "their file has an endpoint that the witness lacks: give it with --endpoint"
+    } else if region.is_some() && differs("region", region) {
+        "their file has a region that the witness lacks: give it with --region"
+    } else if address.kind == Kind::Azure && !account.is_some_and(is_account) {
+        "their file needs AZURE_STORAGE_ACCOUNT, with letters and digits"
     } else {
-        StoreError::Unavailable(reason)
+        return Ok(());
+    })))
+}
+
+fn failure(error: &Error, credentials: &Credentials) -> StoreError {
+    if matches!(error, Error::AlreadyExists { .. } | Error::Precondition { .. }) {
+        return StoreError::Conflict;
+    }
+    let (cause, line) = (cause(error), |reason: &str| one_line(&credentials.hide(reason)));
+    match cause.downcast_ref() {
+        Some(StoreError::Denied(reason)) => StoreError::Denied(line(reason)),
+        Some(StoreError::TooLarge) => StoreError::TooLarge,
+        _ => StoreError::Unavailable(line(&cause.to_string())),
     }
 }
 
@@ -125,13 +153,25 @@ impl Bucket {
         object: Object,
         credentials: &Credentials,
     ) -> Result<Self, StoreError> {
+        Self::over(Transport::new(address, credentials)?, address, object, credentials)
+    }
+
+    fn over(
+        http: impl HttpConnector,
+        address: &Address,
+        object: Object,
+        credentials: &Credentials,
+    ) -> Result<Self, StoreError> {
         check(address.kind, credentials)?;
+        check_place(address, credentials)?;
         let store = match address.kind {
-            Kind::Azure => azure(address, credentials),
-            Kind::Google => google(address, credentials),
-            Kind::S3 | Kind::Server => s3(address, credentials),
+            Kind::Azure => azure(address, credentials, http),
+            Kind::Google => google(address, credentials, http),
+            Kind::S3 | Kind::Server => s3(address, credentials, http),
         };
-        let store = store.map_err(|why| failure(&why, credentials))?;
+        let invalid = |why: Error| one_line(&credentials.hide(&cause(&why).to_string()));
+        let store =
+            store.map_err(|why| StoreError::Denied(format!("invalid: {}", invalid(why))))?;
         let path = Path::from(format!("{}/{}", address.path, object.name()));
         Ok(Self { store, path, credentials: credentials.clone() })
     }
@@ -162,3 +202,6 @@ impl Bucket {
         written.map(drop).map_err(|why| failure(&why, &self.credentials))
     }
 }
+
+#[cfg(test)]
+mod tests;

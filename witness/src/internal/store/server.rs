@@ -1,9 +1,9 @@
 //! The client of `cluster-witness serve`: `GET` and conditional `PUT` of `/NAME/OBJECT`.
 
 use reqwest::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
-use reqwest::{Client, Response, StatusCode, redirect};
+use reqwest::{Client, Response, StatusCode};
 
-use super::{Object, cause, one_line};
+use super::{Object, cause, http_client, one_line};
 use crate::internal::Address;
 use crate::internal::register::{MAX_RECORD, StoreError, Version};
 
@@ -15,7 +15,7 @@ pub(super) struct Server {
 
 impl From<reqwest::Error> for StoreError {
     fn from(error: reqwest::Error) -> Self {
-        Self::Unavailable(one_line(&cause(&error)))
+        Self::Unavailable(one_line(&cause(&error).to_string()))
     }
 }
 
@@ -45,12 +45,8 @@ async fn failure(response: Response) -> StoreError {
 
 impl Server {
     pub(super) fn new(address: &Address, object: Object) -> Result<Self, StoreError> {
-        let mut builder = Client::builder().no_proxy().redirect(redirect::Policy::none());
-        if address.url.starts_with("http:") {
-            // The host then needs no certificates.
-            builder = builder.tls_certs_only([]);
-        }
-        Ok(Self { client: builder.build()?, url: format!("{address}/{}", object.name()) })
+        let client = http_client(&address.url).build()?;
+        Ok(Self { client, url: format!("{address}/{}", object.name()) })
     }
 
     pub(super) async fn read(&self) -> Result<Option<(Vec<u8>, Version)>, StoreError> {
