@@ -1,0 +1,177 @@
+//! `cluster-witness test`: proves from this host that a store has compare-and-swap.
+//!
+//! Some stores and proxies ignore the condition of a write, or check it without a lock. With such
+//! a witness, both halves of a cluster could win. The proof uses only the object `test`. It counts
+//! only explicit refusals: every other error fails it.
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ring::rand::{SystemRandom, generate};
+use tokio::task::JoinSet;
+use witness::internal::credentials::Credentials;
+use witness::internal::register::{Register, StoreError, Version};
+use witness::internal::session::in_time;
+use witness::internal::store::{Object, Store};
+use witness::internal::{Address, Kind};
+
+/// Number of writers in a race. Each has a connection of its own.
+const WRITERS: usize = 8;
+
+const RACES: usize = 5;
+
+/// Google Cloud Storage allows one write per second to an object.
+const GOOGLE_INTERVAL: Duration = Duration::from_millis(1100);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    /// The address of the witness, as in the configuration
+    url: String,
+    /// Reach the bucket at this server instead of the cloud
+    #[arg(long, value_name = "URL")]
+    endpoint: Option<String>,
+    /// Use this region of S3
+    #[arg(long)]
+    region: Option<String>,
+    /// Read the credentials of the bucket from this file; - is standard input
+    #[arg(long, value_name = "FILE")]
+    credentials: Option<PathBuf>,
+    /// First check that the store has this token, which a test on another host has printed
+    #[arg(long, value_name = "TOKEN")]
+    expect: Option<String>,
+}
+
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+enum Fault {
+    #[error("{0}; {remedy}", remedy = remedy(.0))]
+    Store(#[from] StoreError),
+    #[error("it does not have the token of the other host; check that both reach the same store")]
+    OtherStore,
+    #[error("it accepted {0}; use a store with conditional writes, and no proxy that drops them")]
+    Accepted(&'static str),
+    #[error("a read did not return the last write; run one test at a time, and use no cache")]
+    StaleRead,
+}
+
+const fn remedy(error: &StoreError) -> &'static str {
+    match error {
+        StoreError::Conflict => "run one test at a time",
+        StoreError::Denied(_) => "check the file of --credentials, and its rights in the bucket",
+        StoreError::Foreign | StoreError::TooLarge => "check that the address is that of a witness",
+        StoreError::Unavailable(_) => "check the address, the network and the store",
+    }
+}
+
+/// Runs the proof, and prints the token that it has left in the store.
+pub(crate) fn run(options: &Options) -> Result<(), String> {
+    let address =
+        Address::new(&options.url, options.endpoint.as_deref(), options.region.as_deref())
+            .map_err(|why| why.to_string())?;
+    let credentials = options.credentials.as_deref().map(read_credentials).transpose()?;
+    let credentials = credentials.unwrap_or_default();
+    let proof = async {
+        let connect = |_| Store::new(&address, Object::Test, &credentials).map(Arc::new);
+        let writers = (0..WRITERS).map(connect).collect::<Result<_, _>>()?;
+        let interval = if address.kind == Kind::Google { GOOGLE_INTERVAL } else { Duration::ZERO };
+        Proof { writers, interval }.run(options.expect.as_deref()).await
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|why| format!("cannot start: {why}"))?;
+    let result = runtime.block_on(proof);
+    // A name lookup may still hang.
+    runtime.shutdown_background();
+    let token = result.map_err(|why| format!("{address} failed the test: {why}"))?;
+    writeln!(io::stdout(), "{token}").map_err(|why| format!("cannot print the token: {why}"))
+}
+
+fn read_credentials(path: &Path) -> Result<Credentials, String> {
+    let is_input = path.as_os_str() == "-";
+    let read = if is_input { Credentials::read_from(io::stdin()) } else { Credentials::read(path) };
+    read.map_err(|why| format!("cannot read the credentials in {}: {why}", path.display()))
+}
+
+/// A content that never repeats, because the version in a store may be a hash of it.
+fn new_token() -> String {
+    let random = generate(&SystemRandom::new()).expect("the kernel has random numbers");
+    format!("{:032x}", u128::from_le_bytes(random.expose()))
+}
+
+struct Proof<R> {
+    writers: Vec<Arc<R>>,
+    /// Pause before each step that writes.
+    interval: Duration,
+}
+
+impl<R: Register> Proof<R> {
+    async fn run(&self, expected: Option<&str>) -> Result<String, Fault> {
+        let (content, mut version) = in_time(self.writers[0].read()).await?.unzip();
+        if expected.is_some_and(|it| content.as_deref() != Some(it.trim().as_bytes())) {
+            return Err(Fault::OtherStore);
+        }
+        // All connections are open before the first race.
+        self.read_back(content.as_deref()).await?;
+        let (mut token, mut stale) = (String::new(), None);
+        for _ in 0..RACES {
+            token = self.race(version.as_ref()).await?;
+            stale = std::mem::replace(&mut version, self.read_back(Some(token.as_bytes())).await?);
+        }
+        for (replaces, what) in
+            [(None, "the creation of an existing object"), (stale, "a stale write")]
+        {
+            tokio::time::sleep(self.interval).await;
+            match in_time(self.writers[0].write(new_token().into(), replaces)).await {
+                Ok(()) => return Err(Fault::Accepted(what)),
+                Err(StoreError::Conflict) => {}
+                Err(other) => return Err(other.into()),
+            }
+        }
+        self.read_back(Some(token.as_bytes())).await?;
+        Ok(token)
+    }
+
+    /// Runs a request on all connections at once.
+    async fn on_all<T: Send + 'static, F>(
+        &self,
+        request: impl Fn(Arc<R>) -> F,
+    ) -> Vec<Result<T, StoreError>>
+    where
+        F: Future<Output = Result<T, StoreError>> + Send + 'static,
+    {
+        let requests = self.writers.iter().map(|it| in_time(request(Arc::clone(it))));
+        requests.collect::<JoinSet<_>>().join_all().await
+    }
+
+    /// Checks that each connection reads this content, and returns its version.
+    async fn read_back(&self, expected: Option<&[u8]>) -> Result<Option<Version>, Fault> {
+        let mut last = None;
+        for found in self.on_all(|store| async move { store.read().await }).await {
+            let (content, version) = found?.unzip();
+            if content.as_deref() != expected {
+                return Err(Fault::StaleRead);
+            }
+            last = version;
+        }
+        Ok(last)
+    }
+
+    /// Lets all writers replace one version, and returns the token of the only winner.
+    async fn race(&self, version: Option<&Version>) -> Result<String, Fault> {
+        tokio::time::sleep(self.interval).await;
+        let write = |store: Arc<R>| {
+            let (token, version) = (new_token(), version.cloned());
+            async move { store.write(token.clone().into(), version).await.map(|()| token) }
+        };
+        let mut results = self.on_all(write).await;
+        results.retain(|it| *it != Err(StoreError::Conflict));
+        if results.iter().flatten().count() > 1 {
+            return Err(Fault::Accepted("several writes that replace the same version"));
+        }
+        let mut winners = results.into_iter().collect::<Result<Vec<_>, _>>()?;
+        winners.pop().ok_or(Fault::Store(StoreError::Conflict))
+    }
+}
+
+#[cfg(test)]
+mod tests;

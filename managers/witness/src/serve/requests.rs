@@ -1,0 +1,103 @@
+//! Translates between HTTP and the operations of the directory.
+
+use std::io::ErrorKind;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use confdb::internal::witness::{MAX_NAME, is_name};
+use http_body_util::{BodyExt, Full};
+use hyper::body::Incoming;
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_MATCH, IF_NONE_MATCH};
+use hyper::{HeaderMap, Method, Request, Response, StatusCode};
+use tokio::time::timeout;
+use witness::internal::seal::hash;
+use witness::internal::store::Object;
+
+use super::directory::{Directory, Entry, Failure};
+
+/// Time for a client to send the body of a request.
+const BODY_TIMEOUT: Duration = Duration::from_secs(5);
+
+type Refusal = (StatusCode, String);
+
+pub(super) async fn answer(
+    directory: &Arc<Directory>,
+    request: Request<Incoming>,
+) -> Response<Full<Bytes>> {
+    let reply = Response::builder().header(CACHE_CONTROL, "no-store");
+    let reply =
+        reply.header(CONTENT_TYPE, "text/plain").header("x-content-type-options", "nosniff");
+    let reply = match execute(directory, request).await {
+        Ok(Some(text)) => reply.header(ETAG, format!("\"{}\"", hash(&text))).body(text.into()),
+        Ok(None) => reply.status(StatusCode::NO_CONTENT).body(Full::default()),
+        Err((status, reason)) => reply.status(status).body(format!("{reason}\n").into()),
+    };
+    reply.expect("a hash is a valid header")
+}
+
+/// Returns the content after a read, and `None` after a write.
+async fn execute(
+    directory: &Arc<Directory>,
+    request: Request<Incoming>,
+) -> Result<Option<Vec<u8>>, Refusal> {
+    let (head, body) = request.into_parts();
+    let usage = "this is a witness of clusters; it serves /NAME/record and /NAME/test";
+    let entry = entry(head.uri.path()).ok_or((StatusCode::BAD_REQUEST, usage.to_owned()))?;
+    if head.method == Method::GET {
+        let text = directory.read(entry).await.map_err(|it| refusal(&it))?;
+        text.map(Some).ok_or((StatusCode::NOT_FOUND, "nothing is stored here".to_owned()))
+    } else if head.method == Method::PUT {
+        let late = (StatusCode::REQUEST_TIMEOUT, "the request arrived too slowly".to_owned());
+        let text = timeout(BODY_TIMEOUT, receive(body, entry.max_size())).await.or(Err(late))??;
+        directory.write(entry, condition(&head.headers)?, text).await.map_err(|it| refusal(&it))?;
+        Ok(None)
+    } else {
+        Err((StatusCode::NOT_IMPLEMENTED, "only GET and PUT are supported".to_owned()))
+    }
+}
+
+fn entry(path: &str) -> Option<Entry> {
+    let (name, object) = path.strip_prefix('/')?.split_once('/')?;
+    let object = [Object::Record, Object::Test].into_iter().find(|it| it.name() == object)?;
+    (is_name(name) && name.len() <= MAX_NAME).then(|| Entry { name: name.to_owned(), object })
+}
+
+/// The hash of the content that a write replaces; `None` for a creation.
+fn condition(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
+    match [IF_MATCH, IF_NONE_MATCH].map(|name| headers.get(name).and_then(|it| it.to_str().ok())) {
+        [Some(etag), None] => Ok(Some(etag.trim_matches('"').to_owned())),
+        [None, Some("*")] => Ok(None),
+        _ => Err((
+            StatusCode::PRECONDITION_REQUIRED,
+            "a write needs If-Match or If-None-Match, and a proxy must pass them on".to_owned(),
+        )),
+    }
+}
+
+async fn receive(mut body: Incoming, limit: usize) -> Result<Vec<u8>, Refusal> {
+    let mut text = Vec::new();
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|why| (StatusCode::BAD_REQUEST, why.to_string()))?;
+        text.extend_from_slice(&frame.into_data().unwrap_or_default());
+        if text.len() > limit {
+            return Err((
+                StatusCode::PAYLOAD_TOO_LARGE,
+                format!("at most {limit} bytes are allowed"),
+            ));
+        }
+    }
+    Ok(text)
+}
+
+fn refusal(failure: &Failure) -> Refusal {
+    let is_full = |kind| matches!(kind, ErrorKind::StorageFull | ErrorKind::QuotaExceeded);
+    let status = match failure {
+        Failure::Stale => StatusCode::PRECONDITION_FAILED,
+        Failure::Unsigned => StatusCode::FORBIDDEN,
+        Failure::TooManyClusters(_) => StatusCode::INSUFFICIENT_STORAGE,
+        Failure::Disk(why) if is_full(why.kind()) => StatusCode::INSUFFICIENT_STORAGE,
+        Failure::Disk(_) | Failure::Damaged(_) => StatusCode::INTERNAL_SERVER_ERROR,
+    };
+    (status, failure.to_string())
+}
