@@ -1,0 +1,7 @@
+//! The program against real stores. Each store is a process of the test, on the loopback interface.
+#![cfg(test)]
+
+mod buckets;
+mod contract;
+mod programs;
+mod server;
