@@ -1,4 +1,46 @@
-//! The contract on SeaweedFS and Azurite, which `tests/stores` installs.
+//! The contract on SeaweedFS and Azurite, which `tests/stores` installs. Also the route of requests.
+
+use std::io::{Read, Write};
+use std::net::TcpListener;
+use std::{sync, thread};
+
+use crate::programs::Place;
+
+/// Starts a server with one reply. Returns its address, and the requests that it gets.
+fn responder(reply: String) -> (String, sync::mpsc::Receiver<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (address, (sender, requests)) = (listener.local_addr().unwrap(), sync::mpsc::channel());
+    thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let mut request = [0; 8192];
+            let size = client.read(&mut request).unwrap();
+            let _ = sender.send(String::from_utf8_lossy(&request[..size]).into_owned());
+            write!(client, "HTTP/1.1 {reply}\r\nContent-Length: 0\r\n\r\n").unwrap();
+        }
+    });
+    (address.to_string(), requests)
+}
+
+#[test]
+fn requests_follow_no_redirect_and_use_only_the_proxy_of_the_file() {
+    let (other, requests) = responder("502 Bad Gateway".to_owned());
+    let (store, _) = responder(format!("307 Temporary Redirect\r\nLocation: http://{other}/"));
+    let bucket = |scheme: &str| Place {
+        url: "s3://witness/web".to_owned(),
+        endpoint: Some(format!("{scheme}://{store}")),
+        credentials: format!(
+            "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b\nHTTPS_PROXY=http://me:secret@{other}"
+        ),
+        authority: None,
+    };
+    for place in [bucket("http"), Place { url: format!("http://{store}/web"), ..Place::default() }]
+    {
+        assert!(place.test(&[]).unwrap_err().contains("307 Temporary Redirect"));
+    }
+    assert!(requests.try_recv().is_err());
+    assert!(!bucket("https").test(&[]).unwrap_err().contains("secret"));
+    assert!(requests.try_recv().unwrap().starts_with(&format!("CONNECT {store} ")));
+}
 
 mod long {
     use std::fs;
@@ -55,8 +97,8 @@ mod long {
         if !is_isolated(&["weed", "curl", "openssl"]) {
             return;
         }
-        // The server creates sockets in /tmp.
-        assert!(shell("mount -t tmpfs none /tmp"));
+        // The server creates sockets with fixed names in /tmp.
+        assert!(shell("mount -t tmpfs none /tmp && command -v weed"), "weed is below /tmp");
         let directory = tempdir().unwrap();
         let path = directory.path().display();
         fs::write(directory.path().join("identities"), IDENTITIES).unwrap();
