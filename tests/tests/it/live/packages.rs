@@ -273,6 +273,9 @@ fn packages_are_installed_upgraded_and_removed() {
     configure(&hosts);
     (0..2).for_each(|host| hosts.until(host, "cman_tool status | grep '^Nodes: 2'"));
     assert_eq!(hosts.run(1, "systemctl is-enabled cluster-monitor").stdout, "disabled\n");
+    let witness =
+        "systemctl is-active cluster-witness; systemctl is-enabled cluster-witness-server";
+    assert_eq!(hosts.run(1, witness).stdout, "active\ndisabled\n");
     let _ = hosts.run_ok(1, "systemctl start cluster-monitor");
     hosts.until(1, METRICS);
 
