@@ -1,8 +1,8 @@
 //! `failover`: demonstrates on one machine how a service survives the loss of its host.
 //!
-//! Only the hosts are simulated. The cluster daemon, its managers and the witness are the real ones,
-//! linked into this program, so that nothing has to be installed. The program starts itself under
-//! their names, and the name selects the part to run.
+//! Only the hosts are simulated. The cluster daemon, its managers and the witness are the real
+//! ones, linked into this program, so that nothing has to be installed. The program starts itself
+//! under their names, and the name selects the part to run.
 
 mod demo;
 mod fence_agent;

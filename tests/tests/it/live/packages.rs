@@ -272,12 +272,7 @@ fn packages_are_installed_upgraded_and_removed() {
     let _ = hosts.run_ok(1, "env -i PATH=/usr/bin:/bin cluster-lock --version");
     configure(&hosts);
     (0..2).for_each(|host| hosts.until(host, "cman_tool status | grep '^Nodes: 2'"));
-    assert_eq!(hosts.run(1, "systemctl is-enabled cluster-monitor").stdout, "disabled\n");
-    let witness =
-        "systemctl is-active cluster-witness; systemctl is-enabled cluster-witness-server";
-    assert_eq!(hosts.run(1, witness).stdout, "active\ndisabled\n");
-    let _ = hosts.run_ok(1, "systemctl start cluster-monitor");
-    hosts.until(1, METRICS);
+    servers_run_only_on_request(&hosts);
 
     // A node stores the highest time that its clock has shown. Here it is a year ahead.
     let boot = "/var/lib/cluster/boot";
@@ -306,6 +301,15 @@ fn packages_are_installed_upgraded_and_removed() {
     recommended_packages_can_be_installed(&hosts, 1);
     hosts.until(1, together);
     remove(&hosts);
+}
+
+fn servers_run_only_on_request(hosts: &Machines) {
+    assert_eq!(hosts.run(1, "systemctl is-enabled cluster-monitor").stdout, "disabled\n");
+    let witness =
+        "systemctl is-active cluster-witness; systemctl is-enabled cluster-witness-server";
+    assert_eq!(hosts.run(1, witness).stdout, "active\ndisabled\n");
+    let _ = hosts.run_ok(1, "systemctl start cluster-monitor");
+    hosts.until(1, METRICS);
 }
 
 /// Removes the packages of the first host, and then their files.
