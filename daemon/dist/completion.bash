@@ -22,7 +22,7 @@ _cluster_tools()
             COMPREPLY=($(compgen -W "$(cman_tool nodes -F name 2>/dev/null)" -- "$cur"))
             [[ $COMPREPLY ]] && return
             ;;
-        -c | -f | -k | -l | -o | -O | --*config | --*file | --*dir | --from | --socket)
+        -c | -f | -k | -l | -o | -O | --*config | --*file | --*dir | --credentials | --from | --socket)
             _filedir
             return
             ;;

@@ -66,7 +66,7 @@ mod steps;
 mod stop;
 mod upgrade;
 mod wait;
-mod witness;
+pub(crate) mod witness;
 
 use std::ffi::OsString;
 use std::fmt;
@@ -133,10 +133,11 @@ pub fn run(arguments: Vec<OsString>, streams: &mut Streams<'_>) -> u8 {
 fn execute(session: &mut Session<'_, '_, '_>, command: &Command) -> Status {
     let options = session.options;
     Ok(match command {
-        Command::Setup { name, nodes, witness, unicast, change_options } => {
-            let (name, nodes, witness) = (name.clone(), nodes.clone(), witness.clone());
+        Command::Setup { name, nodes, witness, store_options, unicast, change_options } => {
+            let (witness, store) = store_options.of_setup(witness.as_deref())?;
+            let (name, nodes, text) = (name.clone(), nodes.clone(), None);
             let (unicast, overwrite) = (*unicast, change_options.overwrite);
-            let new_cluster = NewCluster { name, nodes, witness, unicast, overwrite, text: None };
+            let new_cluster = NewCluster { name, nodes, witness, store, unicast, overwrite, text };
             session.change_nodes(session.plan_setup(&new_cluster)?, change_options.dry_run)?
         }
         Command::Add { nodes, change_options } => {

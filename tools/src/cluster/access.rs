@@ -171,7 +171,7 @@ impl AccessList {
         }
     }
 
-    fn written_in(conf: &Configuration) -> Self {
+    pub(super) fn written_in(conf: &Configuration) -> Self {
         let tree = &conf.tree;
         let get = |object: Handle, key: &str| value(tree, object, key);
         let marks = |object| get(object, "marks").split_whitespace().map(str::to_owned).collect();

@@ -42,6 +42,7 @@ use super::plan::config::NewCluster;
 use super::plan::join::key_and_witness;
 use super::remote::hostname;
 use super::service::hosts::definitions;
+use super::witness::store::{self, Store};
 use super::{
     AGAIN, CONF, KEY, Session, access, alert, collect, live, node_names, plan, service, source,
     stop,
@@ -99,6 +100,7 @@ impl Session<'_, '_, '_> {
             name: conf.cluster.name.clone(),
             nodes: node_names(&conf),
             witness: key_and_witness(&conf).1,
+            store: store::address(&conf).map(|it| Store::read(it, None)).transpose()?,
             text: Some(text.clone()),
             ..NewCluster::default()
         };
@@ -129,7 +131,11 @@ impl Session<'_, '_, '_> {
         let text = access::with_list_of(draft.editor.original(), text.as_bytes());
         let text = String::from_utf8_lossy(&text);
         let new = parse(&text)?;
-        if key_and_witness(&new).1 != key_and_witness(&old).1 {
+        if let Some(problem) = store::unproved(&old, &new) {
+            return Err(problem.into());
+        }
+        let witness = |it| (key_and_witness(it).1, store::address(it));
+        if witness(&new) != witness(&old) {
             let what = "the description has another witness than the cluster";
             let remedy = "change it first: cluster witness add, or remove";
             return Err(Finding::problem([&draft.here.name], what, remedy).into());

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use api::internal::common_rules;
 use api::{Code, Facts, Managers, Operation, Unknown};
-use client::{Connection, Error, Step};
+use client::{Connection, Error, NodeState, Step};
 use confdb::load::configuration;
 
 use super::edit::Editor;
@@ -15,6 +15,8 @@ use super::finding::Finding;
 use super::plan::HostTask;
 use super::remote::{Remote, RemoteError, hostname, in_parallel};
 use super::source::{no_cluster, uses_corosync_conf};
+use super::witness::record::Voters;
+use super::witness::store;
 use super::{CONF, NAME};
 use crate::loader::{Environment, read_file};
 
@@ -44,6 +46,12 @@ pub(super) trait Inspect {
 
     /// The present and the needed votes without a member, if the others would lose quorum.
     fn lacking_votes(&self, node: u32) -> Result<Option<(u32, u32)>, Finding>;
+
+    /// Why the other members would not get the vote of the witness, if they need it without this
+    /// member.
+    fn witness_refusal(&self, _node: u32) -> Result<Option<String>, Finding> {
+        Ok(None)
+    }
 
     /// Names of the nodes that run `rgmanager`, each with the newest rules that it supports.
     fn managers(&self) -> Result<Vec<(String, u32)>, Finding>;
@@ -144,6 +152,22 @@ impl Inspect for RealCluster {
         let trial = self.daemon(|daemon| daemon.what_if(&[Step::Leave(vec![node])]))?;
         let lost = trial.steps.first().filter(|verdict| !verdict.quorate);
         Ok(lost.map(|verdict| (verdict.present, verdict.needed)))
+    }
+
+    fn witness_refusal(&self, node: u32) -> Result<Option<String>, Finding> {
+        let conf = self.daemon(|it| Ok(it.running().ok()))?;
+        let conf = conf.and_then(|it| configuration(CONF, &it.text).ok());
+        let Some(address) = conf.as_ref().and_then(store::address) else { return Ok(None) };
+        let (trial, mut nodes) =
+            self.daemon(|it| Ok((it.what_if(&[Step::Leave(vec![node])])?, it.nodes()?)))?;
+        nodes.retain(|it| it.id != node && it.state == NodeState::Member);
+        let votes = nodes.iter().map(|it| it.votes).fold(0, u32::saturating_add);
+        if trial.steps.first().is_some_and(|verdict| votes >= verdict.needed) {
+            return Ok(None);
+        }
+        let mut members: Vec<String> = nodes.into_iter().map(|it| it.name).collect();
+        members.sort_by_key(|it| Some(it) != self.remote.own());
+        Ok(Voters { remote: self.remote.clone(), members, address }.refusal())
     }
 
     fn managers(&self) -> Result<Vec<(String, u32)>, Finding> {

@@ -193,7 +193,12 @@ pub(super) const fn explain(code: Code) -> &'static str {
 
 /// A problem if the other members would lose quorum without this one.
 fn quorum_without(cluster: &dyn Inspect, facts: &Facts, node: &Node) -> Checked<Option<Finding>> {
-    let Some((present, needed)) = cluster.lacking_votes(node.id)? else { return Ok(None) };
+    let Some((present, needed)) = cluster.lacking_votes(node.id)? else {
+        return Ok(cluster.witness_refusal(node.id)?.map(|why| {
+            let what = format!("without it the cluster would need the vote of the witness: {why}");
+            Finding::problem([&node.name], what, "correct that first, or accept that with --force")
+        }));
+    };
     let missing = facts.picture.nodes.iter().filter(|node| node.state != NodeState::Member);
     let missing: Vec<&String> = missing.map(|node| &node.name).collect();
     let what =

@@ -95,6 +95,10 @@ pub(super) struct HostReport {
     pub(super) alerts_installed: Option<bool>,
     /// `None` in reports of older releases.
     pub(super) qdiskd_installed: Option<bool>,
+    /// Whether `cluster-witness` is installed. `None` in reports of older releases.
+    pub(super) witness_installed: Option<bool>,
+    /// Whether `cluster-witness vote` runs.
+    pub(super) witness_runs: bool,
     /// Whether the lock manager of the kernel uses TCP.
     pub(super) dlm_tcp: bool,
     /// Directories of the cluster that are not writable.

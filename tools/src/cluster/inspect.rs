@@ -78,6 +78,8 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         alerts: !systemd || engine::will_run("cluster-alerts.service"),
         alerts_installed: Some(is_installed("cluster-monitor")),
         qdiskd_installed: Some(is_installed("qdiskd")),
+        witness_installed: Some(is_installed("cluster-witness")),
+        witness_runs: managers.is_running::<api::internal::vote::Request>(),
         dlm_tcp: super::diagnosis::dlm::uses_tcp(),
         fencing: Vec::new(),
         memory_root: api::questions::memory_root(),

@@ -27,6 +27,8 @@ use super::host_report::{Host, ReportRequest};
 use super::inspect::daemon::now;
 use super::plan::{HostTask, KEY_MODE, STEP_TIMEOUT, shell_quote};
 use super::remote::{Remote, in_parallel};
+use super::witness::record::Voters;
+use super::witness::store;
 use super::{KEY, Session, collect, node_names};
 use crate::loader::Environment;
 
@@ -97,7 +99,11 @@ impl Session<'_, '_, '_> {
 
         let (obsolete, mut findings) = leftovers(&draft.cluster.remote, &members, &file);
         findings.extend(missing.iter().map(|node| locked_out(node, force)));
-        let steps = steps(&draft, &members, &file, obsolete)?;
+        let mut steps = steps(&draft, &members, &file, obsolete)?;
+        if let Some(address) = store::address(&conf) {
+            let (remote, members) = (draft.cluster.remote.clone(), members.clone());
+            steps.push(Voters { remote, members, address }.await_record());
+        }
         let result = format!("the new key of {} is in {file}", list(&members));
         let recovery = "the cluster keeps running; to complete the change: cluster key rotate";
         let plan = Plan {

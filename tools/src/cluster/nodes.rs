@@ -18,6 +18,8 @@ use super::flags::StepOptions;
 use super::host_report::{Host, QdeviceState, ReportRequest};
 use super::plan::{self, config::NewCluster};
 use super::remote::{Remote, RemoteError};
+use super::witness::record::Voters;
+use super::witness::vote;
 use super::{
     AGAIN, CONF, EXIT_PROBLEM, Session, alert, check, collect, diagnosis, gate, node_names, service,
 };
@@ -52,7 +54,7 @@ pub(super) fn plan_of(stages: Checked<Vec<Step>>, findings: Vec<Finding>, result
 impl Session<'_, '_, '_> {
     /// Inspects the hosts of a new cluster, and plans its steps.
     pub(super) fn plan_setup(&self, new_cluster: &NewCluster) -> Checked<NodeChange> {
-        let (NewCluster { name, nodes, witness, .. }, (_, conf)) =
+        let (NewCluster { name, nodes, witness, store, .. }, (_, conf)) =
             (new_cluster, plan::setup::make(new_cluster)?);
         let remote = self.remote(nodes);
         let names = nodes.iter().chain(witness).cloned().collect();
@@ -69,6 +71,18 @@ impl Session<'_, '_, '_> {
         let new = diagnosis::names_of(&hosts, |it| !plan::setup::is_set_up(it, new_cluster));
         plan.steps.push(lock_out::forget_former(&remote, name, new));
         plan.steps.push(self.exchange_keys(&remote, nodes, &conf).into());
+        if let Some(store) = store.as_ref().filter(|_| !any_problem(&plan.findings)) {
+            plan.findings.extend(store.check(&remote, &hosts, &conf));
+            plan.steps.splice(0..0, store.distribute(&remote, &hosts));
+            // Only a node with the key can tell that the record belongs to another cluster.
+            let first = remote.own().into_iter().chain(nodes).take(1).cloned();
+            let undo = Step::run(&Vec::from_iter(first), &self.nested("cluster witness remove"));
+            let is_new = hosts.iter().all(|it| it.report.daemon.is_none());
+            let (members, address) = (nodes.clone(), store.address.clone());
+            let voters = Voters { remote: remote.clone(), members, address };
+            let wait = voters.await_record_or(Vec::from_iter(is_new.then_some(undo)));
+            plan.steps.extend([vote::start(&hosts), wait]);
+        }
         // The first steps overwrite the files that this warning comes from.
         let former = hosts.iter().filter(|it| !plan::setup::is_set_up(it, new_cluster));
         plan.steps.splice(0..0, lock_out::left_behind(former, nodes));

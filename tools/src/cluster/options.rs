@@ -19,6 +19,7 @@ use super::report::ReportOptions;
 use super::service::options::ServiceCommand;
 use super::wait::WaitOptions;
 use super::witness::WitnessCommand;
+use super::witness::store::StoreOptions;
 use super::{NAME, pcs};
 use crate::loader::{Environment, read_file};
 use crate::terminal::{Streams, parse as parsed};
@@ -50,9 +51,11 @@ pub(super) enum Command {
         /// Names of the nodes. All hosts must resolve them.
         #[arg(required = true, value_name = "NODE")]
         nodes: Vec<String>,
-        /// A host outside of the cluster that runs corosync-qnetd and has a vote.
-        #[arg(long, value_name = "HOST")]
+        /// A bucket or a host outside of the cluster that has a vote, as for "witness add".
+        #[arg(long, value_name = "URL|HOST")]
         witness: Option<String>,
+        #[command(flatten)]
+        store_options: StoreOptions,
         /// Send to each node separately, for networks without multicast.
         #[arg(long)]
         unicast: bool,
@@ -83,7 +86,7 @@ pub(super) enum Command {
     },
     /// Replace a failed node by a new machine.
     Replace(ReplaceOptions),
-    /// Add a witness to the running cluster, or remove it.
+    /// Add a witness to the running cluster, remove it, or overrule it.
     #[command(subcommand)]
     Witness(WitnessCommand),
     #[command(flatten)]

@@ -39,6 +39,8 @@ pub(super) enum Question {
     },
     HangingManagers,
     Access,
+    /// The view of `cluster-witness vote`, after a new access to the witness.
+    Witness,
     /// The only question that changes something.
     SetAccess(AccessList),
 }
@@ -57,6 +59,7 @@ impl Question {
                 json!(questions::is_up(conf.as_bytes(), service, tempfile::tempdir()?.path())?)
             }
             Self::Access => json!(State::local()),
+            Self::Witness => json!(super::witness::record::probe()),
             Self::SetAccess(list) => {
                 json!(list.activate().map(|()| true).map_err(io::Error::other)?)
             }

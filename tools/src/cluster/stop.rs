@@ -22,6 +22,8 @@ use super::finding::{Finding, Level, list};
 use super::flags::{AbsenceOptions, Scope, StepOptions};
 use super::host_report::{Host, ReportRequest};
 use super::plan::{self, HostTask, join, witness};
+use super::witness::change::has_qnetd;
+use super::witness::store;
 use super::{Session, collect, gate, live, node_names, pacemaker};
 
 /// Waits until `fenced` and `rgmanager` have started, if they start with the cluster.
@@ -265,7 +267,7 @@ impl Session<'_, '_, '_> {
         let others = hosts.iter().filter(|it| !it.report.systemd && it.report.daemon.is_some());
         let leave = others.map(|host| HostTask::run(&host.name, "cman_tool -t 60 -w leave force"));
         plan.steps.push(Step::Tasks(leave.collect()));
-        if conf.cluster.voting.device_votes.is_some() {
+        if has_qnetd(&conf) {
             plan.steps.push(Step::Tasks(witness::stop(&hosts)));
         }
         plan.steps
@@ -274,6 +276,8 @@ impl Session<'_, '_, '_> {
         hosts.sort_by_key(|host| host.name == here.name);
         let erase = |host| inventory::erase(host, &conf.cluster, false);
         plan.steps.extend(hosts.iter().flat_map(erase).map(Step::Tasks));
+        let kept = |it| format!("the record in {it} stays: delete it before a new cluster uses it");
+        plan.steps.extend(store::address(&conf).map(kept).map(Step::Note));
         hosts.sort_by_key(|host| host.name != here.name);
         let names: Vec<&String> = hosts.iter().map(|host| &host.name).collect();
         let result = format!("cluster {name} is destroyed on {}", list(&names));

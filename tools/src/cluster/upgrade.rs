@@ -21,7 +21,7 @@ use super::{NAME, Session, live};
 
 /// Packages of the cluster. Those that a node does not have are not installed.
 pub(super) const PACKAGES: &str =
-    "clusterd libcluster1 fenced rgmanager cluster-monitor cluster-files qdiskd";
+    "clusterd libcluster1 fenced rgmanager cluster-monitor cluster-files cluster-witness qdiskd";
 
 /// Keeps configuration files, asks no questions, and waits for other runs of `apt`, such as
 /// automatic upgrades.

@@ -17,6 +17,8 @@ use crate::cluster::plan::witness::QDEVICE;
 use crate::cluster::plan::{Action, CONF_MODE, HostTask, Stages, shell_quote};
 use crate::cluster::redact;
 use crate::cluster::remote::Remote;
+use crate::cluster::witness::{store, vote};
+use crate::loader::Environment;
 
 /// Where a secret is stored.
 #[derive(Clone, Copy)]
@@ -29,13 +31,15 @@ enum Location {
     FilesElement,
     /// The database of `corosync-qdevice`, if its certificate is that of this cluster.
     Certificate,
+    /// The credentials of a bucket, beside the configuration.
+    Credentials,
     /// A pattern of the shell.
     Pattern(&'static str),
 }
 
 /// Each secret: its location, its usual path, what it is, and what becomes of it on a host that
 /// cannot be erased.
-const SECRETS: [(Location, [&str; 3]); 8] = [
+const SECRETS: [(Location, [&str; 3]); 10] = [
     (Location::RingKeys, ["/etc/cluster/key*", "the key of the ring", "changed"]),
     (
         Location::Pattern("/etc/cluster/ssh_key* /etc/cluster/ssh_list*"),
@@ -44,6 +48,18 @@ const SECRETS: [(Location, [&str; 3]); 8] = [
     (
         Location::Certificate,
         ["/etc/corosync/qdevice/net/nssdb", "the certificate for the witness", REVOKED],
+    ),
+    (
+        Location::Credentials,
+        [
+            "/etc/cluster/witness.credentials",
+            "the credentials of the bucket, with which it can damage the record of the witness",
+            "change them yourself",
+        ],
+    ),
+    (
+        Location::Pattern("\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/witness.json*"),
+        ["/var/lib/cluster/witness.json", "the key that signs the record of the witness", REVOKED],
     ),
     (
         Location::Configuration,
@@ -90,6 +106,7 @@ impl Location {
             Self::Pattern(pattern) => return format!("rm -rf {pattern}"),
             Self::Certificate => return erase_certificate(&cluster.name),
             Self::Configuration => return format!("rm -f {}.*", shell_quote(host.conf_path())),
+            Self::Credentials => [store::path(host)].into(),
             Self::RingKeys => {
                 // A host that has missed a version names other files.
                 let clusters =
@@ -131,7 +148,10 @@ pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool
     let lines = ssh::script("write", &[""; 3]);
     let line = format!("rm -f {} {} && {lines}", shell_quote(path), ssh::APPLIED);
     let purpose = format!("remove {path}, and the lines of the cluster in /root/.ssh");
-    let mut stages = vec![task(Action::Run(commands.join(" && ")))];
+    // The program would write its state again.
+    let has_store = host.conf().is_some_and(|it| store::address(&it).is_some());
+    let mut stages = Vec::from_iter(has_store.then(|| vote::stop([host])));
+    stages.push(task(Action::Run(commands.join(" && "))));
     stages.extend(keeps_copy.then(|| task(copy)));
     stages.push(task(Action::Script { purpose, line }));
     stages
@@ -147,7 +167,17 @@ pub(in crate::cluster) fn erase_copies(node: &str) -> Option<String> {
 /// have a copy of it.
 pub(super) fn unchanged(remote: &Remote, here: &str, nodes: &[String]) -> Vec<Finding> {
     let warning = |(location, [_, what, fate]): (Location, [&str; 3])| {
-        let Location::Pattern(pattern) = location else { return None };
+        let pattern = match location {
+            Location::Pattern(pattern) => pattern.to_owned(),
+            Location::Credentials => {
+                let file = Environment::from_env().file().with_file_name(store::CREDENTIALS);
+                shell_quote(&file.display().to_string())
+            }
+            Location::RingKeys
+            | Location::Configuration
+            | Location::FilesElement
+            | Location::Certificate => return None,
+        };
         let test = format!("find {pattern} -type f | grep -q .");
         let is_left = fate != REVOKED && remote.run_idempotent(here, &test, ssh::TIMEOUT).is_ok();
         let what = format!("its old host may still have {}", what.replace('`', ""));

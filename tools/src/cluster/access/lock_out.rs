@@ -20,6 +20,8 @@ use crate::cluster::host_report::Host;
 use crate::cluster::key::locked_out;
 use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::Remote;
+use crate::cluster::witness::record::Voters;
+use crate::cluster::witness::store;
 use crate::cluster::{AGAIN, DEFAULT_SSH, Session, node_names};
 
 /// Adds the record that the present host of `node` is dropped to the `steps` of a change. The
@@ -263,9 +265,14 @@ impl LockOut {
 impl Session<'_, '_, '_> {
     /// The command that changes the key of the ring, or creates the first one.
     fn rotation(&self) -> String {
+        self.nested("cluster key rotate --force")
+    }
+
+    /// A command that reaches the other hosts in the same way as this one.
+    pub(in crate::cluster) fn nested(&self, command: &str) -> String {
         let (ssh, sudo) = (&self.options.ssh, if self.options.sudo { " --sudo" } else { "" });
         let ssh = (ssh != DEFAULT_SSH).then(|| format!(" --ssh {}", shell_quote(ssh)));
-        format!("cluster key rotate --force{}{sudo}", ssh.unwrap_or_default())
+        format!("{command}{}{sudo}", ssh.unwrap_or_default())
     }
 
     fn plan_lock_out(&self, remote: &Remote, here: &Host, conf: &Configuration) -> LockOut {
@@ -279,6 +286,7 @@ impl Session<'_, '_, '_> {
 
     /// The step that ends every change of the nodes, after the exchange of the `ssh` keys: it locks
     /// out all pending hosts. `dropped` are those of this change, which a dry run has not recorded.
+    /// Then it waits until the record of the witness lists only the members.
     pub(in crate::cluster) fn lock_out(
         &self,
         remote: &Remote,
@@ -287,7 +295,7 @@ impl Session<'_, '_, '_> {
         mut dropped: Vec<String>,
     ) -> Step {
         let lock_out = self.plan_lock_out(remote, here, conf);
-        let planned_at = u64::from(conf.cluster.config_version);
+        let (planned_at, address) = (u64::from(conf.cluster.config_version), store::address(conf));
         Step::later(move |_| {
             let state = State::of(&lock_out.remote, &lock_out.here)?;
             // An earlier step of the same command may have locked them out.
@@ -295,7 +303,17 @@ impl Session<'_, '_, '_> {
             dropped.extend(state.list.pending());
             dropped.sort();
             dropped.dedup();
-            Ok(if dropped.is_empty() { Vec::new() } else { lock_out.steps(state, dropped) })
+            let (remote, members) =
+                (lock_out.remote.clone(), state.members.iter().cloned().collect());
+            // Too few members make no claim.
+            let voters = address.filter(|_| state.is_quorate).map(|address| Voters {
+                remote,
+                members,
+                address,
+            });
+            let steps =
+                if dropped.is_empty() { Vec::new() } else { lock_out.steps(state, dropped) };
+            Ok(steps.into_iter().chain(voters.map(Voters::await_record)).collect())
         })
     }
 

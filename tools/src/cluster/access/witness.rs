@@ -11,8 +11,11 @@
 
 use std::collections::BTreeSet;
 
+use tempfile::NamedTempFile;
+
 use super::AccessList;
 use super::ssh::{Output, Survey, TIMEOUT};
+use crate::cluster::DEFAULT_SSH;
 use crate::cluster::command::Step;
 use crate::cluster::finding::Finding;
 use crate::cluster::plan::witness::{PAIR, QDEVICE, SECRET};
@@ -25,6 +28,8 @@ pub(in crate::cluster) struct Witness {
     remote: Remote,
     pub(super) host: String,
     cluster: String,
+    /// Its public host key, or empty.
+    server: String,
 }
 
 /// A connection to `corosync-qnetd` in the name of the cluster.
@@ -54,7 +59,7 @@ pub(super) fn clients(status: &Output) -> Vec<Client> {
 impl Witness {
     pub(in crate::cluster) fn of(remote: &Remote, list: &AccessList) -> Option<Self> {
         let (host, cluster) = (list.witness.clone()?, list.cluster.clone());
-        Some(Self { remote: remote.clone(), host, cluster })
+        Some(Self { remote: remote.clone(), host, cluster, server: list.witness_server.clone() })
     }
 
     fn call(&self, action: &str, data: &str) -> Result<Output, RemoteError> {
@@ -128,9 +133,19 @@ impl Witness {
     }
 
     /// The step that revokes the certificate and the keys of the cluster for good.
-    pub(in crate::cluster) fn forget(self) -> Step {
+    pub(in crate::cluster) fn forget(mut self) -> Step {
         let purpose = format!("{}: revoke the certificate and the keys of the cluster", self.host);
         Step::call(purpose, move || {
+            // The nodes delete the host key of a former witness from their `known_hosts`.
+            let known = NamedTempFile::new().ok().filter(|file| {
+                let line = format!("{} {}\n", self.host.to_lowercase(), self.server);
+                self.remote.ssh == [DEFAULT_SSH]
+                    && !self.server.is_empty()
+                    && std::fs::write(file, line).is_ok()
+            });
+            let option =
+                |it: &NamedTempFile| format!("-oGlobalKnownHostsFile={}", it.path().display());
+            self.remote.ssh.extend(known.as_ref().map(option));
             let warning = self
                 .call("forget", &self.held_by(&Vec::from_iter(self.remote.own().cloned())))
                 .err()

@@ -37,6 +37,7 @@ use crate::cluster::redact::is_hidden;
 use crate::cluster::remote::{Remote, hostname};
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::service::promote::announce_new_clones;
+use crate::cluster::witness::store;
 use crate::cluster::{
     CONF, EXIT_REFUSED, NOTHING_TO_CHANGE, Session, alert, live, node_names, pacemaker, source,
 };
@@ -230,6 +231,7 @@ pub(crate) fn objections(socket: &Path, daemon: &mut Connection, text: &[u8]) ->
     let Some((old, new)) = old.zip(configuration(CONF, text).ok()) else { return Vec::new() };
     let mut findings = dropped_nodes(&old, &new);
     findings.extend(dropped_witness(&old, &new));
+    findings.extend(store::unproved(&old, &new).map(|it| it.at(&hostname())));
     findings.extend(ring::objection(&old, &new).map(|it| it.at(&hostname())));
     lost_fencing(&old.tree, &new.tree, &mut findings);
     let proposal = Proposal::new(&old, &new, String::from_utf8_lossy(&normalize(text)).into());
@@ -414,7 +416,10 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
         found.push(Finding::problem([here], what, "insert them, or use another copy"));
     }
     found.extend(ring::objection(old, new).map(|it| it.at(here)));
-    let witness = dropped_witness(old, new);
+    let unproved = store::unproved(old, new).map(|it| it.at(here));
+    // The remedy for a new witness also removes the old one.
+    let witness = dropped_witness(old, new).filter(|_| unproved.is_none());
+    found.extend(unproved);
     let after = definitions(tree);
     let drops_service = definitions(&old.tree).keys().any(|id| !after.contains_key(id));
     let known = ignored_elements(&old.tree);
@@ -439,8 +444,8 @@ pub(in crate::cluster) fn ignored_elements(tree: &Tree) -> Vec<Finding> {
 
 /// A witness that the new text lacks. Later lock-outs would not revoke the certificate there.
 fn dropped_witness(old: &Configuration, new: &Configuration) -> Option<Finding> {
-    let witness =
-        key_and_witness(old).1.filter(|it| key_and_witness(new).1.as_ref() != Some(it))?;
+    let name = |it| key_and_witness(it).1.or(store::address(it).map(|it| it.url));
+    let witness = name(old).filter(|it| name(new).as_ref() != Some(it))?;
     let what = "it is no longer the witness, and still votes for hosts with the old configuration";
     Some(Finding::problem([witness], what, "remove it first: cluster witness remove"))
 }

@@ -5,22 +5,28 @@
 //! configuration, which all nodes apply or none.
 
 use confdb::Configuration;
+use confdb::internal::witness::Address;
 use text::quote;
 
 use super::config::TWO_NODE_KEYS;
 use super::join::{self, Admission, key_and_witness};
 use super::{HostTask, shell_quote, wait_for_members, witness};
 use crate::cluster::command::{Checked, Step};
-use crate::cluster::edit::{CMAN, Editor, NODES, find, find_named, value};
+use crate::cluster::edit::{CMAN, Editor, NODES, find, find_named, finding_of, value};
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::host_report::Host;
-use crate::cluster::node_names;
+use crate::cluster::witness::change::Switch;
+use crate::cluster::witness::{store, vote};
+use crate::cluster::{CONF, node_names};
 
 /// Entries of nodes in failover domains.
 const DOMAIN_NODES: &str = "cluster.rm.failoverdomains.failoverdomain.failoverdomainnode";
 
 /// The element with the witness.
 const QUORUM: &str = "cluster.quorum";
+
+/// The remedy if a change needs the vote of a witness with a URL, and lacks it.
+const REPAIR_WITNESS: &str = "the witness does not vote: repair it first";
 
 /// Stands for the unknown name of the new node.
 pub(in crate::cluster) const NEW_NODE: &str = "a new node";
@@ -178,7 +184,7 @@ pub(in crate::cluster) fn add_witness(
 ) -> Checked<Vec<Step>> {
     let running = Running::read(here)?;
     running.check_all_present()?;
-    let (_, known) = key_and_witness(&running.conf);
+    let known = key_and_witness(&running.conf).1.or(store::address(&running.conf).map(|it| it.url));
     if let Some(known) = known.as_ref().filter(|known| *known != host) {
         let what = format!("the cluster has the witness {known}");
         return Err(vec![Finding::problem(
@@ -218,20 +224,54 @@ pub(in crate::cluster) fn remove_witness(here: &Host, hosts: &[Host]) -> Checked
         let what = "the cluster has no witness";
         return Err(vec![Finding::problem([&here.name], what, "nothing to do")]);
     }
+    let mut steps = switch_witness(here, None)?.forth;
+    steps.insert(0, Step::Tasks(witness::stop(hosts)));
+    Ok(steps)
+}
+
+/// Replaces any witness by the one with this address, or by none.
+pub(in crate::cluster) fn switch_witness(here: &Host, new: Option<&Address>) -> Checked<Switch> {
+    let running = Running::read(here)?;
     let mut editor = running.editor()?;
     // The access list is in the same element.
     let has_list = !find(editor.tree(), &format!("{QUORUM}.access")).is_empty();
-    let path = if has_list { format!("{QUORUM}.device") } else { QUORUM.to_owned() };
-    while let Some(&element) = find(editor.tree(), &path).first() {
-        editor.delete(element)?;
+    let device = if has_list { format!("{QUORUM}.device") } else { QUORUM.to_owned() };
+    for path in [&device, "cluster.witness"] {
+        while let Some(&element) = find(editor.tree(), path).first() {
+            editor.delete(element)?;
+        }
     }
-    set_votes(
-        &mut editor,
-        &running.conf,
-        running.conf.cluster.nodes.len() == 2,
-        running.total_votes(),
-    )?;
-    Ok(vec![Step::Tasks(witness::stop(hosts)), Step::Activate(Box::new(editor))])
+    if let Some(address) = new {
+        editor.add("cluster", "witness", &store::attributes(address))?;
+    }
+    let two_node = new.is_none() && running.conf.cluster.nodes.len() == 2;
+    let votes = running.total_votes() + u32::from(new.is_some());
+    set_votes(&mut editor, &running.conf, two_node, votes)?;
+    let text = editor.text();
+    if let Err(problems) = confdb::load::configuration(CONF, text.as_bytes()) {
+        return Err(problems.into_iter().map(|it| finding_of(it, &here.name, true)).collect());
+    }
+    let mut back = Editor::new(editor.next_version(), text.as_bytes())?;
+    back.replace(CONF, editor.original(), "")?;
+    let [forth, back] = [editor, back].map(|it| vec![Step::Activate(Box::new(it))]);
+    Ok(Switch { forth, back })
+}
+
+/// Refuses a change of the witness unless all nodes of `conf` are members of a quorate cluster.
+pub(in crate::cluster) fn require_all_members(here: &Host, conf: &Configuration) -> Checked<()> {
+    if !here.is_quorate() {
+        return Err(not_quorate(here).into());
+    }
+    Running { here, conf: conf.clone() }.check_all_present()
+}
+
+fn not_quorate(here: &Host) -> Finding {
+    let what = "this host is not a member of a quorate cluster";
+    Finding::problem(
+        [&here.name],
+        what,
+        "run this on a quorate member; cluster check finds the problem",
+    )
 }
 
 impl<'a> Running<'a> {
@@ -241,10 +281,7 @@ impl<'a> Running<'a> {
 
     /// Parses the configuration. `may` is whether this host may change the cluster.
     fn read_if(here: &'a Host, may: bool) -> Checked<Self> {
-        let what = "this host is not a member of a quorate cluster";
-        let remedy = "run this on a quorate member; cluster check finds the problem";
-        let conf = here.conf().filter(|_| may);
-        Ok(Self { here, conf: conf.ok_or_else(|| Finding::problem([&here.name], what, remedy))? })
+        Ok(Self { here, conf: here.conf().filter(|_| may).ok_or_else(|| not_quorate(here))? })
     }
 
     fn editor(&self) -> Result<Editor, Finding> {
@@ -268,6 +305,12 @@ impl<'a> Running<'a> {
         let nodes = self.conf.cluster.nodes.iter().filter(|node| members.contains(&node.name));
         let device = self.here.report.daemon.as_ref().map_or(0, |daemon| daemon.device_votes);
         nodes.map(|node| node.votes).fold(device, u32::saturating_add)
+    }
+
+    /// Whether the cluster has a witness with a URL, and not its vote.
+    fn lacks_witness(&self) -> bool {
+        let daemon = self.here.report.daemon.as_ref();
+        store::address(&self.conf).is_some() && daemon.is_some_and(|it| it.device_votes == 0)
     }
 
     /// Names of the nodes that are no members.
@@ -307,6 +350,7 @@ impl<'a> Running<'a> {
             list(new)
         );
         let remedy = match (&missing[..], new) {
+            ([], _) if self.lacks_witness() => REPAIR_WITNESS.to_owned(),
             ([], _) => "add one node at a time".to_owned(),
             ([old], [new]) if *new != NEW_NODE => {
                 format!("bring {old} back first, or cluster replace {} {}", quote(old), quote(new))
@@ -334,6 +378,7 @@ impl<'a> Running<'a> {
                  quorum"
             ),
             match list(&self.missing()) {
+                _ if self.lacks_witness() => REPAIR_WITNESS.to_owned(),
                 missing if missing.is_empty() => "add another node first".to_owned(),
                 missing => format!("bring {missing} back first, or remove that one"),
             },
@@ -357,7 +402,9 @@ impl<'a> Running<'a> {
         let witness = witness.as_deref().map(|witness| (witness, self.conf.cluster.name.as_str()));
         let admission =
             Admission { from: self.here, key, witness, changes, overwrite, restarts: true };
-        let objections = join::objections(hosts, &admission);
+        let (mut objections, store) =
+            (join::objections(hosts, &admission), store::address(&self.conf));
+        objections.extend(store.as_ref().and_then(|_| vote::not_installed(hosts.iter().copied())));
         if !objections.is_empty() {
             return Err(objections);
         }
@@ -367,6 +414,8 @@ impl<'a> Running<'a> {
             stages.pop();
         }
         let activation = changes.then(|| Step::Activate(Box::new(editor)));
-        Ok(activation.into_iter().chain(Step::stages(stages)).collect())
+        let [before, after] =
+            store.map_or([None, None], |it| vote::admit(&it, self.here, hosts).map(Some));
+        Ok(before.into_iter().chain(activation).chain(Step::stages(stages)).chain(after).collect())
     }
 }

@@ -6,6 +6,7 @@ use confdb::TreeError;
 use confdb::edit::escaped;
 
 use crate::cluster::KEY;
+use crate::cluster::witness::store::{Store, attributes};
 
 /// Arguments of `cluster setup`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -14,6 +15,8 @@ pub(in crate::cluster) struct NewCluster {
     pub(in crate::cluster) nodes: Vec<String>,
     /// Host with `corosync-qnetd`, the quorum device.
     pub(in crate::cluster) witness: Option<String>,
+    /// A witness with a URL.
+    pub(in crate::cluster) store: Option<Store>,
     /// Use unicast instead of multicast.
     pub(in crate::cluster) unicast: bool,
     /// Replace the configuration of another cluster.
@@ -38,7 +41,8 @@ pub(in crate::cluster) fn cluster_conf(new_cluster: &NewCluster) -> Result<Strin
     if new_cluster.unicast {
         cman += " transport=\"udpu\"";
     }
-    if new_cluster.nodes.len() == 2 && new_cluster.witness.is_none() {
+    if new_cluster.nodes.len() == 2 && new_cluster.witness.is_none() && new_cluster.store.is_none()
+    {
         cman.extend(TWO_NODE_KEYS.map(|(key, value)| format!(" {key}=\"{value}\"")));
     }
     let name = escaped(&new_cluster.name)?;
@@ -57,6 +61,12 @@ pub(in crate::cluster) fn cluster_conf(new_cluster: &NewCluster) -> Result<Strin
              algorithm=\"ffsplit\" tls=\"required\"/>\n    </device>\n  </quorum>\n",
             escaped(witness)?
         );
+    }
+    if let Some(store) = &new_cluster.store {
+        // An address has no character that needs an escape.
+        let pairs = attributes(&store.address).into_iter();
+        let pairs: String = pairs.map(|(key, value)| format!(" {key}=\"{value}\"")).collect();
+        text += &format!("  <witness{pairs}/>\n");
     }
     Ok(text + "  <fencedevices/>\n</cluster>\n")
 }

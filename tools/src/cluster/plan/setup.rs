@@ -12,6 +12,7 @@ use super::{Action, CONF_MODE, HostTask};
 use crate::cluster::command::{Checked, Step};
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
+use crate::cluster::witness::store;
 use crate::cluster::{CONF, KEY};
 
 /// Steps that set up the cluster on these hosts.
@@ -136,5 +137,6 @@ pub(in crate::cluster) fn is_set_up(host: &Host, new_cluster: &NewCluster) -> bo
     read.cluster.name == new_cluster.name
         && nodes == new_cluster.nodes.iter().collect()
         && witness == new_cluster.witness
+        && store::address(&read).as_ref() == new_cluster.store.as_ref().map(|it| &it.address)
         && key == Some(KEY)
 }

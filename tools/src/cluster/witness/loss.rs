@@ -1,0 +1,116 @@
+//! `cluster witness accept-loss`: an operator's consent that a node continues although it is not
+//! current. It needs no quorum.
+
+use api::internal::vote::{Request, Standing, VOTE};
+use clap::Args;
+use confdb::Configuration;
+
+use super::record::{self, Lack};
+use super::store;
+use crate::cluster::backend::RealCluster;
+use crate::cluster::command::{Plan, Status, Step};
+use crate::cluster::finding::{Finding, list};
+use crate::cluster::flags::StepOptions;
+use crate::cluster::host_report::{Host, ReportRequest};
+use crate::cluster::{Session, collect, node_names};
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Args)]
+pub(in crate::cluster) struct LossOptions {
+    /// Confirm that the other hosts are off, and accept the loss of their changes.
+    #[arg(short, long)]
+    force: bool,
+    /// Print the steps without running them.
+    #[arg(long)]
+    dry_run: bool,
+    /// Time out if the vote takes longer than this many seconds.
+    #[arg(short = 't', long = "timeout", value_name = "SECONDS", default_value_t = 60)]
+    seconds: u32,
+}
+
+impl Session<'_, '_, '_> {
+    pub(super) fn accept_loss(&mut self, options: LossOptions) -> Status {
+        let (here, conf) = self.local_host(&[])?;
+        let remote = self.remote(&node_names(&conf)).with_addresses(&conf.cluster.nodes);
+        let mut plan = Plan {
+            result: format!("{} has the vote of the witness", here.name),
+            recovery: "to try again, repeat the command".to_owned(),
+            ..Plan::default()
+        };
+        if let Some(ahead) = hosts_ahead(&here, &conf)? {
+            let mut absent = node_names(&conf);
+            absent.retain(|it| !here.members().contains(it));
+            let (running, _) = collect::reports(&remote, &absent, &ReportRequest::default());
+            if let Some(other) = running.iter().find(|it| it.is_quorate()) {
+                let what = "it runs with quorum, so both sides would run the services";
+                let remedy = "restore the connection between the nodes, or switch that host off";
+                return Err(Finding::problem([&other.name], what, remedy).into());
+            }
+            plan.findings.push(consequence(&here.name, &ahead, options.force));
+            let name = here.name.clone();
+            plan.steps.push(Step::call(format!("record that {name} is current"), move || {
+                let accepted = record::ask(&Request::AcceptLoss { topic: VOTE.to_owned() });
+                let failed = |why| {
+                    let what = format!("cluster-witness {why}");
+                    Finding::problem([name], what, "correct that first").into()
+                };
+                accepted.map(|_| Vec::new()).map_err(failed)
+            }));
+        }
+        let missing = || {
+            let has_vote = record::ask(&Request::Status).is_ok_and(|view| view.votes);
+            (!has_vote).then(|| Lack::Undecided.to_string())
+        };
+        plan.steps.push(Step::Until("the witness votes".to_owned(), Box::new(missing)));
+        let LossOptions { dry_run, seconds, .. } = options;
+        self.carry_out(&RealCluster::new(remote), StepOptions { dry_run, seconds }, plan)
+    }
+}
+
+/// The hosts that may have more than this one; `None` if the witness does not refuse this one.
+fn hosts_ahead(here: &Host, conf: &Configuration) -> Result<Option<Vec<String>>, Finding> {
+    let refuse = |what: String, remedy| Finding::problem([&here.name], what, remedy);
+    if store::address(conf).is_none() {
+        let what = "the cluster has no witness that remembers who is current";
+        return Err(refuse(what.to_owned(), "nothing to do"));
+    }
+    let view = record::probe().map_err(Lack::NoReply).and_then(record::working);
+    let view = view.map_err(|lack| refuse(lack.to_string(), "no consent helps: correct that"))?;
+    let Some(own) = view.claims.get(VOTE) else {
+        let what = "it has not asked for the vote of the witness";
+        return Err(refuse(what.to_owned(), "start its daemon, and enough other nodes"));
+    };
+    let name = |id: &u32| {
+        let node = conf.cluster.nodes.iter().find(|it| it.id.get() == *id);
+        let name = node.map_or_else(|| format!("node {id}"), |it| it.name.clone());
+        if own.claim.copies.contains_key(id) { format!("the former host of {name}") } else { name }
+    };
+    let is_member = |(id, copy): (&u32, &u64)| view.identities.get(id) == Some(copy);
+    Ok(match &own.standing {
+        Standing::Granted | Standing::Pending => None,
+        // That member is about to list this node.
+        Standing::Outdated(copies) if copies.iter().any(is_member) => None,
+        Standing::Outdated(copies) => Some(copies.keys().map(name).collect()),
+        Standing::Missing | Standing::Superseded => {
+            let mut absent = node_names(conf);
+            absent.retain(|it| !here.members().contains(it));
+            Some(absent).filter(|it| !it.is_empty())
+        }
+    })
+}
+
+/// States the loss. Without `force`, that refuses the command.
+fn consequence(here: &str, ahead: &[String], force: bool) -> Finding {
+    let ahead = list(ahead);
+    let what = format!(
+        "{ahead} may have continued without it. If {here} continues, the changes of the \
+         configuration and the data since then are lost, and if {ahead} still runs, both run the \
+         services"
+    );
+    if force {
+        let remedy = "files and promotable clones ask for their own consent";
+        return Finding::warning([here], what, remedy);
+    }
+    let remedy =
+        format!("start {ahead}; or make sure that it is off: cluster witness accept-loss --force");
+    Finding::problem([here], what, remedy)
+}

@@ -1,0 +1,228 @@
+//! Finds out from `cluster-witness vote` on each node whether the record of the witness is up to
+//! date. A node that does not reply never counts as current.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use api::Unknown;
+use api::internal::ask_witness;
+use api::internal::vote::{Health, Request, Standing, VOTE, View};
+use confdb::internal::witness::Address;
+
+use crate::cluster::command::Step;
+use crate::cluster::finding::Finding;
+use crate::cluster::question::Question;
+use crate::cluster::remote::{Remote, in_parallel};
+use crate::loader::Environment;
+
+/// Time for the reply to a request. It covers an access in progress, and a new one.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(25);
+
+/// Time for the nodes to follow a change.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Time for a node that has just joined to become current.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+
+/// Why a node cannot rely on the witness.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub(super) enum Lack {
+    #[error("{0}")]
+    NoReply(String),
+    #[error("the witness fails: {0}")]
+    Failing(String),
+    #[error("the record of the witness belongs to another cluster, or has another key")]
+    Foreign,
+    #[error("the witness does not list it as current")]
+    Outdated,
+    #[error("the witness does not vote for it yet")]
+    Undecided,
+    #[error("the record of the witness still has the previous key")]
+    OldKey,
+    #[error("the record of the witness does not list exactly the members")]
+    OtherCopies,
+}
+
+impl Lack {
+    pub(super) fn finding(&self, node: &str) -> Finding {
+        let remedy = match self {
+            Self::Foreign => "choose an address that no cluster has used",
+            Self::Outdated => "if no other host has more, run there: cluster witness accept-loss",
+            Self::NoReply(_)
+            | Self::Failing(_)
+            | Self::Undecided
+            | Self::OldKey
+            | Self::OtherCopies => {
+                "until the witness works, a former host may get its vote; repair or replace it, and \
+                 repeat the command"
+            }
+        };
+        Finding::problem([node], self.to_string(), remedy)
+    }
+}
+
+/// Sends a request to the program of this host.
+pub(in crate::cluster) fn ask(request: &Request) -> Result<View, Unknown> {
+    let socket = Environment::from_env().socket;
+    ask_witness(socket.parent().unwrap_or(Path::new("/")), request, REPLY_TIMEOUT)
+}
+
+/// The view of this host after a new access to the witness.
+pub(in crate::cluster) fn probe() -> Result<View, String> {
+    ask(&Request::Probe).map_err(|why| format!("cluster-witness {why}"))
+}
+
+/// The view of a node that reaches the witness with this address.
+fn view_of(remote: &Remote, node: &str, address: &Address) -> Result<View, Lack> {
+    let reply = match Question::Witness.send::<Result<View, String>>(remote, node) {
+        Ok(Some(reply)) => reply,
+        Ok(None) => Err("it has an older release".to_owned()),
+        Err(why) => Err(format!("its view of the witness is unknown: {}", why.cause())),
+    };
+    let view = reply.map_err(Lack::NoReply)?;
+    if view.url.as_ref() == Some(&address.url) { working(view) } else { Err(Lack::Undecided) }
+}
+
+pub(super) fn working(view: View) -> Result<View, Lack> {
+    match view.health {
+        Health::Working => Ok(view),
+        Health::Unknown => Err(Lack::Undecided),
+        Health::Unavailable(why) | Health::Denied(why) => Err(Lack::Failing(why)),
+        Health::Foreign => Err(Lack::Foreign),
+    }
+}
+
+/// Checks that the node of a view votes, and that the record lists the copies of its ring. Returns
+/// their node ids.
+fn current(view: &View) -> Result<BTreeSet<u32>, Lack> {
+    let own = view.claims.get(VOTE).ok_or(Lack::Undecided)?;
+    match own.standing {
+        Standing::Granted if view.votes => {}
+        Standing::Outdated(_) => return Err(Lack::Outdated),
+        Standing::Granted | Standing::Pending | Standing::Superseded | Standing::Missing => {
+            return Err(Lack::Undecided);
+        }
+    }
+    let recorded = view.recorded.get(VOTE).filter(|_| !own.is_missing);
+    let recorded = recorded.filter(|it| it.copies == own.claim.copies).ok_or(Lack::OtherCopies)?;
+    Ok(recorded.copies.keys().copied().collect())
+}
+
+/// Checks that the record has the present key, and lists this number of members.
+fn complete(view: &View, members: usize) -> Result<(), Lack> {
+    if current(view)?.len() != members {
+        return Err(Lack::OtherCopies);
+    }
+    if view.is_key_current { Ok(()) } else { Err(Lack::OldKey) }
+}
+
+/// Repeats `check` until it succeeds, or the time is over. A foreign record ends the wait.
+fn repeat(
+    timeout: Duration,
+    check: impl Fn() -> Result<(), (String, Lack)>,
+) -> Result<(), (String, Lack)> {
+    let end = Instant::now() + timeout;
+    loop {
+        match check() {
+            Err((_, lack)) if lack != Lack::Foreign && Instant::now() < end => {
+                std::thread::park_timeout(POLL_INTERVAL);
+            }
+            result => return result,
+        }
+    }
+}
+
+/// The members of a cluster with a witness.
+#[derive(Clone)]
+pub(in crate::cluster) struct Voters {
+    pub(in crate::cluster) remote: Remote,
+    pub(in crate::cluster) members: Vec<String>,
+    pub(in crate::cluster) address: Address,
+}
+
+impl Voters {
+    fn check(&self) -> Result<(), (String, Lack)> {
+        let Self { remote, members, address } = self;
+        let results = in_parallel(&remote.reachable(members.clone()), |node| {
+            let view = view_of(remote, node, address);
+            view.and_then(|it| complete(&it, members.len())).map_err(|lack| (node.clone(), lack))
+        });
+        results.into_iter().collect()
+    }
+
+    /// The step that ends when all members vote, and the record has only them and the present key.
+    pub(in crate::cluster) fn await_record(self) -> Step {
+        self.await_record_or(Vec::new())
+    }
+
+    /// The same with the steps that `undo` the command if the record belongs to another cluster.
+    pub(in crate::cluster) fn await_record_or(self, mut undo: Vec<Step>) -> Step {
+        let purpose = format!("wait until {} has the members and the key", self.address);
+        Step::later(move |_| {
+            if self.check().is_ok() {
+                return Ok(Vec::new());
+            }
+            let wait = move || match repeat(SETTLE_TIMEOUT, || self.check()) {
+                Ok(()) => Ok(Vec::new()),
+                Err((node, lack @ Lack::Foreign)) => {
+                    undo.push(Step::later(move |_| Err(lack.finding(&node).into())));
+                    Ok(undo)
+                }
+                Err((node, lack)) => Err(lack.finding(&node).into()),
+            };
+            Ok(vec![Step::call(purpose, wait)])
+        })
+    }
+
+    /// Why none of the members would get the vote for a smaller ring; `None` if one would.
+    pub(in crate::cluster) fn refusal(&self) -> Option<String> {
+        let check = || {
+            let mut first = None;
+            for node in &self.members {
+                match view_of(&self.remote, node, &self.address).and_then(|it| current(&it)) {
+                    Ok(_) => return Ok(()),
+                    Err(lack) => first = first.or(Some((node.clone(), lack))),
+                }
+            }
+            first.map_or(Ok(()), Err)
+        };
+        repeat(JOIN_TIMEOUT, check).err().map(|(node, lack)| format!("{node}: {lack}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::internal::vote::{Claim, ClaimState};
+
+    use super::*;
+
+    #[test]
+    fn a_record_is_complete_only_with_the_present_copies_and_key() {
+        let claim = |second| Claim { term: 1, copies: [(1, 10), (2, second)].into() };
+        let own = ClaimState { claim: claim(20), standing: Standing::Granted, is_missing: false };
+        let good = View {
+            votes: true,
+            is_key_current: true,
+            claims: [(VOTE.to_owned(), own.clone())].into(),
+            recorded: [(VOTE.to_owned(), claim(20))].into(),
+            ..View::default()
+        };
+        assert_eq!(complete(&good, 2), Ok(()));
+        assert_eq!(complete(&good, 3), Err(Lack::OtherCopies));
+        let with = |own| View { claims: [(VOTE.to_owned(), own)].into(), ..good.clone() };
+        let outdated = Standing::Outdated(claim(21).copies);
+        let replaced = [(VOTE.to_owned(), claim(21))].into();
+        for (view, lack) in [
+            (View { is_key_current: false, ..good.clone() }, Lack::OldKey),
+            (View { votes: false, ..good.clone() }, Lack::Undecided),
+            (View { recorded: replaced, ..good.clone() }, Lack::OtherCopies),
+            (with(ClaimState { is_missing: true, ..own.clone() }), Lack::OtherCopies),
+            (with(ClaimState { standing: outdated, ..own.clone() }), Lack::Outdated),
+        ] {
+            assert_eq!(complete(&view, 2), Err(lack));
+        }
+    }
+}
