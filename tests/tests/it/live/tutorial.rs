@@ -186,7 +186,8 @@ fn prepared(image: Image, page: &str, scratch: &Path) -> Option<Machines> {
     }
     let keygen = "ssh-keygen -q -t ed25519 -N '' -C setup -f /root/.ssh/id_ed25519";
     let _ = hosts.run_ok(0, &format!("{keygen} && cp /root/.ssh/id_ed25519.pub /shared/key"));
-    for host in [1, 2] {
+    // Only `corosync-qnetd` needs access to the witness.
+    for host in [1].into_iter().chain(page.contains("apt install corosync-qnetd").then_some(2)) {
         let _ = hosts.run_ok(host, "install -D -m 600 /shared/key /root/.ssh/authorized_keys");
         let _ = hosts.run_ok(0, &format!("answer-yes ssh {} true", HOSTS[host]));
     }

@@ -26,9 +26,17 @@ const DEFAULTS: &str = "CONFIG_LOADER = ldapconfig\nCOROSYNC_LDAP_URL=ldap://\\\
                         COROSYNC_LDAP_BINDDN=cn=node,dc=tuxgeek,dc=de\n\
                         COROSYNC_LDAP_BINDPWD=\"a\\\"b\"\n";
 
+/// The option of `cluster setup` in the tutorial.
+const WITNESS: &str = " --witness http://witness/web";
+
+const QNETD: &str = "[witness]# apt install corosync-qnetd\n\
+                     [witness]# echo 'COROSYNC_QNETD_OPTIONS=\"-s req\"' \
+                     >>/etc/default/corosync-qnetd";
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Witness,
+    Qnetd,
     TwoNode,
     OtherPath,
     Ldap,
@@ -45,10 +53,17 @@ fn tutorial(kind: Kind) -> String {
         let line = "echo COROSYNC_CLUSTER_CONFIG_FILE=/etc/ha/my.conf >>/etc/default/cman";
         format!("[{hosts}]# {line} && mkdir /etc/ha\n{next}")
     };
+    assert!(page.contains(WITNESS) && !page.contains("qnetd"));
     let [setup, invite] = ["[node1]# cluster setup ", "[node1]# cluster invite "];
     match kind {
         Kind::Witness | Kind::Ldap => page,
-        Kind::TwoNode => page.replace(" --witness witness", ""),
+        Kind::Qnetd => page
+            .replace(WITNESS, " --witness witness")
+            .replace("[witness]# apt install ./cluster-witness_*.deb", QNETD)
+            .replace("enable --now cluster-witness-server", "restart corosync-qnetd")
+            .replace("./cluster-witness_*.deb", "corosync-qdevice")
+            .replace("[node2]# sed ", "[node2, witness]# sed "),
+        Kind::TwoNode => page.replace(WITNESS, ""),
         Kind::OtherPath => page
             .replace(setup, &set_path("node1, node2", setup))
             .replace(invite, &set_path("node3", invite)),
@@ -95,10 +110,15 @@ fn run(kind: Kind) {
 #[test]
 fn the_tutorial_and_a_week_of_operation_work_as_written() {
     for Command { line, .. } in commands(&tutorial(Kind::Witness)) {
-        let programs = ["cluster ", "apt install ", "curl ", "echo ", "systemctl ", "sed "];
+        let programs = ["cluster ", "apt install ", "curl ", "systemctl ", "sed "];
         assert!(programs.iter().any(|it| line.starts_with(it)), "another program: {line}");
     }
     run(Kind::Witness);
+}
+
+#[test]
+fn the_week_works_with_qnetd() {
+    run(Kind::Qnetd);
 }
 
 #[test]

@@ -5,7 +5,9 @@ clusterd_description: cluster.xml.j2
 clusterd_passwords: {}
 # Directory for both on the nodes.
 clusterd_directory: /etc/cluster/description
+# The credentials of the bucket, for a new cluster with such a witness.
+clusterd_witness_credentials: ""
 # Whether to accept the objections of cluster apply.
 clusterd_force: false
-# Hosts of the inventory that the first node has to reach with ssh. Add the witness.
+# Hosts of the inventory that the first node has to reach with ssh. Add a host with corosync-qnetd.
 clusterd_ssh_hosts: "{{ ansible_play_hosts }}"

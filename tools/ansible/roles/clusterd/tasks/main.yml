@@ -13,6 +13,16 @@
   loop: "{{ clusterd_passwords | dict2items }}"
   no_log: true
 
+# Only cluster witness add replaces them, because it tests them first.
+- name: Write the first credentials of the witness
+  ansible.builtin.copy:
+    dest: /etc/cluster/witness.credentials
+    content: "{{ clusterd_witness_credentials }}\n"
+    mode: "0600"
+    force: false
+  when: clusterd_witness_credentials | length > 0
+  no_log: true
+
 - name: Write the description
   ansible.builtin.template:
     src: "{{ clusterd_description }}"
