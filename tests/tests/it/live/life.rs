@@ -25,7 +25,7 @@ use self::log::Log;
 use self::operator::Operator;
 use self::oracle::Property;
 use self::plan::Step::{Cut, Edit, Migrate, Move, Remove, Replace, Shutdown, Start, StopAll};
-use self::plan::{LONG_TOKEN, Life, Removal, Stop};
+use self::plan::{LONG_TOKEN, Life, Removal, Step, Stop, Witness};
 use self::site::Site;
 
 /// Lives that run at the same time. They mostly wait for timeouts.
@@ -56,6 +56,13 @@ fn old_standby() -> Life {
     Life::of(2, [Shutdown(2), Cut(1), Start(vec![2]), Start(vec![1])])
 }
 
+/// The witness is emptied and stopped, and still refuses the node that was away.
+fn weak_witness() -> Life {
+    let faults = [Step::EmptyWitness, Step::StopWitness, Step::StartWitness];
+    let absence = [Shutdown(2), Cut(1), Start(vec![2]), Start(vec![1])];
+    Life { witness: Witness::Server, ..Life::of(2, [&faults[..], &absence].concat()) }
+}
+
 /// Each with the property that release 0.4 violates.
 fn named_lives() -> [(&'static str, Life, Property); 5] {
     [
@@ -72,7 +79,8 @@ fn the_generator_can_produce_the_named_lives() {
     for (_, life, _) in named_lives() {
         assert!(life.can_be_drawn(), "{life:?}");
     }
-    assert!(!Life::of(2, [plan::Step::Wipe(1)]).can_be_drawn(), "a running host is not wiped");
+    assert!(weak_witness().can_be_drawn());
+    assert!(!Life::of(2, [Step::Wipe(1)]).can_be_drawn(), "a running host is not wiped");
 }
 
 /// Plays a life. Returns the violated properties, and the reason if it has ended early.
@@ -125,12 +133,19 @@ fn play_all(
 }
 
 mod long {
-    use super::{Life, named_lives, play_all};
+    use super::{Life, named_lives, play_all, weak_witness};
 
     #[test]
     fn no_host_from_the_past_wins_in_the_named_lives() {
         let lives = named_lives().map(|(name, life, _)| (name.to_owned(), life));
         let Some(failed) = play_all(None, lives.into()) else { return };
+        assert!(failed.is_empty(), "{failed:#?}");
+    }
+
+    #[test]
+    fn a_witness_that_was_emptied_and_stopped_refuses_an_outdated_node() {
+        let lives = vec![("weak-witness".to_owned(), weak_witness())];
+        let Some(failed) = play_all(None, lives) else { return };
         assert!(failed.is_empty(), "{failed:#?}");
     }
 

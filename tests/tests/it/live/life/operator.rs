@@ -9,7 +9,7 @@ use lab::Ran;
 use lab::internal::Hardware;
 
 use super::oracle::{self, KEY, Oracle, Property};
-use super::plan::{Host, Life, Model, Removal, Step, Stop};
+use super::plan::{Host, Life, Model, Removal, Step, Stop, Witness};
 use super::site::{Site, WITNESS, name, names};
 
 /// Exit status of a command that has changed nothing.
@@ -21,6 +21,10 @@ const GUEST: &str = "guest";
 /// The comment of the lines that the operator adds to `authorized_keys`.
 const OWN_LINE: &str = "operator";
 
+/// The address of `cluster-witness serve`, and its unit.
+const URL: &str = "http://witness/life";
+const SERVER: &str = "cluster-witness-server";
+
 pub(super) struct Operator {
     pub(super) site: Site,
     model: Model,
@@ -30,12 +34,22 @@ pub(super) struct Operator {
     ports: Vec<(Host, String)>,
     /// Hosts that have joined with files of their own, and may still have them.
     fresh: Vec<Host>,
+    /// The witness must refuse the running nodes, and the operator has not overruled it yet.
+    owes_consent: bool,
 }
 
 impl Operator {
     pub(super) fn new(site: Site, life: &Life) -> Self {
-        let (model, oracle) = (Model::new(life.nodes), Oracle::new(site.log.clone()));
-        Self { site, model, oracle, token: life.token, ports: Vec::new(), fresh: Vec::new() }
+        let (model, oracle) = (Model::new(life.nodes, life.witness), Oracle::new(site.log.clone()));
+        Self {
+            site,
+            model,
+            oracle,
+            token: life.token,
+            ports: Vec::new(),
+            fresh: Vec::new(),
+            owes_consent: false,
+        }
     }
 
     pub(super) fn violations(&self) -> impl Iterator<Item = String> {
@@ -117,8 +131,15 @@ impl Operator {
         }
         self.connect(guest, GUEST.to_owned());
         self.site.write_shared("hypervisor", "kvm0");
-        let setup = format!("cluster setup life {} --witness witness", names(&nodes));
-        self.with_access(1, &[&nodes[1..], &[WITNESS]].concat(), || self.run(1, &setup))?;
+        let (mut others, mut witness) = (nodes[1..].to_vec(), URL);
+        if self.model.witness == Witness::Server {
+            self.run(WITNESS, &format!("systemctl start {SERVER}"))?;
+        } else {
+            others.push(WITNESS);
+            witness = "witness";
+        }
+        let setup = format!("cluster setup life {} --witness {witness}", names(&nodes));
+        self.with_access(1, &others, || self.run(1, &setup))?;
         self.run(1, &configure)?;
         self.settle(&[], false)
     }
@@ -136,6 +157,7 @@ impl Operator {
             Step::Cut(host) => self.site.cut_power(host),
             Step::StopAll(how) => self.stop_all(how)?,
             Step::Start(ref hosts) => {
+                self.owes_consent = self.model.needs_consent(hosts);
                 hosts.iter().for_each(|host| self.site.boot(*host));
                 outdated.extend(hosts.iter().filter(|it| self.model.is_outdated(**it)));
             }
@@ -145,10 +167,17 @@ impl Operator {
             Step::Wipe(host) => self.replace(host, host)?,
             Step::Snapshot(host) => self.site.machines.snapshot(host),
             Step::Restore(host) => self.site.machines.restore(host),
+            Step::StopWitness => self.run(WITNESS, &format!("systemctl stop {SERVER}"))?,
+            Step::StartWitness => self.run(WITNESS, &format!("systemctl start {SERVER}"))?,
+            Step::EmptyWitness => self.empty_witness()?,
         }
         let was_quorate = self.model.is_quorate();
         self.model.apply(step);
         self.settle(&outdated, !was_quorate)?;
+        if std::mem::take(&mut self.owes_consent) {
+            let how = format!("{} continue without consent", names(&self.model.running()));
+            self.oracle.violated(Property::OutdatedNodeHasNoVote, how);
+        }
         if matches!(step, Step::Start(_) | Step::StopAll(_) | Step::Cut(_) | Step::Shutdown(_)) {
             self.watch_outsiders();
         }
@@ -206,6 +235,17 @@ impl Operator {
             }
         }
         Ok(())
+    }
+
+    /// The nodes create the record again at their next access, which the check causes.
+    fn empty_witness(&self) -> Result<(), String> {
+        let records = "/var/lib/cluster-witness/*";
+        let empty =
+            format!("systemctl stop {SERVER} && rm -r {records} && systemctl start {SERVER}");
+        self.run(WITNESS, &empty)?;
+        self.attempt(self.desk(&[]), "cluster check");
+        let is_back = "until grep -rqs vote /var/lib/cluster-witness/; do sleep 0.1; done";
+        self.run(WITNESS, &format!("timeout 30 sh -c '{is_back}'"))
     }
 
     fn rotate_key(&mut self) -> Result<(), String> {

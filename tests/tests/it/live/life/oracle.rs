@@ -7,16 +7,17 @@ use std::fs::File;
 use rustix::fs::{FlockOperation, flock};
 
 use super::log::Log;
-use super::plan::{Host, MACHINES, Model};
+use super::plan::{Host, MACHINES, Model, Witness};
 use super::site::{Site, WITNESS, name, names};
 
 /// Prints `NAME:CONTENT` for each file of the group.
 const LIST_FILES: &str = "cd /srv/site && grep -H '' *";
 
-/// Prints the state and the name of each node, after the units have started.
-const LIST_NODES: &str = "for unit in fenced rgmanager cluster-files corosync-qdevice; do \
+/// Prints the state and the name of each node, after the units have started. `$device` is that of
+/// the witness.
+const LIST_NODES: &str = "for unit in fenced rgmanager cluster-files $device; do \
                           systemctl -q is-active $unit || echo $unit is not active; done; \
-                          cman_tool nodes -F type,name 2>&1 | grep -v Qdevice";
+                          cman_tool nodes -F type,name 2>&1 | grep -v -e Qdevice -e ://";
 
 pub(super) const KEY: &str = "/etc/cluster/key";
 
@@ -26,6 +27,8 @@ pub(super) enum Property {
     OneOwner,
     NoEditIsLost,
     NoWriteIsLost,
+    /// Nodes that have missed something get the vote of the witness only with consent.
+    OutdatedNodeHasNoVote,
     RemovedHostHasNoVote,
     RemovedHostHasNoKey,
     RemovedHostHasNoLogin,
@@ -234,8 +237,12 @@ impl Oracle {
         let running = model.running();
         let state = |node| (name(node), running.contains(&node));
         let wanted: BTreeMap<String, bool> = model.nodes().into_iter().map(state).collect();
+        let device = match model.witness {
+            Witness::Qnetd => "corosync-qdevice",
+            Witness::Server => "cluster-witness",
+        };
         running.iter().find_map(|host| {
-            let listed = site.run(*host, LIST_NODES).stdout;
+            let listed = site.run(*host, &format!("device={device}; {LIST_NODES}")).stdout;
             let lines = listed.lines().filter_map(|line| line.trim().split_once(' '));
             let seen: BTreeMap<String, bool> =
                 lines.map(|(state, name)| (name.to_owned(), state == "M")).collect();

@@ -52,6 +52,17 @@ pub(super) enum Step {
     Snapshot(Host),
     /// Gives a host that is off the disk of its snapshot.
     Restore(Host),
+    StopWitness,
+    StartWitness,
+    /// The witness loses its record.
+    EmptyWitness,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Witness {
+    Qnetd,
+    /// `cluster-witness serve`.
+    Server,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -75,25 +86,27 @@ pub(super) struct Life {
     /// Number of nodes at the start.
     pub(super) nodes: usize,
     pub(super) token: Duration,
+    pub(super) witness: Witness,
     pub(super) steps: Vec<Step>,
 }
 
 impl Life {
     pub(super) fn of(nodes: usize, steps: impl Into<Vec<Step>>) -> Self {
-        Self { nodes, token: DEFAULT_TOKEN, steps: steps.into() }
+        Self { nodes, token: DEFAULT_TOKEN, witness: Witness::Qnetd, steps: steps.into() }
     }
 
     pub(super) fn draw(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
         let nodes = MIN_NODES + usize::try_from(seed % 3).expect("it is small");
         let token = if rng.once_in(4) { LONG_TOKEN } else { DEFAULT_TOKEN };
-        let (mut model, mut steps) = (Model::new(nodes), Vec::new());
+        let witness = if seed % 4 == 3 { Witness::Qnetd } else { Witness::Server };
+        let (mut model, mut steps) = (Model::new(nodes, witness), Vec::new());
         loop {
             let next = match steps.len() {
                 ..DRAWN_STEPS => Some(model.draw(&mut rng, steps.last())),
                 DRAWN_STEPS.. => model.closing_step(),
             };
-            let Some(step) = next else { return Self { nodes, token, steps } };
+            let Some(step) = next else { return Self { nodes, token, witness, steps } };
             model.apply(&step);
             steps.push(step);
         }
@@ -101,7 +114,7 @@ impl Life {
 
     /// Whether a drawn life can begin like this one: each choice has a probability above zero.
     pub(super) fn can_be_drawn(&self) -> bool {
-        let mut model = Model::new(self.nodes);
+        let mut model = Model::new(self.nodes, self.witness);
         let is_choice = |step: &Step| {
             let is_choice = model.choices().contains(step);
             model.apply(step);
@@ -139,6 +152,8 @@ struct Machine {
     era: Era,
     /// Whether its disk certainly has the newest data.
     is_complete: bool,
+    /// The others have continued without it, and the witness knows that.
+    is_left_behind: bool,
     snapshot: Option<Era>,
 }
 
@@ -149,16 +164,18 @@ pub(super) struct Model {
     machines: [Machine; MACHINES + 1],
     era: Era,
     pub(super) guest: Option<Host>,
+    pub(super) witness: Witness,
+    pub(super) is_witness_on: bool,
 }
 
 impl Model {
-    pub(super) fn new(nodes: usize) -> Self {
+    pub(super) fn new(nodes: usize, witness: Witness) -> Self {
         let era = Era { number: 0, nodes };
         let mut machines = [Machine::default(); MACHINES + 1];
         let node =
-            Machine { role: Role::Node, is_on: true, era, is_complete: true, snapshot: None };
+            Machine { role: Role::Node, is_on: true, era, is_complete: true, ..Machine::default() };
         machines[1..=nodes].fill(node);
-        Self { machines, era, guest: Some(FIRST_GUEST) }
+        Self { machines, era, guest: Some(FIRST_GUEST), witness, is_witness_on: true }
     }
 
     fn hosts(&self, wanted: impl Fn(&Machine) -> bool) -> Vec<Host> {
@@ -199,12 +216,28 @@ impl Model {
 
     /// Whether this many nodes and the witness have more than half of the votes.
     fn is_quorum(&self, nodes: usize) -> bool {
-        2 * (nodes + 1) > self.nodes().len() + 1
+        2 * (nodes + usize::from(self.is_witness_on)) > self.nodes().len() + 1
+    }
+
+    /// Whether these hosts need the vote of a witness that must refuse them, if they start now.
+    pub(super) fn needs_consent(&self, starting: &[Host]) -> bool {
+        let mut nodes = self.nodes();
+        nodes.retain(|it| self.machines[*it].is_on || starting.contains(it));
+        self.witness == Witness::Server
+            && self.is_quorum(nodes.len())
+            && !self.is_quorum(nodes.len().saturating_sub(1))
+            && nodes.iter().all(|it| self.machines[*it].is_left_behind)
     }
 
     pub(super) fn apply(&mut self, step: &Step) {
         match *step {
-            Step::Edit(_) | Step::Move(_) | Step::RotateKey | Step::Migrate => {}
+            Step::Edit(_)
+            | Step::Move(_)
+            | Step::RotateKey
+            | Step::Migrate
+            | Step::EmptyWitness => {}
+            Step::StopWitness => self.is_witness_on = false,
+            Step::StartWitness => self.is_witness_on = true,
             Step::Shutdown(host) | Step::Cut(host) => self.machines[host].is_on = false,
             Step::StopAll(_) => {
                 self.nodes().into_iter().for_each(|it| self.machines[it].is_on = false);
@@ -239,6 +272,9 @@ impl Model {
             let is_complete = self.missing().is_empty() || self.has_newest_data();
             for machine in self.machines.iter_mut().filter(|it| it.role == Role::Node) {
                 machine.is_complete = machine.is_on && is_complete;
+                if self.is_witness_on {
+                    machine.is_left_behind = !machine.is_on;
+                }
                 machine.era = if machine.is_on { self.era } else { machine.era };
             }
         }
@@ -256,6 +292,7 @@ impl Model {
     fn choices(&self) -> Vec<Step> {
         let (running, mut steps) = (self.running(), self.starts());
         steps.extend(running.iter().flat_map(|it| [Step::Shutdown(*it), Step::Cut(*it)]));
+        steps.extend((!self.is_witness_on).then_some(Step::StartWitness));
         if !self.is_quorate() {
             return steps;
         }
@@ -263,6 +300,13 @@ impl Model {
         steps.extend(running.iter().flat_map(|it| [Step::Edit(*it), Step::Move(*it)]));
         if self.hosts(|it| it.snapshot.is_some()).is_empty() {
             steps.extend(running.iter().copied().map(Step::Snapshot));
+        }
+        // Changes of the key and the nodes are complete only with the witness.
+        if !self.is_witness_on {
+            return steps;
+        }
+        if self.missing().is_empty() && self.witness == Witness::Server {
+            steps.extend([Step::StopWitness, Step::EmptyWitness]);
         }
         if self.missing().is_empty() {
             steps.extend([Step::RotateKey, Step::StopAll(Stop::Command)]);
@@ -345,7 +389,8 @@ impl Model {
         match step {
             Step::Move(_) | Step::RotateKey => 1,
             Step::Migrate | Step::Add(_) | Step::Wipe(_) => 2,
-
+            Step::StopWitness | Step::EmptyWitness => 2,
+            Step::StartWitness => 4,
             Step::Shutdown(_) | Step::Cut(_) if is_complete => 5,
             Step::Edit(_) | Step::Remove(..) if is_complete => 2,
             Step::Shutdown(_) | Step::Cut(_) => 2,
@@ -359,6 +404,9 @@ impl Model {
 
     /// The next step of the end of a life, at which all nodes and removed hosts are on.
     fn closing_step(&self) -> Option<Step> {
+        if !self.is_witness_on {
+            return Some(Step::StartWitness);
+        }
         let (outdated, current): (Vec<Host>, Vec<Host>) =
             self.missing().into_iter().partition(|it| self.is_outdated(*it));
         let removed = self.hosts(|it| it.role == Role::Removed && !it.is_on);
@@ -388,7 +436,7 @@ fn orders(hosts: &[Host]) -> Vec<Vec<Host>> {
 fn thirty_lives_have_every_kind_of_step_and_end_with_all_nodes_on() {
     let mut all = String::new();
     for life in (0..30).map(Life::draw) {
-        let mut model = Model::new(life.nodes);
+        let mut model = Model::new(life.nodes, life.witness);
         for step in &life.steps {
             assert!(model.choices().contains(step), "{step:?} of {life:?}");
             model.apply(step);
@@ -398,7 +446,8 @@ fn thirty_lives_have_every_kind_of_step_and_end_with_all_nodes_on() {
     }
 
     let kinds = "Edit( Move( RotateKey Migrate Shutdown( Cut( (Command) (PowerCut) Add( Remove) \
-                 Apply) ConfigEdit) ConfigRestore) Replace( Wipe( Snapshot( Restore(";
+                 Apply) ConfigEdit) ConfigRestore) Replace( Wipe( Snapshot( Restore( \
+                 StopWitness StartWitness EmptyWitness Qnetd";
     for kind in kinds.split(' ') {
         assert!(all.contains(kind), "no {kind}");
     }

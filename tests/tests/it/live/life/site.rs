@@ -16,7 +16,7 @@ use super::plan::{Host, MACHINES};
 use super::switch::Switch;
 use crate::live::packages::{SOURCE, packages};
 
-/// Runs `corosync-qnetd` and the client of the database.
+/// Runs both kinds of witness, and the client of the database.
 pub(super) const WITNESS: Host = 0;
 
 /// Time for one command, or a shutdown. Some of them wait for several hosts.

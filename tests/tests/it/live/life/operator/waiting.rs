@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::Operator;
 use crate::live::life::oracle::{self, Oracle, Pending, Property};
-use crate::live::life::plan::Host;
+use crate::live::life::plan::{Host, Witness};
 use crate::live::life::site::name;
 
 /// Time for the cluster to reach the intended state.
@@ -21,6 +21,9 @@ const OBSERVATION: Duration = Duration::from_secs(12);
 
 /// The command that gives consent to a promotion.
 const PROMOTE: &str = "cluster service promote";
+
+/// The command that overrules the witness.
+const ACCEPT_LOSS: &str = "cluster witness accept-loss";
 
 impl Operator {
     /// Waits until the cluster is in the state of the model. `outdated` hosts have just started,
@@ -40,6 +43,9 @@ impl Operator {
                 self.oracle.check_votes(&self.site, &self.model);
                 self.site.log.write(&format!("waiting: {pending:?}"));
                 self.repair(outdated)?;
+                if is_restart && self.model.witness == Witness::Server {
+                    self.accept_loss()?;
+                }
                 if let Pending::Files(host, _) = pending {
                     self.accept_agreed_files(host)?;
                 }
@@ -127,6 +133,21 @@ impl Operator {
             }
         }
         Ok(())
+    }
+
+    /// Lets the running nodes continue without the missing ones, if the witness refuses them.
+    fn accept_loss(&mut self) -> Result<(), String> {
+        let (running, remedy) = (self.model.running(), format!("{ACCEPT_LOSS} --force"));
+        let is_refused = |host: &Host| {
+            running.iter().all(|it| oracle::sees(&self.site, *host, *it))
+                && self.site.run(*host, "cman_tool -t 1 -q wait").code != Some(0)
+                && self.attempt(*host, &format!("{ACCEPT_LOSS} -t 1")).stdout.contains(&remedy)
+        };
+        if !running.iter().all(is_refused) {
+            return Ok(());
+        }
+        self.owes_consent = false;
+        self.run(self.desk(&[]), &remedy)
     }
 
     /// A host that joins without `--adopt` keeps its files as conflicts if the cluster has removed
