@@ -4,6 +4,7 @@
 mod members_off;
 mod old_texts;
 mod setups;
+mod stores;
 
 use super::Hosts;
 

@@ -36,6 +36,18 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         ],
     ),
     (
+        "a_witness_with_a_url_is_tested_added_and_removed",
+        &[("witness/store.rs", "cluster witness add {}")],
+    ),
+    (
+        "an_outdated_node_continues_only_with_consent",
+        &[("witness/loss.rs", "cluster witness accept-loss --force")],
+    ),
+    (
+        "the_nodes_need_consent_if_the_record_lists_none_of_them",
+        &[("witness/record.rs", "cluster witness accept-loss")],
+    ),
+    (
         "no_edit_drops_the_witness_and_a_stolen_node_loses_its_shell",
         &[("gate/config.rs", "cluster witness remove")],
     ),
@@ -299,6 +311,9 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("plan/join.rs", "systemctl start"),
     ("plan/setup.rs", "cman_keygen"),
     ("plan/witness.rs", "systemctl"),
+    ("cluster/nodes.rs", "cluster witness remove"),
+    ("witness/corosync.rs", "cman_tool version -r"),
+    ("witness/vote.rs", "systemctl"),
     ("replace/adoption.rs", "systemctl "),
     ("service/reload.rs", "systemctl reload"),
     ("steps.rs", "--no-block reboot"),

@@ -1,0 +1,55 @@
+"""A mock of S3 on port 9000, for the commands that hand its credentials around.
+
+It accepts the key ids in /run/bucket-keys. The bucket "careless" ignores the conditions of a write.
+"""
+import hashlib
+import http.server
+import threading
+
+objects, lock = {}, threading.Lock()
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def reply(self, status, content=None):
+        body = content if content and self.command == "GET" else b""
+        self.send_response(status)
+        if content:
+            self.send_header("ETag", tag(content))
+            self.send_header("Last-Modified", self.date_time_string())
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def is_known(self):
+        with open("/run/bucket-keys") as keys:
+            login = self.headers.get("Authorization", "")
+            return any(f"Credential={key}/" in login for key in keys.read().split())
+
+    def do_GET(self):
+        content = objects.get(self.path)
+        self.reply(*((403,) if not self.is_known() else (200, content) if content else (404,)))
+
+    def do_PUT(self):
+        content = self.rfile.read(int(self.headers["Content-Length"]))
+        if not self.is_known():
+            return self.reply(403)
+        with lock:
+            old = objects.get(self.path)
+            is_stale = self.headers.get("If-Match") != (tag(old) if old else None)
+            if is_stale and not self.path.startswith("/careless/"):
+                return self.reply(412)
+            objects[self.path] = content
+        self.reply(200, content)
+
+
+def tag(content):
+    return f'"{hashlib.sha256(content).hexdigest()}"'
+
+
+class Server(http.server.ThreadingHTTPServer):
+    request_queue_size = 64
+
+
+Server(("", 9000), Handler).serve_forever()
