@@ -29,10 +29,12 @@ pub(super) fn switch(
         let remedy = "see /usr/share/doc/clusterd/docs/witness.md for the section to write";
         Err(Finding::problem([&here.name], what, remedy).into())
     };
+    // The reload would also activate these differences.
+    let unused = here.report.unused.lines().next().unwrap_or_default();
     if Path::new(OF_PROXMOX).exists() {
         return refuse("Proxmox VE writes its corosync.conf, so this command cannot change it");
-    } else if !here.report.unused.is_empty() {
-        let what = format!("its files differ from the settings in use: {}", here.report.unused);
+    } else if !unused.is_empty() {
+        let what = format!("its files differ from the settings in use: {unused}");
         return Err(Finding::problem([&here.name], what, "reload them first").into());
     }
     let changed = with_next_version(&with_witness(text, conf, new));

@@ -1,4 +1,4 @@
-//! The commands of a cluster whose witness has a URL: `cluster-witness serve`, or a mock of a bucket.
+//! The commands for a witness with a URL: `cluster-witness serve`, or a mock of a bucket.
 
 use super::Site;
 
