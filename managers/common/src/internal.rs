@@ -1,3 +1,4 @@
 //! Items for the other crates of this project. They may change in every release.
 
+pub mod copies;
 pub mod witness;
