@@ -13,6 +13,7 @@
 //! | [`table`], [`agent`] | the replicated state, and the next step of this node |
 //! | `member`, `selection`, `notes` | the steps, the files of a push, and their results |
 //! | `lineage` | the ancestry of a version, removed files, and the merge of diverged versions |
+//! | `witness` | whether a group may change while nodes are absent |
 //! | `history` | older versions with their authors and contents |
 //! | `place`, `mounts`, `accounts`, `protected` | links, file systems, owners, host files |
 //! | [`hosts`] | copies of files that belong to one host, for its replacement |
@@ -50,3 +51,4 @@ mod simulation;
 pub mod store;
 pub mod table;
 pub mod transfer;
+mod witness;

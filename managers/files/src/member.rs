@@ -188,6 +188,7 @@ impl Member {
                 .map(|it| format!("cannot read {}: {}", display(it), crate::mounts::reason(it))),
             edited,
             awaited: None,
+            ballot: None,
         }
     }
 

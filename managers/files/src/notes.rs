@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use common::internal::copies::Ballot;
 use common::planted;
 use common::replica::Shared;
 use serde::{Deserialize, Serialize};
@@ -36,6 +37,9 @@ pub(crate) struct Note {
     pub(crate) edited: usize,
     /// The agreed version, if the node has not prepared it, and no present node has installed it.
     pub(crate) awaited: Option<Version>,
+    /// `None` without a witness, and from release 0.4.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ballot: Option<Ballot>,
 }
 
 impl Note {

@@ -12,6 +12,7 @@ mod push;
 mod save;
 mod status;
 mod watch;
+mod witness;
 mod worker;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ use client::tasks::Daemon;
 use client::{Change, Error};
 use common::control::{PendingRequest, Question, listen};
 use common::host_paths::HostPaths;
+use common::internal::copies::{Ballot, Link};
 use common::log::{self, LogFile};
 use common::outbox::Outbox;
 use common::replica::{ReplicaHandle, Standing, State};
@@ -45,6 +47,7 @@ use crate::notes::{Message, Note, Notes, Replicated};
 use crate::requests::{GroupSummary, Reply, Request};
 use crate::table::{Command, Refusal, Report, Table};
 use crate::transfer::export::Provider;
+use crate::witness::Need;
 
 /// Name of the process group.
 const GROUP: &[u8] = b"cluster-files\0";
@@ -100,6 +103,7 @@ struct Manager {
     /// Results of tasks.
     events: Queue<Event>,
     save: Save,
+    witness: Link,
     scan_at: Duration,
     began: Instant,
 }
@@ -118,6 +122,12 @@ struct Group {
     retry_at: Duration,
     repair_at: Duration,
     automatic: Automatic,
+    ballot: Ballot,
+    need: Option<Need>,
+    /// The identity of the state, for the witness.
+    identity: Option<u64>,
+    /// The identity was removed, because the cluster has no witness.
+    is_anonymous: bool,
 }
 
 enum Event {
@@ -128,7 +138,9 @@ enum Event {
     Pushed(String, Result<Box<Plan>, String>),
     /// The files of a group have to be scanned.
     Scan(String),
-    /// A file has changed.
+    /// A push of a group begins or ends to wait for the witness.
+    Need(String, Option<Need>),
+    /// A file or the view of the witness has changed.
     Watch,
 }
 
@@ -152,6 +164,7 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
                 Some(proposal) = manager.proposals.1.recv() => Event::Proposal(proposal),
                 Some(event) = manager.events.1.recv() => event,
                 () = manager.watch.changed() => Event::Watch,
+                () = manager.witness.changed() => Event::Watch,
             }
         };
         let (replica, daemon) = (Some(&mut manager.replica), Some(&manager.daemon));
@@ -180,6 +193,9 @@ impl Manager {
                 self.proposed.extend(command.map(|command| (group, command)));
             }
             Event::Saved(result) => self.on_saved(result),
+            Event::Need(name, need) => {
+                self.groups.get_mut(&name).into_iter().for_each(|group| group.need = need);
+            }
             Event::Watch => {}
         }
     }
@@ -248,6 +264,8 @@ impl Manager {
             proposals: self.proposals.0.clone(),
             push_lock: Arc::clone(&self.push_lock),
             progress: None,
+            has_witness: self.witness.has_witness(),
+            events: self.events.0.clone(),
         }
     }
 
@@ -323,7 +341,9 @@ impl Manager {
     }
 
     fn notes(&self, table: &Table) -> Notes {
+        let has_witness = self.witness.has_witness();
         let failed = |why: &String| Note {
+            ballot: has_witness.then(Ballot::default),
             failure: Some(format!("cannot read its state: {why}")),
             ..Note::default()
         };
@@ -332,6 +352,7 @@ impl Manager {
             let mut note = group.note.clone()?;
             note.failure = note.failure.or_else(|| self.record_failure.clone());
             note.awaited = agent::awaited(table, name, self.me, &group.local);
+            note.ballot = has_witness.then(|| group.ballot.clone());
             let stopped = group.automatic.failure.as_ref();
             note.unmounted = note
                 .unmounted
@@ -376,11 +397,13 @@ impl Manager {
         }
         let state = self.states.borrow().clone();
         if state.standing != Standing::Acting {
+            self.witness.request(Vec::new());
             return;
         }
         let table = &state.shared.0;
         self.summarize(table);
         self.record(table);
+        self.step_witness(table);
         let mut commands: Vec<Command> = self.proposed.values().cloned().collect();
         if agent::must_report(table, self.me, &self.report) {
             commands.push(Command::Report(self.report.clone()));
@@ -410,8 +433,12 @@ impl Manager {
     /// Begins the next step of a group, or returns its command.
     fn step_group(&mut self, name: String, table: &Table, now: Duration) -> Option<Command> {
         let is_early = name == hosts::group_of(&self.name) && !self.save.has_inventory();
-        let nodes = self.nodes_of(&name);
+        let mut nodes = self.nodes_of(&name);
         let group = self.groups.get_mut(&name)?;
+        if group.need == Some(Need::Override) && table.silent().next().is_none() {
+            // The user gives up a version that only absent nodes have.
+            nodes = table.members(&name).collect();
+        }
         let (note, change) =
             (group.note.as_ref()?, table.group(&name).and_then(|it| it.change.as_ref()));
         group.refused.take_if(|(id, _)| change.is_none_or(|it| it.id != *id));

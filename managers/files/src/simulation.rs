@@ -10,6 +10,8 @@ mod host;
 mod long;
 mod users;
 mod variants;
+mod voters;
+mod witness;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -90,6 +92,7 @@ struct World {
     forced: BTreeSet<String>,
     /// Number of pushes that were checked.
     completed: usize,
+    witness: Option<witness::Model>,
 }
 
 impl World {
@@ -106,7 +109,8 @@ impl World {
             BTreeSet::from([Vec::new(), <sha2::Sha256 as sha2::Digest>::digest([]).to_vec()]);
         let users = Rc::new(RefCell::new(Users { hosts, seen, mix, quiet, ..Users::default() }));
         let (nodes, members, table, forced) = Default::default();
-        Self { variant, random, users, nodes, members, table, forced, completed: 0 }
+        let witness = (variant == Variant::Witness).then(witness::Model::default);
+        Self { variant, random, users, nodes, members, table, forced, completed: 0, witness }
     }
 
     fn trace(&self, text: String) {
@@ -144,7 +148,7 @@ impl World {
         let has_state = self.members.intersection(&members).next().is_some();
         let mut table = self.table.take().filter(|_| has_state).unwrap_or_default();
         table.on_view(members.iter().map(|id| (*id, announce(1, Replicated::RULES))));
-        let quorum = if self.variant == Variant::Returning { 1 } else { 2 };
+        let quorum = if self.variant.diverges() { 1 } else { 2 };
         (self.members, self.table) =
             if members.len() < quorum { Default::default() } else { (members, Some(table)) };
         let running = &mut self.users.borrow_mut().running;
@@ -161,6 +165,7 @@ impl World {
     fn kill(&mut self, node: u32) {
         let own = &mut self.nodes[index(node)];
         (own.member, own.acting) = (None, None);
+        self.witness.iter_mut().for_each(|it| it.end_daemon(node));
         self.form(None);
     }
 
@@ -226,6 +231,9 @@ impl World {
         else {
             return;
         };
+        if !self.is_admitted(node, request.force) {
+            return;
+        }
         self.send(node, plan.command(GROUP, node, &request));
         if self.table.as_ref().unwrap().0.group(GROUP).is_some_and(|it| it.change.is_some()) {
             self.expect(node, &request, &plan);
@@ -324,6 +332,7 @@ impl World {
         report.agreed.clone_from(agreed);
         table.on_command(node, Message::Command(Command::Report(report)));
         note.awaited = awaited(&table.0, GROUP, node, &local);
+        note.ballot = self.witness.as_mut().map(|it| it.step(&table.0, node, &mut self.random));
         table.on_command(node, Message::Notes([(GROUP.to_owned(), note.clone())].into()));
         match next_among(&[0, 1, 2], &table.0, GROUP, node, &local) {
             Next::Confirm(id) => self.send(node, Command::Prepared { group: GROUP.to_owned(), id }),
@@ -346,6 +355,7 @@ impl World {
             }
         }
         self.check_push();
+        self.acknowledge(node);
     }
 
     fn work(&mut self, node: u32, step: &Next, has_faults: bool, is_forced: bool) {
@@ -376,7 +386,7 @@ impl World {
         ));
         self.check_step(host, is_forced);
         // A merge and a wiped state make conflicts of files that no user has edited.
-        if !is_killed && self.variant != Variant::Returning {
+        if !is_killed && !self.variant.diverges() {
             self.check_edits(host);
         }
         if is_killed {
@@ -418,6 +428,7 @@ impl World {
         (0..NODES).for_each(|node| self.join(node));
         (0..16 * NODES).for_each(|turn| self.act(turn % NODES, false));
         self.check_end();
+        self.check_restart();
     }
 }
 

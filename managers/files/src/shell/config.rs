@@ -13,6 +13,7 @@ use std::time::Instant;
 use client::tasks::Daemon;
 use client::{Connection, Error};
 use common::host_paths::HostPaths;
+use common::internal::copies::Link;
 use common::outbox::Outbox;
 use common::replica::{ReplicaHandle, State};
 use confdb::cluster::Cluster;
@@ -75,6 +76,7 @@ impl Manager {
             push_lock: Arc::default(),
             events: mpsc::unbounded_channel(),
             save: Save::default(),
+            witness: Link::default(),
             scan_at: SCAN_INTERVAL,
             began: Instant::now(),
             paths,
@@ -113,6 +115,7 @@ impl Manager {
                 return Ok(());
             }
         };
+        self.witness.configure(&self.paths.run_dir, confdb::internal::witness::of(&tree).is_some());
         let policies = Policies::read(&tree);
         if settings == self.settings && policies == self.policies && self.names == names_before {
             return Ok(());

@@ -9,6 +9,7 @@ use confdb::cluster::files;
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::Event;
 use super::worker::Handle;
 use crate::entry::{display, parse};
 use crate::notes::Replicated;
@@ -40,6 +41,8 @@ pub(super) struct Context {
     pub(super) push_lock: Arc<Mutex<()>>,
     /// The channel to a client that follows its request.
     pub(super) progress: Option<watch::Sender<Reply>>,
+    pub(super) has_witness: bool,
+    pub(super) events: mpsc::UnboundedSender<Event>,
 }
 
 impl Context {

@@ -14,6 +14,7 @@ use tracing::info;
 use self::waiting::{Outcome, agree, finish};
 use super::affected::Affected;
 use super::context::Context;
+use super::witness;
 use super::worker::Job;
 use crate::entry::{display, parse};
 use crate::history::Record;
@@ -68,7 +69,7 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
         } else if listing.affected.is_idle(&listing.export.installed.1, &plan) {
             // A node may still lack the present version, or its command may have failed.
             if plan.base.number > 0 {
-                finish(context, &group, &plan.base, &mut pushed).await;
+                finish(context, &group, &plan.base, request.force, &mut pushed).await;
             }
             continue;
         }
@@ -118,6 +119,12 @@ async fn plan(
     };
     let (mut planned, mut unmatched) = (Vec::new(), None::<BTreeMap<String, String>>);
     for group in groups {
+        let awaits =
+            context.shared().0.note(context.me, &group.name).map(|it| it.awaited.is_some());
+        if awaits == Some(true) && !push.base.dry_run {
+            let admitted = witness::admit(context, &group, push.base.force).await;
+            admitted.map_err(|why| format!("group {}: {why}", group.name))?;
+        }
         ready(context, &group.name).await?;
         let files = context.paths(&group.name, &push.base.files);
         context.report("the search for changed files".to_owned());
@@ -268,9 +275,12 @@ pub(super) async fn push_group(
         } else if plan.proposal.entries.is_empty() {
             return last.map_or(Ok(plan), Err);
         }
-        if context.is_cancelled() {
+        let obstacle = witness::admit(context, group, request.force).await.err();
+        let cancelled =
+            context.is_cancelled().then(|| "the user has cancelled the push".to_owned());
+        if let Some(why) = obstacle.or(cancelled) {
             context.worker.give(Job::EndProposal(name.to_owned()));
-            return Err(refused("the user has cancelled the push".to_owned()));
+            return Err(refused(why));
         }
         let outcome = agree(context, name, plan.command(name, context.me, &request), &plan).await;
         // Without a receiver, the daemon is ending.
@@ -279,7 +289,7 @@ pub(super) async fn push_group(
         let (node, mut refusal) = match outcome.map_err(refused)? {
             Outcome::Agreed => {
                 let problems = pushed.problems.len();
-                finish(context, group, &plan.result, pushed).await;
+                finish(context, group, &plan.result, request.force, pushed).await;
                 if is_superseded(context, name, &plan) {
                     pushed.problems.truncate(problems);
                     continue;

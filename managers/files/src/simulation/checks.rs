@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 
 use super::host::{PATHS, contents, is_temporary, walk};
-use super::{GROUP, ROOT, Variant, World, content_of, index, name_of};
+use super::{GROUP, ROOT, World, content_of, index, name_of};
 use crate::entry::Kind;
 use crate::notes::Progress;
 
@@ -103,7 +103,7 @@ impl World {
         let is_superseded =
             push.is_agreed && agreed.is_some_and(|it| !it.has_same_files(&push.version));
         let progress = |node: &u32| table.progress(*node, GROUP, &push.version, push.node);
-        if is_superseded && self.variant == Variant::Returning {
+        if is_superseded && self.variant.diverges() {
             // A merge may have contested its files.
         } else if push.is_agreed && self.members.iter().all(|it| progress(it) != Progress::Working)
         {

@@ -17,6 +17,14 @@ pub(super) enum Variant {
     Returning,
     /// The files are on XFS, and disks are formatted.
     Xfs,
+    /// Like [`Variant::Returning`], with a witness.
+    Witness,
+}
+
+impl Variant {
+    pub(super) const fn diverges(self) -> bool {
+        matches!(self, Self::Returning | Self::Witness)
+    }
 }
 
 /// A loop device. The kernel detaches it when it is closed and unmounted.
@@ -56,12 +64,13 @@ impl World {
         if self.variant == Variant::Plain {
             return;
         }
+        self.harm_witness(node);
         match (self.variant, self.random.u8(..100)) {
-            (Variant::Returning, 0..3) => {
+            (Variant::Returning | Variant::Witness, 0..3) => {
                 (0..3).for_each(|node| self.kill(node));
                 self.join(node);
             }
-            (Variant::Returning, 3) if self.random.bool() => self.wipe(node),
+            (Variant::Returning | Variant::Witness, 3) if self.random.bool() => self.wipe(node),
             (Variant::Xfs, 0) if self.users.borrow().hosts[index(node)].is_mounted => {
                 self.trace(format!("host {node}: format"));
                 let users = &mut *self.users.borrow_mut();
@@ -78,6 +87,7 @@ impl World {
         self.trace(format!("host {node}: wipe"));
         self.kill(node);
         self.nodes[index(node)].agreed.clear();
+        self.witness.iter_mut().for_each(|it| it.wipe(node));
         let users = &mut *self.users.borrow_mut();
         let _ = fs::remove_dir_all(users.hosts[index(node)].root.join("state/etc"));
         users.owed[index(node)].clear();
@@ -100,6 +110,11 @@ fn campaign(variant: Variant, default: Range<u64>, bug: &'static str, first: u64
 #[test]
 fn no_edit_is_lost_when_nodes_push_alone_or_are_wiped() {
     campaign(Variant::Returning, 0..12, "HighestWins", 2);
+}
+
+#[test]
+fn no_edit_is_lost_and_no_outdated_node_pushes_with_a_witness() {
+    campaign(Variant::Witness, 0..8, "MemberIsHolder", 0);
 }
 
 #[test]

@@ -12,6 +12,7 @@ use crate::member::Plan;
 use crate::notes::Progress;
 use crate::requests::Pushed;
 use crate::shell::context::Context;
+use crate::shell::witness;
 use crate::table::{Command, Refusal, Table, Version};
 use crate::transfer::client::Peer;
 
@@ -140,15 +141,18 @@ fn blocker(table: &Table, group: &str, number: u64) -> Option<u32> {
 }
 
 /// Waits until all present nodes have installed a version and run their actions, or have failed.
+/// Then waits for the witness, if a node lacks the version.
 pub(super) async fn finish(
     context: &mut Context,
     group: &files::Group,
     version: &Version,
+    force: bool,
     pushed: &mut Pushed,
 ) {
     let (number, me) = (version.number, context.me);
     let (name, began, mut working) = (&group.name[..], Instant::now(), context.nodes(group));
     let (mut probes, mut next_probe) = (Probes::new(), began + PROBE_INTERVAL);
+    let absent = pushed.later.len();
     while !working.is_empty() && !context.is_cancelled() {
         let has_ended = |table: &Table, node: u32| {
             !table.present().any(|it| it == node)
@@ -188,5 +192,11 @@ pub(super) async fn finish(
         });
         context.report(format!("{} to install the files", context.list(&working)));
         probe(context, name, &working, &mut probes, &mut next_probe);
+    }
+    if pushed.later.len() > absent
+        && let Err(why) = witness::confirm(context, group, force).await
+    {
+        let why = format!("is not confirmed in group {name}: {}", why.replace('\n', " "));
+        pushed.problems.push((context.name(me), why));
     }
 }

@@ -1,0 +1,125 @@
+//! Connects [`crate::witness`] to `cluster-witness vote`, and lets a push wait for the witness.
+
+use std::path::Path;
+use std::time::Duration;
+
+use common::internal::copies::Verdict;
+use common::internal::witness::Request;
+use confdb::cluster::files;
+use host::internal::channel::Token;
+use text::quote;
+
+use super::context::Context;
+use super::{DIRECTORY, Event, Manager};
+use crate::table::Table;
+use crate::witness::{Need, Topic};
+use crate::{disk, hosts};
+
+/// Time for the witness to reply to a push.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// File in the state of a group, with the identity of that state.
+const IDENTITY: &str = "identity";
+
+/// Reads the identity, or draws a new one.
+fn identity(path: &Path) -> Option<u64> {
+    let parse = |text: &str| u64::from_str_radix(text.get(..16)?, 16).ok();
+    std::fs::read_to_string(path).ok().and_then(|it| parse(&it)).or_else(|| {
+        let text = Token::random().ok()?.to_string();
+        disk::replace(path, text.as_bytes()).ok().and_then(|()| parse(&text))
+    })
+}
+
+impl Manager {
+    /// Updates the ballots, and sends their requests.
+    pub(super) fn step_witness(&mut self, table: &Table) {
+        let (view, mut requests) = (self.witness.view(), Vec::<Request>::new());
+        // Only one node changes the files of a host.
+        let names = self.groups.keys().filter(|it| hosts::host_of(it).is_none());
+        for name in names.cloned().collect::<Vec<_>>() {
+            let nodes = self.nodes_of(&name);
+            let Some(group) = self.groups.get_mut(&name) else { continue };
+            let path =
+                || self.paths.lib_dir.join(DIRECTORY).join("groups").join(&name).join(IDENTITY);
+            let Some(view) = &view else {
+                // No record learns of the next versions, so none may list this copy.
+                if !std::mem::replace(&mut group.is_anonymous, true) {
+                    group.identity = None;
+                    let _ = disk::remove(&path());
+                }
+                continue;
+            };
+            (group.identity, group.is_anonymous) =
+                (group.identity.or_else(|| identity(&path())), false);
+            let topic = Topic { table, group: &name, nodes: &nodes, me: self.me };
+            requests.extend(topic.step(&mut group.ballot, view, group.identity, group.need));
+        }
+        self.witness.request(requests);
+    }
+}
+
+/// Waits until the record lists no copy that lacks the agreed version. `force` overrides it.
+pub(super) async fn confirm(
+    context: &mut Context,
+    group: &files::Group,
+    force: bool,
+) -> Result<(), String> {
+    let (name, nodes, me) = (&group.name[..], context.nodes(group), context.me);
+    if !context.has_witness || hosts::host_of(name).is_some() {
+        return Ok(());
+    }
+    let verdict = |table: &Table| {
+        let topic = Topic { table, group: name, nodes: &nodes, me };
+        let (verdict, absent) = (topic.verdict(), topic.absent());
+        let is_final = match &verdict {
+            Verdict::Granted => true,
+            Verdict::Pending => false,
+            Verdict::Outdated(listed) => {
+                !force && listed.iter().all(|it| *it == me || absent.contains(it))
+            }
+            Verdict::Missing => !force && !absent.is_empty(),
+        };
+        (is_final, verdict, absent)
+    };
+    let need = if force { Need::Override } else { Need::Grant };
+    // Without a receiver, the daemon is ending.
+    let _ = context.events.send(Event::Need(name.to_owned(), Some(need)));
+    context.report("the witness".to_owned());
+    let found = context.wait(REPLY_TIMEOUT, |it| Some(verdict(it)).filter(|it| it.0)).await;
+    let _ = context.events.send(Event::Need(name.to_owned(), None));
+    let (is_final, verdict, mut absent) = found.unwrap_or_else(|| verdict(&context.shared().0));
+    if let Verdict::Outdated(listed) = &verdict
+        && absent.iter().any(|it| listed.contains(it))
+    {
+        absent.retain(|it| listed.contains(it));
+    }
+    let cause = match verdict {
+        Verdict::Granted if is_final && context.is_quorate() => return Ok(()),
+        Verdict::Outdated(_) if !force && !absent.is_empty() => "this node has missed a version",
+        Verdict::Missing if !force && !absent.is_empty() => {
+            "the witness has no record of the group"
+        }
+        Verdict::Granted | Verdict::Pending | Verdict::Outdated(_) | Verdict::Missing => {
+            return Err("the witness has not recorded which nodes have the newest version: see \
+                        cluster status"
+                .to_owned());
+        }
+    };
+    Err(format!(
+        "{cause}, and waits for cluster-files on {}.\n\
+         Accept the loss of newer versions:  cluster files push --force --group {}",
+        context.list(&absent),
+        quote(name)
+    ))
+}
+
+/// Like [`confirm`], before a change. If all nodes are present, they will all get it.
+pub(super) async fn admit(
+    context: &mut Context,
+    group: &files::Group,
+    force: bool,
+) -> Result<(), String> {
+    let (shared, nodes) = (context.shared(), context.nodes(group));
+    let topic = Topic { table: &shared.0, group: &group.name, nodes: &nodes, me: context.me };
+    if topic.absent().is_empty() { Ok(()) } else { confirm(context, group, force).await }
+}

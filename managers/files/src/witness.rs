@@ -1,0 +1,107 @@
+//! Decides with the witness whether a group may change while nodes are absent. The module does no
+//! I/O.
+//!
+//! Each group is a topic of [`common::internal::copies`], and its holders are the nodes that have
+//! installed the agreed version. A push needs all nodes of the group, or a record that lists only
+//! holders. It checks that before it begins, and again before it reports success. So every copy in
+//! the record has all acknowledged versions, and may continue alone.
+
+use std::collections::BTreeSet;
+
+use common::internal::copies::{Ballot, Side, Verdict};
+use common::internal::witness::{Request, View};
+use common::planted;
+
+use crate::table::Table;
+
+/// A push of this node that waits for the witness.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Need {
+    Grant,
+    /// The user accepts the loss of versions that only absent nodes have.
+    Override,
+}
+
+/// One group, as the replicated state shows it to the node `me`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Topic<'a> {
+    pub(crate) table: &'a Table,
+    pub(crate) group: &'a str,
+    /// The configured nodes of the group.
+    pub(crate) nodes: &'a [u32],
+    pub(crate) me: u32,
+}
+
+impl<'a> Topic<'a> {
+    /// Whether a member has release 0.4 or older, and so takes no part.
+    fn has_old_member(&self) -> bool {
+        let is_old = |id| self.table.note(id, self.group).is_some_and(|it| it.ballot.is_none());
+        self.table.is_mixed || self.table.members(self.group).any(|id| id != self.me && is_old(id))
+    }
+
+    /// The nodes of the group that are not present.
+    pub(crate) fn absent(&self) -> Vec<u32> {
+        let is_absent = |id: &u32| !self.table.members(self.group).any(|it| it == *id);
+        self.nodes.iter().copied().filter(is_absent).collect()
+    }
+
+    fn side(&self) -> Side<'a> {
+        let Self { table, group, me, .. } = *self;
+        let has_it = |id: &u32| {
+            let installed = table.report(*id).and_then(|it| it.installed.get(group));
+            installed
+                .zip(table.group(group))
+                .is_some_and(|(own, it)| own.has_same_files(&it.agreed))
+                || planted!(MemberIsHolder)
+        };
+        let holders: BTreeSet<u32> = table.members(group).filter(has_it).collect();
+        let ballot = |id| Some((id, table.note(id, group)?.ballot.as_ref()?));
+        let ballots = table.members(group).filter_map(ballot).collect();
+        Side { me, ballots, writers: holders.clone(), holders, has_proof: false }
+    }
+
+    fn is_complete(&self, side: &Side<'_>) -> bool {
+        self.nodes.iter().all(|id| side.holders.contains(id))
+    }
+
+    /// Updates the ballot of this node. `data` identifies its state of the group.
+    pub(crate) fn step(
+        &self,
+        ballot: &mut Ballot,
+        view: &View,
+        data: Option<u64>,
+        need: Option<Need>,
+    ) -> Option<Request> {
+        ballot.copy = view.identities.get(&self.me).zip(data).map(|(node, data)| node ^ data);
+        ballot.is_needed = need.is_some();
+        let mut side = self.side();
+        // A node that has not sent its ballot yet would lose its place in the record.
+        let has_all_ballots =
+            self.table.members(self.group).all(|it| side.ballots.contains_key(&it));
+        if !has_all_ballots {
+            side.writers.clear();
+        }
+        side.has_proof = if self.is_complete(&side) {
+            let first = side.ballots.iter().find(|(_, it)| it.copy.is_some());
+            first.is_some_and(|(id, _)| *id == self.me)
+        } else {
+            need == Some(Need::Override)
+        };
+        ballot.step(&format!("files/{}", self.group), view, &side)
+    }
+
+    /// Whether a push may report success.
+    pub(crate) fn verdict(&self) -> Verdict {
+        let side = self.side();
+        let awaits = self.table.note(self.me, self.group).is_some_and(|it| it.awaited.is_some());
+        if self.has_old_member() || self.is_complete(&side) || planted!(WitnessIgnored) {
+            Verdict::Granted
+        } else if self.table.silent().next().is_some() {
+            Verdict::Pending
+        } else if awaits && side.holders.is_empty() {
+            Verdict::Outdated(self.absent())
+        } else {
+            side.verdict()
+        }
+    }
+}
