@@ -10,6 +10,9 @@
 //!   show a primary that has stopped, so only its own manager can confirm that it ran beside one.
 //! - **All nodes agree.** Its node was the last primary according to its own [`Record`], and every
 //!   other node is there and has no later one. This allows a restart of all nodes.
+//! - **The witness lists it.** Its node has seen no primary that it has missed, and the record of the
+//!   witness has its copy. This is [`Report::is_listed`], and allows a restart without absent nodes.
+//!   In return, every promotion waits until no copy that misses it can use this proof.
 //!
 //! A node stores a new record before it promotes its instance, and the others copy it. The record
 //! also advances while the primary runs, so that a disk restored from a backup has an older one.
@@ -18,6 +21,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use common::internal::copies::Ballot;
 use common::planted;
 use serde::{Deserialize, Serialize};
 
@@ -36,6 +40,10 @@ pub struct Record {
     /// The record before a promotion of a secondary or with consent, until that has succeeded.
     #[serde(default)]
     pub(crate) before: Option<Box<Self>>,
+    /// The local instance has been current under a witness, and its node has seen no primary
+    /// without it since. Other nodes do not copy this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_in_sync: bool,
 }
 
 impl Record {
@@ -95,6 +103,12 @@ pub struct Report {
     pub(crate) run: Option<Duration>,
     /// On the node of the primary: the runs of other nodes that it has seen beside the primary.
     pub(crate) confirmed: BTreeMap<u32, Duration>,
+    /// `None` without a witness.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ballot: Option<Ballot>,
+    /// Whether the last record of the witness has this copy. Only a grant proves that it still has.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_listed: bool,
 }
 
 /// The evidence of all nodes about one clone, and the decisions of operators.
@@ -143,7 +157,8 @@ impl Evidence {
         nodes: &BTreeSet<u32>,
         presence: impl Fn(u32) -> Presence,
     ) -> Option<Obstacle> {
-        let Some(Report { record, is_current, veto, .. }) = self.reports.get(&node) else {
+        let Some(Report { record, is_current, veto, is_listed, .. }) = self.reports.get(&node)
+        else {
             return Some(Obstacle::Pending);
         };
         if self.consent == Some(node) {
@@ -155,7 +170,12 @@ impl Evidence {
         if *is_current {
             return None;
         }
-        if !record.is_blank() && record.primary != node && !planted!(AnyRecordCounts) {
+        // Half of the nodes include one of any majority that was promoted without the witness.
+        let is_listed = *is_listed
+            && record.is_in_sync
+            && 2 * nodes.iter().filter(|id| self.reports.contains_key(id)).count() >= nodes.len();
+        let is_heir = is_listed && presence(record.primary) == Presence::Absent;
+        if !record.is_blank() && record.primary != node && !is_heir && !planted!(AnyRecordCounts) {
             return Some(Obstacle::NotLast(record.primary));
         }
         if record.is_tentative() {
@@ -171,7 +191,7 @@ impl Evidence {
             }
             (None, Presence::Present) => Some(Obstacle::Pending),
             _ if self.is_new && record.is_blank() || planted!(AbsentIsOlder) => None,
-            (None, Presence::Absent) => Some(Obstacle::Absent(id)),
+            (None, Presence::Absent) => (!is_listed).then_some(Obstacle::Absent(id)),
             // If this node refuses, the old manager promotes its own instance without any proof.
             // That is the better choice only if that instance has followed this primary.
             (None, Presence::Old) => {

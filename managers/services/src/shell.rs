@@ -28,6 +28,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::tasks::Daemon;
 use client::{Change, Error};
+use common::internal::copies::Link;
 use common::now::Now;
 use common::outbox::Outbox;
 use common::replica::Shared;
@@ -94,6 +95,7 @@ pub struct Manager {
     /// Whether a chore is writing the records of the primaries.
     is_storing: bool,
     vetoes: watch::Receiver<Vetoes>,
+    witness: Link,
     fences: watch::Receiver<fence::shell::control::View>,
     /// Latest proofs of the fence domain.
     proofs: Vec<Proof>,
@@ -153,7 +155,7 @@ enum Chore {
 enum Own {
     Job(News),
     Chore(Chore),
-    /// The fence domain, a veto of an agent or the result of a health check has changed.
+    /// The fence domain, the witness, a veto of an agent or the result of a health check has changed.
     Changed,
 }
 
@@ -191,6 +193,7 @@ impl Manager {
             fences,
             node_agent: NodeAgent::new(status.me.id, boot, arrival, first),
             is_storing: false,
+            witness: Link::default(),
             vetoes: jobs.shared().vetoes(),
             jobs,
             checks: Checks::default(),
@@ -311,6 +314,7 @@ impl Manager {
                 Some(Ok(chore)) = self.chores.join_next() => Own::Chore(chore),
                 Ok(()) = self.fences.changed() => Own::Changed,
                 Ok(()) = self.vetoes.changed() => Own::Changed,
+                () = self.witness.changed() => Own::Changed,
                 () = self.checks.changed() => Own::Changed,
             }
         };
@@ -391,6 +395,7 @@ impl Manager {
             return;
         }
         self.version = settings.policies.version;
+        self.witness.configure(&self.paths.run_dir, settings.has_witness);
         settings.warnings.iter().for_each(|warning| self.journal.log(warning));
         if settings.policies.maintenance {
             self.jobs.maintain(true);

@@ -15,6 +15,7 @@ use services::node_agent::Input;
 use services::policy::{ClusterPolicy, Domain, Policy};
 
 use crate::agents::Running;
+use crate::witness::{self, Witness};
 use crate::world::World;
 
 /// The worlds of this file have the seeds from here on.
@@ -40,6 +41,8 @@ struct Disk {
     witnessed: u64,
     /// The disk is an older copy, and has received no write since.
     is_restored: bool,
+    /// The instance has missed writes, and the witness or its own manager had time to note that.
+    is_known_behind: bool,
     records: Records,
 }
 
@@ -51,6 +54,8 @@ pub(crate) struct Database {
     writes: BTreeMap<u32, (u64, u64, Records)>,
     /// Hosts whose instance accepts writes.
     promoted: BTreeSet<u32>,
+    /// Time of the last promotion.
+    promoted_at: u64,
     /// Hosts whose instance runs without replication, which its agent reports. As the manual
     /// requires, the agent keeps its last answer while there is no primary.
     vetoed: BTreeSet<u32>,
@@ -64,6 +69,7 @@ pub(crate) struct Database {
     is_spoiled: bool,
     /// Evidence was destroyed or overruled, so that the end may need an operator.
     may_need_consent: bool,
+    pub(crate) witness: Option<Witness>,
 }
 
 impl Database {
@@ -96,9 +102,13 @@ impl World {
         self.expect_primary("after the first start");
         self.pass(10_000);
         self.fail_over();
+        if self.database().witness.is_some() {
+            self.restart_half();
+        }
         for _ in 0..25 {
             let id = *self.rng.choice(&ids).expect("there are some");
             self.harm_database(id, seed.is_multiple_of(2));
+            self.harm_witness(id);
             let pause = if self.rng.u32(0..3) == 0 { 500 } else { 30_000 };
             let pause = self.rng.u64(1..pause);
             self.pass(pause);
@@ -108,6 +118,7 @@ impl World {
         database.may_need_consent |= !database.vetoed.is_empty();
         ids.iter().for_each(|id| self.upgrade_manager(*id));
         self.make_peace();
+        self.database().witness.iter_mut().for_each(Witness::repair);
         for _ in 0..3 {
             self.pass(RECOVERY / 2);
             if self.database().may_need_consent || self.database().has_unfinished_promotion() {
@@ -137,12 +148,17 @@ impl World {
         (self.watchdogs, self.power) = (None, None);
         self.hosts.values_mut().for_each(|host| host.old = false);
         let ids = self.hosts.keys().copied();
-        let release_0_4: BTreeSet<u32> =
-            ids.clone().filter(|_| seed % 4 == 3 && self.rng.bool()).collect();
+        let release_0_4: BTreeSet<u32> = ids
+            .clone()
+            .filter(|_| seed % 4 == 3 && seed < witness::FIRST_SEED && self.rng.bool())
+            .collect();
         let disks = ids.map(|id| (id, Disk::default())).collect();
         let may_need_consent = !release_0_4.is_empty();
         let is_unrecorded = may_need_consent;
-        let rest = Database::default();
+        let rest = Database {
+            witness: (seed >= witness::FIRST_SEED).then(Witness::default),
+            ..Database::default()
+        };
         self.database =
             Some(Database { disks, release_0_4, is_unrecorded, may_need_consent, ..rest });
     }
@@ -152,10 +168,12 @@ impl World {
         while self.now < end {
             let writes = self.database().writes.values().map(|(_, at, _)| *at);
             let next = writes.fold(end, u64::min);
+            let next = self.database().witness.iter().map(|it| it.next_at).fold(next, u64::min);
             self.now = self.next_moment(next);
             self.replicate();
             self.store_records();
             self.process_events();
+            self.run_witness();
             self.replicate();
         }
     }
@@ -183,6 +201,21 @@ impl World {
         }
         self.expect_primary("after a failover");
         self.power_on(primary);
+    }
+
+    /// All hosts of a healthy cluster lose their power, and as few return as a quorum needs.
+    fn restart_half(&mut self) {
+        self.pass(RECOVERY);
+        let mut ids: Vec<u32> = self.hosts.keys().copied().collect();
+        ids.iter().for_each(|id| self.power_off(*id));
+        self.pass(5000);
+        self.rng.shuffle(&mut ids);
+        let count = if self.policies.contest { 1 } else { ids.len() / 2 + 1 };
+        ids[..count].iter().for_each(|id| self.power_on(*id));
+        if !self.has_primary_soon() {
+            self.confirm_off(ids[0]);
+        }
+        self.expect_primary("after a restart of current hosts");
     }
 
     /// Injects one fault. Only with `loses_disks` it destroys or overrules evidence.
@@ -248,6 +281,7 @@ impl World {
             let is_restored = copy.is_some();
             database.disks.insert(id, Disk { is_restored, ..copy.unwrap_or_default() });
             database.may_need_consent = true;
+            database.witness.iter_mut().for_each(|it| it.replace_disk(id));
             self.log(format_args!("the disk of host {id} is replaced, by a copy: {is_restored}"));
         }
     }
@@ -262,10 +296,9 @@ impl World {
         };
         let database = self.database();
         let newest = database.newest();
-        database
-            .disks
-            .entry(node)
-            .and_modify(|disk| (disk.data, disk.is_restored) = (newest, false));
+        database.disks.entry(node).and_modify(|disk| {
+            (disk.data, disk.is_restored, disk.is_known_behind) = (newest, false, false)
+        });
         database.may_need_consent = true;
         let start = Operation::Enable { target: Some(node), only: true };
         self.request(id, &format!("{CONSENT}{PRIMARY}"), start);
@@ -277,8 +310,10 @@ impl World {
         let Some(mut database) = self.database.take() else { return };
         for (id, host) in &self.hosts {
             match host.running.get(PRIMARY) {
-                Some(Running::Fully) => drop(database.promoted.insert(*id)),
-                Some(Running::Partly) => {}
+                Some(Running::Fully) if database.promoted.insert(*id) => {
+                    database.promoted_at = self.now
+                }
+                Some(Running::Fully | Running::Partly) => {}
                 None => drop(database.promoted.remove(id)),
             }
         }
@@ -295,7 +330,14 @@ impl World {
                     is_new && self.known(*id).is_some() && self.is_steady(*id)
                 };
                 database.is_unrecorded &= !acts(id);
-                if acts(id) && acts(primary) {
+                let has_manager = acts(id) && acts(primary);
+                if let Some(witness) = &mut database.witness {
+                    let is_noted = disk.data < self.now && acts(primary);
+                    disk.is_known_behind &= disk.data < self.now;
+                    disk.is_known_behind |=
+                        witness.notes(self.now, [*primary, *id], is_noted, has_manager);
+                }
+                if has_manager {
                     disk.witnessed = self.now;
                 }
             }
@@ -322,6 +364,9 @@ impl World {
         if let Some((database, records)) = self.database.as_mut().zip(promotions.unstored()) {
             let write = (manager.starts, self.now + self.rng.u64(1..1500), records.clone());
             database.writes.entry(id).or_insert(write);
+        }
+        if let Some(witness) = self.database.as_mut().and_then(|it| it.witness.as_mut()) {
+            witness.requests.insert(id, promotions.take_requests());
         }
         for message in promotions.take_messages() {
             self.log(format_args!("manager {id} says {message:?}"));
@@ -357,7 +402,11 @@ impl World {
         // Nobody can notice the loss of writes of which no disk has a record.
         let is_known = |other: &Disk| other.witnessed > disk.data + MAX_COPY_AGE;
         let is_noticeable = !disk.is_restored || database.disks.values().any(is_known);
-        let (data, is_old) = (disk.data, disk.data < newest && is_noticeable);
+        // The witness learns of a lost secondary after a delay, and only from a running manager.
+        let is_excused = database.witness.is_some()
+            && !disk.is_known_behind
+            && disk.data >= database.promoted_at;
+        let (data, is_old) = (disk.data, disk.data < newest && is_noticeable && !is_excused);
         if database.release_0_4.contains(&id) {
             database.is_spoiled |= is_old;
         }

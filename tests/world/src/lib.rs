@@ -15,7 +15,7 @@
 //! the only fence devices, and often fire late. In two of eleven worlds, services run together or
 //! apart. In some, the fence devices have `trust_status`, and answer late or lie (`power.rs`).
 //! Worlds of their own have a promotable clone, and hosts that return with old data
-//! (`databases.rs`).
+//! (`databases.rs`), some with a witness (`witness.rs`).
 //!
 //! `SEEDS=0..20000 cargo test -p world worlds` simulates more clusters, and
 //! `SEEDS=7` a single one.
@@ -59,6 +59,11 @@ mod run;
 #[cfg(test)]
 mod stalls;
 #[cfg(test)]
+#[path = "../../../managers/files/src/simulation/voters.rs"]
+mod voters;
+#[cfg(test)]
 mod watchdogs;
+#[cfg(test)]
+mod witness;
 #[cfg(test)]
 mod world;

@@ -65,6 +65,7 @@ impl World {
         }
         let standing = self.standing(id);
         self.report_veto(id);
+        self.report_witness(id);
         let host = self.hosts.get_mut(&id).expect("it exists");
         if let Some(missed) = &mut host.stalled {
             missed.extend(Some(input).filter(|it| !matches!(it, Input::Nothing)));

@@ -10,8 +10,8 @@ use std::thread;
 use common::planted::plant;
 
 use crate::databases::FIRST_SEED;
-use crate::watchdogs;
 use crate::world::World;
+use crate::{watchdogs, witness};
 
 fn fails(seed: u64) -> bool {
     catch_unwind(|| World::play(seed, false)).is_err()
@@ -66,6 +66,12 @@ fn simulated_worlds_violate_no_property() {
 fn no_instance_with_old_data_is_promoted() {
     let seeds = kit::seeds(0..16);
     expect_none(&failures(FIRST_SEED + seeds.start..FIRST_SEED + seeds.end));
+}
+
+#[test]
+fn no_instance_with_old_data_is_promoted_with_a_witness() {
+    let seeds = kit::seeds(0..4);
+    expect_none(&failures(witness::FIRST_SEED + seeds.start..witness::FIRST_SEED + seeds.end));
 }
 
 /// A paused primary resumes and stops, and a secondary starts before the state shows that.
@@ -146,6 +152,10 @@ const BUGS: [(&str, u64); 51] = [
 const PROMOTION_BUGS: [(&str, u64); 3] =
     [("AbsentIsOlder", 0), ("AnyRecordCounts", 8), ("PermitUnchecked", 35)];
 
+/// The same with a witness, with the seeds after [`witness::FIRST_SEED`].
+const WITNESS_BUGS: [(&str, u64); 3] =
+    [("AllAreListed", 0), ("MissUnnoted", 0), ("PromotedBeforeGrant", 0)];
+
 /// Number of simulations for each bug.
 const SIMULATIONS: u64 = 1000;
 
@@ -157,7 +167,7 @@ fn every_planted_bug_is_found() {
         let is_similar = |seed: &u64| {
             first >= FIRST_SEED || !watchdogs::are_used(first) || watchdogs::are_used(*seed)
         };
-        let from = if first >= FIRST_SEED { FIRST_SEED } else { 0 };
+        let from = first - first % FIRST_SEED;
         let others = (from..).filter(is_similar).zip(0..SIMULATIONS).map(|(seed, _)| seed);
         let found = std::iter::once(first).chain(others).find(|seed| fails(*seed));
         plant(None);
@@ -168,7 +178,9 @@ fn every_planted_bug_is_found() {
     let only = std::env::var("PLANTED").ok();
     let wanted = |(bug, _): &(&str, u64)| only.as_deref().is_none_or(|only| only == *bug);
     let promotion_bugs = PROMOTION_BUGS.map(|(bug, seed)| (bug, FIRST_SEED + seed));
-    let bugs = Mutex::new(BUGS.into_iter().chain(promotion_bugs).filter(wanted));
+    let witness_bugs = WITNESS_BUGS.map(|(bug, seed)| (bug, witness::FIRST_SEED + seed));
+    let bugs =
+        Mutex::new(BUGS.into_iter().chain(promotion_bugs).chain(witness_bugs).filter(wanted));
     let take = || bugs.lock().expect("nobody panics with it").next();
     let work = || {
         let mut missed = Vec::new();

@@ -4,9 +4,13 @@
 //! The observations follow from the phases and generations of services alone. So they also work
 //! with older managers, and although the node agent does not see every intermediate state.
 
+mod witness;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use common::internal::copies::Ballot;
+use common::internal::witness::{Request, View};
 use common::outbox::Outbox;
 use common::planted;
 use resources::internal::Vetoes;
@@ -25,6 +29,8 @@ const MAX_PAUSE: Duration = Duration::from_secs(15);
 /// Time for which a promotion waits for reports and for the disk.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
+const NO_GRANT: &str = "the witness has not recorded the promotion";
+
 /// The records of a node, by the names of the primaries.
 pub type Records = BTreeMap<String, Record>;
 
@@ -41,6 +47,10 @@ pub struct Promotions {
     now: Duration,
     outbox: Outbox<Message>,
     messages: Vec<Message>,
+    /// `None` without a witness.
+    view: Option<View>,
+    ballots: BTreeMap<String, Ballot>,
+    requests: Vec<Request>,
 }
 
 /// Observations about one clone since this node last joined the managers.
@@ -74,8 +84,20 @@ impl Promotions {
     pub fn attach(agent: &mut NodeAgent, records: Records) {
         let (vetoes, observed, now, outbox, messages) = Default::default();
         let (me, stored) = (agent.me, records.clone());
-        agent.promotions =
-            Some(Self { me, records, stored, vetoes, observed, now, outbox, messages });
+        let (view, ballots, requests) = Default::default();
+        agent.promotions = Some(Self {
+            me,
+            records,
+            stored,
+            vetoes,
+            observed,
+            now,
+            outbox,
+            messages,
+            view,
+            ballots,
+            requests,
+        });
     }
 
     /// The state that was attached to a node agent.
@@ -120,6 +142,7 @@ impl Promotions {
 
     /// Notes that the node agent runs at this time.
     pub(super) fn wake(&mut self, now: Duration) {
+        self.requests.clear();
         if now > std::mem::replace(&mut self.now, now) + MAX_PAUSE {
             self.forget();
         }
@@ -137,7 +160,9 @@ impl Promotions {
             let record = self.stored.get(name).cloned().unwrap_or_default();
             let run = self.observed[name].run.map(|(_, since)| since);
             let confirmed = self.confirmed_runs(services, name, primary);
-            let report = Report { record, is_current, veto, run, confirmed };
+            let mut report =
+                Report { record, is_current, veto, run, confirmed, ..Report::default() };
+            self.step_witness(services, name, &mut report);
             if services.evidence(name).and_then(|it| it.reports.get(&self.me)) != Some(&report) {
                 needed.push(Message::Report(name.clone(), report));
             }
@@ -210,7 +235,7 @@ impl Promotions {
                 if report.record.covers(record) {
                     // An unfinished promotion says nothing about the data of this node.
                     let before = report.record.is_tentative().then(|| record.settled().clone());
-                    record.clone_from(&report.record);
+                    *record = Record { is_in_sync: record.is_in_sync, ..report.record.clone() };
                     record.before = before.map(Box::new);
                 }
             }
@@ -256,7 +281,11 @@ impl Promotions {
         name: &str,
         generation: u64,
     ) -> Option<Result<(), String>> {
-        let Some(observed) = self.observed.get_mut(name) else { return Some(Ok(())) };
+        if !self.observed.contains_key(name) {
+            return Some(Ok(()));
+        }
+        let (is_granted, is_covered) = self.witness_permits(services, name);
+        let observed = self.observed.get_mut(name)?;
         let attempt = observed.attempt.take().filter(|it| it.0 == generation);
         let (_, since, is_recorded) =
             *observed.attempt.insert(attempt.unwrap_or((generation, self.now, false)));
@@ -265,20 +294,26 @@ impl Promotions {
         let reported = evidence.reports.get_mut(&self.me);
         if is_recorded {
             let is_known = reported.is_some_and(|it| it.record.covers(&self.records[name]));
-            let failure = || Err("the record of the promotion could not be stored".to_owned());
-            return (is_known || planted!(PromotedBeforeStored))
+            let why =
+                if is_known { NO_GRANT } else { "the record of the promotion could not be stored" };
+            let failure = || Err(why.to_owned());
+            return ((is_known || planted!(PromotedBeforeStored)) && is_covered)
                 .then_some(Ok(()))
                 .or(is_late.then(failure));
         }
         let record = self.records.get(name).cloned().unwrap_or_default();
+        let mut is_listed = false;
         if let Some(reported) = reported {
             // The last report may be out of date.
             reported.is_current = observed.is_current(Some(&record));
             reported.record.before.clone_from(&record.before);
+            is_listed = reported.is_listed;
+            reported.is_listed &= is_granted;
         }
         let nodes = services.instance_nodes(name);
         match evidence.obstacle(self.me, &nodes, |id| services.presence(id)) {
             Some(Obstacle::Pending) if !is_late => None,
+            Some(_) if is_listed && !is_granted => is_late.then(|| Err(NO_GRANT.to_owned())),
             Some(obstacle) if !planted!(PermitUnchecked) => {
                 Some(Err(obstacle.text(|id| services.policies().name(id))))
             }

@@ -56,6 +56,7 @@ impl Manager {
         self.jobs.shared().set_primaries(services.primaries().filter_map(primary).collect());
         if let Some(promotions) = Promotions::of(&mut self.node_agent) {
             promotions.set_vetoes(self.vetoes.borrow().clone());
+            promotions.set_witness(self.witness.view());
         }
     }
 
@@ -63,6 +64,7 @@ impl Manager {
     pub(super) fn flush_promotions(&mut self) {
         let Some(promotions) = Promotions::of(&mut self.node_agent) else { return };
         promotions.take_messages().into_iter().for_each(|message| self.replica.send(message));
+        self.witness.request(promotions.take_requests());
         let Some(records) = promotions.unstored().filter(|_| !self.is_storing).cloned() else {
             return;
         };

@@ -52,6 +52,7 @@ pub(super) struct Settings {
     pub(super) services: BTreeMap<String, Arc<Service>>,
     /// Probable mistakes in the configuration.
     pub(super) warnings: Vec<String>,
+    pub(super) has_witness: bool,
 }
 
 impl Settings {
@@ -65,7 +66,8 @@ impl Settings {
         let policies = cluster_policy(&tree, &plan, &text.nodes);
         let policies = ClusterPolicy { version: text.version, contest: text.contest, ..policies };
         let services = definitions(&plan, &policies, text.me);
-        Self { text: text.text, policies, services, warnings }
+        let has_witness = confdb::internal::witness::of(&tree).is_some();
+        Self { text: text.text, policies, services, warnings, has_witness }
     }
 }
 
