@@ -172,7 +172,7 @@ impl Manager {
         let journal = Journal::open(&settings::log_file(&running.text, &paths));
         journal.log(&format!("rgmanager {} started", env!("CARGO_PKG_VERSION")));
         let settings = Settings::read(text(&daemon).await?).await;
-        let runner = runner(&paths, journal.clone()).await;
+        let mut jobs = Jobs::new(runner(&paths, journal.clone()).await, journal.clone());
         let boot = boot_id()?;
         let first = service_marker::begin(&paths.run_dir, &boot)?;
         // Announce this before any service can start: if both daemons are killed at once, the fence
@@ -184,7 +184,6 @@ impl Manager {
             let _ = tokio::time::timeout(DOMAIN_TIMEOUT, fences.changed()).await;
         }
         let arrival = unix_millis();
-        let mut jobs = Jobs::new(runner, journal.clone());
         for text in if first { Vec::new() } else { old_configurations::load(&paths.run_dir) } {
             jobs.remember(Settings::read(Text::former(text, &status.me)).await.services);
         }

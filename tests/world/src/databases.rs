@@ -104,6 +104,7 @@ impl World {
         self.fail_over();
         if self.database().witness.is_some() {
             self.restart_half();
+            self.outdate();
         }
         for _ in 0..25 {
             let id = *self.rng.choice(&ids).expect("there are some");
@@ -118,7 +119,7 @@ impl World {
         database.may_need_consent |= !database.vetoed.is_empty();
         ids.iter().for_each(|id| self.upgrade_manager(*id));
         self.make_peace();
-        self.database().witness.iter_mut().for_each(Witness::repair);
+        self.database().witness.iter_mut().for_each(|it| it.set_gone(false));
         for _ in 0..3 {
             self.pass(RECOVERY / 2);
             if self.database().may_need_consent || self.database().has_unfinished_promotion() {
@@ -218,6 +219,28 @@ impl World {
         self.expect_primary("after a restart of current hosts");
     }
 
+    /// A host is lost, perhaps with the witness. After a while it is the only one that runs.
+    fn outdate(&mut self) {
+        let ids: Vec<u32> = self.hosts.keys().copied().collect();
+        ids.iter().for_each(|id| self.power_on(*id));
+        self.pass(RECOVERY);
+        let (lost, is_gone) = (*self.rng.choice(&ids).expect("there are some"), self.rng.bool());
+        self.database().witness.iter_mut().for_each(|it| it.set_gone(is_gone));
+        for _ in 0..RECOVERY / 1000 {
+            // A fencing switches it on.
+            self.power_off(lost);
+            self.pass(1000);
+        }
+        ids.iter().for_each(|id| self.power_off(*id));
+        self.pass(5000);
+        self.database().witness.iter_mut().for_each(|it| it.set_gone(false));
+        self.power_on(lost);
+        for _ in 0..RECOVERY / 1000 {
+            ids.iter().filter(|id| **id != lost).for_each(|id| self.power_off(*id));
+            self.pass(1000);
+        }
+    }
+
     /// Injects one fault. Only with `loses_disks` it destroys or overrules evidence.
     fn harm_database(&mut self, id: u32, loses_disks: bool) {
         let all: Vec<u32> = self.hosts.keys().copied().collect();
@@ -297,7 +320,7 @@ impl World {
         let database = self.database();
         let newest = database.newest();
         database.disks.entry(node).and_modify(|disk| {
-            (disk.data, disk.is_restored, disk.is_known_behind) = (newest, false, false)
+            (disk.data, disk.is_restored, disk.is_known_behind) = (newest, false, false);
         });
         database.may_need_consent = true;
         let start = Operation::Enable { target: Some(node), only: true };
@@ -311,7 +334,7 @@ impl World {
         for (id, host) in &self.hosts {
             match host.running.get(PRIMARY) {
                 Some(Running::Fully) if database.promoted.insert(*id) => {
-                    database.promoted_at = self.now
+                    database.promoted_at = self.now;
                 }
                 Some(Running::Fully | Running::Partly) => {}
                 None => drop(database.promoted.remove(id)),

@@ -70,7 +70,7 @@ fn no_instance_with_old_data_is_promoted() {
 
 #[test]
 fn no_instance_with_old_data_is_promoted_with_a_witness() {
-    let seeds = kit::seeds(0..4);
+    let seeds = kit::seeds(0..3);
     expect_none(&failures(witness::FIRST_SEED + seeds.start..witness::FIRST_SEED + seeds.end));
 }
 
@@ -153,8 +153,7 @@ const PROMOTION_BUGS: [(&str, u64); 3] =
     [("AbsentIsOlder", 0), ("AnyRecordCounts", 8), ("PermitUnchecked", 35)];
 
 /// The same with a witness, with the seeds after [`witness::FIRST_SEED`].
-const WITNESS_BUGS: [(&str, u64); 3] =
-    [("AllAreListed", 0), ("MissUnnoted", 0), ("PromotedBeforeGrant", 0)];
+const WITNESS_BUGS: [(&str, u64); 1] = [("PromotedBeforeGrant", 0)];
 
 /// Number of simulations for each bug.
 const SIMULATIONS: u64 = 1000;

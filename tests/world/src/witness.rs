@@ -30,8 +30,8 @@ pub(crate) struct Witness {
 }
 
 impl Witness {
-    pub(crate) const fn repair(&mut self) {
-        self.voters.is_gone = false;
+    pub(crate) const fn set_gone(&mut self, is_gone: bool) {
+        self.voters.is_gone = is_gone;
     }
 
     /// An empty disk has no identity. The search of the rule covers restored ones.

@@ -235,8 +235,9 @@ impl Promotions {
                 if report.record.covers(record) {
                     // An unfinished promotion says nothing about the data of this node.
                     let before = report.record.is_tentative().then(|| record.settled().clone());
-                    *record = Record { is_in_sync: record.is_in_sync, ..report.record.clone() };
-                    record.before = before.map(Box::new);
+                    let is_in_sync = record.is_in_sync;
+                    record.clone_from(&report.record);
+                    (record.before, record.is_in_sync) = (before.map(Box::new), is_in_sync);
                 }
             }
             return;

@@ -19,8 +19,7 @@ fn side<'s>(services: &'s Services, name: &str, me: u32) -> Side<'s> {
     let reports = || services.evidence(name).into_iter().flat_map(|it| &it.reports);
     let runs =
         |id| services.instance_for(name, id).is_some_and(|(_, it)| services.is_seen_on(it, id));
-    let current =
-        reports().filter(|(id, it)| it.is_current && runs(**id) || planted!(AllAreListed));
+    let current = reports().filter(|(id, it)| it.is_current && runs(**id));
     let owner = services.services().get(name).and_then(|it| it.owner);
     let holders = current.map(|(id, _)| *id).chain(owner).collect();
     let ballots = reports().filter_map(|(id, it)| Some((*id, it.ballot.as_ref()?))).collect();
@@ -54,7 +53,7 @@ impl Promotions {
         } else if self.observed[name].is_fresh && owner.is_some() {
             // The start of a primary that relies on this flag makes its instance current.
             record.is_in_sync = report.is_current && side.holders.contains(&me)
-                || record.is_in_sync && (owner == Some(me) || planted!(MissUnnoted));
+                || record.is_in_sync && owner == Some(me);
         }
         let Some(view) = self.view.as_ref().filter(|_| is_used) else { return };
         let ballot = self.ballots.entry(name.to_owned()).or_default();
