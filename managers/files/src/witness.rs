@@ -52,7 +52,6 @@ impl<'a> Topic<'a> {
             installed
                 .zip(table.group(group))
                 .is_some_and(|(own, it)| own.has_same_files(&it.agreed))
-                || planted!(MemberIsHolder)
         };
         let holders: BTreeSet<u32> = table.members(group).filter(has_it).collect();
         let ballot = |id| Some((id, table.note(id, group)?.ballot.as_ref()?));

@@ -114,7 +114,7 @@ fn no_edit_is_lost_when_nodes_push_alone_or_are_wiped() {
 
 #[test]
 fn no_edit_is_lost_and_no_outdated_node_pushes_with_a_witness() {
-    campaign(Variant::Witness, 0..8, "MemberIsHolder", 0);
+    campaign(Variant::Witness, 0..8, "WitnessIgnored", 0);
 }
 
 #[test]

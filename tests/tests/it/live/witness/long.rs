@@ -1,5 +1,6 @@
 //! Hosts that return in an old state, faults of the witness, and restarts.
 
+mod data;
 mod pacemaker;
 mod services;
 
