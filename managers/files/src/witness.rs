@@ -73,7 +73,7 @@ impl<'a> Topic<'a> {
     ) -> Option<Request> {
         ballot.copy = view.identities.get(&self.me).zip(data).map(|(node, data)| node ^ data);
         ballot.is_needed = need.is_some();
-        let mut side = self.side();
+        let (mut side, topic) = (self.side(), format!("files/{}", self.group));
         // A node that has not sent its ballot yet would lose its place in the record.
         let has_all_ballots =
             self.table.members(self.group).all(|it| side.ballots.contains_key(&it));
@@ -82,11 +82,12 @@ impl<'a> Topic<'a> {
         }
         side.has_proof = if self.is_complete(&side) {
             let first = side.ballots.iter().find(|(_, it)| it.copy.is_some());
-            first.is_some_and(|(id, _)| *id == self.me)
+            // Only one node overrides. Each one creates: it alone may find the record too old.
+            first.is_some_and(|(id, _)| *id == self.me) || !view.recorded.contains_key(&topic)
         } else {
             need == Some(Need::Override)
         };
-        ballot.step(&format!("files/{}", self.group), view, &side)
+        ballot.step(&topic, view, &side)
     }
 
     /// Whether a push may report success.
