@@ -25,6 +25,8 @@ pub struct Builder {
     duplicate: Option<u32>,
     local: Local,
     options: Options,
+    #[cfg(feature = "witness")]
+    witness: Option<crate::Witness>,
 }
 
 impl Builder {
@@ -35,6 +37,8 @@ impl Builder {
             duplicate: None,
             local: Local::default(),
             options: Options::default(),
+            #[cfg(feature = "witness")]
+            witness: None,
         }
     }
 
@@ -102,6 +106,17 @@ impl Builder {
         self
     }
 
+    /// Gives two voters a witness, so that any one of the three may fail. It takes a URL, or a
+    /// [`Witness`](crate::Witness) with further settings. It is in use while there are exactly two
+    /// voters, and both have the same address: see [`Status::risk`](crate::Status::risk).
+    ///
+    /// This needs the feature `witness`. A node that uses a daemon cannot have a witness.
+    #[cfg(feature = "witness")]
+    pub fn witness(mut self, witness: impl Into<crate::Witness>) -> Self {
+        self.witness = Some(witness.into());
+        self
+    }
+
     /// Starts the voter with this id, as tasks of the current runtime. Waits until its own name
     /// resolves, and not for other nodes. Cancel safe: the node stops again. Waits for up to 15
     /// seconds for a port or directory that is in use, so it can be repeated at once.
@@ -109,7 +124,7 @@ impl Builder {
     /// # Errors
     /// [`Error::Invalid`] for a setting, and [`Error::Io`] if a port or directory cannot be used.
     pub async fn start(self, id: u32) -> Result<Node, Error> {
-        let Self { configuration, key, duplicate, local, options } = self;
+        let Self { configuration, key, duplicate, local, options, .. } = self;
         if let KeySource::Configured(key) = &key
             && !(MIN_KEY..=MAX_KEY).contains(&key.len())
         {
@@ -120,12 +135,26 @@ impl Builder {
             return Err(Error::Invalid(format!("two voters have the id {id}")));
         }
         let application = configuration.cluster.clone();
+        #[cfg(feature = "witness")]
+        let client = match (self.witness, &key) {
+            (Some(witness), KeySource::Configured(secret)) => {
+                let key = witness::internal::seal::Key::derive(&application, secret);
+                Some(witness.open(key, local.state_dir.clone()).await?)
+            }
+            (_, _) => None,
+        };
         let system = System::embed(id, configuration, key, local).await?;
+        #[cfg(feature = "witness")]
+        let options = match client {
+            Some(client) => Options { witness: Some(client.start(id, &system).await?), ..options },
+            None => options,
+        };
         Node::new(Arc::new(system), id, &application, options).await
     }
 }
 
-/// Settings for the use of the daemon on this host, from [`Node::connect`].
+/// Settings for the use of the daemon on this host, from [`Node::connect`]. Such a node has no
+/// witness: that of the daemon gives quorum, and does not count for leases, maps and machines.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Connector {
@@ -177,7 +206,7 @@ impl Connector {
         let socket = socket.unwrap_or_else(|| run_dir.join("clusterd.sock"));
         let (system, id) = System::connect(socket, self.local).await?;
         let (run_dir, is_join_only) = (Some(run_dir), self.is_join_only);
-        let options = Options { run_dir, is_join_only, failure_timeout: None };
+        let options = Options { run_dir, is_join_only, ..Options::default() };
         Node::new(Arc::new(system), id, &self.application, options).await
     }
 }

@@ -20,6 +20,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
+#[cfg(feature = "witness")]
+pub(crate) use self::files::PRIVATE;
 use crate::configuration::Proposal;
 use crate::precedence::Claim;
 use crate::replication::wire::Ticket;

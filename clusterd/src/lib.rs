@@ -10,6 +10,7 @@
 //! | [`Node::map`] | a linearizable [`Map`] with compare-and-set and watch |
 //! | [`Node::replicate`] | a [`Replica`] of your own state [`Machine`] |
 //!
+//! With the feature `witness`, two voters and a bucket or a small server tolerate one failure.
 //! The module `testing` runs an application on a simulated cluster.
 //!
 //! ```no_run
@@ -37,6 +38,7 @@ mod replication;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod view;
+mod witness;
 
 pub use self::builder::{Builder, Connector};
 pub use self::error::{Error, Wait};
@@ -45,6 +47,9 @@ pub use self::map::{Change, Map, Versioned, Watch};
 pub use self::node::Node;
 pub use self::replica::{Data, Machine, Replica, Status};
 pub use self::view::{Member, View, Views};
+pub use self::witness::Risk;
+#[cfg(feature = "witness")]
+pub use self::witness::settings::Witness;
 
 /// Locks a mutex. A panic of the application in another task does not make the data unusable here.
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {

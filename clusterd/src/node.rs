@@ -18,6 +18,7 @@ use crate::leader::table::Table;
 use crate::overview::{Overview, Summary};
 use crate::replica::{LeaseHooks, Place};
 use crate::replication::{REQUEST_TIMEOUT, Seating};
+use crate::witness::Access;
 use crate::{
     Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, Status, View,
     Views, Wait, configuration, leader, lock,
@@ -38,6 +39,7 @@ pub(crate) struct Options {
     /// The value that the program has set.
     pub(crate) failure_timeout: Option<Duration>,
     pub(crate) is_join_only: bool,
+    pub(crate) witness: Option<Access>,
 }
 
 /// A node of a cluster. Clones are cheap, and refer to the same node.
@@ -65,6 +67,7 @@ struct Registry {
     id: u32,
     application: String,
     overview: Arc<Overview>,
+    witness: Option<Access>,
     /// Each replica holds the lock of its group until its last write has completed.
     groups: Mutex<BTreeMap<String, Weak<tokio::sync::Mutex<()>>>>,
 }
@@ -92,6 +95,7 @@ impl Registry {
             host: Arc::clone(&self.host),
             node: self.id,
             overview: Arc::clone(&self.overview),
+            witness: self.witness.clone(),
             group,
             guard: guard.map_err(is_open)?,
         })
@@ -123,7 +127,8 @@ impl Node {
         let failure_timeout = options.failure_timeout.unwrap_or(DEFAULT_FAILURE_TIMEOUT);
         let listens_until = host.now() + 2 * failure_timeout + DISCOVERY_MARGIN;
         let overview = Arc::new(Overview::new(Founding::new(listens_until, options.is_join_only)));
-        let registry = Registry { host, id, application, overview, groups: Mutex::default() };
+        let (witness, groups) = (options.witness.clone(), Mutex::default());
+        let registry = Registry { host, id, application, overview, witness, groups };
         let place = registry.reserve("leases", "all").await?;
         let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
         let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
@@ -287,7 +292,8 @@ impl Node {
     /// **That is a consent to start empty:** remove only a voter that has never had a state.
     ///
     /// One of two voters is no majority. To remove the other one after it has had a vote, call
-    /// [`Node::accept_loss`] before, and `accept_loss` of each map and machine afterwards.
+    /// [`Node::accept_loss`] before, and `accept_loss` of each map and machine afterwards. A node
+    /// that continues alone with a witness needs no consent.
     ///
     /// # Errors
     /// As [`Node::add_voter`].
@@ -404,9 +410,11 @@ impl Node {
     }
 
     /// Waits until this node may continue without the only other voter. There is no majority for
-    /// that, and node `id` could decide the same, so it needs consent unless that node has no seat.
+    /// that, and node `id` could decide the same, so it needs consent unless that node has no seat
+    /// or the witness has decided.
     async fn wait_until_sufficient(&self, id: u32) -> Result<(), Error> {
-        let suffices = |table: &Summary| table.accepts_loss || table.is_only_voter;
+        let suffices =
+            |table: &Summary| table.accepts_loss || table.is_only_voter || table.is_alone;
         let until = self.0.registry.overview.until(&self.0.lease_group, suffices);
         if timeout(REQUEST_TIMEOUT, until).await.is_ok() {
             return Ok(());

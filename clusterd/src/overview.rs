@@ -18,6 +18,8 @@ pub(crate) struct Summary {
     pub(crate) accepts_loss: bool,
     pub(crate) seating: Seating,
     pub(crate) is_only_voter: bool,
+    /// Whether the replica commits without its peer, with the grant of the witness.
+    pub(crate) is_alone: bool,
 }
 
 #[derive(Debug)]

@@ -24,6 +24,11 @@ pub(crate) enum Bug {
     AcksEarlierEpoch,
     JointCountsOnlyNext,
     PromisesBeforeWrite,
+    AloneWithoutGrant,
+    GrantOutlastsReturn,
+    ListsPeerTooEarly,
+    PairOverwritesRecord,
+    StaysAlone,
     // The rules of release 0.4.
     InheritedReplyCounts,
     LeasesAlwaysConsent,

@@ -18,7 +18,8 @@ use crate::host::Host;
 use crate::overview::Overview;
 use crate::replication::State;
 use crate::replication::wire::{Ballot, StateHash};
-use crate::{Error, Wait, lock};
+use crate::witness::Access;
+use crate::{Error, Risk, Wait, lock};
 
 /// Maximum size of an encoded command, bytes.
 const MAX_COMMAND: usize = 512 << 10;
@@ -57,6 +58,9 @@ pub struct Status {
     /// If no state is the most frequent one, all are named. The cause is an `apply` that is not
     /// deterministic, or a field that a snapshot lacks.
     pub differing: Vec<u32>,
+    /// With a witness: why the failure of a voter could stop the replica. `None` if either voter
+    /// may fail, and without a witness. An idle node checks its witness once a minute.
+    pub risk: Option<Risk>,
     /// The error that has stopped the replica.
     pub stopped: Option<Error>,
 }
@@ -76,6 +80,7 @@ pub(crate) struct Place {
     pub(crate) node: u32,
     pub(crate) group: String,
     pub(crate) overview: Arc<Overview>,
+    pub(crate) witness: Option<Access>,
     #[expect(dead_code, reason = "a lock is there to be held")]
     pub(crate) guard: OwnedMutexGuard<()>,
 }
@@ -111,8 +116,9 @@ impl<M: Machine> Replica<M> {
         hash: HashFunction<M>,
     ) -> Result<Self, Error> {
         let (unresponsive, differing) = (Vec::new(), Vec::new());
+        let risk = place.witness.as_ref().map(|_| Risk::Unconfirmed);
         let status =
-            Status { waiting: Some(Wait::Majority), unresponsive, differing, stopped: None };
+            Status { waiting: Some(Wait::Majority), unresponsive, differing, risk, stopped: None };
         let (machine, status) = (Mutex::default(), Arc::new(Mutex::new(status)));
         let shared = Arc::new(Shared { machine, status, changed: Notify::new(), hooks, hash });
         let (requests, queue) = mpsc::channel(QUEUE);
@@ -185,6 +191,9 @@ impl<M: Machine> Replica<M> {
     /// [`Wait::OtherHistory`], it gives up the state of this replica. The consent lasts until this
     /// replica is ready or closed, so during [`Wait::Majority`] it covers a loss that happens
     /// later. Call it only when the status names a loss. Cancel safe.
+    ///
+    /// With a witness, it also ends [`Wait::Outdated`], and [`Wait::Witness`] if the record is
+    /// lost. This replica then continues alone, so the other voter must have stopped.
     pub async fn accept_loss(&self) {
         // Fails if the replica has stopped, which the next call reports.
         let _ = self.requests.send(Request::AcceptLoss).await;

@@ -48,7 +48,10 @@
 //! epochs. A command from before such an entry has an unknown outcome, because it was computed
 //! from an incomplete state. A replica with a state never follows a history that began empty,
 //! unless an application has consented after the history of that replica began.
+//!
+//! **Two voters.** With a witness, one of two seats can continue without the other ([`alone`]).
 
+mod alone;
 mod catch_up;
 mod comparison;
 mod durability;
@@ -72,6 +75,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 
+pub(crate) use self::alone::PEER_TIMEOUT;
+use self::alone::Witnessed;
 use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part};
 use self::comparison::Comparison;
 use self::durability::{Compaction, KEEP_LOG, Receipt};
@@ -197,6 +202,7 @@ pub(crate) struct Core<S: State> {
     was_disconnected: bool,
     watchdog: Watchdog,
     comparison: Comparison,
+    witness: Witnessed,
 
     download: Download,
     offer: Option<Offer>,
@@ -240,6 +246,7 @@ impl<S: State> Core<S> {
             was_disconnected: false,
             watchdog: Watchdog::default(),
             comparison: Comparison::default(),
+            witness: Witnessed::default(),
             download: Download::new(limits),
             offer: None,
             served_at: None,
@@ -316,6 +323,10 @@ impl<S: State> Core<S> {
             Body::Report(report) => self.on_report(from, report),
             Body::Promise(promise) => self.on_promise(from, promise),
             Body::Force(force) => self.on_force(&force),
+            Body::Alone(alone) => self.on_alone(from, alone),
+            Body::Presence(presence) => {
+                self.epoch.as_mut().map(|epoch| epoch.presences.insert(from, presence));
+            }
             Body::Requests(Requests { requests }) => {
                 for request in requests {
                     self.append(|epoch| Some(epoch.on_request(request)));
@@ -355,6 +366,7 @@ impl<S: State> Core<S> {
         }
         self.watchdog.check(self.now, self.epoch.as_ref(), &self.listed_members());
         self.report();
+        self.follow_witness();
         match &self.role {
             Role::Idle | Role::Electing(_) => self.elect(),
             Role::Behind(progress) if progress.deadline <= self.now => {
@@ -393,7 +405,10 @@ impl<S: State> Core<S> {
             return Some(reason);
         }
         match (&self.role, &self.epoch) {
-            (Role::Electing(election), _) => Some(self.obstacle(election)),
+            (Role::Electing(election), _) => {
+                let obstacle = self.obstacle(election);
+                self.witness_obstacle(obstacle).or(Some(obstacle))
+            }
             (Role::Behind(_), _) => Some(Wait::CatchUp),
             (Role::Excluded, _) => Some(Wait::OtherHistory),
             (Role::Following, Some(epoch)) if epoch.commit > 0 => {

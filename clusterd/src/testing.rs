@@ -22,6 +22,7 @@
 
 mod host;
 mod process;
+mod register;
 mod world;
 
 use std::collections::BTreeMap;
@@ -46,6 +47,7 @@ pub struct Simulation {
     voters: u32,
     seed: u64,
     is_durable: bool,
+    has_witness: bool,
     time_limit: Duration,
     failure_timeout: Duration,
     pub(crate) limits: Limits,
@@ -58,6 +60,7 @@ impl Simulation {
             voters,
             seed: 0,
             is_durable: false,
+            has_witness: false,
             time_limit: TIME_LIMIT,
             failure_timeout: DEFAULT_FAILURE_TIMEOUT,
             limits: Limits::default(),
@@ -74,6 +77,13 @@ impl Simulation {
     /// Gives each node a disk, like [`Builder::state_dir`](crate::Builder::state_dir).
     pub const fn durable(mut self) -> Self {
         self.is_durable = true;
+        self
+    }
+
+    /// Gives the nodes a witness with a round trip of 50 ms, like `Builder::witness`. This does not
+    /// need the feature `witness`. Partitions do not affect it.
+    pub const fn witness(mut self) -> Self {
+        self.has_witness = true;
         self
     }
 
@@ -182,6 +192,43 @@ impl Cluster {
     /// Closes or opens the TCP ports for state transfers. They are open at first.
     pub fn set_firewall(&self, is_closed: bool) {
         self.shared.world().has_firewall = is_closed;
+    }
+
+    /// Cuts a node off from the witness, or connects it again.
+    pub fn set_witness_cut(&self, id: u32, is_cut: bool) {
+        let cut = &mut self.shared.world().witness.cut;
+        if is_cut {
+            cut.insert(id);
+        } else {
+            cut.remove(&id);
+        }
+    }
+
+    /// Sets the time of each request to the witness.
+    pub fn set_witness_round_trip(&self, time: Duration) {
+        self.shared.world().witness.round_trip = time;
+    }
+
+    /// Fails about this share of the requests to the witness, from 0.0 to 1.0. Half of these writes
+    /// lose their reply, and the others arrive up to 8 seconds late.
+    pub fn set_witness_loss(&self, share: f64) {
+        self.shared.world().witness.loss = share;
+    }
+
+    /// Deletes the record of the witness.
+    pub fn empty_witness(&self) {
+        self.shared.world().witness.empty();
+    }
+
+    /// Sets the address of the witness for the next starts of a node. At first it is 1.
+    #[cfg(test)]
+    pub(crate) fn set_witness_address(&self, id: u32, address: Option<u64>) {
+        *self.shared.world().witness_of(id) = address;
+    }
+
+    #[cfg(test)]
+    pub(crate) fn witness_requests(&self) -> u64 {
+        self.shared.peek().witness.requests
     }
 
     /// Changes a bit in the next large group message that a node delivers.
@@ -321,7 +368,8 @@ impl Cluster {
         let host = SimulatedHost::boot(&self.shared, id);
         let timeout = Some(self.shared.peek().settings.failure_timeout);
         let failure_timeout = timeout.filter(|it| *it != DEFAULT_FAILURE_TIMEOUT);
-        let options = Options { run_dir: None, failure_timeout, is_join_only };
+        let witness = register::start(&self.shared, id, &host);
+        let options = Options { run_dir: None, failure_timeout, is_join_only, witness };
         let node_id = self.shared.peek().node_of(id);
         let node = Node::new(Arc::new(host), node_id, world::CLUSTER, options).await;
         let node = node.expect("a simulated disk does not fail");

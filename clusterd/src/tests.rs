@@ -14,6 +14,7 @@ mod replicas;
 mod returns;
 mod rivals;
 mod voters;
+mod witness;
 
 use crate::Map;
 use crate::testing::Cluster;

@@ -261,13 +261,13 @@ async fn claim(file: Option<Arc<Database>>, kind: &'static str, name: String) ->
     blocking(move || file.claim(kind, &name)).await
 }
 
-async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
     tokio::task::spawn_blocking(work).await.unwrap_or(Err(Error::Stopped))
 }
 
-pub(super) fn random() -> Result<u64, Error> {
+pub(crate) fn random() -> Result<u64, Error> {
     let mut bytes = [0; 8];
     let filled = getrandom(&mut bytes, GetRandomFlags::empty());
     filled.map_err(|why| Error::Io(format!("cannot get random bytes: {why}")))?;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 
@@ -20,7 +20,7 @@ use crate::overview::Summary;
 use crate::precedence::Claim;
 use crate::replication::wire::Position;
 use crate::replication::{Core, Outcome, Output};
-use crate::{Error, Member, View, Views, Wait, lock};
+use crate::{Error, Member, Risk, View, Views, Wait, lock};
 
 /// Resolution of the timeouts, and delay before the next attempt to join the group.
 const TICK: Duration = Duration::from_millis(100);
@@ -33,6 +33,9 @@ const MAX_PENDING: usize = 16 << 10;
 
 /// A reason to wait is logged after this time.
 const LOG_DELAY: Duration = Duration::from_secs(3);
+
+/// Time that a replica is not ready while the witness records both voters.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Caller<R> = oneshot::Sender<Result<Option<R>, Error>>;
 
@@ -67,6 +70,10 @@ pub(super) struct Driver<M: Machine> {
     logged: Option<Wait>,
     /// The last claim that the lease table has passed to its host.
     claim: Option<Claim>,
+    witness_changes: Option<watch::Receiver<()>>,
+    witness_failure: Option<String>,
+    /// The end of the wait for the witness to record both voters. It begins in each epoch.
+    confirm_until: Option<Duration>,
 }
 
 impl<M: Machine> Driver<M> {
@@ -79,6 +86,9 @@ impl<M: Machine> Driver<M> {
         let mut core = Core::new(place.node, Arc::clone(&shared), host.random()?, host.limits());
         if shared.hooks.is_some() {
             core.tolerate_loss();
+        }
+        if let Some(witness) = &place.witness {
+            core.set_witness(witness.address);
         }
         let (storage, mut is_damaged) = (host.storage(&place.group), false);
         if let Some(storage) = &storage {
@@ -105,6 +115,9 @@ impl<M: Machine> Driver<M> {
             waiting_since: host.now(),
             logged: None,
             claim: None,
+            witness_changes: place.witness.as_ref().map(|it| it.session.subscribe()),
+            witness_failure: None,
+            confirm_until: None,
             place,
         };
         driver.summarize(false);
@@ -143,6 +156,7 @@ impl<M: Machine> Driver<M> {
                     tick.as_mut().reset(host.instant(host.now() + TICK));
                     self.link.get_or_insert_with(|| host.join(&self.place.group));
                 }
+                () = changed(&mut self.witness_changes) => {}
                 result = finished(&mut self.collection) => part = Some(result),
                 next = next_event(&mut self.link) => event = Some(next),
                 next = self.requests.recv(), if self.callers.len() < MAX_PENDING => {
@@ -225,7 +239,12 @@ impl<M: Machine> Driver<M> {
     }
 
     fn flush(&mut self) -> Result<(), Error> {
+        let Place { witness, group, .. } = &self.place;
+        self.witness_failure = witness.as_ref().and_then(|it| it.read(group, &mut self.core));
         self.core.flush(|id| self.callers.get(&id).is_none_or(Caller::is_closed))?;
+        if let Some(witness) = witness {
+            witness.write(group, &mut self.core);
+        }
         if let Some(storage) = &self.storage
             && let Some(write) = self.core.next_write()
         {
@@ -289,16 +308,36 @@ impl<M: Machine> Driver<M> {
         if let Some(hooks) = &self.shared.hooks {
             (hooks.on_applied)(&mut lock(&self.shared.machine), self.place.host.now());
         }
+        let risk = self.risk();
+        let is_unconfirmed = self.awaits_witness(waiting.is_none(), risk.as_ref());
+        let waiting = waiting.or(is_unconfirmed.then_some(Wait::CatchUp));
         self.summarize(waiting.is_none());
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
-        let new = Status { waiting, unresponsive, differing, stopped: None };
+        let new = Status { waiting, unresponsive, differing, risk, stopped: None };
         let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());
         self.log(&old, &new);
         let applied = self.core.applied();
         if std::mem::replace(&mut self.published, applied) != applied || old != new {
             self.shared.changed.notify_waiters();
         }
+    }
+
+    fn risk(&self) -> Option<Risk> {
+        self.place.witness.as_ref()?;
+        let risk = self.core.risk();
+        let failure = self.witness_failure.clone().filter(|_| risk != Some(Risk::Alone));
+        failure.map(Risk::Witness).or(risk)
+    }
+
+    /// A rolling restart must not stop the other voter before the witness lists this one. A witness
+    /// that fails must not block the program either.
+    fn awaits_witness(&mut self, works: bool, risk: Option<&Risk>) -> bool {
+        let now = self.place.host.now();
+        let until = self.confirm_until.unwrap_or(now + CONFIRMATION_TIMEOUT);
+        let until = if risk == Some(&Risk::Unconfirmed) { until } else { now };
+        self.confirm_until = works.then_some(until);
+        works && now < until
     }
 
     /// Passes the condition of this replica to its node.
@@ -310,7 +349,9 @@ impl<M: Machine> Driver<M> {
         }
         let (seating, is_only_voter) = (core.seating(), core.is_only_voter());
         let (has_had_loss, accepts_loss) = (core.has_had_loss(), core.accepts_loss());
-        let summary = Summary { is_ready, has_had_loss, accepts_loss, seating, is_only_voter };
+        let is_alone = core.is_alone();
+        let summary =
+            Summary { is_ready, has_had_loss, accepts_loss, seating, is_only_voter, is_alone };
         place.overview.publish(&place.group, summary);
     }
 
@@ -330,6 +371,13 @@ impl<M: Machine> Driver<M> {
                  program. Then keep a node whose state is right, stop all other named ones, and \
                  move their state_dir aside"
             );
+        }
+        // The session logs the failures of the witness.
+        let is_shown = |it: &Status| it.risk.clone().filter(|_| it.waiting.is_none());
+        if let Some(risk) = is_shown(new).filter(|it| !matches!(it, Risk::Witness(_)))
+            && is_shown(old).as_ref() != Some(&risk)
+        {
+            warn!(group, "{risk}");
         }
         let Some(wait) = new.waiting else {
             if self.logged.take().is_some() {
@@ -369,6 +417,9 @@ fn missing(view: &View, replicas: &[u32]) -> Option<String> {
 impl<M: Machine> Drop for Driver<M> {
     fn drop(&mut self) {
         lock(&self.shared.status).stopped.get_or_insert(Error::Stopped);
+        if let Some(witness) = &self.place.witness {
+            witness.session.change(|arbiter| arbiter.release(&self.place.group));
+        }
         let status = (!self.requests.is_closed()).then(|| Arc::downgrade(&self.shared.status));
         self.place.overview.remove(&self.place.group, status);
         self.shared.changed.notify_waiters();
@@ -381,6 +432,12 @@ async fn finished<T>(slot: &mut Option<Task<'static, T>>) -> T {
     let result = task.await;
     *slot = None;
     result
+}
+
+async fn changed(changes: &mut Option<watch::Receiver<()>>) {
+    let Some(changes) = changes else { return pending().await };
+    // The replica has a handle of the sender.
+    let _ = changes.changed().await;
 }
 
 async fn next_event(link: &mut Option<Link>) -> Event {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::catch_up::{CatchUp, Download};
 use super::epoch::{Epoch, Promises, is_majority};
 use super::reports::Reports;
-use super::wire::{Ballot, Body, Entry, Force, Promise, Report};
+use super::wire::{Alone, Ballot, Body, Entry, Force, Promise, Report};
 use super::{Core, Role, State};
 use crate::Wait;
 use crate::planted::{Bug, planted};
@@ -46,12 +46,15 @@ impl<S: State> Core<S> {
         self.prepare_at = self.now + if is_first { Duration::ZERO } else { PREPARE_DELAY };
     }
 
+    /// Whether the members may suffice for an epoch, perhaps with the witness.
     pub(super) fn has_majority(&self) -> bool {
+        let is_present = |node: &u32| self.members.contains(node);
         self.roster.is_admitted
-            && is_majority(&self.roster.voters, |node| self.members.contains(node))
+            && (is_majority(&self.roster.voters, is_present)
+                || (is_present(&self.node) && self.may_claim()))
     }
 
-    fn wall_micros(&self) -> u64 {
+    pub(super) fn wall_micros(&self) -> u64 {
         u64::try_from(self.wall.as_micros()).unwrap_or(0)
     }
 
@@ -125,10 +128,21 @@ impl<S: State> Core<S> {
         }
     }
 
+    pub(super) fn on_alone(&mut self, from: u32, message: Alone) {
+        let Role::Electing(election) = &self.role else { return };
+        let (epoch, first) =
+            Epoch::start_alone(self.meta.promised, &election.promises, from, message);
+        self.enter(epoch, first);
+    }
+
     /// Sends the messages that are due before an epoch has started.
     pub(super) fn elect(&mut self) {
         if self.has_majority() && self.prepare_at <= self.now {
             self.prepare();
+        }
+        let Role::Electing(Election { since, .. }) = self.role else { return };
+        if self.elect_alone(since) {
+            return;
         }
         let Role::Electing(election) = &self.role else { return };
         let message = if election.has_promised {
@@ -142,7 +156,7 @@ impl<S: State> Core<S> {
         }
     }
 
-    fn promise(&self) -> Promise {
+    pub(super) fn promise(&self) -> Promise {
         let last = self.log.last();
         let voters = self.log.voters_at(last.index).clone();
         let lineage = if self.was_disconnected { UNKNOWN_LINEAGE } else { self.meta.lineage };
@@ -198,7 +212,7 @@ impl<S: State> Core<S> {
             && (is_complete || self.now >= election.since + REPORT_TIMEOUT)
     }
 
-    fn any_report(&self, matches: impl Fn(&Report) -> bool) -> bool {
+    pub(super) fn any_report(&self, matches: impl Fn(&Report) -> bool) -> bool {
         self.reports.about(self.node).any(|(_, report)| matches(report))
     }
 
@@ -271,6 +285,7 @@ impl<S: State> Core<S> {
         let (base, is_listed) = (epoch.base, self.is_listed_in(&epoch));
         let is_foreign = self.is_foreign(&epoch);
         self.watchdog.restart(self.now, epoch.head);
+        self.reset_lag();
         (self.epoch, self.acknowledged, self.requested_seat) = (Some(epoch), 0, false);
         let consents = self.accepts_loss || self.is_volatile();
         if !is_listed {

@@ -6,7 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use super::wire::{Ack, Ballot, Entry, Force, Position, Promise, Request, Seat, Seats, Voters};
+use super::wire::{
+    Ack, Alone, Ballot, Entry, Force, Position, Presence, Promise, Request, Seat, Seats, Voters,
+};
 use crate::planted::{Bug, planted};
 
 /// The promises for a ballot, by node.
@@ -57,7 +59,14 @@ impl Voters {
         let has_majority = |seats: &Seats| {
             is_majority(&seats.keys().copied().collect::<Vec<_>>(), |node| !is_present(node))
         };
-        has_majority(&self.current) || has_majority(&self.next)
+        let may_be_alone = self.witness != 0 && !self.current.keys().all(&is_present);
+        has_majority(&self.current) || has_majority(&self.next) || may_be_alone
+    }
+
+    /// Whether the seats have a witness, and each of their majorities contains this replica.
+    pub(super) fn depends_on(&self, node: u32, id: u64) -> bool {
+        let needs = |seats: &Seats| seats.len() <= 2 && seats.get(&node) == Some(&id);
+        self.witness != 0 && needs(&self.current) && (self.next.is_empty() || needs(&self.next))
     }
 
     fn majority_index(&self, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
@@ -85,7 +94,10 @@ pub(super) struct Epoch {
     pub(super) commit: u64,
     /// The latest voters, committed or not.
     pub(super) voters: Voters,
-    voters_index: u64,
+    pub(super) voters_index: u64,
+    /// The node that commits alone, with the grant of the witness.
+    pub(super) alone: Option<u32>,
+    pub(super) presences: BTreeMap<u32, Presence>,
     acks: BTreeMap<u32, Ack>,
 }
 
@@ -97,6 +109,11 @@ fn best(promises: &Promises) -> Option<(&u32, &Promise)> {
     promises.iter().max_by_key(|(_, promise)| promise.last)
 }
 
+/// Whether a replica has promised that has followed another forced epoch than these voters.
+fn joins_lineages(promises: &Promises, voters: &Voters) -> bool {
+    promises.values().any(|promise| ![0, voters.lineage].contains(&promise.lineage))
+}
+
 impl Epoch {
     /// Starts the epoch if a majority of the voters in the most recent log has promised. Returns
     /// its first entry, too.
@@ -106,9 +123,26 @@ impl Epoch {
         if best.voters.majority_index(&promised) == 0 {
             return None;
         }
-        let is_foreign = |promise: &Promise| ![0, best.voters.lineage].contains(&promise.lineage);
         let (epoch, entry) = Self::begin(ballot, donor, best.last, best.voters.clone());
-        Some((epoch, Entry { after_loss: promises.values().any(is_foreign), ..entry }))
+        Some((epoch, Entry { after_loss: joins_lineages(promises, &best.voters), ..entry }))
+    }
+
+    /// Starts the epoch with the log of a node that has the grant of the witness.
+    pub(super) fn start_alone(
+        ballot: Ballot,
+        promises: &Promises,
+        node: u32,
+        message: Alone,
+    ) -> (Self, Entry) {
+        let Alone { log: Promise { last, mut voters, .. }, lineage, wall } = message;
+        let is_consented = lineage != voters.lineage;
+        if is_consented {
+            let founded = voters.first_epoch();
+            voters = Voters { lineage, origin: 0, founded, consented_at: wall, ..voters };
+        }
+        let after_loss = is_consented || joins_lineages(promises, &voters);
+        let (epoch, entry) = Self::begin(ballot, node, last, voters);
+        (Self { alone: Some(node), ..epoch }, Entry { after_loss, ..entry })
     }
 
     /// Starts the epoch with the replicas that have promised as voters. Absent nodes keep a seat,
@@ -132,6 +166,7 @@ impl Epoch {
             origin: if force.consented { 0 } else { ballot.nonce },
             founded: if best.last.index == 0 { first } else { best.voters.first_epoch() },
             consented_at: if force.consented { now } else { 0 },
+            witness: 0,
         };
         let (epoch, entry) = Self::begin(ballot, donor, best.last, voters);
         Some((epoch, Entry { after_loss: true, ..entry }))
@@ -146,6 +181,8 @@ impl Epoch {
             commit: 0,
             voters: Voters::default(),
             voters_index: 0,
+            alone: None,
+            presences: BTreeMap::new(),
             acks: BTreeMap::new(),
         };
         let entry = epoch.set_voters(voters);
@@ -160,6 +197,9 @@ impl Epoch {
     }
 
     pub(super) fn on_request(&mut self, request: Request) -> Entry {
+        if let Some(witness) = request.witness.filter(|_| self.is_pair()) {
+            return self.set_voters(Voters { witness, ..self.voters.clone() });
+        }
         self.head += 1;
         Entry { epoch: self.ballot, request: Some(request), ..Entry::default() }
     }
@@ -167,13 +207,38 @@ impl Epoch {
     /// Advances the commit index. Returns the entry that completes a change of the voters.
     pub(super) fn on_ack(&mut self, node: u32, ack: Ack) -> Option<Entry> {
         self.acks.insert(node, ack);
-        let stored = self.voters.majority_index(&|node| self.acks.get(&node).copied());
+        let has_returned = self.voters.next.is_empty() && self.majority_index() > 0;
+        self.alone.take_if(|_| has_returned && !planted(Bug::StaysAlone));
+        let stored = self.alone.map_or(self.majority_index(), |node| self.index_alone(node));
         let stored = if planted(Bug::OneAckCommits) { ack.index } else { stored };
         self.commit = self.commit.max(stored.min(self.head));
         (!self.voters.next.is_empty() && self.commit >= self.voters_index).then(|| {
             let current = self.voters.next.clone();
-            self.set_voters(Voters { current, next: Seats::new(), ..self.voters })
+            let witness = if current.len() == 2 { self.voters.witness } else { 0 };
+            self.alone.take_if(|_| witness == 0);
+            self.set_voters(Voters { current, next: Seats::new(), witness, ..self.voters })
         })
+    }
+
+    fn majority_index(&self) -> u64 {
+        self.voters.majority_index(&|node| self.acks.get(&node).copied())
+    }
+
+    /// The grant stands for the second seat. It does not count among three.
+    fn index_alone(&self, node: u32) -> u64 {
+        let Some(own) = self.acks.get(&node) else { return 0 };
+        if self.voters.depends_on(node, own.id) {
+            return own.index;
+        }
+        own.index.min(majority_index(&self.voters.next, &|node| self.acks.get(&node).copied()))
+    }
+
+    /// Whether there are two seats, which have all committed entries and are needed for more.
+    pub(super) fn is_pair(&self) -> bool {
+        let is_shared = self.alone.is_none() || planted(Bug::StaysAlone);
+        let is_complete = is_shared && self.majority_index() >= self.commit;
+        self.voters.current.len() == 2
+            && (planted(Bug::ListsPeerTooEarly) || (self.has_stable_voters() && is_complete))
     }
 
     /// Returns the entry that begins a change of the voters, if the change is possible now.

@@ -77,7 +77,8 @@ impl Queue {
         {
             pending.sent_in = Some(epoch);
             self.in_flight += pending.size();
-            batch.push(Request { session: self.session, id, command: pending.command.clone() });
+            let command = pending.command.clone();
+            batch.push(Request { session: self.session, id, command, witness: None });
         }
         (!batch.is_empty()).then_some(batch)
     }

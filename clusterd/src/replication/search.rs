@@ -5,10 +5,12 @@
 
 mod fingerprint;
 mod model;
+mod register;
 
 use std::collections::BTreeSet;
 
 use self::model::{Fault, Model, Step, Tear};
+use self::register::Service;
 use crate::planted::{Bug, PLANTED};
 
 /// The bounds of a search.
@@ -27,6 +29,8 @@ struct Scope {
     changes: u8,
     disks: u8,
     tears: u8,
+    /// Maximum number of faults of the witness; `None` without a witness.
+    witness: Option<u8>,
     /// The kinds of message at which a ring can tear.
     tear_at: &'static [Tear],
     /// Maximum number of steps.
@@ -42,6 +46,7 @@ const THREE: Scope = Scope {
     changes: 0,
     disks: 0,
     tears: 0,
+    witness: None,
     tear_at: &[Tear::Promise, Tear::Force, Tear::Seat, Tear::Request, Tear::Ack],
     depth: 0,
 };
@@ -58,6 +63,9 @@ const STANDBY: Scope = Scope { disks: 2, depth: 4, ..THREE };
 const ADDED: Scope = Scope { nodes: 5, is_durable: false, changes: 2, depth: 4, ..THREE };
 /// A node that was never added is running.
 const STRANGER: Scope = Scope { nodes: 4, depth: 1, ..THREE };
+/// Two voters and a witness.
+const PAIR: Scope =
+    Scope { nodes: 2, founders: 2, voters: 2, disks: 1, tears: 1, witness: Some(1), ..THREE };
 
 impl Scope {
     /// Every partition, with each of its nodes as the first one.
@@ -74,6 +82,15 @@ impl Scope {
         for node in 1..=self.nodes {
             steps.push(Step::Disk(node, Fault::Wipe));
             steps.extend(self.is_durable.then_some(Step::Disk(node, Fault::Swap)));
+        }
+        if self.witness.is_some() {
+            steps.extend([Step::Arrive, Step::Empty]);
+            steps.extend((1..=self.nodes).map(Step::Probe));
+            let restart = |node| Step::Disk(node, Fault::Restart);
+            steps.extend((1..=self.nodes).filter(|_| self.is_durable).map(restart));
+            for service in [Service::Gone, Service::LateWrite, Service::LostReply] {
+                steps.extend(self.rings().into_iter().map(|ring| Step::Faulty(ring, service)));
+            }
         }
         for ring in self.rings() {
             steps.push(Step::Ring(ring.clone()));
@@ -166,6 +183,27 @@ fn replicas_state_only_what_they_have_stored() {
     scope.expect_violation(Bug::AcksEarlierEpoch, "has not stored");
 }
 
+#[test]
+fn one_of_two_voters_continues_only_with_all_entries() {
+    let scope = Scope { depth: 3, ..PAIR };
+    scope.expect_violation(Bug::AloneWithoutGrant, "token");
+    scope.expect_violation(Bug::GrantOutlastsReturn, "at risk");
+    scope.expect_safety();
+}
+
+#[test]
+fn an_old_claim_of_both_voters_does_not_replace_a_grant() {
+    let scope = Scope { disks: 0, tears: 0, depth: 4, ..PAIR };
+    scope.expect_violation(Bug::PairOverwritesRecord, "token");
+}
+
+#[test]
+fn a_voter_that_returns_is_listed_only_when_commits_need_it() {
+    let scope = Scope { disks: 0, witness: Some(0), depth: 4, ..PAIR };
+    scope.expect_violation(Bug::StaysAlone, "token");
+    scope.expect_violation(Bug::ListsPeerTooEarly, "token");
+}
+
 const ALL_FAULTS: Scope = Scope { changes: 2, disks: 2, tears: 1, ..THREE };
 
 #[test]
@@ -175,9 +213,22 @@ fn all_faults_together() {
 
 /// The scopes that `docs/tests.md` lists.
 mod long {
-    use super::{ALL_FAULTS, Scope};
+    use super::{ALL_FAULTS, PAIR, Scope};
 
     const IN_MEMORY: Scope = Scope { is_durable: false, is_join_only: false, ..ALL_FAULTS };
+
+    #[test]
+    fn two_voters_have_a_witness() {
+        let scope = Scope { disks: 2, witness: Some(2), depth: 5, ..PAIR };
+        scope.expect_safety();
+        Scope { is_durable: false, is_join_only: false, ..scope }.expect_safety();
+        Scope { voters: 0, ..scope }.expect_safety();
+    }
+
+    #[test]
+    fn two_voters_with_a_witness_change() {
+        Scope { nodes: 3, changes: 2, depth: 4, ..PAIR }.expect_safety();
+    }
 
     #[test]
     fn three_nodes_start_in_any_order() {

@@ -90,7 +90,7 @@ impl<S: State> Core<S> {
     }
 
     /// The last voters in the log, committed or not.
-    fn latest_voters(&self) -> &Voters {
+    pub(super) fn latest_voters(&self) -> &Voters {
         self.followed().map_or_else(|| self.log.voters_at(self.log.last().index), |it| &it.voters)
     }
 

@@ -52,6 +52,9 @@ pub(crate) struct Voters {
     /// Time of the last accepted loss. It covers the histories that began until then.
     #[prost(uint64, tag = "6")]
     pub(crate) consented_at: u64,
+    /// Identifies the witness that the two seats use, or is 0. Release 0.4 drops it.
+    #[prost(fixed64, tag = "7")]
+    pub(crate) witness: u64,
 }
 
 /// A request of an application.
@@ -65,6 +68,9 @@ pub(crate) struct Request {
     /// The encoded command; `None` for the barrier of a linearizable read.
     #[prost(bytes = "bytes", optional, tag = "3")]
     pub(crate) command: Option<Bytes>,
+    /// Changes [`Voters::witness`]. Release 0.4 sees a barrier, so it computes the same indexes.
+    #[prost(fixed64, optional, tag = "4")]
+    pub(crate) witness: Option<u64>,
 }
 
 /// An entry of the log: a request, a change of the voters, or the first entry of an epoch.
@@ -113,7 +119,7 @@ pub(crate) struct Meta {
 pub(super) struct Envelope {
     #[prost(message, required, tag = "1")]
     pub(super) epoch: Ballot,
-    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, 21")]
+    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, 21, 22, 23")]
     pub(super) body: Option<Body>,
 }
 
@@ -145,6 +151,36 @@ pub(super) enum Body {
     Compare(()),
     #[prost(message, tag = "21")]
     Digest(Digest),
+    #[prost(message, tag = "22")]
+    Alone(Alone),
+    #[prost(message, tag = "23")]
+    Presence(Presence),
+}
+
+/// Starts an epoch in which the sender commits alone. It has the grant of the witness.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Alone {
+    #[prost(message, required, tag = "1")]
+    pub(super) log: Promise,
+    /// Differs from the lineage of the log if the application has accepted a loss.
+    #[prost(fixed64, tag = "2")]
+    pub(super) lineage: u64,
+    /// Unix time of the sender in microseconds.
+    #[prost(uint64, tag = "3")]
+    pub(super) wall: u64,
+}
+
+/// The witness of the sender. It is sent in each epoch, and after each change.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(super) struct Presence {
+    #[prost(fixed64, tag = "1")]
+    pub(super) address: u64,
+    /// The id of the state that the node keeps for the witness.
+    #[prost(fixed64, tag = "2")]
+    pub(super) memory: u64,
+    /// Whether the sender has written both seats into the record, and still reaches the witness.
+    #[prost(bool, tag = "3")]
+    pub(super) is_listed: bool,
 }
 
 /// The reply to each `Prepare`, before any promise. It is repeated when the configuration or the

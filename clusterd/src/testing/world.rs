@@ -14,6 +14,7 @@ use totem::{Input, NodeId, RingSeq};
 pub(super) use self::member::Running;
 use super::Simulation;
 use super::process::Process;
+use super::register::Store;
 use crate::replication::Stored;
 use crate::view::Publisher;
 use crate::{Error, lock};
@@ -66,6 +67,8 @@ pub(super) struct Disk {
     pub(super) is_damaged: bool,
     /// The stored configuration, in place of `voters.json`.
     pub(super) text: Option<Vec<u8>>,
+    /// The content of `witness.json`.
+    pub(super) witness: Option<Vec<u8>>,
 }
 
 /// The lasting faults of one host.
@@ -101,6 +104,8 @@ struct Machine {
     disk: Disk,
     /// The voters in the settings of the program.
     voters: Vec<u32>,
+    /// The address of the witness in these settings.
+    witness: Option<u64>,
 }
 
 pub(super) struct World {
@@ -113,6 +118,7 @@ pub(super) struct World {
     pub(super) parts: BTreeMap<(u32, String, u32), (Vec<u8>, Bytes)>,
     /// Whether a firewall drops the direct connections for these parts.
     pub(super) has_firewall: bool,
+    pub(super) witness: Store,
     start: Instant,
     machines: BTreeMap<u32, Machine>,
     /// Packets by their time of arrival and a sequence number, with both hosts and the sender.
@@ -130,6 +136,7 @@ impl World {
             byte_time: Duration::ZERO,
             parts: BTreeMap::new(),
             has_firewall: false,
+            witness: Store::new(),
             start: Instant::now(),
             machines: BTreeMap::new(),
             packets: BTreeMap::new(),
@@ -159,6 +166,7 @@ impl World {
             ring: RingSeq::default(),
             disk: Disk::default(),
             voters: (1..=self.settings.voters).chain([id]).collect(),
+            witness: self.settings.has_witness.then_some(1),
         })
     }
 
@@ -210,6 +218,10 @@ impl World {
         let voters = self.machine(node).voters.clone();
         let twin = self.machine(host);
         (twin.node, twin.voters) = (node, voters);
+    }
+
+    pub(super) fn witness_of(&mut self, id: u32) -> &mut Option<u64> {
+        &mut self.machine(id).witness
     }
 
     pub(super) fn node_of(&mut self, host: u32) -> u32 {

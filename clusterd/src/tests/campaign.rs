@@ -5,6 +5,7 @@
 //! and removed nodes return with their old settings.
 
 mod faults;
+mod pair;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -170,10 +171,14 @@ async fn candidate(node: Node, lease: Safety, seen: Shared, mut random: Rng) {
 }
 
 /// Runs one history, and returns its records. A violation of safety is reported before a stall.
-fn run(seed: u64) -> Result<Vec<Record>, String> {
+fn run(seed: u64, has_witness: bool) -> Result<Vec<Record>, String> {
     let (mut random, seen) = (Rng::with_seed(!seed), Shared::default());
     let (voters, is_durable) = (if seed % 5 == 4 { 5 } else { 3 }, seed.is_multiple_of(2));
+    let (voters, is_durable) = if has_witness { (2, seed % 4 != 3) } else { (voters, is_durable) };
     let mut simulation = Simulation::new(voters).seed(seed);
+    if has_witness {
+        simulation = simulation.witness();
+    }
     if is_durable {
         simulation = simulation.durable();
     }
@@ -192,7 +197,8 @@ fn run(seed: u64) -> Result<Vec<Record>, String> {
             change: None,
             lease,
             is_durable,
-            is_reckless: seed.is_multiple_of(3),
+            has_witness,
+            is_reckless: seed.is_multiple_of(3) && (is_durable || !has_witness),
         };
         run.run().await
     });
@@ -203,9 +209,19 @@ fn run(seed: u64) -> Result<Vec<Record>, String> {
 
 #[test]
 fn histories_are_linearizable() {
+    check_histories(false);
+}
+
+#[test]
+fn histories_are_linearizable_with_a_witness() {
+    check_histories(true);
+}
+
+fn check_histories(has_witness: bool) {
     let (seeds, mut operations) = (kit::seeds(0..6), 0);
     for seed in seeds.clone() {
-        operations += run(seed).unwrap_or_else(|why| panic!("seed {seed}: {why}")).len();
+        operations +=
+            run(seed, has_witness).unwrap_or_else(|why| panic!("seed {seed}: {why}")).len();
     }
     println!("seeds {seeds:?}: {operations} operations");
     assert!(operations > 50 * seeds.count(), "only {operations} operations");
@@ -213,12 +229,22 @@ fn histories_are_linearizable() {
 
 #[test]
 fn a_seed_repeats_its_history() {
-    assert_eq!(format!("{:?}", run(2)), format!("{:?}", run(2)));
+    for has_witness in [false, true] {
+        assert_eq!(format!("{:?}", run(2, has_witness)), format!("{:?}", run(2, has_witness)));
+    }
 }
 
 /// Panics if one of the first histories violates safety. A stall does not count.
 pub(super) fn expect_safety() {
-    for why in (0..20).filter_map(|seed| run(seed).err()) {
+    expect_no_violation(false);
+}
+
+pub(super) fn expect_safety_with_a_witness() {
+    expect_no_violation(true);
+}
+
+fn expect_no_violation(has_witness: bool) {
+    for why in (0..20).filter_map(|seed| run(seed, has_witness).err()) {
         assert!(why.starts_with("stalled"), "{why}");
     }
 }

@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::model::{Host, LEASE, Model, NAME, Replica};
+use super::register::TOPIC;
+use crate::replication::alone::copy;
 use crate::replication::wire::{Position, Seats};
 
 struct Digest {
@@ -53,6 +55,20 @@ impl Digest {
         self.add_seats(&voters.current);
         self.add_seats(&voters.next);
     }
+
+    /// The first seat has its own role, so node ids count here.
+    fn add_witness(&mut self, Replica { core, arbiter, .. }: &Replica, generation: u64) {
+        let (voters, memory) = (core.log.voters_at(u64::MAX), arbiter.memory());
+        self.add((core.node, voters.witness, memory.generation > generation));
+        self.add_number(copy(core.meta.id, memory.id, voters.lineage));
+        let own = arbiter.claims().find(|(topic, ..)| *topic == TOPIC);
+        self.add(own.is_some());
+        if let Some((_, claim, standing)) = own {
+            let is_superseded = arbiter.topics().get(TOPIC).map(|it| it.term.cmp(&claim.term));
+            self.add((std::mem::discriminant(standing), is_superseded));
+            self.add_seats(&claim.copies);
+        }
+    }
 }
 
 fn token(replica: &Replica) -> u64 {
@@ -80,6 +96,16 @@ impl Model {
         digest.add_number(self.origin.unwrap_or(1));
         digest.add_nodes(&self.intact);
         digest.add_nodes(&self.latest.voters);
+        if self.scope.witness.is_some() {
+            digest.add_nodes(&self.current);
+            for record in [&self.register.record, &self.register.late] {
+                let copies =
+                    record.as_ref().and_then(|it| Some(it.topics.get(TOPIC)?.copies.clone()));
+                digest.add_seats(&copies.unwrap_or_default());
+            }
+            let generation = self.register.record.as_ref().map_or(0, |it| it.generation);
+            replicas().for_each(|it| digest.add_witness(it, generation));
+        }
         for host in hosts {
             let observed = host.running.core.state.0.observe(NAME, LEASE);
             digest.add((observed.map(|(_, free_at)| free_at <= self.now), host.spare.is_some()));

@@ -12,6 +12,7 @@
 //! - A replica has stored everything that it promises or acknowledges.
 //! - A majority of the voters that has kept its state is ready, with that state.
 //! - Nodes that must not found a cluster do not begin a second history.
+//! - Two voters that reach the witness are both current, and a current one works alone.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -19,13 +20,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
+use witness::internal::rule::{Arbiter, Memory};
 
 use super::Scope;
+use super::register::{Register, Service, TOPIC};
 use crate::leader::table::{Command, Table};
+use crate::planted::{Bug, PLANTED};
 use crate::replication::epoch::is_majority;
 use crate::replication::wire::{Ballot, Body, Envelope};
 use crate::replication::{Core, Limits, Outcome, Output, Roster, State, Stored};
-use crate::{Error, Machine};
+use crate::{Error, Machine, Risk};
 
 pub(super) const NAME: &str = "job";
 pub(super) const LEASE: Duration = Duration::from_secs(3600);
@@ -46,6 +50,13 @@ pub(super) enum Step {
     /// The ring adds or removes a voter, without waiting for the previous change.
     Change(Vec<u32>, u32),
     Disk(u32, Fault),
+    /// A ring whose requests to the witness fail.
+    Faulty(Vec<u32>, Service),
+    /// A node repeats its claim before it has learned of any change.
+    Probe(u32),
+    /// The late write reaches the witness.
+    Arrive,
+    Empty,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -60,6 +71,7 @@ pub(super) enum Tear {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Fault {
     Wipe,
+    Restart,
     /// The node restarts with its other disk, which is empty at first.
     Swap,
 }
@@ -99,6 +111,7 @@ pub(super) struct Replica {
     pub(super) core: Core<Leases>,
     pub(super) config: Config,
     disk: Stored,
+    pub(super) arbiter: Arbiter,
     /// When the candidate has submitted the command that has no result yet.
     pub(super) request: Option<Duration>,
 }
@@ -112,12 +125,16 @@ pub(super) struct Host {
 
 #[derive(Clone)]
 pub(super) struct Model {
-    scope: Scope,
+    pub(super) scope: Scope,
     pub(super) hosts: Vec<Rc<Host>>,
     pub(super) now: Duration,
     boots: u64,
-    /// Number of changes, disk faults and tears so far.
-    pub(super) used: [u8; 3],
+    /// Number of changes, disk faults, tears and faults of the witness so far.
+    pub(super) used: [u8; 4],
+    pub(super) register: Register,
+    service: Service,
+    /// Nodes that must be able to continue alone.
+    pub(super) current: Vec<u32>,
     pub(super) latest: Config,
     /// Nodes that have ever been voters.
     added: u32,
@@ -149,7 +166,10 @@ impl Model {
             hosts: Vec::new(),
             now: Duration::from_secs(1),
             boots: 0,
-            used: [0; 3],
+            used: [0; 4],
+            register: Register::default(),
+            service: Service::Working,
+            current: Vec::new(),
             latest: Config { version: 1, voters: up_to(scope.founders) },
             added: scope.founders,
             intact: Vec::new(),
@@ -159,7 +179,7 @@ impl Model {
         };
         for node in 1..=scope.nodes {
             let program = Config { version: 1, voters: up_to(scope.founders.max(node)) };
-            let running = model.boot(node, program.clone(), Stored::default());
+            let running = model.boot(node, program.clone(), None);
             model.hosts.push(Rc::new(Host { running, spare: None, program }));
         }
         for voters in scope.founders..=scope.voters {
@@ -169,19 +189,22 @@ impl Model {
             model.take(&Step::Ring(up_to(voters)))?;
             assert_eq!(model.intact, up_to(voters), "the cluster does not start");
         }
-        Ok(Self { used: [0; 3], ..model })
+        Ok(Self { used: [0; 4], ..model })
     }
 
-    fn boot(&mut self, node: u32, config: Config, disk: Stored) -> Replica {
+    fn boot(&mut self, node: u32, config: Config, earlier: Option<Replica>) -> Replica {
         self.boots += 1;
+        let new = (Stored::default(), Memory { id: self.boots, generation: 0 });
+        let (disk, memory) = earlier.map_or(new, |it| (it.disk, it.arbiter.memory()));
         let mut core = Core::new(node, Leases::default(), self.boots, Limits::default());
         core.tolerate_loss();
+        core.set_witness(self.scope.witness.map_or(0, |_| 1));
         let is_join_only = self.scope.is_join_only && self.origin.is_some();
         core.set_first_start((!is_join_only).then_some(Duration::ZERO));
         if self.scope.is_durable {
             core.load(disk.clone()).unwrap();
         }
-        Replica { core, config, disk, request: None }
+        Replica { core, config, disk, arbiter: Arbiter::new(node, memory), request: None }
     }
 
     fn host(&self, node: u32) -> &Host {
@@ -204,9 +227,11 @@ impl Model {
     }
 
     pub(super) fn allows(&self, step: &Step) -> bool {
-        let [changes, disks, tears] = self.used;
+        let [changes, disks, tears, outages] = self.used;
         match step {
-            Step::Ring(_) => true,
+            Step::Ring(_) | Step::Probe(_) => true,
+            Step::Faulty(..) | Step::Empty => self.scope.witness.is_some_and(|max| outages < max),
+            Step::Arrive => self.register.late.is_some(),
             Step::LateViews(ring) => {
                 ring.iter().any(|node| self.host(*node).running.config != *self.config_of(ring))
             }
@@ -232,7 +257,27 @@ impl Model {
     }
 
     pub(super) fn take(&mut self, step: &Step) -> Result<(), String> {
+        self.service = Service::Working;
         match step {
+            Step::Faulty(ring, service) => {
+                self.used[3] += 1;
+                self.service = *service;
+                self.form(ring, None, false)
+            }
+            Step::Probe(node) => {
+                self.host_mut(*node).running.arbiter.probe();
+                self.access_witness(*node);
+                Ok(())
+            }
+            Step::Arrive => {
+                self.register.record = self.register.late.take();
+                Ok(())
+            }
+            Step::Empty => {
+                self.used[3] += 1;
+                (self.register, self.current) = (Register::default(), Vec::new());
+                Ok(())
+            }
             Step::Ring(ring) => self.form(ring, None, false),
             Step::LateViews(ring) => self.form(ring, None, true),
             Step::Torn(ring, at, reached) => self.form(ring, Some((*at, *reached)), false),
@@ -240,12 +285,15 @@ impl Model {
                 self.used[0] += 1;
                 (self.latest, self.added) = (self.changed(*node), self.added.max(*node));
                 self.intact.clear();
+                self.current.clear();
                 self.host_mut(ring[0]).running.config = self.latest.clone();
                 self.form(ring, None, false)
             }
             Step::Disk(node, fault) => {
                 self.used[1] += 1;
-                self.intact.retain(|it| it != node);
+                let is_kept = |it: &u32| it != node || matches!(fault, Fault::Restart);
+                self.intact.retain(is_kept);
+                self.current.retain(is_kept);
                 self.replace_disk(*node, *fault);
                 Ok(())
             }
@@ -259,10 +307,11 @@ impl Model {
         let program = if is_updated { self.latest.clone() } else { program };
         let (next, spare) = match fault {
             Fault::Wipe => (None, spare),
+            Fault::Restart => (Some(running), spare),
             Fault::Swap => (spare, Some(running)),
         };
-        let (config, disk) = next.map_or((program, Stored::default()), |it| (it.config, it.disk));
-        let running = self.boot(node, config, disk);
+        let config = next.as_ref().map_or(program, |it| it.config.clone());
+        let running = self.boot(node, config, next);
         let host = self.host_mut(node);
         (host.running, host.spare) = (running, spare);
     }
@@ -304,17 +353,59 @@ impl Model {
         }
         if traffic.reached < ring.len() {
             self.used[2] += 1;
+            self.current.clear();
             return Ok(());
         }
-        self.check_progress(ring, &config)
+        self.check_progress(ring, &config)?;
+        self.check_witness(ring, &config)
+    }
+
+    fn check_witness(&mut self, ring: &[u32], config: &Config) -> Result<(), String> {
+        // These planted bugs must be found by the loss that they cause.
+        let is_unsafe = PLANTED.get().is_some_and(|bug| bug != Bug::GrantOutlastsReturn);
+        if self.scope.witness.is_none() || self.latest.voters.len() != 2 || is_unsafe {
+            return Ok(());
+        }
+        let core = |node: &u32| &self.host(*node).running.core;
+        let present: Vec<u32> =
+            self.current.iter().copied().filter(|it| ring.contains(it)).collect();
+        let is_served = self.service == Service::Working;
+        if is_served && present.iter().any(|node| core(node).wait().is_some()) {
+            return Err(format!("{present:?} is current, and does not work"));
+        }
+        let works = |node: &u32| ring.contains(node) && core(node).wait().is_none();
+        if is_served && *config == self.latest && config.voters.iter().all(works) {
+            if config.voters.iter().any(|node| core(node).risk().is_some()) {
+                return Err("both voters work, and are at risk".into());
+            }
+            self.current.clone_from(&config.voters);
+        } else if !is_served {
+            self.current.clear();
+        } else if let Some(node) = ring.iter().find(|node| core(node).is_alone()) {
+            self.current = vec![*node];
+        } else if !present.is_empty() {
+            self.current = present;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the node had a request.
+    fn access_witness(&mut self, node: u32) -> bool {
+        let host = Rc::make_mut(&mut self.hosts[usize::try_from(node).unwrap() - 1]);
+        self.scope.witness.is_some()
+            && self.register.serve(&mut host.running.arbiter, &mut self.service)
     }
 
     /// Runs the ring until all its replicas are ready, or no timer of the election is left.
     fn settle(&mut self, traffic: &mut Traffic) -> Result<(), String> {
-        for delay in DELAYS {
+        let has_witness = self.scope.witness.is_some();
+        for delay in DELAYS.into_iter().chain(has_witness.then_some(DELAYS[2])) {
             self.now += Duration::from_millis(delay);
             self.run(traffic)?;
-            if traffic.ring.iter().all(|node| self.host(*node).running.core.wait().is_none()) {
+            let is_ready = |core: &Core<Leases>| {
+                core.wait().is_none() && !(has_witness && core.risk() == Some(Risk::Unconfirmed))
+            };
+            if traffic.ring.iter().all(|node| is_ready(&self.host(*node).running.core)) {
                 break;
             }
         }
@@ -343,6 +434,7 @@ impl Model {
             let mut has_written = false;
             for &node in &ring[..traffic.reached] {
                 has_written |= self.flush(node, is_idle || ring.last() != Some(&node), traffic)?;
+                has_written |= self.access_witness(node);
             }
             if is_idle && !has_written && traffic.queue.is_empty() {
                 return Ok(());
@@ -363,9 +455,13 @@ impl Model {
     /// Does the work of the driver. Returns whether a write has completed.
     fn flush(&mut self, node: u32, writes: bool, traffic: &mut Traffic) -> Result<bool, String> {
         let (now, added) = (self.now, self.added);
-        let Replica { core, disk, request, .. } = &mut self.host_mut(node).running;
+        let Replica { core, disk, request, arbiter, .. } = &mut self.host_mut(node).running;
         core.set_time(now, now);
+        core.read_witness(TOPIC, arbiter, false);
         core.flush(|_| false).unwrap();
+        if core.has_new_claim() {
+            core.write_witness(TOPIC, arbiter);
+        }
         core.state.0.stamp(now);
         let mut grant = None;
         while let Some(output) = core.next_output() {
@@ -463,5 +559,6 @@ fn is_stored(message: &Bytes, disk: &Stored) -> bool {
     if let Some(Body::Ack(ack)) = &body {
         return last == epoch && index >= ack.index;
     }
-    !matches!(body, Some(Body::Promise(_))) || disk.meta.is_some_and(|it| it.promised == epoch)
+    !matches!(body, Some(Body::Promise(_) | Body::Alone(_)))
+        || disk.meta.is_some_and(|it| it.promised == epoch)
 }

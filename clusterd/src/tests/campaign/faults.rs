@@ -15,7 +15,7 @@ use crate::{Error, Node, Safety, lock};
 const FAULTS: usize = 16;
 
 /// Time in which a repaired cluster must work again.
-const RECOVERY: Duration = Duration::from_secs(30);
+pub(super) const RECOVERY: Duration = Duration::from_secs(30);
 
 /// A change of the voters that has begun, and may have taken effect.
 #[derive(Clone, Copy, Debug)]
@@ -34,7 +34,7 @@ impl Change {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Disk {
+pub(super) enum Disk {
     Intact,
     Wiped,
     Damaged,
@@ -52,6 +52,7 @@ pub(super) struct Run<'a> {
     pub(super) change: Option<Change>,
     pub(super) lease: Safety,
     pub(super) is_durable: bool,
+    pub(super) has_witness: bool,
     /// A majority may lose its state. The map then waits for a consent that never comes.
     pub(super) is_reckless: bool,
 }
@@ -67,7 +68,7 @@ impl Run<'_> {
         self.maps.insert(id, map);
     }
 
-    fn crash(&mut self, id: u32, disk: Disk) {
+    pub(super) fn crash(&mut self, id: u32, disk: Disk) {
         if disk != Disk::Intact || !self.is_durable {
             let mut seen = lock(&self.seen);
             let is_alone = seen.empty.is_empty() && self.change.is_none();
@@ -85,7 +86,7 @@ impl Run<'_> {
         self.maps.remove(&id);
     }
 
-    async fn repair(&mut self, id: u32) {
+    pub(super) async fn repair(&mut self, id: u32) {
         self.cluster.set_disk_full(id, false);
         if self.maps.contains_key(&id) {
             return self.cluster.resume(id);
@@ -228,7 +229,10 @@ impl Run<'_> {
         Ok(())
     }
 
-    async fn repair_all(&mut self) -> Result<(), String> {
+    pub(super) async fn repair_all(&mut self) -> Result<(), String> {
+        if self.has_witness {
+            self.repair_witness();
+        }
         self.cluster.heal();
         self.cluster.set_packet_loss(0.0);
         for id in self.voters.clone() {
@@ -247,7 +251,7 @@ impl Run<'_> {
         for _ in 0..FAULTS {
             let max_millis = *self.random.choice(&[20, 400, 1500, 1500]).unwrap();
             pause(&mut self.random, max_millis).await;
-            self.fault().await?;
+            if self.has_witness { self.pair_fault().await? } else { self.fault().await? }
         }
         if self.random.u8(..4) == 0 {
             // Requests time out.
@@ -255,14 +259,17 @@ impl Run<'_> {
         }
         self.repair_all().await?;
         let node = self.cluster.node(1);
-        if self.is_reckless && self.is_durable {
+        let may_have_lost = self.is_reckless && !self.has_witness;
+        if may_have_lost && self.is_durable {
             sleep(Duration::from_secs(2)).await;
             node.accept_loss().await;
         }
         let leader = timeout(RECOVERY, node.lead("last", self.lease)).await;
         drop(leader.map_err(|_| format!("stalled: no leader with {:?}", node.status()))?);
-        if self.is_reckless {
+        if may_have_lost {
             return Ok(());
+        } else if self.has_witness {
+            self.settle_pair().await?;
         }
         self.settle().await?;
         for (key, id) in (0..KEYS).zip(self.voters.iter().cycle()) {
