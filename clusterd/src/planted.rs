@@ -26,9 +26,7 @@ pub(crate) enum Bug {
     PromisesBeforeWrite,
     AloneWithoutGrant,
     GrantOutlastsReturn,
-    ListsPeerTooEarly,
     PairOverwritesRecord,
-    StaysAlone,
     // The rules of release 0.4.
     InheritedReplyCounts,
     LeasesAlwaysConsent,

@@ -208,7 +208,7 @@ impl Epoch {
     pub(super) fn on_ack(&mut self, node: u32, ack: Ack) -> Option<Entry> {
         self.acks.insert(node, ack);
         let has_returned = self.voters.next.is_empty() && self.majority_index() > 0;
-        self.alone.take_if(|_| has_returned && !planted(Bug::StaysAlone));
+        self.alone.take_if(|_| has_returned);
         let stored = self.alone.map_or(self.majority_index(), |node| self.index_alone(node));
         let stored = if planted(Bug::OneAckCommits) { ack.index } else { stored };
         self.commit = self.commit.max(stored.min(self.head));
@@ -235,10 +235,8 @@ impl Epoch {
 
     /// Whether there are two seats, which have all committed entries and are needed for more.
     pub(super) fn is_pair(&self) -> bool {
-        let is_shared = self.alone.is_none() || planted(Bug::StaysAlone);
-        let is_complete = is_shared && self.majority_index() >= self.commit;
-        self.voters.current.len() == 2
-            && (planted(Bug::ListsPeerTooEarly) || (self.has_stable_voters() && is_complete))
+        let is_complete = self.alone.is_none() && self.majority_index() >= self.commit;
+        self.voters.current.len() == 2 && self.has_stable_voters() && is_complete
     }
 
     /// Returns the entry that begins a change of the voters, if the change is possible now.

@@ -197,13 +197,6 @@ fn an_old_claim_of_both_voters_does_not_replace_a_grant() {
     scope.expect_violation(Bug::PairOverwritesRecord, "token");
 }
 
-#[test]
-fn a_voter_that_returns_is_listed_only_when_commits_need_it() {
-    let scope = Scope { disks: 0, witness: Some(0), depth: 4, ..PAIR };
-    scope.expect_violation(Bug::StaysAlone, "token");
-    scope.expect_violation(Bug::ListsPeerTooEarly, "token");
-}
-
 const ALL_FAULTS: Scope = Scope { changes: 2, disks: 2, tears: 1, ..THREE };
 
 #[test]
