@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use ring::rand::{SystemRandom, generate};
 use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 use witness::internal::credentials::Credentials;
 use witness::internal::register::{Register, StoreError, Version};
 use witness::internal::session::in_time;
@@ -21,6 +22,9 @@ use witness::internal::{Address, Kind};
 const WRITERS: usize = 8;
 
 const RACES: usize = 5;
+
+/// Time for a race. A store may serve its writers one by one, with a pause between them.
+const RACE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Google Cloud Storage allows one write per second to an object.
 const GOOGLE_INTERVAL: Duration = Duration::from_millis(1100);
@@ -120,7 +124,7 @@ impl<R: Register> Proof<R> {
         for (replaces, what) in
             [(None, "the creation of an existing object"), (stale, "a stale write")]
         {
-            tokio::time::sleep(self.interval).await;
+            sleep(self.interval).await;
             match in_time(self.writers[0].write(new_token().into(), replaces)).await {
                 Ok(()) => return Err(Fault::Accepted(what)),
                 Err(StoreError::Conflict) => {}
@@ -139,14 +143,14 @@ impl<R: Register> Proof<R> {
     where
         F: Future<Output = Result<T, StoreError>> + Send + 'static,
     {
-        let requests = self.writers.iter().map(|it| in_time(request(Arc::clone(it))));
+        let requests = self.writers.iter().map(|it| request(Arc::clone(it)));
         requests.collect::<JoinSet<_>>().join_all().await
     }
 
     /// Checks that each connection reads this content, and returns its version.
     async fn read_back(&self, expected: Option<&[u8]>) -> Result<Option<Version>, Fault> {
         let mut last = None;
-        for found in self.on_all(|store| async move { store.read().await }).await {
+        for found in self.on_all(|store| async move { in_time(store.read()).await }).await {
             let (content, version) = found?.unzip();
             if content.as_deref() != expected {
                 return Err(Fault::StaleRead);
@@ -158,12 +162,13 @@ impl<R: Register> Proof<R> {
 
     /// Lets all writers replace one version, and returns the token of the only winner.
     async fn race(&self, version: Option<&Version>) -> Result<String, Fault> {
-        tokio::time::sleep(self.interval).await;
+        sleep(self.interval).await;
         let write = |store: Arc<R>| {
             let (token, version) = (new_token(), version.cloned());
             async move { store.write(token.clone().into(), version).await.map(|()| token) }
         };
-        let mut results = self.on_all(write).await;
+        let late = StoreError::Unavailable(format!("no reply within {} s", RACE_TIMEOUT.as_secs()));
+        let mut results = timeout(RACE_TIMEOUT, self.on_all(write)).await.or(Err(late))?;
         results.retain(|it| *it != Err(StoreError::Conflict));
         if results.iter().flatten().count() > 1 {
             return Err(Fault::Accepted("several writes that replace the same version"));

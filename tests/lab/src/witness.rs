@@ -124,6 +124,18 @@ impl Witnessed {
         self.until_listening(PORTS.1);
     }
 
+    /// Starts a second server with the directory `others`. New connections of this host reach it.
+    pub fn divert(&mut self, host: usize) {
+        let port = PORTS.1 + 1;
+        let (mut serve, listen) = (self.program(self.host()), format!("127.0.0.1:{port}"));
+        serve.arg("serve").arg(self.file("others")).args(["--listen", &listen]);
+        let server = self.spawn(self.host(), &mut serve);
+        self.relays.push(server);
+        self.until_listening(port);
+        let target = self.file(&format!("target.{}", address(host)));
+        fs::write(target, port.to_string()).expect("the lab owns it");
+    }
+
     /// Kills the server. Its host then closes each connection; [`Lab::cut`] makes it silent.
     pub fn stop_server(&mut self) {
         self.server = None;

@@ -21,6 +21,17 @@ pub(super) fn expected(
 ) -> Result<(), Failure> {
     // Without `-e` the daemon refuses 0 expected votes, as in CMAN.
     let votes = options.number('e').unwrap_or(0);
+    if !options.accept_quorum_loss
+        && has_witness(daemon)
+        && (1..daemon.status()?.quorum.expected).contains(&votes)
+    {
+        return Err(Failure::Refused {
+            message: "can't set expected votes: Invalid argument".to_owned(),
+            reason: "fewer expected votes bypass the witness, so two sides could run: use \
+                     cluster witness accept-loss, or -f if no other node is running"
+                .to_owned(),
+        });
+    }
     let set = if options.accept_quorum_loss {
         Connection::force_expected
     } else {
@@ -31,6 +42,13 @@ pub(super) fn expected(
         print_json(out, &json!({ "expected_votes": votes }))?;
     }
     Ok(())
+}
+
+/// Whether the running configuration has a witness. False if the daemon does not return it.
+fn has_witness(daemon: &mut Connection) -> bool {
+    let Ok(running) = daemon.running() else { return false };
+    let read = confdb::load::configuration("cluster.conf", &running.text);
+    read.is_ok_and(|it| confdb::internal::witness::of(&it.tree).is_some())
 }
 
 pub(super) fn votes(

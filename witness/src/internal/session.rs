@@ -79,6 +79,12 @@ pub struct State {
     pub health: Health,
     /// Number of accesses that have ended. One that ends after a probe may have begun before it.
     pub accesses: u64,
+    /// The identity that is on the disk.
+    pub stored_id: Option<u64>,
+    /// A read has found an older record than a peer had found before, so they use different stores.
+    pub is_split: bool,
+    /// The generation that the next read must reach.
+    expected: u64,
     /// The key that signs, other keys of the node, and then those that it has dropped.
     keys: Vec<Key>,
     /// Number of keys that are not dropped.
@@ -140,11 +146,22 @@ impl Session {
         if saved.is_some() && parsed.is_none() {
             warn!("the state for the witness is damaged, so this node counts as new");
         }
+        let stored_id = parsed.as_ref().map(|it| it.id);
         let Saved { id, generation, keys } =
             parsed.unwrap_or(Saved { id: random, generation: 0, keys: Vec::new() });
         let arbiter = Arbiter::new(node, Memory { id, generation });
         let health = Health::Unknown;
-        let mut state = State { arbiter, health, accesses: 0, keys, present: 0, signer: None };
+        let mut state = State {
+            arbiter,
+            health,
+            accesses: 0,
+            stored_id,
+            is_split: false,
+            expected: 0,
+            keys,
+            present: 0,
+            signer: None,
+        };
         state.set_keys(key, Vec::new());
         let changes = watch::Sender::new(());
         Self(Arc::new(Shared { state: Mutex::new(state), work: Notify::new(), changes }))
@@ -174,6 +191,12 @@ impl Session {
     pub fn probe(&self) {
         self.lock().arbiter.probe();
         self.0.work.notify_one();
+    }
+
+    /// Notes that a peer has found this generation in its store. See [`State::is_split`].
+    pub fn expect_generation(&self, generation: u64) {
+        let mut state = self.lock();
+        state.expected = state.expected.max(generation);
     }
 
     /// Sets the key that signs, and the other keys that the node accepts during a rotation.
@@ -213,7 +236,11 @@ impl Session {
                 match &result {
                     Ok(()) => {
                         let memory = Memory { id: saved.id, generation: saved.generation };
-                        self.lock().arbiter.on_stored(memory);
+                        let mut state = self.lock();
+                        state.arbiter.on_stored(memory);
+                        if state.stored_id.replace(saved.id) != Some(saved.id) {
+                            self.0.changes.send_replace(());
+                        }
                         last = Some(saved);
                     }
                     Err(_) if has_failed => {}
@@ -259,10 +286,17 @@ impl Session {
 
     /// Reads the record, and writes it if the rule has a write.
     async fn access(&self, register: &impl Register, random: u64) -> Result<(), StoreError> {
+        let expected = self.lock().expected;
         let (record, found) = self.fetch(register).await?;
         let (record, keys) = {
             let mut state = self.lock();
-            let id = state.arbiter.memory().id;
+            let Memory { id, generation } = state.arbiter.memory();
+            // An even older record counts as missing.
+            let behind = generation..expected;
+            state.is_split |= record.as_ref().is_some_and(|it| behind.contains(&it.generation));
+            if state.expected == expected {
+                state.expected = 0;
+            }
             state.signer = found.as_ref().map(|it| it.key.clone());
             state.arbiter.on_read(record, random);
             if state.arbiter.memory().id != id {

@@ -216,7 +216,8 @@ fn of_store(view: &View, picture: &Picture) -> Option<CodedProblem> {
             "has a foreign record",
             "the record has another key, or is damaged",
             "if another cluster uses this address, choose another one; if not, delete the record \
-             in the store while all nodes run"
+             in the store while all nodes run. If the other host is lost, delete the record, then \
+             run: cluster witness accept-loss"
                 .to_owned(),
         ),
     };

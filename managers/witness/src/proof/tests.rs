@@ -43,8 +43,7 @@ impl Register for Fake {
 
     async fn write(&self, content: Vec<u8>, replaces: Option<Version>) -> Result<(), StoreError> {
         let before = self.version();
-        tokio::time::sleep(Duration::from_secs(if self.defect == Defect::Hangs { 99 } else { 1 }))
-            .await;
+        sleep(Duration::from_secs(if self.defect == Defect::Hangs { 99 } else { 1 })).await;
         let now = self.version();
         let is_accepted = match self.defect {
             Defect::IgnoresCreation => replaces.is_none() || replaces == now,
@@ -90,7 +89,7 @@ async fn each_defect_of_a_store_fails_the_proof() {
         (Defect::CachesReads, Fault::StaleRead),
         (Defect::FailsInsteadOfRefusing, unavailable("500")),
         (Defect::RefusesAll, Fault::Store(StoreError::Conflict)),
-        (Defect::Hangs, unavailable("no reply within 5 s")),
+        (Defect::Hangs, unavailable("no reply within 20 s")),
     ] {
         assert_eq!(proof(defect).run(None).await, Err(fault), "{defect:?}");
     }

@@ -34,7 +34,10 @@ pub(super) enum Failure {
     Unsigned,
     #[error("the server has its limit of {0} clusters: raise --max-clusters, or remove a record")]
     TooManyClusters(usize),
-    #[error("the file {0} on the server is damaged: remove it while all nodes run")]
+    #[error(
+        "the file {0} on the server is damaged: remove it. If the other host is lost, then run: \
+         cluster witness accept-loss"
+    )]
     Damaged(String),
     #[error("the disk of the server failed: {0}")]
     Disk(#[from] io::Error),

@@ -50,6 +50,9 @@ impl Device {
             let row = table.iter().find(|it| it.id == *node && it.state == NodeState::Member);
             row.map(|it| it.votes).or(settings.nodes.get(node).map(|it| it.1)).unwrap_or(0)
         };
+        let members = table.iter().filter(|it| it.state == NodeState::Member);
+        let admitted = members.filter(|it| view.members.contains(&it.id)).map(|it| it.votes);
+        let counted = status.quorum.present.saturating_sub(status.quorum.device);
         let is_admitted = status.me.state == NodeState::Member && status.synchronized;
         let is_stored = settings.is_stored && settings.running.version == status.config_version;
         Ok(Some(Ring {
@@ -58,6 +61,7 @@ impl Device {
             members: view.members.iter().copied().collect(),
             left: view.left.clone(),
             votes: view.members.iter().map(votes).fold(0, u32::saturating_add),
+            admitted: admitted.fold(0, u32::saturating_add).min(counted),
             total: settings.nodes.keys().map(votes).fold(0, u32::saturating_add),
             needed: status.quorum.needed,
             is_ready: is_admitted && is_stored && status.generation == view.generation,

@@ -4,7 +4,14 @@
 //! that have announced their identity and have been members ever since. A node announces itself
 //! when it has the configuration of the cluster on its disk. Timers only select the winner of a
 //! partition: that there is at most one follows from `quorum::internal::witness`.
+//!
+//! A grant ends with its ring, because another copy may have won in between. Only a grant that is
+//! exclusive outlasts the ring: no other node can be current, so none can write.
+//!
+//! One member creates a missing record, after all members have read again and found none. Nodes
+//! that reach different stores therefore do not create one each.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -21,6 +28,9 @@ const HEAD_START: Duration = Duration::from_millis(700);
 /// Minimum time between two attempts to create the record.
 const CREATE_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Time for joining nodes to be admitted, before a missing record ends the vote of the last ring.
+const ADMISSION_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The side of this node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Ring {
@@ -32,6 +42,8 @@ pub(super) struct Ring {
     pub(super) left: Vec<u32>,
     /// Votes of the members, without the witness.
     pub(super) votes: u32,
+    /// The part of `votes` that the daemon counts. A ring is announced before it admits new nodes.
+    pub(super) admitted: u32,
     /// Votes of all configured nodes.
     pub(super) total: u32,
     /// Votes needed for a quorum.
@@ -42,11 +54,11 @@ pub(super) struct Ring {
 
 impl Ring {
     pub(super) const fn needs_vote(&self) -> bool {
-        self.votes < self.needed
+        self.admitted < self.needed
     }
 
     const fn is_majority(&self) -> bool {
-        self.votes > self.total / 2
+        self.admitted > self.total / 2
     }
 }
 
@@ -59,8 +71,20 @@ pub(super) struct Hello {
     pub(super) id: Option<u64>,
     /// The copies of its granted claim.
     pub(super) granted: Option<Copies>,
-    /// Changes when the sender has found the record missing.
-    pub(super) token: u64,
+    /// The highest generation of the record that the sender has seen.
+    pub(super) seen: u64,
+    /// Asks all members to read again, because the sender has found the record missing.
+    pub(super) token: Option<u64>,
+    /// The tokens of the members for which the sender has read again, and has found no record.
+    pub(super) confirmed: BTreeMap<u32, u64>,
+}
+
+/// A granted claim.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Grant {
+    pub(super) claim: Claim,
+    /// The record lists only this node, which has done nothing since that could add another one.
+    pub(super) is_exclusive: bool,
 }
 
 /// The state of the vote for the present ring.
@@ -81,6 +105,10 @@ pub(super) enum Refusal {
     Failing,
     /// The record is missing, and the members are about to create it.
     Creating,
+    /// The record is missing here, and not every member has confirmed that in time.
+    Unconfirmed,
+    /// The members reach different stores.
+    Split,
     /// The record is missing, and the members are no majority.
     Missing,
     /// These members are current, and have not listed this node yet.
@@ -98,6 +126,27 @@ struct Announced {
     generation: u64,
 }
 
+/// An attempt to create the record.
+#[derive(Debug)]
+struct Attempt {
+    /// The claim that found the record missing before the token was sent.
+    claim: Claim,
+    at: Duration,
+    is_repeated: bool,
+    /// The members that have confirmed the token, with their [`Hello::seen`].
+    confirmed: BTreeMap<u32, u64>,
+    is_permitted: bool,
+}
+
+/// The attempt of a peer to create the record.
+#[derive(Debug)]
+struct Question {
+    token: u64,
+    seen: u64,
+    /// Whether a later read has confirmed it; `None` until that read has ended.
+    answer: Option<bool>,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Policy {
     me: u32,
@@ -110,15 +159,18 @@ pub(super) struct Policy {
     grace_until: Duration,
     /// The last granted claim, while the present one only adds copies to it. It may be from the
     /// previous process.
-    grant: Option<Claim>,
+    grant: Option<Grant>,
+    /// Set while nodes join a ring that had a grant.
+    joining_until: Option<Duration>,
     token: u64,
-    /// The claim that found the record missing before `token` was sent, and that time.
-    asked: Option<(Claim, Duration)>,
+    attempt: Option<Attempt>,
+    questions: BTreeMap<u32, Question>,
+    is_split: bool,
 }
 
 impl Policy {
     /// `grant` is the last [`Policy::grant`] of the previous process for the same witness.
-    pub(super) fn new(me: u32, grant: Option<Claim>, random: u64) -> Self {
+    pub(super) fn new(me: u32, grant: Option<Grant>, random: u64) -> Self {
         Self { me, grant, token: random, ..Self::default() }
     }
 
@@ -126,7 +178,7 @@ impl Policy {
         self.ring.as_ref()
     }
 
-    pub(super) const fn grant(&self) -> Option<&Claim> {
+    pub(super) const fn grant(&self) -> Option<&Grant> {
         self.grant.as_ref()
     }
 
@@ -134,18 +186,37 @@ impl Policy {
         self.services = services;
     }
 
+    /// Ends the vote for the life of this process, because the members reach different stores.
+    pub(super) const fn on_split(&mut self) {
+        self.is_split = true;
+    }
+
     /// Handles a new ring, or a change of the present one.
     pub(super) fn on_ring(&mut self, now: Duration, ring: Ring) {
         let generation = ring.generation;
         if self.ring.as_ref().is_none_or(|last| last.generation != generation) {
-            self.grant.take_if(|it| it.term != generation);
-            let granted = self.grant.iter().flat_map(|it| &it.copies);
+            let has_grown =
+                self.ring.as_ref().is_some_and(|it| it.members.is_subset(&ring.members));
+            let had_vote = self.grant.is_some() || self.joining_until.is_some();
+            self.joining_until = (has_grown && had_vote).then_some(now + ADMISSION_TIMEOUT);
+            // A new process continues only the grant of its ring: the daemon may have restarted.
+            if let Some(grant) = self.grant.as_mut().filter(|it| it.is_exclusive)
+                && self.ring.is_some()
+            {
+                grant.claim.term = generation;
+            }
+            self.grant.take_if(|it| it.claim.term != generation);
+            self.questions.clear();
+            let granted = self.grant.iter().flat_map(|it| &it.claim.copies);
             self.peers.extend(granted.map(|(node, id)| (*node, Announced { id: *id, generation })));
             self.grace_until = if self.grant.is_some() { now } else { now + GRACE };
             let count = |node: &u32| self.services.get(node).copied().unwrap_or(0);
             let lost = self.ring.iter().flat_map(|last| last.members.difference(&ring.members));
             let rivals: usize = lost.filter(|it| !ring.left.contains(it)).map(count).sum();
-            if rivals > ring.members.iter().map(count).sum() && ring.needs_vote() {
+            if rivals > ring.members.iter().map(count).sum()
+                && ring.needs_vote()
+                && self.grant.is_none()
+            {
                 self.hold_until = now + HEAD_START;
             }
         }
@@ -164,14 +235,23 @@ impl Policy {
         if self.ring.as_ref().is_some_and(|ring| generation < ring.generation) {
             return false;
         }
+        let token =
+            if from == self.me { hello.token } else { hello.confirmed.get(&self.me).copied() };
+        if let Some(attempt) = self.attempt.as_mut().filter(|it| it.claim.term == generation)
+            && token == Some(self.token)
+        {
+            attempt.confirmed.insert(from, hello.seen);
+        }
         if from == self.me {
-            let is_confirmed = |(claim, _): &(Claim, _)| {
-                claim.term == generation && arbiter.standing(VOTE, claim).is_some()
-            };
-            if hello.token == self.token && self.asked.as_ref().is_some_and(is_confirmed) {
-                arbiter.permit(VOTE, Some(Permit::Create));
-            }
             return false;
+        }
+        if let Some(token) = hello.token
+            && self.questions.get(&from).is_none_or(|it| it.token != token)
+        {
+            self.questions.insert(from, Question { token, seen: hello.seen, answer: None });
+            // The next step claims again. That claim is pending until a read that begins after it.
+            arbiter.release(VOTE);
+            self.attempt.iter_mut().for_each(|it| it.is_permitted = false);
         }
         self.peers.extend(hello.id.map(|id| (from, Announced { id, generation })));
         let Some((copies, (_, standing))) = hello.granted.as_ref().zip(claim_of(arbiter)) else {
@@ -196,16 +276,17 @@ impl Policy {
 
     /// Updates the claim. Call it after each event, and at the [`Policy::deadline`].
     pub(super) fn step(&mut self, now: Duration, arbiter: &mut Arbiter) {
+        self.joining_until.take_if(|it| now >= *it);
         let copies = self.identities(arbiter);
         let is_due = |ring: &&Ring| {
             now >= self.hold_until
                 && (copies.len() == ring.members.len() || now >= self.grace_until)
         };
         let Some(ring) = self.eligible().filter(is_due) else {
-            self.asked = None;
+            self.attempt = None;
             return arbiter.release(VOTE);
         };
-        let (claim, is_majority) = (Claim { term: ring.generation, copies }, ring.is_majority());
+        let claim = Claim { term: ring.generation, copies };
         arbiter.claim(VOTE, claim.clone());
         let is_listed = |(node, id): (&u32, &u64)| claim.copies.get(node) == Some(id);
         match arbiter.standing(VOTE, &claim) {
@@ -213,18 +294,58 @@ impl Policy {
             Some(Standing::Granted) => {
                 let recorded = arbiter.topics().get(VOTE).filter(|it| it.term == claim.term);
                 let recorded = recorded.filter(|it| it.copies.iter().all(is_listed));
-                self.grant = recorded.cloned().or(self.grant.take());
+                let grant = recorded.map(|it| Grant { claim: it.clone(), is_exclusive: true });
+                self.grant = grant.or(self.grant.take());
             }
             Some(Standing::Pending | Standing::Missing) => {
-                self.grant.take_if(|it| !it.copies.iter().all(is_listed));
+                self.grant.take_if(|it| !it.claim.copies.iter().all(is_listed));
             }
             Some(Standing::Outdated(_) | Standing::Superseded) | None => self.grant = None,
         }
-        let is_asked = |(it, at): &(Claim, Duration)| *it == claim && now < *at + CREATE_INTERVAL;
-        if !(is_majority && arbiter.is_missing(VOTE)) {
-            self.asked = None;
-        } else if !self.asked.as_ref().is_some_and(is_asked) {
-            (self.token, self.asked) = (self.token.wrapping_add(1), Some((claim, now)));
+        self.answer(&claim, arbiter);
+        self.grant.take_if(|_| self.is_split);
+        if let Some(grant) = &mut self.grant {
+            // A peer that has a confirmation may create a record that lists itself.
+            let has_confirmed = self.questions.values().any(|it| it.answer == Some(true));
+            grant.is_exclusive &= claim.copies.len() == 1 && !has_confirmed;
+        }
+        self.create(now, claim, arbiter);
+    }
+
+    /// Answers the questions of peers, once the claim has a result.
+    fn answer(&mut self, claim: &Claim, arbiter: &Arbiter) {
+        if arbiter.standing(VOTE, claim) == Some(&Standing::Pending) {
+            return;
+        }
+        for it in self.questions.values_mut() {
+            // A record that is older than one that the peer has seen counts as missing.
+            it.answer
+                .get_or_insert(arbiter.is_missing(VOTE) || arbiter.memory().generation < it.seen);
+        }
+    }
+
+    /// Asks the members whether the record is missing, and permits its creation if all confirm it.
+    fn create(&mut self, now: Duration, claim: Claim, arbiter: &mut Arbiter) {
+        let is_needed = |it: &&Ring| it.is_majority() && !arbiter.topics().contains_key(VOTE);
+        let ring = self.ring.as_ref().filter(is_needed);
+        self.attempt.take_if(|it| ring.is_none() || it.claim != claim);
+        let Some(ring) = ring.filter(|_| arbiter.is_missing(VOTE)) else { return };
+        let is_repeated = self.attempt.is_some();
+        let Some(attempt) = self.attempt.as_mut().filter(|it| now < it.at + CREATE_INTERVAL) else {
+            let confirmed = BTreeMap::new();
+            self.attempt =
+                Some(Attempt { claim, at: now, is_repeated, confirmed, is_permitted: false });
+            self.token = self.token.wrapping_add(1);
+            return;
+        };
+        // The member with the highest generation creates it, so that the others accept its record.
+        let creator = attempt.confirmed.iter().max_by_key(|(node, seen)| (**seen, Reverse(**node)));
+        if creator.is_some_and(|(node, _)| *node == self.me)
+            && ring.members.iter().all(|node| attempt.confirmed.contains_key(node))
+            && !attempt.is_permitted
+        {
+            attempt.is_permitted = true;
+            arbiter.permit(VOTE, Some(Permit::Create));
         }
     }
 
@@ -232,14 +353,19 @@ impl Policy {
         [self.hold_until, self.grace_until].into_iter().filter(|at| *at > now).min()
     }
 
-    pub(super) fn hello(&self, arbiter: &Arbiter) -> Option<Hello> {
+    /// `stored_id` is the identity that is on the disk.
+    pub(super) fn hello(&self, arbiter: &Arbiter, stored_id: Option<u64>) -> Option<Hello> {
         let ring = self.ring.as_ref()?;
+        let granted = self.grant.as_ref().map(|it| &it.claim);
+        let confirmed = self.questions.iter().filter(|(_, it)| it.answer == Some(true));
         let is_recorded = |it: &&Claim| arbiter.topics().get(VOTE) == Some(it);
         Some(Hello {
             generation: ring.generation,
-            id: ring.is_ready.then(|| arbiter.memory().id),
-            granted: self.grant.as_ref().filter(is_recorded).map(|it| it.copies.clone()),
-            token: self.token,
+            id: stored_id.filter(|id| ring.is_ready && *id == arbiter.memory().id),
+            granted: granted.filter(is_recorded).map(|it| it.copies.clone()),
+            seen: arbiter.memory().generation,
+            token: self.attempt.as_ref().map(|_| self.token),
+            confirmed: confirmed.map(|(node, it)| (*node, it.token)).collect(),
         })
     }
 
@@ -247,12 +373,19 @@ impl Policy {
     pub(super) fn vote(&self, arbiter: &Arbiter, is_failing: bool) -> Vote {
         let Some(ring) = self.eligible() else { return Vote::No(Refusal::TooFew) };
         let (standing, is_missing) = (claim_of(arbiter).map(|it| it.1), arbiter.is_missing(VOTE));
+        let is_repeated = self.attempt.as_ref().is_some_and(|it| it.is_repeated);
+        // A missing record stays so while it is read again.
+        let is_missing = is_missing || self.attempt.is_some();
         match (&self.grant, standing) {
+            _ if self.is_split => Vote::No(Refusal::Split),
             // No other side can win while the witness fails, so the grant stays true.
             (Some(grant), Some(_)) if ring.needs_vote() || !(is_failing || is_missing) => {
-                Vote::Yes(grant.copies.clone())
+                Vote::Yes(grant.claim.copies.clone())
             }
             _ if is_failing && !ring.needs_vote() => Vote::No(Refusal::Failing),
+            // The daemon discards the earlier vote if a member was lost.
+            _ if is_missing && ring.needs_vote() && self.joining_until.is_some() => Vote::Undecided,
+            _ if is_repeated => Vote::No(Refusal::Unconfirmed),
             _ if is_missing && ring.is_majority() => Vote::No(Refusal::Creating),
             _ if is_missing => Vote::No(Refusal::Missing),
             (_, Some(Standing::Outdated(current))) => {

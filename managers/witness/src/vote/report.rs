@@ -25,6 +25,14 @@ pub(super) fn log(vote: &Vote, settings: &Settings) {
             warn!("the vote of the witness is withdrawn until it works: the nodes have a quorum");
         }
         Vote::No(Refusal::Creating) => info!("the witness has no record: creating it"),
+        Vote::No(Refusal::Unconfirmed) => warn!(
+            "no vote: this node finds no record, and not every member confirms that. Check that \
+             all of them run cluster-witness and reach the same store"
+        ),
+        Vote::No(Refusal::Split) => warn!(
+            "no vote: the members reach different stores at the address of the witness. Correct \
+             that, and then restart cluster-witness on all nodes"
+        ),
         Vote::No(Refusal::Missing) => warn!(
             "no vote: the witness has no record, and only a majority of the nodes can create it. \
              If the other nodes are off and have nothing newer, {ACCEPT}"

@@ -14,7 +14,7 @@ use witness::internal::rule::{Claim, Copies};
 use witness::internal::seal::Key;
 use witness::internal::session::{Environment, Session};
 
-use super::policy::Policy;
+use super::policy::{Grant, Policy};
 use super::requests::Requests;
 use super::settings::{Client, Latest};
 
@@ -33,7 +33,7 @@ pub(super) struct Voter {
     client: watch::Sender<Client>,
     grant_file: PathBuf,
     /// The content of that file.
-    kept: Option<Claim>,
+    kept: Option<Grant>,
     /// Ends the session when it is dropped.
     _task: JoinSet<std::convert::Infallible>,
 }
@@ -52,10 +52,13 @@ impl Voter {
             read => Some(read.map_err(|why| format!("cannot read {}: {why}", disk.0.display()))?),
         };
         let session = Session::new(me, saved.as_deref(), key, disk.random());
-        let stored: Option<(String, Option<String>, u64, Copies)> =
+        let stored: Option<(String, Option<String>, u64, Copies, bool)> =
             fs::read(&grant_file).ok().and_then(|text| serde_json::from_slice(&text).ok());
         let kept = stored.filter(|it| it.0 == address.url && it.1 == address.endpoint);
-        let kept = kept.map(|(.., term, copies)| Claim { term, copies });
+        let kept = kept.map(|(.., term, copies, is_exclusive)| Grant {
+            claim: Claim { term, copies },
+            is_exclusive,
+        });
         let policy = Policy::new(me, kept.clone(), disk.random());
         let (client, mut task) = (watch::Sender::new(client), JoinSet::new());
         task.spawn(session.clone().run(Latest(client.subscribe()), disk));
@@ -88,9 +91,14 @@ impl Voter {
         }
         self.kept = self.policy.grant().cloned();
         let Address { url, endpoint, .. } = &self.address;
-        let stored = self.kept.as_ref().map(|it| (url, endpoint, it.term, &it.copies));
+        let stored = self
+            .kept
+            .as_ref()
+            .map(|it| (url, endpoint, it.claim.term, &it.claim.copies, it.is_exclusive));
         let text = serde_json::to_vec(&stored).expect("it has only texts and numbers");
         if let Err(why) = fs::write(&self.grant_file, text) {
+            // The next process must not continue an earlier grant. The file may not exist.
+            let _ = fs::remove_file(&self.grant_file);
             warn!(
                 "cannot write {}, so a restart needs the witness: {why}",
                 self.grant_file.display()

@@ -1,4 +1,4 @@
-//! The contract on SeaweedFS and Azurite, which `tests/stores` installs. Also the route of requests.
+//! The contract on SeaweedFS and Azurite, which `tests/stores` installs, and request routing.
 
 use std::io::{Read, Write};
 use std::net::TcpListener;

@@ -1,7 +1,7 @@
 """relay.py DIRECTORY PORT TARGET: forwards a TCP port to another one on this host, with a delay.
 
 The file "delay" has the round-trip time in milliseconds. The file "requests" gets a line for each
-HTTP request. Not every kernel has netem.
+HTTP request. Not every kernel has netem. A file "target.ADDRESS" has another port for that client.
 """
 
 import asyncio
@@ -33,8 +33,10 @@ async def copy(source: asyncio.StreamReader, target: asyncio.StreamWriter, earli
 async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     # The handshake of TCP takes one round trip.
     connected = asyncio.get_running_loop().time() + round_trip()
+    diverted = DIRECTORY / f"target.{writer.get_extra_info('peername')[0]}"
+    target = int(diverted.read_text() if diverted.exists() else sys.argv[3])
     try:
-        replies, requests = await asyncio.open_connection("127.0.0.1", int(sys.argv[3]))
+        replies, requests = await asyncio.open_connection("127.0.0.1", target)
     except OSError:
         writer.close()
         return

@@ -41,12 +41,17 @@ impl Bench {
     }
 
     fn ring(&mut self, generation: u64, members: &[u32], left: &[u32]) {
+        self.early_ring(generation, members, left, members.len().try_into().unwrap());
+    }
+
+    fn early_ring(&mut self, generation: u64, members: &[u32], left: &[u32], admitted: u32) {
         let ring = Ring {
             generation,
             representative: 1,
             members: members.iter().copied().collect(),
             left: left.to_vec(),
             votes: members.len().try_into().unwrap(),
+            admitted,
             total: self.total,
             needed: (self.total + 3) / 2,
             is_ready: true,
@@ -95,7 +100,23 @@ impl Bench {
     }
 
     fn hello(&self) -> Hello {
-        self.policy.hello(&self.arbiter).unwrap()
+        self.policy.hello(&self.arbiter, Some(10)).unwrap()
+    }
+
+    /// Delivers the message of this node, and the confirmation of node 2.
+    fn confirm(&mut self, seen: u64) {
+        let own = self.hello();
+        let confirmed = own.token.map(|token| (1, token)).into_iter().collect();
+        self.receive(1, &own);
+        self.receive(2, &Hello { generation: own.generation, seen, confirmed, ..Hello::default() });
+    }
+
+    /// Node 1 of two has won ring 8 alone.
+    fn alone() -> Self {
+        let mut it = Self::complete(2);
+        it.ring(8, &[1], &[]);
+        assert_eq!(it.serve(), Vote::Yes(copies(&[1])));
+        it
     }
 
     fn restart(&mut self) {
@@ -163,7 +184,8 @@ fn an_outdated_node_reads_again_when_a_peer_lists_it() {
     assert_eq!(it.serve(), Vote::No(Refusal::Joining(vec![2])));
     let both = copies(&[1, 2]);
     it.record.as_mut().unwrap().topics.insert(VOTE.into(), Claim { term: 8, copies: both.clone() });
-    it.receive(2, &Hello { generation: 8, id: Some(20), granted: Some(both.clone()), token: 0 });
+    let granted = Some(both.clone());
+    it.receive(2, &Hello { generation: 8, id: Some(20), granted, ..Hello::default() });
     assert_eq!(it.serve(), Vote::Yes(both));
 }
 
@@ -190,9 +212,13 @@ fn a_record_is_created_after_an_exchange_that_follows_the_read() {
     let early = it.hello();
     assert_eq!(it.serve(), Vote::No(Refusal::Creating));
     it.receive(1, &early);
-    it.receive(2, &Hello { id: Some(20), ..it.hello() });
-    assert_eq!(it.serve(), Vote::No(Refusal::Creating));
     it.receive(1, &it.hello());
+    assert_eq!(it.serve(), Vote::No(Refusal::Creating), "node 2 may reach another store");
+    it.wait(CREATE_INTERVAL);
+    assert_eq!(it.serve(), Vote::No(Refusal::Unconfirmed));
+    it.confirm(1);
+    assert_eq!(it.serve(), Vote::No(Refusal::Unconfirmed), "node 2 has seen more, and creates it");
+    it.confirm(0);
     assert_eq!(it.serve(), Vote::Yes(copies(&[1, 2])));
 }
 
@@ -244,4 +270,84 @@ fn a_grant_ends_when_the_record_lists_another_side() {
     it.ring(8, &[1], &[]);
     it.record.as_mut().unwrap().topics.insert(VOTE.into(), Claim { term: 9, copies: copies(&[2]) });
     assert_eq!((it.serve(), it.policy.grant()), (Vote::No(Refusal::Outdated(vec![2])), None));
+}
+
+#[test]
+fn a_lone_node_keeps_its_vote_while_another_one_is_not_admitted() {
+    for is_emptied in [false, true] {
+        let mut it = Bench::alone();
+        it.record = None;
+        for (generation, members) in [(12, &[1, 2][..]), (16, &[1]), (20, &[1, 2])] {
+            it.early_ring(generation, members, &[], 1);
+            it.wait(ADMISSION_TIMEOUT);
+            let vote = if is_emptied { it.serve() } else { it.vote(true) };
+            assert_eq!(vote, Vote::Yes(copies(&[1])), "{is_emptied} {generation}");
+            it.restart();
+            it.early_ring(generation, members, &[], 1);
+        }
+        it.ring(20, &[1, 2], &[]);
+        assert_eq!(it.vote(true), Vote::No(Refusal::Failing));
+    }
+}
+
+#[test]
+fn a_grant_ends_with_its_ring_if_another_node_may_have_become_current() {
+    for (id, token) in [(Some(20), None), (None, Some(5))] {
+        let mut it = Bench::alone();
+        it.record = None;
+        it.ring(12, &[1, 2], &[]);
+        it.receive(2, &Hello { generation: 12, id, token, ..Hello::default() });
+        it.serve();
+        it.restart();
+        it.ring(12, &[1, 2], &[]);
+        it.ring(16, &[1], &[]);
+        assert_eq!((it.vote(true), it.policy.grant()), (Vote::Undecided, None), "{id:?}");
+    }
+}
+
+#[test]
+fn two_of_four_nodes_do_not_withdraw_the_vote_during_an_admission() {
+    let mut it = Bench::complete(4);
+    it.ring(8, &[1, 2], &[]);
+    it.serve();
+    it.record = None;
+    it.early_ring(12, &[1, 2, 3], &[], 2);
+    it.wait(GRACE);
+    assert_eq!([it.vote(true), it.serve()], [Vote::Undecided, Vote::Undecided]);
+    it.wait(ADMISSION_TIMEOUT);
+    assert_eq!(it.vote(false), Vote::No(Refusal::Missing));
+}
+
+#[test]
+fn a_member_confirms_only_what_a_later_read_has_found() {
+    let mut it = Bench::complete(2);
+    let record = it.record.take();
+    it.arbiter.probe();
+    it.serve();
+    for (token, record, seen, confirms) in [(5, record, 2, false), (6, None, 2, true)] {
+        it.record = record;
+        it.receive(2, &Hello { generation: 4, token: Some(token), seen, ..Hello::default() });
+        assert!(it.hello().confirmed.is_empty());
+        it.serve();
+        assert_eq!(it.hello().confirmed.get(&2) == Some(&token), confirms);
+    }
+    let mut it = Bench::complete(2);
+    it.receive(2, &Hello { generation: 4, token: Some(7), seen: 99, ..Hello::default() });
+    it.serve();
+    assert_eq!(it.hello().confirmed, [(2, 7)].into(), "the record is too old for node 2");
+}
+
+#[test]
+fn a_node_with_another_store_wins_no_partition() {
+    let mut it = Bench::complete(2);
+    it.policy.on_split();
+    it.ring(8, &[1], &[]);
+    assert_eq!((it.serve(), it.policy.grant()), (Vote::No(Refusal::Split), None));
+}
+
+#[test]
+fn only_a_stored_identity_is_announced() {
+    let it = Bench::complete(2);
+    let announced = |stored| it.policy.hello(&it.arbiter, stored).unwrap().id;
+    assert_eq!([None, Some(9), Some(10)].map(announced), [None, None, Some(10)]);
 }

@@ -151,6 +151,64 @@ fn only_both_hosts_create_a_lost_record() {
 }
 
 #[test]
+fn a_returning_host_causes_no_gap_while_the_witness_is_gone_or_empty() {
+    let Some(mut site) = running(2) else { return };
+    let faults: [[Step<'_>; 2]; 2] =
+        [[&Witnessed::stop_server, &Witnessed::start_server], [&Witnessed::empty_server, &|_| {}]];
+    for [begin, end] in faults {
+        site.kill(1);
+        site.until_current(&[0]);
+        begin(&mut site);
+        assert!(probe(&site, 0).votes, "{}", site.logs());
+        site.start(1);
+        site.lab.agree(&[0, 1]);
+        end(&mut site);
+        site.until_current(&[0, 1]);
+        assert_eq!(losses(&site, 0), 0, "{}{}", site.logs(), site.lab.log(0));
+    }
+}
+
+/// Checks that only the second host wins a partition.
+fn second_host_wins(site: &Witnessed) {
+    site.partition([&[0], &[1]]);
+    site.until_current(&[1]);
+    site.lab.agree(&[0]);
+    assert!(!probe(site, 0).votes && !is_quorate(site, 0), "{}", site.logs());
+}
+
+#[test]
+fn a_host_that_reaches_an_empty_store_creates_no_second_record() {
+    let Some(mut site) = running(2) else { return };
+    site.divert(0);
+    site.start_vote(0);
+    site.until_logged(0, "reach the same store");
+    assert!(!site.file("others/pair.record").exists(), "{}", site.logs());
+    second_host_wins(&site);
+}
+
+#[test]
+fn a_host_that_reaches_a_copy_of_the_store_withdraws_its_vote() {
+    let Some(mut site) = running(2) else { return };
+    site.kill_vote(0);
+    site.divert(0);
+    let [from, to] = ["records", "others"].map(|it| site.file(it).join("pair.record"));
+    fs::copy(from, to).expect("the test owns it");
+    // The first store stays ahead, so only the first host finds an older record.
+    (0..10).for_each(|_| drop(probe(&site, 1)));
+    site.start_vote(0);
+    let (end, dir) = (Instant::now() + lab::TIMEOUT, site.lab.home(0).dir());
+    while !site.log(0).contains("different stores") {
+        assert!(Instant::now() < end, "{}", site.logs());
+        drop(probe(&site, 1));
+        // The vote may not listen yet.
+        let vote = Asker::open_until(dir, Some(end));
+        drop(vote.and_then(|mut it| it.ask(&Request::Probe)));
+    }
+    site.until_logged(0, "restart cluster-witness on all nodes");
+    second_host_wins(&site);
+}
+
+#[test]
 fn a_restart_of_the_vote_does_not_cost_the_last_host_its_quorum() {
     let conf = Witnessed::conf(2, "", "<totem token=\"4000\"/>");
     let Some(mut site) = Witnessed::running(&conf, 2) else { return };
