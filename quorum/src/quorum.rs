@@ -295,8 +295,12 @@ impl Quorum {
 
     /// Lowers the expected votes of quorate members. After a leave with `remove`, no absent node is
     /// expected any more, as in CMAN. With `allow_downscale`, a clean leave subtracts the votes of
-    /// the leaving node.
+    /// the leaving node. With a witness nothing is lowered: its record still lists the leaving node,
+    /// which could start alone.
     fn lower_expected(&mut self, gone: &Departure) {
+        if self.config.witness().is_some() {
+            return;
+        }
         let Departure { all, left, removed, .. } = gone;
         let removed = all.intersection(removed).copied().collect::<NodeSet>();
         let downscale = self.config.rules.allow_downscale && self.mode.same_rules;

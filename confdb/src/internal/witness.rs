@@ -86,7 +86,7 @@ fn has_port(authority: &str) -> Option<bool> {
     let (is_host, rest) = match authority.strip_prefix('[') {
         Some(rest) => rest
             .split_once(']')
-            .map(|(host, rest)| (host.parse::<std::net::Ipv6Addr>().is_ok(), rest))?,
+            .map(|(host, rest)| (host.parse::<core::net::Ipv6Addr>().is_ok(), rest))?,
         None => {
             let (host, rest) = authority.split_at(authority.find(':').unwrap_or(authority.len()));
             (is_name(host), rest)

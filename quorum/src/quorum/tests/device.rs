@@ -379,3 +379,12 @@ fn only_the_configured_witness_has_a_vote() {
         quorum.register_device(previous, Votes::ONE).expect("the configured device");
     }
 }
+
+#[test]
+fn leave_remove_does_not_bypass_a_witness() {
+    let mut quorum = with_device();
+    let config = quorum.config().clone().with_witness("http://nas:5406/web".to_string(), None);
+    quorum.reconfigure(&config);
+    quorum.on_departure(NOW, &removed(&[2], &[2]));
+    assert_eq!(shown(&quorum), (3, 1, 2, false));
+}
