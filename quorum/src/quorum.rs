@@ -295,7 +295,7 @@ impl Quorum {
 
     /// Lowers the expected votes of quorate members. After a leave with `remove`, no absent node is
     /// expected any more, as in CMAN. With `allow_downscale`, a clean leave subtracts the votes of
-    /// the leaving node. With a witness nothing is lowered: its record still lists the leaving node,
+    /// the leaving node. With a witness nothing is lowered: its record still lists that node,
     /// which could start alone.
     fn lower_expected(&mut self, gone: &Departure) {
         if self.config.witness().is_some() {
