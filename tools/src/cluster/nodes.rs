@@ -19,7 +19,7 @@ use super::host_report::{Host, QdeviceState, ReportRequest};
 use super::plan::{self, config::NewCluster};
 use super::remote::{Remote, RemoteError};
 use super::witness::record::Voters;
-use super::witness::vote;
+use super::witness::{store, vote};
 use super::{
     AGAIN, CONF, EXIT_PROBLEM, Session, alert, check, collect, diagnosis, gate, node_names, service,
 };
@@ -97,6 +97,9 @@ impl Session<'_, '_, '_> {
     ) -> Checked<NodeChange> {
         let (mut change, here) = self.plan_join(new, stages)?;
         let NodeChange { plan, remote, conf, hosts } = &mut change;
+        if !any_problem(&plan.findings) {
+            plan.findings.extend(store::prove_join(remote, &here, hosts).unwrap_or_else(Some));
+        }
         let others = hosts.iter().filter(|it| !lock_out::is_same_host(remote, &here, it));
         let is_replaced =
             |node: &String| lock_out::has_predecessor(conf, node, self.guest.is_none());

@@ -14,11 +14,13 @@ use confdb::Configuration;
 
 use super::access::lock_out;
 use super::command::{Checked, Status, Step};
+use super::finding::Finding;
 use super::flags::ChangeOptions;
 use super::host_report::Host;
 use super::nodes::NodeChange;
 use super::plan;
 use super::remote::Remote;
+use super::witness::store;
 use super::{Session, node_names};
 
 /// Directory in which `cluster-files` keeps the files of the other hosts.
@@ -53,8 +55,16 @@ impl ReplaceOptions {
         let Some(new) = hosts.first() else { return Ok(Vec::new()) };
         let mut steps =
             plan::change::replace(here, &self.node, new, self.change_options.overwrite)?;
+        // A lost witness can be changed only when all nodes are members, so its failure must not
+        // prevent the join. The lock-out then fails when it waits for the record.
+        let failure = store::prove_join(remote, here, hosts)?;
         if new.name != self.node || !lock_out::is_same_host(remote, here, new) {
             lock_out::record(&mut steps, here, &self.node, BTreeSet::new())?;
+            if let Some(Finding { nodes, what, .. }) = failure {
+                let node = &self.node;
+                let remedy = format!("the old host of {node} has to stay off until this succeeds");
+                steps.insert(0, Step::Warn(Finding::warning(nodes, what, remedy)));
+            }
         } else {
             steps.extend(lock_out::assumption(remote, here, new));
         }

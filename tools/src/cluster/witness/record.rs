@@ -56,8 +56,8 @@ impl Lack {
             | Self::Undecided
             | Self::OldKey
             | Self::OtherCopies => {
-                "until the witness works, a former host may get its vote; repair or replace it, \
-                 and repeat the command"
+                "until the witness works, a former host may get its vote, and has to stay off; \
+                 repair or replace the witness, and repeat the command"
             }
         };
         Finding::problem([node], self.to_string(), remedy)

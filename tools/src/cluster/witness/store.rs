@@ -130,10 +130,20 @@ impl Store {
             problems.push(Finding::problem(hosts.iter().map(|it| &it.name), what, remedy));
         }
         if problems.is_empty() {
-            let prove = |token, host: &Host| self.prove(remote, &host.name, token).map(Some);
-            problems.extend(hosts.iter().try_fold(None, prove).err());
+            problems.extend(self.prove_in_turn(remote, hosts, None));
         }
         problems
+    }
+
+    /// The first failure of the test on these hosts. The first host must find `token`.
+    fn prove_in_turn(
+        &self,
+        remote: &Remote,
+        hosts: &[Host],
+        token: Option<String>,
+    ) -> Option<Finding> {
+        let prove = |token, host: &Host| self.prove(remote, &host.name, token).map(Some);
+        hosts.iter().try_fold(token, prove).err()
     }
 
     /// Runs the test on a host. Returns the token that it has left in the store.
@@ -178,6 +188,22 @@ impl Store {
             let purpose = format!("give {} the credentials of the witness", list(&names));
             Ok(Vec::from_iter((!names.is_empty()).then(|| Step::call(purpose, write))))
         }))
+    }
+}
+
+/// Proves that the `new` hosts reach the same store as the member `here`, if the cluster has one.
+/// If the store fails on that member, they are not tested, and the result is `Ok` with the failure.
+pub(in crate::cluster) fn prove_join(
+    remote: &Remote,
+    here: &Host,
+    new: &[Host],
+) -> Result<Option<Finding>, Finding> {
+    let Some(configured) = here.conf().as_ref().and_then(address) else { return Ok(None) };
+    let store = Store::read(configured, None).map_err(|it| it.at(&here.name))?;
+    let remote = remote.clone().with_own(&here.name);
+    match store.prove(&remote, &here.name, None) {
+        Ok(token) => store.prove_in_turn(&remote, new, Some(token)).map_or(Ok(None), Err),
+        Err(failure) => Ok(Some(failure)),
     }
 }
 

@@ -250,6 +250,35 @@ fn new_hosts_get_the_credentials_and_old_ones_lose_the_vote() {
 }
 
 #[test]
+fn a_host_joins_only_with_the_same_store_and_a_replacement_needs_the_record() {
+    let _alone = lab::alone();
+    let Some(mut site) = Site::with_server(3) else { return };
+    site.ok(1, SETUP);
+    // On the new host, the name of the witness leads to another server.
+    site.start(3, "server", "mkdir -p /var/lib/other; exec cluster-witness serve /var/lib/other");
+    site.until(3, "ss -tlnH | grep -q ':5406 '");
+    site.ok(3, "{ echo 127.0.0.1 witness; grep -v witness /etc/hosts; } >/run/names");
+    site.ok(3, "mount --bind /run/names /etc/hosts");
+    let other = "PROBLEM node3: http://witness:5406/web failed the test: it does not have";
+    site.refuses(1, "cluster add node3", other);
+    site.switch_off(2);
+    site.await_members(1, 1);
+    site.until(1, "cluster wait -t 1 --witness node1");
+    let replace = "cluster replace node2 node3";
+    site.refuses(1, replace, other);
+    site.ok(3, "! test -e /etc/cluster/key && umount /etc/hosts");
+
+    site.stop_server();
+    let failed = site.exits(1, 1, replace);
+    for part in ["the old host of node2 has to stay off", "may get its vote, and has to stay off"] {
+        assert!(failed.contains(part), "{failed}");
+    }
+    site.start_server();
+    site.until(3, "cluster wait -t 1 --witness node3");
+    site.ok(1, replace);
+}
+
+#[test]
 fn a_description_creates_a_cluster_with_a_witness() {
     let _alone = lab::alone();
     let Some(site) = Site::with_server(2) else { return };
