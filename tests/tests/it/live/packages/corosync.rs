@@ -96,6 +96,10 @@ fn packages_never_stop_corosync_or_pacemaker() {
     };
     let _ = hosts.run_ok(0, INSTALL);
     unchanged("installation");
+    for dependency in ["Wants", "After"] {
+        let units = hosts.run_ok(0, &format!("systemctl show corosync -P {dependency}"));
+        assert!(units.contains("cluster-witness.service"), "{dependency}: {units}");
+    }
     assert_eq!(hosts.run_ok(0, "systemctl show corosync-qdevice -P NeedDaemonReload"), "no\n");
     let _ = hosts.run_ok(0, "systemctl start cman.target");
     unchanged("the target that starts at boot");
