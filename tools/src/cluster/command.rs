@@ -53,6 +53,8 @@ pub(super) enum Step {
     Reboot(String),
     /// Activates a new version of the configuration.
     Activate(Box<Editor>),
+    /// Runs tasks that activate a new `corosync.conf`. A failure counts as its refusal.
+    Reload(Vec<HostTask>),
     /// Turns a mode on or off in the configuration, and waits until `rgmanager` applies that.
     Set(ModeChange),
     /// Sends a request for each of these services, in parallel.

@@ -76,7 +76,10 @@ impl Session<'_, '_, '_> {
             plan.steps.splice(0..0, store.distribute(&remote, &hosts));
             // Only a node with the key can tell that the record belongs to another cluster.
             let first = remote.own().into_iter().chain(nodes).take(1).cloned();
-            let undo = Step::run(&Vec::from_iter(first), &self.nested("cluster witness remove"));
+            // The file of this host may be the operator's only copy.
+            let option = if remote.own().is_some() { " --keep-credentials" } else { "" };
+            let remove = self.nested(&format!("cluster witness remove{option}"));
+            let undo = Step::run(&Vec::from_iter(first), &remove);
             let is_new = hosts.iter().all(|it| it.report.daemon.is_none());
             let (members, address) = (nodes.clone(), store.address.clone());
             let voters = Voters { remote: remote.clone(), members, address };

@@ -158,6 +158,11 @@ impl<'a> Steps<'a> {
             Step::Tasks(tasks) => self.run_all(&tasks),
             Step::Reboot(host) => self.reboot(&host),
             Step::Activate(editor) => self.activate(&editor),
+            Step::Reload(tasks) => {
+                let done = self.run_all(&tasks);
+                self.was_refused = done.is_err();
+                done
+            }
             Step::Set(change) => self.set(&change),
             Step::Operate(names, operation) => self.operate(&names, operation, true),
             Step::Attempt(names, operation) => self.operate(&names, operation, false),

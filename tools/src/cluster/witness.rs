@@ -11,6 +11,8 @@ pub(super) mod record;
 pub(super) mod store;
 pub(crate) mod vote;
 
+use std::path::Path;
+
 use clap::Subcommand;
 
 use self::store::{StoreOptions, Target};
@@ -39,6 +41,9 @@ pub(super) enum WitnessCommand {
     },
     /// Let the nodes decide alone again.
     Remove {
+        /// Keep the credentials of this host. A setup that undoes its witness passes this.
+        #[arg(long, hide = true)]
+        keep_credentials: bool,
         #[command(flatten)]
         change_options: ChangeOptions,
     },
@@ -57,11 +62,13 @@ impl Session<'_, '_, '_> {
                     }
                 }
             }
-            WitnessCommand::Remove { change_options } => {
-                if store::address(&self.local_host(&[])?.1).is_none() {
+            WitnessCommand::Remove { keep_credentials, change_options } => {
+                let (here, conf) = self.local_host(&[])?;
+                let is_begun = !change::has_qnetd(&conf) && Path::new(&store::path(&here)).exists();
+                if store::address(&conf).is_none() && !is_begun {
                     return self.change_qnetd(None, *change_options);
                 }
-                self.change_nodes(self.plan_no_store()?, change_options.dry_run)
+                self.change_nodes(self.plan_no_store(*keep_credentials)?, change_options.dry_run)
             }
             WitnessCommand::AcceptLoss(options) => self.accept_loss(*options),
         }

@@ -77,8 +77,8 @@ impl Session<'_, '_, '_> {
             Voters { remote: remote.clone(), members: nodes.clone(), address: address.clone() };
         plan.steps.push(voters.await_record_or(back));
         plan.steps.push(Step::Tasks(wait_for_members(&nodes, &nodes, true)));
-        if address.kind == Kind::Server && old.is_some_and(|it| it.kind != Kind::Server) {
-            plan.steps.push(store::erase(hosts));
+        if address.kind == Kind::Server {
+            plan.steps.push(store::erase(&store::holders(remote, hosts)));
         }
         // The certificates are erased last, so they show that an earlier run was interrupted.
         if has_qnetd(conf) || hosts.iter().any(Host::has_certificate) {
@@ -91,13 +91,19 @@ impl Session<'_, '_, '_> {
     }
 
     /// The state of the nodes stays, so that they recognize their record if they return to it.
-    pub(super) fn plan_no_store(&self) -> Checked<NodeChange> {
+    /// With `keeps_own`, so do the credentials of this host.
+    pub(super) fn plan_no_store(&self, keeps_own: bool) -> Checked<NodeChange> {
         let (here, mut change) =
             self.inspect_members(|name| format!("cluster {name} has no witness"))?;
         let NodeChange { plan, conf, hosts, .. } = &mut change;
-        // A repetition finds no witness after the activation, so that is the last step.
-        plan.steps = vec![Step::Tasks(vote::stop(hosts.iter())), store::erase(hosts)];
-        plan.steps.extend(switch(&here, conf, None)?.forth);
+        if store::address(conf).is_some() {
+            plan.steps = switch(&here, conf, None)?.forth;
+        }
+        // The credentials of this host are erased last, so they show that a run was interrupted.
+        let (own, others): (Vec<Host>, Vec<Host>) =
+            hosts.iter().cloned().partition(|it| it.name == here.name);
+        plan.steps.extend([Step::Tasks(vote::stop(hosts.iter())), store::erase(&others)]);
+        plan.steps.extend((!keeps_own).then(|| store::erase(&own)));
         Ok(change)
     }
 }
@@ -127,14 +133,14 @@ fn restore(remote: &Remote, hosts: &[Host], conf: &Configuration) -> Vec<Step> {
         let remains = || Finding::new("the new witness is configured", "repeat the command").into();
         is_back.then(Vec::new).ok_or_else(remains)
     })];
-    if let Some(old) = old {
-        let old = Store::read(old, None).ok();
-        steps.extend(old.map(|it| it.distribute(remote, hosts).unwrap_or(store::erase(hosts))));
-        return steps;
-    }
     // The file of this host may be the operator's only copy.
     let mut others = hosts.to_vec();
     others.retain(|it| Some(&it.name) != remote.own());
+    if let Some(old) = old {
+        let old = Store::read(old, None).ok();
+        steps.extend(old.map(|it| it.distribute(remote, hosts).unwrap_or(store::erase(&others))));
+        return steps;
+    }
     steps.extend([Step::Tasks(vote::stop(hosts)), store::erase(&others)]);
     if has_qnetd(conf) {
         let mut silent = hosts.to_vec();

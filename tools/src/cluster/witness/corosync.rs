@@ -55,7 +55,7 @@ pub(super) fn switch(
         );
         let tasks =
             [HostTask { host: here.name.clone(), action }, HostTask::run(&here.name, reload)];
-        vec![Step::Tasks(tasks.into())]
+        vec![Step::Reload(tasks.into())]
     };
     let former = with_next_version(&with_next_version(text));
     Ok(Switch { forth: activate(changed), back: activate(former) })

@@ -231,6 +231,16 @@ pub(in crate::cluster) fn path(host: &Host) -> String {
     Path::new(host.conf_path()).with_file_name(CREDENTIALS).display().to_string()
 }
 
+/// The hosts that have credentials, or do not reply.
+pub(super) fn holders(remote: &Remote, hosts: &[Host]) -> Vec<Host> {
+    let may_have = |host: &&Host| {
+        let file = shell_quote(&path(host));
+        let line = format!("set -- {file} {file}.*; test ! -e \"$1\" && test ! -e \"$2\"");
+        remote.run(&host.name, &line, &[], STEP_TIMEOUT).is_err()
+    };
+    hosts.iter().filter(may_have).cloned().collect()
+}
+
 /// The step that erases the credentials.
 pub(super) fn erase(hosts: &[Host]) -> Step {
     let task = |host: &Host| {

@@ -6,6 +6,7 @@ const ADD: &str = "cluster witness add http://witness/web";
 const SETUP: &str = "cluster setup web node1 node2 --witness http://witness/web";
 const SERVE: &str = "mkdir -p /var/lib/records; exec cluster-witness serve /var/lib/records";
 const BUCKET: &str = "s3://bucket/web --endpoint http://witness:9000";
+const STORED: &str = "/etc/cluster/witness.credentials";
 
 /// Writes credentials with the key id `$id`.
 const CREDENTIALS: &str =
@@ -124,8 +125,10 @@ fn a_witness_with_a_url_is_tested_added_and_removed() {
     site.shows(1, "cluster destroy web", "the record in http://witness:5406/web stays");
     site.ok(2, "! pidof cluster-witness && ! test -e /var/lib/cluster/witness.json");
     site.authorize(1, &[2]);
+    site.ok(1, &format!("install -D -m 600 /dev/null {STORED}"));
     let failed = site.exits(1, 1, SETUP);
     assert!(failed.contains("belongs to another cluster"), "{failed}");
+    site.ok(1, &format!("test -e {STORED}"));
     site.has_votes(2, true);
     site.refuses(1, ADD, "belongs to another cluster");
     site.has_votes(2, true);
@@ -300,11 +303,23 @@ fn a_corosync_conf_gets_a_witness_and_loses_it() {
     site.ok(1, &format!("tar c {files} | ssh node2 tar xC /"));
     (1..=2).for_each(|host| site.start(host, "clusterd", "exec clusterd"));
     site.until(1, "cluster wait -t 1");
+    site.start_bucket();
     site.keeps_quorum(|site| {
         site.ok(1, ADD);
         site.has_votes(3, false);
         site.until(2, "grep 'url: http://witness:5406/web' /etc/corosync/corosync.conf");
+
+        // The new text cannot be written, so the changes fail at their activation.
+        site.ok(1, &format!("mkdir /etc/corosync/corosync.conf.new; cp /run/FIRST {STORED}"));
+        site.refuses(1, &format!("cluster witness add {BUCKET}"), "corosync.conf.new");
+        site.exits(1, 1, "cluster witness remove");
+        site.has_votes(3, false);
+        site.ok(2, &format!("pidof cluster-witness && ! test -e {STORED}"));
+        site.ok(1, &format!("cmp /run/FIRST {STORED} && rmdir /etc/corosync/corosync.conf.new"));
+        // A repetition finds the new configuration, and erases the credentials that are left.
+        site.ok(1, &format!("{ADD} && ! test -e {STORED}"));
         site.ok(1, "cluster witness remove");
         site.has_votes(2, true);
+        site.ok(1, &format!("touch {STORED} && cluster witness remove && ! test -e {STORED}"));
     });
 }
