@@ -124,6 +124,11 @@ impl Store {
         conf: &Configuration,
     ) -> Vec<Finding> {
         let mut problems = Vec::from_iter(vote::not_installed(hosts));
+        if let [node] = conf.cluster.nodes.as_slice() {
+            let what = "a single node gains nothing from a witness, and would depend on it";
+            let remedy = "add the witness when there is a second node";
+            problems.push(Finding::problem([&node.name], what, remedy));
+        }
         if matches!(conf.cluster.ring.key, Key::Name(_)) {
             let what = "the cluster has no secret key, so anybody could sign its record";
             let remedy = "see \"Change the key\" in /usr/share/doc/clusterd/docs/operations.md";

@@ -81,6 +81,7 @@ impl Site {
 fn a_witness_with_a_url_is_tested_added_and_removed() {
     let _alone = lab::alone();
     let Some(site) = Site::with_server(2) else { return };
+    site.refuses(1, &SETUP.replace(" node2", ""), "a single node gains nothing");
     site.ok(1, "cluster setup web node1 node2 && cp /etc/cluster/cluster.conf /run/before");
     site.refuses(1, "cluster witness add http://witness:9/web", "failed the test");
     site.refuses(1, &format!("{ADD} --credentials /dev/null"), "only a bucket");
