@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use common::internal::witness::View;
 use common::now::Now;
 use common::planted::plant;
 use common::replica::{Standing, announce};
@@ -58,6 +59,16 @@ impl Pair {
             pair.request(PRIMARY, Operation::Relocate { target: Some(1) });
         }
         assert_eq!(pair.services.services()[PRIMARY].owner, Some(1));
+        pair
+    }
+
+    /// The same with a witness that never replies.
+    fn with_witness() -> Self {
+        let mut pair = Self::new(RULES);
+        for agent in pair.agents.values_mut() {
+            Promotions::of(agent).unwrap().set_witness(Some(View::default()));
+        }
+        pair.run([]);
         pair
     }
 
@@ -210,6 +221,21 @@ fn a_frozen_primary_makes_no_secondary_current() {
     pair.request(PRIMARY, Operation::Freeze);
     pair.request("clone:db@node2", Operation::Restart);
     assert_eq!(pair.are_current(), [true, false]);
+}
+
+#[test]
+fn the_secondary_of_a_held_primary_cannot_use_the_witness() {
+    let are_in_sync = |pair: &Pair| [1, 2].map(|node| pair.report(node).record.is_in_sync);
+    let mut pair = Pair::with_witness();
+    assert_eq!(are_in_sync(&pair), [true, true]);
+    pair.request(PRIMARY, Operation::Freeze);
+    assert_eq!(are_in_sync(&pair), [true, false]);
+    pair.request(PRIMARY, Operation::Thaw);
+    assert_eq!(are_in_sync(&pair), [true, true]);
+    let before = pair.agents[&1].policies().clone();
+    let policies = ClusterPolicy { version: 2, maintenance: true, ..before };
+    pair.run([1, 2].map(|id| (id, Input::Configured(Box::new(policies.clone())))));
+    assert_eq!(are_in_sync(&pair), [true, false]);
 }
 
 #[test]

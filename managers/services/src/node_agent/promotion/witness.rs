@@ -48,7 +48,9 @@ impl Promotions {
         let mut side = side(services, name, me);
         let owner = services.services().get(name).and_then(|it| it.owner);
         let record = self.records.entry(name.to_owned()).or_default();
-        if !is_used || report.veto.is_some() {
+        // A held primary keeps running without its manager, so nobody would note a lost secondary.
+        let is_unwatched = services.is_held(name) && owner.unwrap_or(record.primary) != me;
+        if !is_used || is_unwatched || report.veto.is_some() {
             record.is_in_sync = false;
         } else if self.observed[name].is_fresh && owner.is_some() {
             // The start of a primary that relies on this flag makes its instance current.
