@@ -12,7 +12,8 @@
 //!   other node is there and has no later one. This allows a restart of all nodes.
 //! - **The witness lists it.** Its node has seen no primary that it has missed, and the record of the
 //!   witness has its copy. This is [`Report::is_listed`], and allows a restart without absent nodes.
-//!   In return, every promotion waits until no copy that misses it can use this proof.
+//!   In return, a promotion waits until no copy that misses it can use this proof, unless it only
+//!   restarts the last primary under a manager that has watched it run.
 //!
 //! A node stores a new record before it promotes its instance, and the others copy it. The record
 //! also advances while the primary runs, so that a disk restored from a backup has an older one.

@@ -54,8 +54,10 @@ pub(crate) struct Database {
     writes: BTreeMap<u32, (u64, u64, Records)>,
     /// Hosts whose instance accepts writes.
     promoted: BTreeSet<u32>,
-    /// Time of the last promotion.
+    /// Time of the last promotion, except for a restart of the primary under the same manager.
     promoted_at: u64,
+    /// The host of the last primary, and the start of its manager.
+    last_primary: Option<(u32, u64)>,
     /// Hosts whose instance runs without replication, which its agent reports. As the manual
     /// requires, the agent keeps its last answer while there is no primary.
     vetoed: BTreeSet<u32>,
@@ -333,10 +335,14 @@ impl World {
         let Some(mut database) = self.database.take() else { return };
         for (id, host) in &self.hosts {
             match host.running.get(PRIMARY) {
-                Some(Running::Fully) if database.promoted.insert(*id) => {
-                    database.promoted_at = self.now;
+                Some(Running::Fully) => {
+                    let primary = (*id, host.manager.starts);
+                    let is_restart = database.last_primary.replace(primary) == Some(primary);
+                    if database.promoted.insert(*id) && !is_restart {
+                        database.promoted_at = self.now;
+                    }
                 }
-                Some(Running::Fully | Running::Partly) => {}
+                Some(Running::Partly) => {}
                 None => drop(database.promoted.remove(id)),
             }
         }

@@ -65,6 +65,8 @@ struct Observed {
     has_followed: bool,
     /// Whether the local instance is or was the last primary.
     is_last: bool,
+    /// Whether that primary has been seen running.
+    has_run: bool,
     /// Generation of the primary and time when this node last advanced the record.
     ticked: (u64, Duration),
     /// The promotion that waits: its generation, the start of the wait, and whether it is recorded.
@@ -193,6 +195,7 @@ impl Promotions {
         }
         let is_last = primary.owner.or(primary.last_owner) == Some(self.me);
         observed.is_last &= is_last || planted!(LastForEver);
+        observed.has_run &= observed.is_last;
         observed.is_current(self.records.get(name))
     }
 
@@ -246,6 +249,7 @@ impl Promotions {
         let mut secondaries = record.secondaries.clone();
         let runs = services.is_seen_on(primary, me);
         if runs {
+            observed.has_run = true;
             let follows = |id: &u32| *id != me && services.follows(name, *id);
             secondaries = nodes.iter().copied().filter(follows).collect();
         }
@@ -298,6 +302,8 @@ impl Promotions {
             let why =
                 if is_known { NO_GRANT } else { "the record of the promotion could not be stored" };
             let failure = || Err(why.to_owned());
+            // A restart of the same primary risks no more than its continued run would.
+            let is_covered = is_covered || observed.has_run;
             return ((is_known || planted!(PromotedBeforeStored)) && is_covered)
                 .then_some(Ok(()))
                 .or(is_late.then(failure));

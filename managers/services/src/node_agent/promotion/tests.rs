@@ -117,9 +117,10 @@ impl Pair {
     }
 
     fn request(&mut self, service: &str, wish: Operation) {
-        let ticket = Ticket { node: 2, number: self.now.as_secs() };
+        let node = if self.paused == Some(2) { 1 } else { 2 };
+        let ticket = Ticket { node, number: self.now.as_secs() };
         let request = Request { ticket, service: service.to_owned(), wish, at: 0 };
-        self.run([(2, Input::Request(request))]);
+        self.run([(node, Input::Request(request))]);
     }
 
     fn report(&self, node: u32) -> &Report {
@@ -236,6 +237,27 @@ fn the_secondary_of_a_held_primary_cannot_use_the_witness() {
     let policies = ClusterPolicy { version: 2, maintenance: true, ..before };
     pair.run([1, 2].map(|id| (id, Input::Configured(Box::new(policies.clone())))));
     assert_eq!(are_in_sync(&pair), [true, false]);
+}
+
+#[test]
+fn only_an_uninterrupted_last_primary_restarts_alone_while_the_witness_is_gone() {
+    let on_node_1 = || Operation::Enable { target: Some(1), only: true };
+    let phase = |pair: &Pair| pair.services.services()[PRIMARY].phase;
+    let mut pair = Pair::with_witness();
+    pair.agents.get_mut(&2).unwrap().leave();
+    pair.run([]);
+    pair.paused = Some(2);
+    pair.services.on_view([(1, announce(10, RULES))]);
+    pair.request(PRIMARY, Operation::Disable);
+    assert_eq!(phase(&pair), Phase::Idle);
+    pair.request(PRIMARY, on_node_1());
+    assert_eq!(phase(&pair), Phase::Started);
+    pair.request(PRIMARY, Operation::Disable);
+    pair.now += MAX_PAUSE;
+    pair.run([]);
+    pair.request(&format!("{CONSENT}{PRIMARY}"), on_node_1());
+    pair.request(PRIMARY, on_node_1());
+    assert_eq!(phase(&pair), Phase::Starting);
 }
 
 #[test]
