@@ -128,6 +128,8 @@ struct Group {
     identity: Option<u64>,
     /// The identity was removed, because the cluster has no witness.
     is_anonymous: bool,
+    /// The last version that this daemon has noted as confirmed.
+    confirmed: Option<String>,
 }
 
 enum Event {
@@ -265,6 +267,7 @@ impl Manager {
             push_lock: Arc::clone(&self.push_lock),
             progress: None,
             has_witness: self.witness.has_witness(),
+            lib_dir: self.paths.lib_dir.clone(),
             events: self.events.0.clone(),
         }
     }

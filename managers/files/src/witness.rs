@@ -22,6 +22,30 @@ pub(crate) enum Need {
     Override,
 }
 
+/// How the command of a user concerns a group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Selection {
+    /// The command names only files of other groups.
+    Other,
+    /// The command names no group and no file, and the group has nothing to push.
+    Implied,
+    /// The command names the group or one of its files, or the group has something to push.
+    Named,
+}
+
+impl Need {
+    /// The need of a command for a group. `is_confirmed` is whether the group gets no new version,
+    /// and the present one was confirmed. An absent node then keeps its place in the record.
+    pub(crate) const fn of(selection: Selection, force: bool, is_confirmed: bool) -> Option<Self> {
+        match selection {
+            Selection::Other => None,
+            Selection::Named if force => Some(Self::Override),
+            Selection::Named | Selection::Implied if is_confirmed => None,
+            Selection::Named | Selection::Implied => Some(Self::Grant),
+        }
+    }
+}
+
 /// One group, as the replicated state shows it to the node `me`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Topic<'a> {
@@ -102,6 +126,27 @@ impl<'a> Topic<'a> {
             Verdict::Outdated(self.absent())
         } else {
             side.verdict()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Need, Selection};
+
+    #[test]
+    fn only_named_groups_are_overridden_and_confirmed_versions_need_no_witness() {
+        let (grant, overrides) = (Some(Need::Grant), Some(Need::Override));
+        for (selection, force, needs) in [
+            (Selection::Other, false, [None, None]),
+            (Selection::Other, true, [None, None]),
+            (Selection::Implied, false, [grant, None]),
+            (Selection::Implied, true, [grant, None]),
+            (Selection::Named, false, [grant, None]),
+            (Selection::Named, true, [overrides, overrides]),
+        ] {
+            let found = [false, true].map(|is_confirmed| Need::of(selection, force, is_confirmed));
+            assert_eq!(found, needs, "{selection:?}, force {force}");
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Access of a user's request to the state of the daemon.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,6 +43,7 @@ pub(super) struct Context {
     /// The channel to a client that follows its request.
     pub(super) progress: Option<watch::Sender<Reply>>,
     pub(super) has_witness: bool,
+    pub(super) lib_dir: PathBuf,
     pub(super) events: mpsc::UnboundedSender<Event>,
 }
 

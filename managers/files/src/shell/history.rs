@@ -27,6 +27,13 @@ pub(super) fn groups(context: &Context, name: Option<&str>) -> Result<Vec<Group>
     }
 }
 
+/// Whether a file that a user has named is part of a group, or a directory above it.
+pub(super) fn contains(context: &Context, group: &str, file: &str) -> bool {
+    let scope = context.export(group).scope;
+    let file = scope.local(&parse(file));
+    scope.includes(&file) || scope.tree.roots().iter().any(|root| is_below(root, &file))
+}
+
 /// The group that the number of a version refers to.
 pub(super) fn one_group(
     context: &Context,
@@ -34,13 +41,7 @@ pub(super) fn one_group(
     files: &[String],
 ) -> Result<Group, String> {
     let mut groups = groups(context, name)?;
-    groups.retain(|group| {
-        let scope = context.export(&group.name).scope;
-        let has = |file: &Vec<u8>| {
-            scope.includes(file) || scope.tree.roots().iter().any(|root| is_below(root, file))
-        };
-        context.paths(&group.name, files).iter().all(has)
-    });
+    groups.retain(|group| files.iter().all(|file| contains(context, &group.name, file)));
     let names: Vec<_> =
         groups.iter().map(|it| format!("--group {}", text::quote(&it.name))).collect();
     match groups.pop() {

@@ -23,6 +23,7 @@ use crate::requests::{Push, Pushed, Reply};
 use crate::table::Table;
 use crate::transfer::Details;
 use crate::transfer::export::Export;
+use crate::witness::{Need, Selection};
 
 /// Time for this node to become ready for a change, or to see its cancellation.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -69,7 +70,8 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
         } else if listing.affected.is_idle(&listing.export.installed.1, &plan) {
             // A node may still lack the present version, or its command may have failed.
             if plan.base.number > 0 {
-                finish(context, &group, &plan.base, request.force, &mut pushed).await;
+                let need = need_of(context, push, &group.name, Some(&plan));
+                finish(context, &group, &plan.base, need, &mut pushed).await;
             }
             continue;
         }
@@ -100,6 +102,18 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
     Ok(pushed)
 }
 
+/// What a command needs from the witness for a group that is idle, or has no plan yet.
+fn need_of(context: &Context, push: &Push, group: &str, idle: Option<&Plan>) -> Option<Need> {
+    let files = &push.base.files;
+    let is_named = push.group.is_some()
+        || push.revert.is_some()
+        || idle.is_some_and(|it| !it.proposal.entries.is_empty())
+        || files.iter().any(|file| super::history::contains(context, group, file));
+    let unnamed = if files.is_empty() { Selection::Implied } else { Selection::Other };
+    let is_confirmed = idle.is_some_and(|it| witness::is_confirmed(context, group, &it.base));
+    Need::of(if is_named { Selection::Named } else { unnamed }, push.base.force, is_confirmed)
+}
+
 /// Finds the files in each group, before anything changes.
 async fn plan(
     context: &mut Context,
@@ -122,7 +136,8 @@ async fn plan(
         let awaits =
             context.shared().0.note(context.me, &group.name).map(|it| it.awaited.is_some());
         if awaits == Some(true) && !push.base.dry_run {
-            let admitted = witness::admit(context, &group, push.base.force).await;
+            let need = need_of(context, push, &group.name, None);
+            let admitted = witness::admit(context, &group, need).await;
             admitted.map_err(|why| format!("group {}: {why}", group.name))?;
         }
         ready(context, &group.name).await?;
@@ -258,7 +273,7 @@ pub(super) async fn push_group(
 ) -> Result<Plan, Reply> {
     let name = &group.name[..];
     let refused = |why: String| Reply::Refused(format!("group {name}: {why}"));
-    let mut last = None;
+    let (mut last, need) = (None, Need::of(Selection::Named, request.force, false));
     for _ in 0..MAX_ATTEMPTS {
         ready(context, name).await.map_err(Reply::Refused)?;
         let (shared, export) = (context.shared(), context.export(name));
@@ -275,7 +290,7 @@ pub(super) async fn push_group(
         } else if plan.proposal.entries.is_empty() {
             return last.map_or(Ok(plan), Err);
         }
-        let obstacle = witness::admit(context, group, request.force).await.err();
+        let obstacle = witness::admit(context, group, need).await.err();
         let cancelled =
             context.is_cancelled().then(|| "the user has cancelled the push".to_owned());
         if let Some(why) = obstacle.or(cancelled) {
@@ -289,7 +304,7 @@ pub(super) async fn push_group(
         let (node, mut refusal) = match outcome.map_err(refused)? {
             Outcome::Agreed => {
                 let problems = pushed.problems.len();
-                finish(context, group, &plan.result, request.force, pushed).await;
+                finish(context, group, &plan.result, need, pushed).await;
                 if is_superseded(context, name, &plan) {
                     pushed.problems.truncate(problems);
                     continue;

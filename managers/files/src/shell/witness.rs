@@ -1,6 +1,6 @@
 //! Connects [`crate::witness`] to `cluster-witness vote`, and lets a push wait for the witness.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use common::internal::copies::Verdict;
@@ -11,7 +11,7 @@ use text::quote;
 
 use super::context::Context;
 use super::{DIRECTORY, Event, Manager};
-use crate::table::Table;
+use crate::table::{Table, Version};
 use crate::witness::{Need, Topic};
 use crate::{disk, hosts};
 
@@ -20,6 +20,23 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// File in the state of a group, with the identity of that state.
 const IDENTITY: &str = "identity";
+
+/// File in the state of a group, with the last version for which a push could report success.
+const CONFIRMED: &str = "confirmed";
+
+fn state_file(lib_dir: &Path, group: &str, file: &str) -> PathBuf {
+    lib_dir.join(DIRECTORY).join("groups").join(group).join(file)
+}
+
+fn version_text(version: &Version) -> String {
+    format!("{} {}\n", version.number, version.digest)
+}
+
+/// Whether this node has seen that the record lists no copy without this version.
+pub(super) fn is_confirmed(context: &Context, group: &str, version: &Version) -> bool {
+    let path = state_file(&context.lib_dir, group, CONFIRMED);
+    std::fs::read_to_string(path).is_ok_and(|it| it == version_text(version))
+}
 
 /// Reads the identity, or draws a new one.
 fn identity(path: &Path) -> Option<u64> {
@@ -39,33 +56,41 @@ impl Manager {
         for name in names.cloned().collect::<Vec<_>>() {
             let nodes = self.nodes_of(&name);
             let Some(group) = self.groups.get_mut(&name) else { continue };
-            let path =
-                || self.paths.lib_dir.join(DIRECTORY).join("groups").join(&name).join(IDENTITY);
+            let path = |file: &str| state_file(&self.paths.lib_dir, &name, file);
             let Some(view) = &view else {
                 // No record learns of the next versions, so none may list this copy.
                 if !std::mem::replace(&mut group.is_anonymous, true) {
                     group.identity = None;
-                    let _ = disk::remove(&path());
+                    let _ = disk::remove(&path(IDENTITY));
                 }
                 continue;
             };
             (group.identity, group.is_anonymous) =
-                (group.identity.or_else(|| identity(&path())), false);
+                (group.identity.or_else(|| identity(&path(IDENTITY))), false);
             let topic = Topic { table, group: &name, nodes: &nodes, me: self.me };
             requests.extend(topic.step(&mut group.ballot, view, group.identity, group.need));
+            if let Some(text) = table.group(&name).map(|it| version_text(&it.agreed))
+                && group.confirmed.as_ref() != Some(&text)
+                && topic.verdict() == Verdict::Granted
+            {
+                // The file needs no sync: without it, a push confirms the version again.
+                let _ = std::fs::write(path(CONFIRMED), &text);
+                group.confirmed = Some(text);
+            }
         }
         self.witness.request(requests);
     }
 }
 
-/// Waits until the record lists no copy that lacks the agreed version. `force` overrides it.
+/// Waits until the record lists no copy that lacks the agreed version.
 pub(super) async fn confirm(
     context: &mut Context,
     group: &files::Group,
-    force: bool,
+    need: Option<Need>,
 ) -> Result<(), String> {
     let (name, nodes, me) = (&group.name[..], context.nodes(group), context.me);
-    if !context.has_witness || hosts::host_of(name).is_some() {
+    let force = need == Some(Need::Override);
+    if need.is_none() || !context.has_witness || hosts::host_of(name).is_some() {
         return Ok(());
     }
     let verdict = |table: &Table| {
@@ -81,9 +106,8 @@ pub(super) async fn confirm(
         };
         (is_final, verdict, absent)
     };
-    let need = if force { Need::Override } else { Need::Grant };
     // Without a receiver, the daemon is ending.
-    let _ = context.events.send(Event::Need(name.to_owned(), Some(need)));
+    let _ = context.events.send(Event::Need(name.to_owned(), need));
     context.report("the witness".to_owned());
     let found = context.wait(REPLY_TIMEOUT, |it| Some(verdict(it)).filter(|it| it.0)).await;
     let _ = context.events.send(Event::Need(name.to_owned(), None));
@@ -117,9 +141,9 @@ pub(super) async fn confirm(
 pub(super) async fn admit(
     context: &mut Context,
     group: &files::Group,
-    force: bool,
+    need: Option<Need>,
 ) -> Result<(), String> {
     let (shared, nodes) = (context.shared(), context.nodes(group));
     let topic = Topic { table: &shared.0, group: &group.name, nodes: &nodes, me: context.me };
-    if topic.absent().is_empty() { Ok(()) } else { confirm(context, group, force).await }
+    if topic.absent().is_empty() { Ok(()) } else { confirm(context, group, need).await }
 }

@@ -15,6 +15,7 @@ use crate::shell::context::Context;
 use crate::shell::witness;
 use crate::table::{Command, Refusal, Table, Version};
 use crate::transfer::client::Peer;
+use crate::witness::Need;
 
 /// Time for all nodes to copy the files, and to install them and run their actions.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -146,7 +147,7 @@ pub(super) async fn finish(
     context: &mut Context,
     group: &files::Group,
     version: &Version,
-    force: bool,
+    need: Option<Need>,
     pushed: &mut Pushed,
 ) {
     let (number, me) = (version.number, context.me);
@@ -194,7 +195,7 @@ pub(super) async fn finish(
         probe(context, name, &working, &mut probes, &mut next_probe);
     }
     if pushed.later.len() > absent
-        && let Err(why) = witness::confirm(context, group, force).await
+        && let Err(why) = witness::confirm(context, group, need).await
     {
         let why = format!("is not confirmed in group {name}: {}", why.replace('\n', " "));
         pushed.problems.push((context.name(me), why));

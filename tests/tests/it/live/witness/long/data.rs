@@ -40,6 +40,13 @@ fn start_files(site: &Witnessed, host: usize) -> Process {
     daemon
 }
 
+/// Checks that pushes without changes leave the record as it is.
+#[track_caller]
+fn push_nothing(site: &Witnessed, host: usize, listed: &[u32]) {
+    site.shell(host, "cluster-files push && cluster-files push --force");
+    until_listed(site, host, "files/web", listed);
+}
+
 #[test]
 fn files_are_pushed_alone_only_by_a_host_that_has_every_version() {
     let more = "<totem token=\"2000\"/><files backup-directory=\"@KEY@.backups\">\
@@ -61,6 +68,7 @@ fn files_are_pushed_alone_only_by_a_host_that_has_every_version() {
 
     // The second host stays a member, and misses a version.
     drop(second);
+    push_nothing(&site, 0, &[1, 2]);
     site.shell(0, &push(0, "missed"));
     drop(first);
     site.kill(0);
@@ -69,6 +77,7 @@ fn files_are_pushed_alone_only_by_a_host_that_has_every_version() {
     site.start(1);
     site.until_current(&[1]);
     let second = start_files(&site, 1);
+    push_nothing(&site, 1, &[1]);
     let refused = site.lab.run(1, &push(1, "forced"));
     assert_eq!(refused.code, Some(3), "{refused:?}");
     let reason = "has missed a version, and waits for cluster-files on iscsi1.";
