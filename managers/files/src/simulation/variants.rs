@@ -121,3 +121,10 @@ fn no_edit_is_lost_and_no_outdated_node_pushes_with_a_witness() {
 fn no_edit_is_lost_on_xfs_and_a_new_file_system_removes_nothing() {
     campaign(Variant::Xfs, 0..2, "DeviceIsIdentity", 17);
 }
+
+/// In this seed, a current node could not push alone after a restart.
+#[test]
+fn a_current_node_pushes_alone_after_faults_of_the_witness() {
+    let Some(directory) = private_mounts() else { return };
+    run(Variant::Witness, 112, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
+}
