@@ -262,7 +262,12 @@ pub(in crate::cluster) fn require_all_members(here: &Host, conf: &Configuration)
     if !here.is_quorate() {
         return Err(not_quorate(here).into());
     }
-    Running { here, conf: conf.clone() }.check_all_present()
+    let explain = |it: Finding| Finding {
+        what: format!("{}: with its old configuration, it could continue alone", it.what),
+        ..it
+    };
+    let present = Running { here, conf: conf.clone() }.check_all_present();
+    present.map_err(|problems| problems.into_iter().map(explain).collect())
 }
 
 fn not_quorate(here: &Host) -> Finding {
