@@ -13,6 +13,9 @@ use testbed::process::Process;
 
 use super::ask;
 
+const AGENTS: &str = "/usr/lib/ocf/resource.d";
+const TOPIC: &str = "clone/service:db";
+
 /// Waits until the record lists exactly these nodes for a topic, as a host reads it.
 #[track_caller]
 fn until_listed(site: &Witnessed, host: usize, topic: &str, nodes: &[u32]) {
@@ -107,8 +110,6 @@ fn files_are_pushed_alone_only_by_a_host_that_has_every_version() {
 
 #[test]
 fn an_instance_is_promoted_alone_only_if_it_has_missed_no_primary() {
-    const AGENTS: &str = "/usr/lib/ocf/resource.d";
-    const TOPIC: &str = "clone/service:db";
     let fence =
         "<fence><method name=\"m\"><device name=\"switch\" port=\"NODE\"/></method></fence>";
     let more = "<totem token=\"2000\"/><fencedevices><fencedevice name=\"switch\" \
