@@ -110,7 +110,8 @@ impl Builder {
     /// [`Witness`](crate::Witness) with further settings. It is in use while there are exactly two
     /// voters, and both have the same address: see [`Status::risk`](crate::Status::risk).
     ///
-    /// This needs the feature `witness`. A node that uses a daemon cannot have a witness.
+    /// This needs the feature `witness`, and [`Builder::state_dir`] on all voters. A node that uses
+    /// a daemon cannot have a witness.
     #[cfg(feature = "witness")]
     pub fn witness(mut self, witness: impl Into<crate::Witness>) -> Self {
         self.witness = Some(witness.into());
@@ -139,7 +140,7 @@ impl Builder {
         let client = match (self.witness, &key) {
             (Some(witness), KeySource::Configured(secret)) => {
                 let key = witness::internal::seal::Key::derive(&application, secret);
-                Some(witness.open(key, local.state_dir.clone()).await?)
+                Some(witness.open(key, local.state_dir.as_deref()).await?)
             }
             (_, _) => None,
         };

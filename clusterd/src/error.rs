@@ -88,15 +88,6 @@ pub enum Wait {
     /// A majority of the voters does not list this node, so it cannot read, write or lead.
     #[error("the cluster refuses this node: it was removed or never added")]
     Refused,
-    /// The witness does not list this replica as current, so it may lack acknowledged writes.
-    #[error(
-        "node {voter} has continued without this node, and may have later writes: start it. If it \
-         is gone for good, call accept_loss"
-    )]
-    Outdated {
-        /// The other voter.
-        voter: u32,
-    },
     /// This replica needs the witness to continue alone. The witness has not replied yet, fails, or
     /// has lost its record. `accept_loss` replaces a lost record.
     #[error(
@@ -104,4 +95,11 @@ pub enum Wait {
          restore one of them"
     )]
     Witness,
+    /// The witness does not list this replica as current, so it may lack acknowledged writes.
+    /// [`Status::ahead`](crate::Status::ahead) names the other voter.
+    #[error(
+        "the other voter has continued without this node, and may have later writes: start it. If \
+         it is gone for good, call accept_loss"
+    )]
+    Outdated,
 }

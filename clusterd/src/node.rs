@@ -293,7 +293,7 @@ impl Node {
     ///
     /// One of two voters is no majority. To remove the other one after it has had a vote, call
     /// [`Node::accept_loss`] before, and `accept_loss` of each map and machine afterwards. A node
-    /// that continues alone with a witness needs no consent.
+    /// that continues alone with a witness needs no consent if all its maps and machines do so.
     ///
     /// # Errors
     /// As [`Node::add_voter`].
@@ -411,11 +411,16 @@ impl Node {
 
     /// Waits until this node may continue without the only other voter. There is no majority for
     /// that, and node `id` could decide the same, so it needs consent unless that node has no seat
-    /// or the witness has decided.
+    /// or the witness lists only this node for the leases and for each map and machine.
     async fn wait_until_sufficient(&self, id: u32) -> Result<(), Error> {
-        let suffices =
-            |table: &Summary| table.accepts_loss || table.is_only_voter || table.is_alone;
-        let until = self.0.registry.overview.until(&self.0.lease_group, suffices);
+        let Registry { overview, witness, .. } = &self.0.registry;
+        let has_all = |it: &Access| it.lists_only(self.id(), &overview.founding.recorded_groups());
+        let suffices = |table: &Summary| {
+            table.accepts_loss
+                || table.is_only_voter
+                || (table.is_alone && witness.as_ref().is_some_and(has_all))
+        };
+        let until = overview.until(&self.0.lease_group, suffices);
         if timeout(REQUEST_TIMEOUT, until).await.is_ok() {
             return Ok(());
         }

@@ -61,6 +61,8 @@ pub struct Status {
     /// With a witness: why the failure of a voter could stop the replica. `None` if either voter
     /// may fail, and without a witness. An idle node checks its witness once a minute.
     pub risk: Option<Risk>,
+    /// During [`Wait::Outdated`]: the voter that may have later writes.
+    pub ahead: Option<u32>,
     /// The error that has stopped the replica.
     pub stopped: Option<Error>,
 }
@@ -117,8 +119,8 @@ impl<M: Machine> Replica<M> {
     ) -> Result<Self, Error> {
         let (unresponsive, differing) = (Vec::new(), Vec::new());
         let risk = place.witness.as_ref().map(|_| Risk::Unconfirmed);
-        let status =
-            Status { waiting: Some(Wait::Majority), unresponsive, differing, risk, stopped: None };
+        let waiting = Some(Wait::Majority);
+        let status = Status { waiting, unresponsive, differing, risk, ahead: None, stopped: None };
         let (machine, status) = (Mutex::default(), Arc::new(Mutex::new(status)));
         let shared = Arc::new(Shared { machine, status, changed: Notify::new(), hooks, hash });
         let (requests, queue) = mpsc::channel(QUEUE);

@@ -81,10 +81,10 @@ impl Simulation {
     }
 
     /// Gives the nodes a witness with a round trip of 50 ms, like `Builder::witness`. This does not
-    /// need the feature `witness`. Partitions do not affect it.
+    /// need the feature `witness`. Partitions do not affect it. It implies [`Simulation::durable`].
     pub const fn witness(mut self) -> Self {
         self.has_witness = true;
-        self
+        self.durable()
     }
 
     /// Like [`Builder::failure_timeout`](crate::Builder::failure_timeout).

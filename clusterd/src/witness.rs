@@ -3,16 +3,21 @@
 #[cfg(feature = "witness")]
 pub(crate) mod settings;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use thiserror::Error;
-use witness::internal::rule::{Arbiter, Standing};
+use witness::internal::rule::{Arbiter, Claim, Standing};
 use witness::internal::session::{Health, Session};
 
 use crate::replication::{Core, PEER_TIMEOUT, State};
 
 /// The end of the group name of the lease table.
 const LEASE_TABLE: &str = "/leases/all";
+
+/// Maximum number of maps and machines in the record, which never loses a topic. Twice as many
+/// fit beside the leases, because a node counts them in the last record that it has read.
+pub(crate) const MAX_TOPICS: usize = 50;
 
 /// Why the failure of a voter could stop a replica, although its node has a witness.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -33,6 +38,13 @@ pub enum Risk {
     /// The voters have not agreed on this witness.
     #[error("the witness is not in use: it needs exactly two voters, which both have its address")]
     Unused,
+    /// The witness has 50 other maps and machines, so this one needs both voters. A name keeps its
+    /// place after it is closed.
+    #[error(
+        "the witness has {MAX_TOPICS} other maps and machines, so this one needs both voters: use \
+         fewer names, and then a new URL for the witness"
+    )]
+    Full,
 }
 
 /// The access of a node to its witness. Each replica has a topic, which is the name of its group.
@@ -44,26 +56,68 @@ pub(crate) struct Access {
 }
 
 impl Access {
-    /// Passes the state of the witness to a replica, and returns the reason if the witness fails.
-    pub(crate) fn read<S: State>(&self, group: &str, core: &mut Core<S>) -> Option<String> {
+    /// Passes the state of the witness to a replica, and returns the risk that it causes.
+    pub(crate) fn read<S: State>(&self, group: &str, core: &mut Core<S>) -> Option<Risk> {
         self.session.read(|state| {
             let failure = match &state.health {
-                Health::Failing(why) => Some(why.to_string()),
+                Health::Failing(why) => Some(Risk::Witness(why.to_string())),
                 Health::Unknown | Health::Working => None,
             };
             core.read_witness(group, &state.arbiter, failure.is_some());
-            if !group.ends_with(LEASE_TABLE) {
-                core.delay_claims(delay(&state.arbiter));
+            if group.ends_with(LEASE_TABLE) {
+                return failure;
             }
-            failure
+            core.delay_claims(delay(&state.arbiter));
+            core.set_room(has_room(group, &state.arbiter));
+            let topics = state.arbiter.topics();
+            let is_full = !topics.contains_key(group)
+                && topics.keys().filter(|it| is_limited(it)).count() >= MAX_TOPICS;
+            is_full.then_some(Risk::Full).or(failure)
         })
     }
 
     pub(crate) fn write<S: State>(&self, group: &str, core: &mut Core<S>) {
         if core.has_new_claim() {
-            self.session.change(|arbiter| core.write_witness(group, arbiter));
+            self.session.change(|arbiter| {
+                // A replica on another thread may have taken the last place.
+                core.set_room(has_room(group, arbiter));
+                core.write_witness(group, arbiter);
+            });
         }
     }
+
+    /// Whether the record has these groups, and no other node is or may become current.
+    pub(crate) fn lists_only(&self, node: u32, groups: &[String]) -> bool {
+        let is_own =
+            |topic: &str, claim: &Claim| !is_group(topic) || claim.copies.keys().eq([&node]);
+        self.session.read(|state| {
+            let topics = state.arbiter.topics();
+            groups.iter().all(|group| topics.contains_key(group))
+                && topics.iter().all(|(topic, claim)| is_own(topic, claim))
+                && state.arbiter.claims().all(|(topic, claim, _)| is_own(topic, claim))
+        })
+    }
+}
+
+/// Whether a topic belongs to a replica.
+fn is_group(topic: &str) -> bool {
+    topic.contains('/')
+}
+
+/// Whether a topic counts for [`MAX_TOPICS`].
+fn is_limited(topic: &str) -> bool {
+    is_group(topic) && !topic.ends_with(LEASE_TABLE)
+}
+
+/// Whether a group has a place in the record, or may take one. The leases go first, which also
+/// proves that this node has read the record.
+fn has_room(group: &str, arbiter: &Arbiter) -> bool {
+    let recorded = || arbiter.topics().keys().map(String::as_str);
+    let taken = || recorded().chain(arbiter.claims().map(|(topic, ..)| topic));
+    !is_limited(group)
+        || taken().any(|topic| topic == group)
+        || (recorded().any(|topic| topic.ends_with(LEASE_TABLE))
+            && taken().filter(|it| is_limited(it)).collect::<BTreeSet<_>>().len() < MAX_TOPICS)
 }
 
 /// In a partition, the side that wins the leases should win the maps, too. So they follow it.

@@ -93,8 +93,11 @@ impl Host {
 
 #[tokio::test]
 async fn wrong_settings_are_errors_without_secrets() {
+    let error = builder().witness(format!("http://{}/shop", host(4))).start(1).await.unwrap_err();
+    assert!(matches!(&error, Error::Invalid(why) if why.contains("state_dir")), "{error}");
+    let dir = tempfile::tempdir().unwrap();
     let start = async |witness: Witness| {
-        let builder = builder().witness(witness);
+        let builder = builder().witness(witness).state_dir(dir.path());
         assert!(!format!("{builder:?}").contains("secret@"));
         builder.start(1).await.unwrap_err()
     };
@@ -139,8 +142,8 @@ async fn writes_resume_after_either_host_crashes() {
             victim.put(10).await;
             drop(victim);
             let outdated = start(id).await;
-            let reason = Some(Wait::Outdated { voter });
-            until(async || outdated.node.status().waiting == reason).await;
+            until(async || outdated.node.status().waiting == Some(Wait::Outdated)).await;
+            assert_eq!(outdated.node.status().ahead, Some(voter));
             drop(outdated);
             start(voter).await.expect(10).await;
             break;

@@ -71,7 +71,10 @@ pub(super) struct Driver<M: Machine> {
     /// The last claim that the lease table has passed to its host.
     claim: Option<Claim>,
     witness_changes: Option<watch::Receiver<()>>,
-    witness_failure: Option<String>,
+    witness_risk: Option<Risk>,
+    /// The program has called `accept_loss`. Unlike the consent of the core, this lasts while the
+    /// replica is alone, and then only allows the removal of the other voter.
+    has_consent: bool,
     /// The end of the wait for the witness to record both voters. It begins in each epoch.
     confirm_until: Option<Duration>,
 }
@@ -116,7 +119,8 @@ impl<M: Machine> Driver<M> {
             logged: None,
             claim: None,
             witness_changes: place.witness.as_ref().map(|it| it.session.subscribe()),
-            witness_failure: None,
+            witness_risk: None,
+            has_consent: false,
             confirm_until: None,
             place,
         };
@@ -229,6 +233,7 @@ impl<M: Machine> Driver<M> {
                     );
                 }
                 self.core.accept_loss(true);
+                self.has_consent = true;
             }
         }
     }
@@ -240,7 +245,7 @@ impl<M: Machine> Driver<M> {
 
     fn flush(&mut self) -> Result<(), Error> {
         let Place { witness, group, .. } = &self.place;
-        self.witness_failure = witness.as_ref().and_then(|it| it.read(group, &mut self.core));
+        self.witness_risk = witness.as_ref().and_then(|it| it.read(group, &mut self.core));
         self.core.flush(|id| self.callers.get(&id).is_none_or(Caller::is_closed))?;
         if let Some(witness) = witness {
             witness.write(group, &mut self.core);
@@ -314,7 +319,8 @@ impl<M: Machine> Driver<M> {
         self.summarize(waiting.is_none());
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
-        let new = Status { waiting, unresponsive, differing, risk, stopped: None };
+        let ahead = self.core.peer().filter(|_| waiting == Some(Wait::Outdated));
+        let new = Status { waiting, unresponsive, differing, risk, ahead, stopped: None };
         let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());
         self.log(&old, &new);
         let applied = self.core.applied();
@@ -326,8 +332,7 @@ impl<M: Machine> Driver<M> {
     fn risk(&self) -> Option<Risk> {
         self.place.witness.as_ref()?;
         let risk = self.core.risk();
-        let failure = self.witness_failure.clone().filter(|_| risk != Some(Risk::Alone));
-        failure.map(Risk::Witness).or(risk)
+        self.witness_risk.clone().filter(|_| risk != Some(Risk::Alone)).or(risk)
     }
 
     /// A rolling restart must not stop the other voter before the witness lists this one. A witness
@@ -350,6 +355,8 @@ impl<M: Machine> Driver<M> {
         let (seating, is_only_voter) = (core.seating(), core.is_only_voter());
         let (has_had_loss, accepts_loss) = (core.has_had_loss(), core.accepts_loss());
         let is_alone = core.is_alone();
+        self.has_consent &= is_alone || !is_ready;
+        let accepts_loss = accepts_loss || (is_alone && self.has_consent);
         let summary =
             Summary { is_ready, has_had_loss, accepts_loss, seating, is_only_voter, is_alone };
         place.overview.publish(&place.group, summary);
@@ -394,7 +401,7 @@ impl<M: Machine> Driver<M> {
         if now >= self.waiting_since + LOG_DELAY && self.logged.replace(wait) != Some(wait) {
             let missing = || missing(self.view.as_ref()?, &self.members);
             let cause = self.outside.as_ref().map(|(_, why)| why.clone()).or_else(missing);
-            warn!(group, cause, "the replica is waiting: {wait}");
+            warn!(group, cause, ahead = new.ahead, "the replica is waiting: {wait}");
         }
     }
 }

@@ -27,6 +27,9 @@
 //! writes fail. The peer must have found itself in the record, so both reach the same store. A new
 //! witness, another address, other voters and a forced epoch take the same path.
 //!
+//! **Both replicas have a disk.** Replicas in memory force an epoch without a consent, and rely on
+//! the absent ones having no majority. That does not stop a replica with a grant.
+//!
 //! **A consent** overwrites the record, too. The identity of a copy contains the lineage, so that
 //! grant is useless to a replica that restarts before it has stored the loss.
 
@@ -78,6 +81,8 @@ pub(super) struct Witnessed {
     address: u64,
     memory: u64,
     is_failing: bool,
+    /// This replica must not add its topic to the record.
+    lacks_room: bool,
     /// Time that an election waits for an absent peer.
     delay: Duration,
     /// The claim that the arbiter has, and its standing.
@@ -127,6 +132,11 @@ impl<S: State> Core<S> {
         self.witness.delay = delay;
     }
 
+    /// Sets whether this replica may add its topic to the record.
+    pub(crate) const fn set_room(&mut self, has_room: bool) {
+        self.witness.lacks_room = !has_room;
+    }
+
     /// Whether [`Core::write_witness`] has work.
     pub(crate) fn has_new_claim(&self) -> bool {
         self.wanted() != self.witness.claimed
@@ -169,6 +179,9 @@ impl<S: State> Core<S> {
         let copies = current.iter().map(|(node, id)| (*node, copy(*id, memory(*node), *lineage)));
         let claim = Claim { term: epoch.ballot.number, copies: copies.collect() };
         let overwrites = *witness == 0 && self.is_first(epoch) && !self.has_proposed(epoch);
+        if overwrites && own.lacks_room {
+            return None;
+        }
         let overwrites = overwrites || planted(Bug::PairOverwritesRecord);
         let raises_generation = *witness == 0 && !self.is_first(epoch) && peer.is_listed;
         let waited = own.written_at.map_or(0, |at| self.now.saturating_sub(at).as_secs());
@@ -197,7 +210,8 @@ impl<S: State> Core<S> {
         (is_usable && peer.address == self.witness.address).then_some((epoch, peer))
     }
 
-    fn peer(&self) -> Option<u32> {
+    /// The other one of two seats.
+    pub(crate) fn peer(&self) -> Option<u32> {
         self.latest_voters().current.keys().copied().find(|node| *node != self.node)
     }
 
@@ -367,11 +381,9 @@ impl<S: State> Core<S> {
 
     /// The reason to wait, if the witness explains an election better than `obstacle`.
     pub(super) fn witness_obstacle(&self, obstacle: Wait) -> Option<Wait> {
-        let peer = self.peer().filter(|_| self.may_claim())?;
+        self.peer().filter(|_| self.may_claim())?;
         match (self.standing(), obstacle) {
-            (Standing::Outdated(_) | Standing::Superseded, Wait::Majority) => {
-                Some(Wait::Outdated { voter: peer })
-            }
+            (Standing::Outdated(_) | Standing::Superseded, Wait::Majority) => Some(Wait::Outdated),
             (Standing::Pending | Standing::Granted, Wait::StateLost) => Some(Wait::Witness),
             (_, Wait::Majority) => self.witness.attempt.map(|_| Wait::Witness),
             (_, _) => None,

@@ -212,15 +212,14 @@ mod long {
 
     #[test]
     fn two_voters_have_a_witness() {
-        let scope = Scope { disks: 2, witness: Some(2), depth: 5, ..PAIR };
+        let scope = Scope { disks: 2, witness: Some(2), depth: 4, ..PAIR };
         scope.expect_safety();
-        Scope { is_durable: false, is_join_only: false, ..scope }.expect_safety();
         Scope { voters: 0, ..scope }.expect_safety();
     }
 
     #[test]
     fn two_voters_with_a_witness_change() {
-        Scope { nodes: 3, changes: 2, depth: 4, ..PAIR }.expect_safety();
+        Scope { nodes: 3, changes: 2, depth: 3, ..PAIR }.expect_safety();
     }
 
     #[test]

@@ -140,7 +140,7 @@ impl Environment for Client {
         if world.faults(self.id).is_disk_full {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        world.disk(self.id).witness = Some(state).filter(|_| world.settings.is_durable);
+        world.disk(self.id).witness = Some(state);
         Ok(())
     }
 }

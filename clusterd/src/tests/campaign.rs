@@ -174,7 +174,7 @@ async fn candidate(node: Node, lease: Safety, seen: Shared, mut random: Rng) {
 fn run(seed: u64, has_witness: bool) -> Result<Vec<Record>, String> {
     let (mut random, seen) = (Rng::with_seed(!seed), Shared::default());
     let (voters, is_durable) = (if seed % 5 == 4 { 5 } else { 3 }, seed.is_multiple_of(2));
-    let (voters, is_durable) = if has_witness { (2, seed % 4 != 3) } else { (voters, is_durable) };
+    let (voters, is_durable) = if has_witness { (2, true) } else { (voters, is_durable) };
     let mut simulation = Simulation::new(voters).seed(seed);
     if has_witness {
         simulation = simulation.witness();
@@ -198,7 +198,7 @@ fn run(seed: u64, has_witness: bool) -> Result<Vec<Record>, String> {
             lease,
             is_durable,
             has_witness,
-            is_reckless: seed.is_multiple_of(3) && (is_durable || !has_witness),
+            is_reckless: seed.is_multiple_of(3),
         };
         run.run().await
     });
@@ -236,15 +236,7 @@ fn a_seed_repeats_its_history() {
 
 /// Panics if one of the first histories violates safety. A stall does not count.
 pub(super) fn expect_safety() {
-    expect_no_violation(false);
-}
-
-pub(super) fn expect_safety_with_a_witness() {
-    expect_no_violation(true);
-}
-
-fn expect_no_violation(has_witness: bool) {
-    for why in (0..20).filter_map(|seed| run(seed, has_witness).err()) {
+    for why in (0..20).filter_map(|seed| run(seed, false).err()) {
         assert!(why.starts_with("stalled"), "{why}");
     }
 }

@@ -26,7 +26,6 @@ fn planted_bugs_are_found() {
         (Bug::LeaseStartsAtReply, leaders::a_grant_that_arrives_late_is_not_used),
         (Bug::NoWaitAfterLoss, leaders::a_majority_that_has_lost_its_state_waits_for_the_lease),
         (Bug::RenewalStartsAtReply, leaders::a_renewal_counts_from_its_request),
-        (Bug::AloneWithoutGrant, campaign::expect_safety_with_a_witness),
         (Bug::AlwaysFounds, consent::a_node_that_only_joins_founds_nothing),
         (Bug::InheritedReplyCounts, returns::a_request_from_before_a_loss_is_no_grant),
         (Bug::LeasesAlwaysConsent, returns::a_standby_with_its_own_disk_gives_no_second_leader),

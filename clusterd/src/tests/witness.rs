@@ -3,20 +3,19 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
+use witness::internal::rule::{Claim, Record};
+use witness::internal::seal::{Key, seal};
 
 use super::{Numbers, open, restart, value};
 use crate::testing::{Cluster, Simulation};
+use crate::witness::MAX_TOPICS;
 use crate::{Error, Leader, Risk, Safety, Status, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 const LEASE: Duration = Duration::from_secs(2);
 
 fn durable() -> Simulation {
-    Simulation::new(2).witness().durable().time_limit(600 * SECOND)
-}
-
-fn both_kinds() -> [Simulation; 2] {
-    [durable(), Simulation::new(2).witness().time_limit(600 * SECOND)]
+    Simulation::new(2).witness().time_limit(600 * SECOND)
 }
 
 /// Runs a test with each node as the first argument, and the other one as the second.
@@ -64,10 +63,9 @@ async fn alone(cluster: &Cluster, a: u32, b: u32) -> Numbers {
 #[test]
 fn writes_resume_within_a_second_and_the_leader_stays() {
     let mut longest = Duration::ZERO;
-    for (simulation, seed) in both_kinds().iter().flat_map(|it| (0..6).map(move |seed| (it, seed)))
-    {
+    for seed in 0..6_u32 {
         let (a, b) = (1 + seed % 2, 2 - seed % 2);
-        longest = longest.max(simulation.clone().seed(seed.into()).run(async |cluster| {
+        longest = longest.max(durable().seed(seed.into()).run(async |cluster| {
             let [map, _other] = pair(cluster, a, b).await;
             let leader = lead(cluster, a).await;
             cluster.crash(b);
@@ -86,45 +84,41 @@ fn writes_resume_within_a_second_and_the_leader_stays() {
 
 #[test]
 fn the_voters_fail_in_turn_as_soon_as_the_other_one_is_ready() {
-    for simulation in both_kinds() {
-        simulation.run(async |cluster| {
-            let mut maps = pair(cluster, 1, 2).await;
-            for (round, (a, b)) in (0..6).zip([(0, 1), (1, 0)].into_iter().cycle()) {
-                let [survivor, failed] = [a, b].map(|it: usize| u32::try_from(it).unwrap() + 1);
-                let old = lead(cluster, failed).await;
-                maps[b].put(2, round).await.unwrap();
-                if round < 3 {
-                    cluster.crash(failed);
-                } else {
-                    cluster.wipe(failed);
-                }
-                assert_eq!(value(&maps[a], 2).await, Some(round));
-                let new = lead(cluster, survivor).await;
-                assert!(!old.is_valid() && new.token() > old.token());
-                maps[b] = restart(cluster, failed).await;
-                cluster.node(failed).ready().await.unwrap();
-                assert!(new.is_valid());
-                assert_eq!(maps[b].status().risk, None);
+    durable().run(async |cluster| {
+        let mut maps = pair(cluster, 1, 2).await;
+        for (round, (a, b)) in (0..6).zip([(0, 1), (1, 0)].into_iter().cycle()) {
+            let [survivor, failed] = [a, b].map(|it: usize| u32::try_from(it).unwrap() + 1);
+            let old = lead(cluster, failed).await;
+            maps[b].put(2, round).await.unwrap();
+            if round < 3 {
+                cluster.crash(failed);
+            } else {
+                cluster.wipe(failed);
             }
-        });
-    }
+            assert_eq!(value(&maps[a], 2).await, Some(round));
+            let new = lead(cluster, survivor).await;
+            assert!(!old.is_valid() && new.token() > old.token());
+            maps[b] = restart(cluster, failed).await;
+            cluster.node(failed).ready().await.unwrap();
+            assert!(new.is_valid());
+            assert_eq!(maps[b].status().risk, None);
+        }
+    });
 }
 
 #[test]
 fn a_voter_that_returns_empty_at_once_ends_no_lease() {
-    for simulation in both_kinds() {
-        each_order(&simulation, async |cluster, a, b| {
-            let _maps = pair(cluster, a, b).await;
-            let leader = lead(cluster, a).await;
-            cluster.wipe(b);
-            let map = restart(cluster, b).await;
-            until_safe(cluster, b, &map).await;
-            sleep(2 * LEASE).await;
-            assert!(leader.is_valid());
-            cluster.crash(a);
-            assert_eq!(value(&map, 1).await, Some(10));
-        });
-    }
+    each_order(&durable(), async |cluster, a, b| {
+        let _maps = pair(cluster, a, b).await;
+        let leader = lead(cluster, a).await;
+        cluster.wipe(b);
+        let map = restart(cluster, b).await;
+        until_safe(cluster, b, &map).await;
+        sleep(2 * LEASE).await;
+        assert!(leader.is_valid());
+        cluster.crash(a);
+        assert_eq!(value(&map, 1).await, Some(10));
+    });
 }
 
 #[test]
@@ -137,7 +131,7 @@ fn one_side_of_a_partition_gets_the_leases_and_the_map() {
             assert_ne!(first.is_ok(), second.is_ok());
             let (voter, loser, map) =
                 if first.is_ok() { (1, 2, &maps[1]) } else { (2, 1, &maps[0]) };
-            until(cluster, loser, map, |it| it.waiting == Some(Wait::Outdated { voter })).await;
+            until(cluster, loser, map, |it| it.ahead == Some(voter)).await;
             cluster.heal();
             until_safe(cluster, loser, map).await;
             assert_eq!(value(map, 1).await, Some(voter.into()));
@@ -182,11 +176,10 @@ fn an_outdated_voter_waits_for_the_other_one() {
     each_order(&durable(), async |cluster, a, b| {
         alone(cluster, a, b).await;
         cluster.crash(a);
-        let (map, reason) = (restart(cluster, b).await, Wait::Outdated { voter: a });
+        let (map, reason) = (restart(cluster, b).await, Wait::Outdated);
         assert_eq!(map.get(&1).await, Err(Error::Unavailable(reason)));
         assert_eq!(cluster.node(b).status().waiting, Some(reason));
-        let text = reason.to_string();
-        assert!(text.contains(&format!("node {a} ")) && text.contains("accept_loss"), "{text}");
+        assert_eq!(map.status().ahead, Some(a));
         let _other = restart(cluster, a).await;
         assert_eq!(value(&map, 1).await, Some(11));
     });
@@ -199,14 +192,14 @@ fn a_consent_replaces_the_record_and_the_state_of_the_other_voter() {
         let token = lead(cluster, a).await.token();
         cluster.crash(a);
         let map = restart(cluster, b).await;
-        until(cluster, b, &map, |it| it.waiting == Some(Wait::Outdated { voter: a })).await;
+        until(cluster, b, &map, |it| it.ahead == Some(a)).await;
         cluster.node(b).accept_loss().await;
         map.accept_loss().await;
         assert_eq!(value(&map, 1).await, Some(10));
         assert!(lead(cluster, b).await.token() > token);
         cluster.crash(b);
         let other = restart(cluster, a).await;
-        until(cluster, a, &other, |it| it.waiting == Some(Wait::Outdated { voter: b })).await;
+        until(cluster, a, &other, |it| it.ahead == Some(b)).await;
         let _map = restart(cluster, b).await;
         until_safe(cluster, a, &other).await;
         assert_eq!(value(&other, 1).await, Some(10));
@@ -322,7 +315,7 @@ fn a_witness_is_used_only_while_both_have_its_address() {
 fn a_record_of_replicas_that_are_gone_is_replaced() {
     Simulation::new(2).witness().run(async |cluster| {
         pair(cluster, 1, 2).await;
-        (1..=2).for_each(|id| cluster.crash(id));
+        (1..=2).for_each(|id| cluster.wipe(id));
         cluster.start(1).await;
         cluster.start(2).await;
         assert_eq!(value(&alone(cluster, 2, 1).await, 1).await, Some(11));
@@ -381,4 +374,88 @@ fn a_healthy_node_sends_two_requests_per_minute() {
         let requests = cluster.witness_requests() - before;
         assert!((16..=22).contains(&requests), "{requests} requests in 5 minutes");
     });
+}
+
+#[test]
+fn an_added_voter_and_an_empty_one_give_no_second_leader() {
+    Simulation::new(2).witness().run(async |cluster| {
+        let _maps = pair(cluster, 1, 2).await;
+        let leader = lead(cluster, 1).await;
+        cluster.node(1).add_voter(3, "node3").await.unwrap();
+        cluster.wipe(2);
+        cluster.partition(&[1]);
+        for id in [2, 3] {
+            cluster.set_voters(id, &[1, 2, 3]);
+            cluster.start(id).await;
+        }
+        assert!(timeout(5 * LEASE, lead(cluster, 2)).await.is_err());
+        assert!(leader.is_valid());
+    });
+}
+
+#[test]
+fn the_reasons_to_wait_can_be_cast_as_in_release_0_4() {
+    assert_eq!([Wait::Connection as u8, Wait::Change as u8, Wait::Outdated as u8], [0, 7, 11]);
+}
+
+#[test]
+fn a_removal_needs_consent_while_a_map_lists_the_other_voter() {
+    for (is_outdated, consents) in [(false, false), (false, true), (true, false)] {
+        durable().run(async |cluster| {
+            let [map, other] = pair(cluster, 1, 2).await;
+            drop(map);
+            if is_outdated {
+                other.put(1, 11).await.unwrap();
+            }
+            cluster.crash(2);
+            drop(lead(cluster, 1).await);
+            let (node, refusal) = (cluster.node(1), Err(Error::Unavailable(Wait::Majority)));
+            assert_eq!(node.remove_voter(2).await, refusal);
+            if consents {
+                node.accept_loss().await;
+                node.remove_voter(2).await.unwrap();
+            }
+            let map = open(cluster, 1).await;
+            if is_outdated {
+                assert_eq!(node.remove_voter(2).await, refusal);
+                map.accept_loss().await;
+            }
+            node.remove_voter(2).await.unwrap();
+            assert_eq!(value(&map, 1).await, Some(10));
+        });
+    }
+}
+
+#[test]
+fn a_map_beyond_the_limit_needs_both_voters_and_stops_no_other() {
+    durable().run(async |cluster| {
+        let [first, _other] = pair(cluster, 1, 2).await;
+        let mut maps: Vec<Numbers> = Vec::new();
+        for name in 0..MAX_TOPICS {
+            for id in 1..=2 {
+                maps.push(cluster.node(id).map(&name.to_string()).await.unwrap());
+            }
+        }
+        for id in 1..=2 {
+            cluster.node(id).ready().await.unwrap();
+        }
+        maps.retain(|map| map.status().risk.is_some());
+        let risks: Vec<_> = maps.iter().map(|map| map.status().risk).collect();
+        assert_eq!(risks, [Some(Risk::Full), Some(Risk::Full)]);
+        maps[0].put(1, 1).await.unwrap();
+        cluster.crash(2);
+        first.put(1, 11).await.unwrap();
+        drop(lead(cluster, 1).await);
+        assert!(maps[0].get(&1).await.is_err());
+    });
+}
+
+#[test]
+fn the_record_has_room_for_twice_the_limit() {
+    let copies = [(u32::MAX - 1, u64::MAX), (u32::MAX, u64::MAX)].into();
+    let claim = Claim { term: u64::MAX, copies };
+    // JSON needs six bytes for each byte of these names.
+    let name = |number| format!("clusterd/1/{0:\u{1}<15}/machine/{number:\u{1}<48}", "");
+    let topics = (0..2 * MAX_TOPICS + 2).map(|number| (name(number), claim.clone())).collect();
+    seal(Record { topics, ..Record::default() }, None, &Key::derive("", &[]), None).unwrap();
 }

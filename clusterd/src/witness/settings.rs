@@ -61,8 +61,11 @@ impl Witness {
     }
 
     /// Checks the settings. This sends no request.
-    pub(crate) async fn open(self, key: Key, dir: Option<PathBuf>) -> Result<Client, Error> {
+    pub(crate) async fn open(self, key: Key, dir: Option<&Path>) -> Result<Client, Error> {
         let address = self.address()?;
+        // Voters in memory start again without a consent, also while another one continues alone.
+        let lacks_dir = || Error::Invalid("a witness needs state_dir on all voters".to_owned());
+        let file = dir.ok_or_else(lacks_dir)?.join(FILE);
         blocking(move || {
             let read = |path: &Path| Credentials::read(path).map_err(|why| unreadable(path, &why));
             let credentials = self.credentials.as_deref().map(read).transpose()?;
@@ -72,7 +75,7 @@ impl Witness {
                 })?;
             let place = format!("{address} {}", address.endpoint.as_deref().unwrap_or_default());
             let address = 1 << 32 | u64::from(crc32fast::hash(place.as_bytes()));
-            Ok(Client { store, address, key, file: dir.map(|dir| dir.join(FILE)) })
+            Ok(Client { store, address, key, file })
         })
         .await
     }
@@ -105,7 +108,7 @@ pub(crate) struct Client {
     store: Store,
     address: u64,
     key: Key,
-    file: Option<PathBuf>,
+    file: PathBuf,
 }
 
 impl Client {
@@ -113,11 +116,9 @@ impl Client {
     pub(crate) async fn start(self, node: u32, host: &dyn Host) -> Result<Access, Error> {
         let Self { store, address, key, file } = self;
         let path = file.clone();
-        let saved = blocking(move || match path.map(|path| (std::fs::read(&path), path)) {
-            Some((Err(why), path)) if why.kind() != io::ErrorKind::NotFound => {
-                Err(unreadable(&path, &why))
-            }
-            read => Ok(read.and_then(|(content, _)| content.ok())),
+        let saved = blocking(move || match std::fs::read(&path) {
+            Err(why) if why.kind() != io::ErrorKind::NotFound => Err(unreadable(&path, &why)),
+            content => Ok(content.ok()),
         });
         let session = Session::new(node, saved.await?.as_deref(), key, host.random()?);
         let run = session.clone().run(store, Disk(file));
@@ -126,7 +127,7 @@ impl Client {
     }
 }
 
-struct Disk(Option<PathBuf>);
+struct Disk(PathBuf);
 
 impl Environment for Disk {
     fn random(&self) -> u64 {
@@ -134,7 +135,7 @@ impl Environment for Disk {
     }
 
     async fn save(&self, state: Vec<u8>) -> io::Result<()> {
-        let Some(path) = self.0.clone() else { return Ok(()) };
+        let path = self.0.clone();
         let new = path.with_extension("new");
         spawn_blocking(move || replace_with(&path, &new, |new| write_new(new, PRIVATE, &state)))
             .await?

@@ -16,12 +16,12 @@ impl Run<'_> {
             0..=2 => cluster.partition(&[id]),
             3 if is_running => cluster.pause(id),
             4 | 5 if is_running => cluster.hang(id),
-            6 | 7 if self.is_durable => self.crash(id, Disk::Intact),
-            8 | 9 if self.is_durable => {
+            6 | 7 => self.crash(id, Disk::Intact),
+            8 | 9 => {
                 (1..=2).for_each(|id| self.crash(id, Disk::Intact));
                 self.repair(id).await;
             }
-            6..=11 if !self.is_reckless => {
+            10 | 11 if !self.is_reckless => {
                 self.repair_all().await?;
                 self.settle_pair().await?;
                 let disk = *self.random.choice(&[Disk::Wiped, Disk::Damaged]).unwrap();
