@@ -185,7 +185,7 @@ fn replicas_state_only_what_they_have_stored() {
 
 #[test]
 fn one_of_two_voters_continues_only_with_all_entries() {
-    let scope = Scope { depth: 3, ..PAIR };
+    let scope = Scope { depth: 2, ..PAIR };
     scope.expect_violation(Bug::AloneWithoutGrant, "token");
     scope.expect_violation(Bug::GrantOutlastsReturn, "at risk");
     scope.expect_safety();

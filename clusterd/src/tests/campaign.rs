@@ -212,11 +212,6 @@ fn histories_are_linearizable() {
     check_histories(false);
 }
 
-#[test]
-fn histories_are_linearizable_with_a_witness() {
-    check_histories(true);
-}
-
 fn check_histories(has_witness: bool) {
     let (seeds, mut operations) = (kit::seeds(0..6), 0);
     for seed in seeds.clone() {
@@ -229,14 +224,26 @@ fn check_histories(has_witness: bool) {
 
 #[test]
 fn a_seed_repeats_its_history() {
-    for has_witness in [false, true] {
-        assert_eq!(format!("{:?}", run(2, has_witness)), format!("{:?}", run(2, has_witness)));
-    }
+    assert_eq!(format!("{:?}", run(2, false)), format!("{:?}", run(2, false)));
 }
 
 /// Panics if one of the first histories violates safety. A stall does not count.
 pub(super) fn expect_safety() {
     for why in (0..20).filter_map(|seed| run(seed, false).err()) {
         assert!(why.starts_with("stalled"), "{why}");
+    }
+}
+
+mod long {
+    use super::{check_histories, run};
+
+    #[test]
+    fn histories_are_linearizable_with_a_witness() {
+        check_histories(true);
+    }
+
+    #[test]
+    fn a_seed_repeats_its_history_with_a_witness() {
+        assert_eq!(format!("{:?}", run(2, true)), format!("{:?}", run(2, true)));
     }
 }

@@ -358,21 +358,11 @@ fn a_new_map_waits_until_the_absent_voter_is_removed() {
         assert_eq!(new.put(1, 1).await, Err(Error::Unavailable(Wait::Majority)));
         cluster.node(a).remove_voter(b).await.unwrap();
         new.put(1, 1).await.unwrap();
+        // The seats of the other map change in the background.
+        sleep(SECOND).await;
         cluster.set_witness_cut(a, true);
         drop(map);
         assert_eq!(value(&restart(cluster, a).await, 1).await, Some(11));
-    });
-}
-
-#[test]
-fn a_healthy_node_sends_two_requests_per_minute() {
-    durable().run(async |cluster| {
-        let _maps = pair(cluster, 1, 2).await;
-        sleep(30 * SECOND).await;
-        let before = cluster.witness_requests();
-        sleep(300 * SECOND).await;
-        let requests = cluster.witness_requests() - before;
-        assert!((16..=22).contains(&requests), "{requests} requests in 5 minutes");
     });
 }
 
@@ -394,6 +384,7 @@ fn an_added_voter_and_an_empty_one_give_no_second_leader() {
 }
 
 #[test]
+#[expect(clippy::as_conversions, reason = "programs may cast")]
 fn the_reasons_to_wait_can_be_cast_as_in_release_0_4() {
     assert_eq!([Wait::Connection as u8, Wait::Change as u8, Wait::Outdated as u8], [0, 7, 11]);
 }
@@ -458,4 +449,20 @@ fn the_record_has_room_for_twice_the_limit() {
     let name = |number| format!("clusterd/1/{0:\u{1}<15}/machine/{number:\u{1}<48}", "");
     let topics = (0..2 * MAX_TOPICS + 2).map(|number| (name(number), claim.clone())).collect();
     seal(Record { topics, ..Record::default() }, None, &Key::derive("", &[]), None).unwrap();
+}
+
+mod long {
+    use super::{SECOND, durable, pair, sleep};
+
+    #[test]
+    fn a_healthy_node_sends_two_requests_per_minute() {
+        durable().run(async |cluster| {
+            let _maps = pair(cluster, 1, 2).await;
+            sleep(30 * SECOND).await;
+            let before = cluster.witness_requests();
+            sleep(300 * SECOND).await;
+            let requests = cluster.witness_requests() - before;
+            assert!((16..=22).contains(&requests), "{requests} requests in 5 minutes");
+        });
+    }
 }
