@@ -6,7 +6,7 @@ use common::control::PendingRequest;
 use common::internal::witness::{Claim, ClaimState, Health, Reply, Request, Standing, VOTE, View};
 use tokio::sync::oneshot;
 use witness::internal::register::StoreError;
-use witness::internal::rule::{self, Permit};
+use witness::internal::rule::{self, Arbiter, Permit};
 use witness::internal::session::{self, Session, State};
 
 /// Time after which a consent is withdrawn.
@@ -88,11 +88,14 @@ fn begin(now: Duration, session: &Session, request: Request) -> Result<Awaited, 
             session.change(|it| it.claim(&topic, of_rule(claim)));
         }
         Request::Release { topic } => session.change(|it| it.release(&topic)),
-        Request::Create { topic, claim } => session.change(|it| {
-            if it.standing(&topic, &of_rule(claim)).is_some() && it.is_missing(&topic) {
-                it.permit(&topic, Some(Permit::Create));
-            }
-        }),
+        Request::Create { topic, claim } => {
+            session.read(|it| check_permit(&it.arbiter, &topic))?;
+            session.change(|it| {
+                if it.standing(&topic, &of_rule(claim)).is_some() && it.is_missing(&topic) {
+                    it.permit(&topic, Some(Permit::Create));
+                }
+            });
+        }
         Request::AcceptLoss { topic } => {
             let present =
                 |it: &State| it.arbiter.claims().find(|it| it.0 == topic).map(|it| it.1.clone());
@@ -102,11 +105,22 @@ fn begin(now: Duration, session: &Session, request: Request) -> Result<Awaited, 
             } else {
                 "this node does not claim these data"
             })?;
+            session.read(|it| check_permit(&it.arbiter, &topic))?;
             session.change(|it| it.permit(&topic, Some(Permit::AcceptLoss)));
             return Ok(Awaited::Grant { topic, claim, until: now + CONSENT_TIMEOUT });
         }
     }
     Ok(Awaited::View)
+}
+
+/// Refuses a permit for data while the record lacks the vote. Writes to an empty store would raise
+/// the generation of this node, until peers with the real record confirm that it is missing.
+fn check_permit(arbiter: &Arbiter, topic: &str) -> Result<(), String> {
+    if topic == VOTE || arbiter.topics().contains_key(VOTE) {
+        Ok(())
+    } else {
+        Err("the witness has no record of the vote yet".to_owned())
+    }
 }
 
 impl Awaited {
@@ -177,5 +191,23 @@ pub(super) fn view(state: &State) -> View {
         claims: claims.collect(),
         recorded: recorded.collect(),
         ..View::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use witness::internal::rule::{Arbiter, Claim, Memory, Record};
+
+    use super::{VOTE, check_permit};
+
+    #[test]
+    fn data_get_a_permit_only_while_the_record_has_the_vote() {
+        let mut arbiter = Arbiter::new(1, Memory { id: 10, generation: 0 });
+        let topics = [(VOTE.to_owned(), Claim::default())].into();
+        arbiter.on_read(Some(Record { generation: 1, topics, ..Record::default() }), 0);
+        assert_eq!(check_permit(&arbiter, "files/web"), Ok(()));
+        arbiter.on_read(None, 0);
+        assert!(check_permit(&arbiter, "files/web").is_err());
+        assert_eq!(check_permit(&arbiter, VOTE), Ok(()));
     }
 }
