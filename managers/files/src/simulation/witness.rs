@@ -135,7 +135,8 @@ impl World {
         }
     }
 
-    /// All daemons and programs of the healthy cluster end, and one node returns.
+    /// All daemons and programs of the healthy cluster end, and one node returns. Then another
+    /// one returns in its place.
     pub(super) fn check_restart(&mut self) {
         let Some(model) = &mut self.witness else { return };
         model.voters.is_gone = false;
@@ -149,5 +150,11 @@ impl World {
         self.join(node);
         (0..3).for_each(|_| self.act(node, false));
         assert!(self.is_admitted(node, false), "the current node {node} cannot push alone");
+        self.kill(node);
+        self.witness.iter_mut().for_each(|it| it.voters.stop(node));
+        let other = (node + 1) % NODES;
+        self.join(other);
+        (0..3).for_each(|_| self.act(other, false));
+        assert!(!self.is_admitted(other, false), "node {other} pushes after node {node} did");
     }
 }

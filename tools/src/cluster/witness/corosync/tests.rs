@@ -31,8 +31,8 @@ quorum {
 fn only_the_quorum_device_and_two_node_mode_change() {
     let read = |text: &str| configuration("corosync.conf", text.as_bytes()).unwrap();
     let address = Address::new("s3://b/p", Some("http://nas:9000"), Some("r")).unwrap();
-    let qnetd = "    expected_votes: 3\n    device {\n        model: net\n        net {\n            \
-                 host: nas\n        }\n    }\n";
+    let qnetd = "    expected_votes: 3\n    device {\n        model: net\n        votes: 1\n\
+                 net {\n            host: nas\n        }\n    }\n";
     for text in [TEXT.to_owned(), TEXT.replace("    two_node: 1\n", qnetd)] {
         let added = with_witness(&text, &read(&text), Some(&address));
         let conf = read(&added);
