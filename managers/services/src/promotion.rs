@@ -10,10 +10,10 @@
 //!   show a primary that has stopped, so only its own manager can confirm that it ran beside one.
 //! - **All nodes agree.** Its node was the last primary according to its own [`Record`], and every
 //!   other node is there and has no later one. This allows a restart of all nodes.
-//! - **The witness lists it.** Its node has seen no primary that it has missed, and the record of the
-//!   witness has its copy. This is [`Report::is_listed`], and allows a restart without absent nodes.
-//!   In return, a promotion waits until no copy that misses it can use this proof, unless it only
-//!   restarts the last primary under a manager that has watched it run.
+//! - **The witness lists it.** Its node has seen no primary that it has missed, and the record of
+//!   the witness has its copy. This is [`Report::is_listed`], and allows a restart without absent
+//!   nodes. In return, a promotion waits until no copy that misses it can use this proof, unless it
+//!   only restarts the last primary under a manager that has watched it run.
 //!
 //! A node stores a new record before it promotes its instance, and the others copy it. The record
 //! also advances while the primary runs, so that a disk restored from a backup has an older one.

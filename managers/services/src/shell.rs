@@ -155,7 +155,7 @@ enum Chore {
 enum Own {
     Job(News),
     Chore(Chore),
-    /// The fence domain, the witness, a veto of an agent or the result of a health check has changed.
+    /// The fence domain, the witness, an agent's veto or a health check's result has changed.
     Changed,
 }
 

@@ -362,8 +362,8 @@ impl Model {
 
     fn check_witness(&mut self, ring: &[u32], config: &Config) -> Result<(), String> {
         // These planted bugs must be found by the loss that they cause.
-        let is_unsafe = PLANTED.get().is_some_and(|bug| bug != Bug::GrantOutlastsReturn);
-        if self.scope.witness.is_none() || self.latest.voters.len() != 2 || is_unsafe {
+        let may_lose = PLANTED.get().is_some_and(|bug| bug != Bug::GrantOutlastsReturn);
+        if self.scope.witness.is_none() || self.latest.voters.len() != 2 || may_lose {
             return Ok(());
         }
         let core = |node: &u32| &self.host(*node).running.core;

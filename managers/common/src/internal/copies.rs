@@ -2,9 +2,9 @@
 //! a manager claims, and when that is granted. The module does no I/O; [`Link`] does it.
 //!
 //! The managers of a side share a replicated state, but each one has its own way to the witness, so
-//! a claim can arrive late. Therefore a manager publishes a [`Ballot`] in that state first, and sends
-//! its claim only when it has seen the ballot there. Each other set of copies gets a term above all
-//! ballots, so the terms follow the order of the state, and a late claim is superseded.
+//! a claim can arrive late. Therefore a manager publishes a [`Ballot`] in that state first, and
+//! sends its claim only when it has seen the ballot there. Each other set of copies gets a term
+//! above all ballots, so the terms follow the order of the state, and a late claim is superseded.
 //!
 //! The same round trip makes a proof fresh: a topic is created or overridden only when the ballot
 //! that reports the need is in the state, and the side has its proof in that state.
@@ -31,7 +31,8 @@ pub struct Ballot {
     copies: Vec<(u32, u64)>,
     result: Verdict,
     is_missing: bool,
-    /// The node overrides the record. It lists only itself, so a repeated write takes no grant back.
+    /// The node overrides the record. It lists only itself, so a repeated write takes no grant
+    /// back.
     takes_over: bool,
 }
 

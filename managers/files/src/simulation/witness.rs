@@ -1,4 +1,4 @@
-//! The model with a witness that fails or is emptied. Claims reach it late, and its programs restart.
+//! The model with a witness that fails or is emptied. Claims arrive late, and programs restart.
 //!
 //! Properties: a node that lacks an acknowledged version begins no push without `--force` or all
 //! nodes; and after a restart of a healthy cluster, any one node may push alone.
