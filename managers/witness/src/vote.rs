@@ -75,6 +75,8 @@ struct Node {
     problem: Option<String>,
     services: watch::Receiver<services::Counts>,
     hello: watch::Sender<Option<Hello>>,
+    /// The nodes on which this program runs.
+    present: watch::Receiver<Vec<u32>>,
     view: watch::Sender<View>,
     /// The last vote that the daemon has accepted, with the generation of its ring.
     cast: Option<(u64, bool)>,
@@ -132,13 +134,13 @@ impl Node {
         let (to_services, services) = watch::channel(services::Counts::new());
         let (socket, lib_dir, own) =
             (paths.socket.clone(), paths.lib_dir.clone(), hello.subscribe());
-        let mut first = loaded.clone();
+        let (mut first, (to_present, present)) = (loaded.clone(), watch::channel(Vec::new()));
         tokio::spawn(settings::run(lib_dir, running.subscribe(), to_loaded));
         tokio::spawn(async move {
             // A cluster without a witness gets no process group.
             if first.wait_for(Option::is_some).await.is_ok() {
                 tokio::spawn(services::run(socket.clone(), to_services));
-                tokio::spawn(group::run(socket, own, to_hellos));
+                tokio::spawn(group::run(socket, own, to_hellos, to_present));
             }
         });
         let node = Self {
@@ -152,6 +154,7 @@ impl Node {
             problem: None,
             services,
             hello,
+            present,
             view: watch::Sender::default(),
             cast: None,
             logged: Vote::Undecided,
@@ -337,6 +340,10 @@ impl Node {
                 View { health, ..View::default() }
             }
         };
+        // A member whose program has ended stays current, but could not take over.
+        let (me, present) = (self.voter.as_ref().map(|it| it.policy.me), self.present.borrow());
+        view.identities.retain(|node, _| Some(*node) == me || present.contains(node));
+        drop(present);
         view.url = self.settings.as_ref().map(|it| it.address.url.clone());
         view.votes = self.cast.is_some_and(|(_, yes)| yes);
         if let Some(Voter { session, requests, .. }) = &mut self.voter {

@@ -14,15 +14,17 @@ use super::policy::Hello;
 
 const GROUP: &[u8] = b"cluster-witness";
 
-/// Sends the latest state to all members, and passes on theirs with the node ids.
+/// Sends the latest state to all members, and passes on theirs with the node ids. `present` gets
+/// the nodes on which the program runs.
 pub(super) async fn run(
     socket: PathBuf,
     mut own: watch::Receiver<Option<Hello>>,
     received: mpsc::Sender<(u32, Hello)>,
+    present: watch::Sender<Vec<u32>>,
 ) {
     loop {
         // The main connection reports the loss of the daemon.
-        let _ = exchange(&socket, &mut own, &received).await;
+        let _ = exchange(&socket, &mut own, &received, &present).await;
         tokio::time::sleep(RETRY_DELAY).await;
     }
 }
@@ -31,6 +33,7 @@ async fn exchange(
     socket: &Path,
     own: &mut watch::Receiver<Option<Hello>>,
     received: &mpsc::Sender<(u32, Hello)>,
+    present: &watch::Sender<Vec<u32>>,
 ) -> Result<(), Error> {
     let daemon = Daemon::open(socket, "cluster-witness").await?;
     daemon.ask(|it| it.watch_ring(true)).await?;
@@ -40,7 +43,10 @@ async fn exchange(
         tokio::select! {
             Ok(()) = own.changed() => {}
             event = daemon.group_event() => match event? {
-                GroupEvent::View(view) => generation = view.generation,
+                GroupEvent::View(view) => {
+                    generation = view.generation;
+                    present.send_replace(view.members.iter().map(|it| it.node).collect());
+                }
                 GroupEvent::Ring(ring) => generation = ring.generation,
                 GroupEvent::Message(message) => {
                     let hello = serde_json::from_slice::<Hello>(&message.payload).ok();

@@ -149,7 +149,7 @@ struct Question {
 
 #[derive(Debug, Default)]
 pub(super) struct Policy {
-    me: u32,
+    pub(super) me: u32,
     ring: Option<Ring>,
     peers: BTreeMap<u32, Announced>,
     /// Number of services on each node.
