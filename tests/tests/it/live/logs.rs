@@ -52,7 +52,9 @@ fn logrotate_loses_no_line_of_a_running_daemon() {
     lab.written(0, &dir.path().join("all.log"), |text| text.contains("node 1 (iscsi1) at"));
 
     let rotation = dir.path().join("logrotate.conf");
+    // Files with other names need entries of their own.
     let text = ROTATION
+        .replace("/clusterd.log", "/all.log\n/var/log/cluster/totem.log")
         .replace("/var/log/cluster/", &format!("{}/", dir.path().display()))
         .replace("/run/cluster/", &format!("{}/", lab.home(0).dir().display()));
     fs::write(&rotation, text).expect("the directory is writable");
