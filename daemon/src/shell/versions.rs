@@ -10,7 +10,7 @@ use super::start::evaluate::{Evaluation, first_addresses};
 use super::{OWN, Shell};
 use crate::stack::command::{Command, NodeEntry, RequestId};
 use crate::stack::effect::FileJob;
-use crate::stack::internal::set_version_before_restore;
+use crate::stack::internal::{has_witness, set_version_before_restore};
 use crate::stack::reconfigure::Reconfiguration;
 
 /// The first release that counts the vote of a witness.
@@ -74,7 +74,7 @@ impl Shell {
 
     /// Refuses to add a witness while a member would ignore it.
     fn unsupported_witness(&self, new: &Evaluation) -> Option<String> {
-        if new.settings.voting.witness().is_none() || self.stack.has_witness() {
+        if new.settings.voting.witness().is_none() || has_witness(&self.stack) {
             return None;
         }
         let releases = self.stack.releases();

@@ -23,6 +23,12 @@ pub const fn set_version_before_restore(stack: &mut Stack, version: Option<u64>)
     stack.members.database.set_version_before_restore(version);
 }
 
+/// Whether the running configuration has a witness.
+#[must_use]
+pub fn has_witness(stack: &Stack) -> bool {
+    stack.members.voting.quorum().config().witness().is_some()
+}
+
 /// Makes the members form a new ring.
 pub fn force_gather(stack: &mut Stack, now: Instant) {
     if !stack.members.has_left() {

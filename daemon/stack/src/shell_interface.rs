@@ -77,12 +77,6 @@ impl Stack {
         software.map(|(node, software)| (node, software.release)).collect()
     }
 
-    /// Whether the running configuration has a witness.
-    #[must_use]
-    pub fn has_witness(&self) -> bool {
-        self.members.voting.quorum().config().witness().is_some()
-    }
-
     /// Features that all members of the current ring support. Services use no other optional
     /// formats, and encode a message only when the ring accepts it: a node that joins later may
     /// support fewer features.
