@@ -5,11 +5,13 @@
 //! actions that the stack returns in one ordered queue. The simulator in `tests/` is another shell
 //! around the same stack.
 
+#[cfg(feature = "program")]
 pub mod demo;
 pub mod directory;
 #[doc(hidden)]
 pub mod internal;
 pub mod ipc;
+#[cfg(feature = "program")]
 pub mod load;
 pub mod names;
 pub mod net;

@@ -16,7 +16,7 @@ use client::{Connection, Delivery, Error, Guarantee};
 use host::internal::process::{Process, own_executable};
 
 use self::delays::{Delays, now_nanos};
-use crate::options::{self, Load, OUTSTANDING, Options, variables};
+use crate::options::{Load, OUTSTANDING, Options, values, variables};
 
 pub mod delays;
 
@@ -47,10 +47,10 @@ const EVERY: u64 = 16;
 pub struct Plan {
     /// Size of the messages in bytes, and number of sending nodes (those with the lowest ids;
     /// default: all).
-    #[arg(value_name = "SIZE[,SENDERS]", value_parser = options::load)]
+    #[arg(value_name = "SIZE[,SENDERS]", value_parser = values::load)]
     pub load: Load,
     /// Duration of the test.
-    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = options::seconds)]
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = values::seconds)]
     pub seconds: Duration,
     /// Maximum number of own bytes in flight; 1 sends one message at a time.
     #[arg(long, value_name = "BYTES", default_value_t = OUTSTANDING)]

@@ -5,6 +5,9 @@
 //! one machine.
 
 mod source;
+#[cfg(feature = "program")]
+pub(crate) mod values;
+#[cfg(feature = "program")]
 pub mod variables;
 
 use std::net::IpAddr;
@@ -12,9 +15,8 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Parser;
-use clap::builder::FalseyValueParser;
-use confdb::boolean;
+#[cfg(feature = "program")]
+use clap::{Parser, builder::FalseyValueParser};
 use tracing::level_filters::LevelFilter;
 
 use crate::settings::Overrides;
@@ -27,76 +29,86 @@ pub const SMALLEST: usize = 8;
 /// add up.
 pub const OUTSTANDING: usize = 512 << 10;
 
-/// Default timeout for the LDAP directory, seconds.
-const LOADER_TIMEOUT: &str = "30";
-
 /// Runs one node of a cluster, in the foreground.
-#[derive(Clone, PartialEq, Eq, Debug, Parser)]
-#[command(name = "clusterd", version, about, args_override_self = true)]
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "program", derive(Parser))]
+#[cfg_attr(feature = "program",
+    command(name = "clusterd", version, about, args_override_self = true))]
 pub struct Options {
     /// Configuration file of the cluster.
-    #[arg(long, env = "CLUSTER_CONF", default_value = source::CLUSTER_CONF)]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "CLUSTER_CONF", default_value = source::CLUSTER_CONF))]
     pub config: PathBuf,
     /// Configuration file of Corosync, for hosts without a cluster.conf, and for the loader
     /// corosync.
-    #[arg(long, env = "COROSYNC_MAIN_CONFIG_FILE", value_name = "FILE",
-        default_value = source::COROSYNC_CONF)]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "COROSYNC_MAIN_CONFIG_FILE", value_name = "FILE",
+            default_value = source::COROSYNC_CONF))]
     pub corosync_config: PathBuf,
     /// The configuration file that is not used, if there are two.
-    #[arg(skip)]
+    #[cfg_attr(feature = "program", arg(skip))]
     pub unused_config: Option<PathBuf>,
     /// Whether `config` is the `corosync.conf` only because there is no `cluster.conf`.
-    #[arg(skip)]
+    #[cfg_attr(feature = "program", arg(skip))]
     pub falls_back: bool,
     /// Source of the configuration: xmlconfig, cluster.conf; corosync, corosync.conf; or
     /// ldapconfig, an LDAP directory, set up as "clusterd directory --help" describes. Its last
     /// good copy is kept in the lib directory. The default is the first of both files that exists.
-    #[arg(long, env = "CONFIG_LOADER", value_name = "LOADER", value_parser = loader)]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "CONFIG_LOADER", value_name = "LOADER", value_parser = values::loader))]
     pub loader: Option<Loader>,
     /// Source of the configuration as CMAN's tools pass it, in a list with other names.
-    #[arg(long, env = "COROSYNC_DEFAULT_CONFIG_IFACE", hide = true, value_parser = loaders)]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "COROSYNC_DEFAULT_CONFIG_IFACE", hide = true,
+            value_parser = values::loaders))]
     pub loaders: Option<Loader>,
     /// Timeout for the directory, all its servers together.
-    #[arg(long, env = "CLUSTER_LOADER_TIMEOUT", value_name = "SECONDS",
-        default_value = LOADER_TIMEOUT,
-        value_parser = some_seconds)]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "CLUSTER_LOADER_TIMEOUT", value_name = "SECONDS",
+            default_value = values::LOADER_TIMEOUT, value_parser = values::some_seconds))]
     pub loader_timeout: Duration,
     /// File with the settings that differ on this host; default: `local.conf` beside the
     /// configuration. The file is optional.
-    #[arg(long, env = "CLUSTER_LOCAL_CONF", value_name = "FILE")]
+    #[cfg_attr(feature = "program", arg(long, env = "CLUSTER_LOCAL_CONF", value_name = "FILE"))]
     pub local_config: Option<PathBuf>,
     /// Directory of the socket and the lock.
-    #[arg(long, env = "CLUSTER_RUN_DIR", default_value = "/run/cluster")]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "CLUSTER_RUN_DIR", default_value = "/run/cluster"))]
     pub run_dir: PathBuf,
     /// Directory of the persistent state of this node.
-    #[arg(long, env = "CLUSTER_LIB_DIR", default_value = "/var/lib/cluster")]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "CLUSTER_LIB_DIR", default_value = "/var/lib/cluster"))]
     pub lib_dir: PathBuf,
     /// Directory of the log.
-    #[arg(long, env = "CLUSTER_LOG_DIR", default_value = "/var/log/cluster")]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "CLUSTER_LOG_DIR", default_value = "/var/log/cluster"))]
     pub log_dir: PathBuf,
     /// Configured node that this host is, if its host name does not match one.
-    #[arg(long, short = 'n', env = "CMAN_NODENAME")]
+    #[cfg_attr(feature = "program", arg(long, short = 'n', env = "CMAN_NODENAME"))]
     pub node_name: Option<String>,
     /// Lowest severity to log: error, warn, info, debug, trace or off.
-    #[arg(long, env = "CLUSTER_LOG_LEVEL", default_value = "info")]
+    #[cfg_attr(feature = "program", arg(long, env = "CLUSTER_LOG_LEVEL", default_value = "info"))]
     pub log_level: LevelFilter,
     /// Log everything; any number except 0 turns this on.
-    #[arg(long, env = "CMAN_DEBUG", value_name = "N", default_value_t = 0, value_parser = level)]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "CMAN_DEBUG", value_name = "N", default_value_t = 0,
+            value_parser = values::level))]
     pub debug: u32,
     /// Read no configuration, and join a cluster that has none.
-    #[arg(long, env = "CMAN_NOCONFIG", value_parser = FalseyValueParser::new())]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "CMAN_NOCONFIG", value_parser = FalseyValueParser::new()))]
     pub no_config: bool,
     /// Do not lock memory or raise the priority.
-    #[arg(long, env = "CLUSTER_NO_REALTIME")]
+    #[cfg_attr(feature = "program", arg(long, env = "CLUSTER_NO_REALTIME"))]
     pub no_realtime: bool,
     /// Write "ready" and a newline to this descriptor when serving, or the reason for a failure.
-    #[arg(long, value_name = "N")]
+    #[cfg_attr(feature = "program", arg(long, value_name = "N"))]
     pub ready_fd: Option<u32>,
     /// Settings that override the configuration.
-    #[command(flatten)]
+    #[cfg_attr(feature = "program", command(flatten))]
     pub before: Before,
     /// Send messages to measure the ring, then leave.
-    #[command(flatten)]
+    #[cfg_attr(feature = "program", command(flatten))]
     pub measure: Measure,
 }
 
@@ -112,47 +124,52 @@ pub enum Loader {
 }
 
 /// Settings that override the configuration, as `cman_tool join` passes them on.
-#[derive(Clone, PartialEq, Eq, Debug, Default, clap::Args)]
-#[command(next_help_heading = "Before the configuration")]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[cfg_attr(feature = "program", derive(clap::Args))]
+#[cfg_attr(feature = "program", command(next_help_heading = "Before the configuration"))]
 pub struct Before {
     /// Multicast group.
-    #[arg(long, env = "CMAN_MCAST_ADDR", value_name = "ADDRESS")]
+    #[cfg_attr(feature = "program", arg(long, env = "CMAN_MCAST_ADDR", value_name = "ADDRESS"))]
     pub multicast: Option<IpAddr>,
     /// Port for data; tokens use the port below.
-    #[arg(long, env = "CMAN_IP_PORT")]
+    #[cfg_attr(feature = "program", arg(long, env = "CMAN_IP_PORT"))]
     pub port: Option<u16>,
     /// Votes of this node.
-    #[arg(long, env = "CMAN_VOTES")]
+    #[cfg_attr(feature = "program", arg(long, env = "CMAN_VOTES"))]
     pub votes: Option<u32>,
     /// Votes of the whole cluster.
-    #[arg(long, env = "CMAN_EXPECTEDVOTES")]
+    #[cfg_attr(feature = "program", arg(long, env = "CMAN_EXPECTEDVOTES"))]
     pub expected_votes: Option<u32>,
     /// File with the key.
-    #[arg(long, env = "CMAN_KEYFILE", value_name = "FILE")]
+    #[cfg_attr(feature = "program", arg(long, env = "CMAN_KEYFILE", value_name = "FILE"))]
     pub keyfile: Option<PathBuf>,
     /// Two-node mode: two nodes with one vote each, and one vote is enough.
-    #[arg(long, env = "CMAN_2NODE", value_parser = FalseyValueParser::new())]
+    #[cfg_attr(feature = "program",
+        arg(long, env = "CMAN_2NODE", value_parser = FalseyValueParser::new()))]
     pub two_node: bool,
     /// Id of this node.
-    #[arg(long, env = "CMAN_NODEID", value_name = "ID")]
+    #[cfg_attr(feature = "program", arg(long, env = "CMAN_NODEID", value_name = "ID"))]
     pub node_id: Option<NonZeroU32>,
     /// Name of the cluster, if no configuration sets it.
-    #[arg(long, env = "CMAN_CLUSTER_NAME", value_name = "NAME")]
+    #[cfg_attr(feature = "program", arg(long, env = "CMAN_CLUSTER_NAME", value_name = "NAME"))]
     pub cluster_name: Option<String>,
 }
 
 /// Options of `clusterd load`, the load generator that runs beside this node.
-#[derive(Clone, PartialEq, Eq, Debug, clap::Args)]
-#[command(next_help_heading = "Measuring")]
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "program", derive(clap::Args))]
+#[cfg_attr(feature = "program", command(next_help_heading = "Measuring"))]
 pub struct Measure {
     /// Size of the messages in bytes, and number of sending nodes (the lowest ids; default: all).
-    #[arg(long, value_name = "SIZE[,SENDERS]", value_parser = load)]
+    #[cfg_attr(feature = "program",
+        arg(long, value_name = "SIZE[,SENDERS]", value_parser = values::load))]
     pub load: Option<Load>,
     /// How long to send.
-    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
+    #[cfg_attr(feature = "program",
+        arg(long, value_name = "SECONDS", default_value = "10", value_parser = values::seconds))]
     pub load_seconds: Duration,
     /// Maximum bytes of own messages in flight; 1 sends one message at a time.
-    #[arg(long, value_name = "BYTES", default_value_t = OUTSTANDING)]
+    #[cfg_attr(feature = "program", arg(long, value_name = "BYTES", default_value_t = OUTSTANDING))]
     pub load_window: usize,
 }
 
@@ -217,64 +234,6 @@ impl Options {
             unlisted: self.no_config,
         }
     }
-}
-
-/// Parses a number. Yes and no count as numbers too.
-fn level(text: &str) -> Result<u32, String> {
-    let number =
-        text.parse().or_else(|error| boolean::parse_bool(text).map(u32::from).ok_or(error));
-    number.map_err(|error| format!("{error}"))
-}
-
-/// Parses a value of `CONFIG_LOADER`, or a shorter name. An empty variable counts as unset.
-fn loader(text: &str) -> Result<Loader, String> {
-    match text.trim().to_ascii_lowercase().as_str() {
-        "" | "xmlconfig" | "xml" => Ok(Loader::File),
-        "ldapconfig" | "ldap" => Ok(Loader::Directory),
-        "corosync" | "corosync.conf" | "corosync_parser" => Ok(Loader::Corosync),
-        _ => Err(format!("{text:?} is not known: there are xmlconfig, corosync and ldapconfig")),
-    }
-}
-
-/// Finds the loader in a list of CMAN's modules.
-#[expect(clippy::unnecessary_wraps, reason = "this is what the command line's reader calls")]
-fn loaders(text: &str) -> Result<Loader, String> {
-    let has = |loader| text.split(':').any(|name| name.trim() == loader);
-    Ok(match (has("ldapconfig"), has("corosync_parser")) {
-        (true, _) => Loader::Directory,
-        (false, true) => Loader::Corosync,
-        (false, false) => Loader::File,
-    })
-}
-
-/// Parses a timeout that is neither zero nor longer than a start may take.
-fn some_seconds(text: &str) -> Result<Duration, String> {
-    let longest = Duration::from_secs(3600);
-    let time = seconds(if text.is_empty() { LOADER_TIMEOUT } else { text })?;
-    let fits = !time.is_zero() && time <= longest;
-    if fits { Ok(time) } else { Err(format!("{text:?} is not a number from 1 to 3600")) }
-}
-
-/// Parses a message size and the number of senders.
-pub(crate) fn load(text: &str) -> Result<Load, String> {
-    let (size, senders) = match text.split_once(',') {
-        Some((size, senders)) => (size, Some(senders)),
-        None => (text, None),
-    };
-    let number = |text: &str| -> Result<usize, String> {
-        text.parse().map_err(|error| format!("{text:?}: {error}"))
-    };
-    let size = number(size)?;
-    if size < SMALLEST {
-        return Err(format!("{size} bytes, at least {}", SMALLEST));
-    }
-    Ok(Load { size, senders: senders.map(number).transpose()? })
-}
-
-/// Parses a time in whole seconds.
-pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
-    let seconds: u32 = text.parse().map_err(|error| format!("{text:?}: {error}"))?;
-    Ok(Duration::from_secs(u64::from(seconds)))
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use super::{Loader, Options};
 pub(super) const CLUSTER_CONF: &str = "/etc/cluster/cluster.conf";
 
 /// Path of `corosync.conf` as written by `pcs`, `crm` and `pvecm`.
+#[cfg(feature = "program")]
 pub(super) const COROSYNC_CONF: &str = "/etc/corosync/corosync.conf";
 
 impl Options {

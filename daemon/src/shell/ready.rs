@@ -6,8 +6,6 @@ use std::fs::OpenOptions;
 use std::io::Write;
 use std::time::Duration;
 
-use sd_notify::NotifyState;
-
 /// Timeout extension requested with each progress report of a startup that waits.
 const STARTUP_EXTENSION: Duration = Duration::from_secs(90);
 
@@ -35,44 +33,43 @@ impl Readiness {
     /// Startup is complete, and the daemon accepts requests.
     pub fn ready(&mut self) {
         self.send_result("ready");
-        self.notify(&[NotifyState::Ready]);
+        self.notify("READY=1");
     }
 
     /// Startup has failed.
     pub fn failed(&mut self, why: &str) {
         self.send_result(why);
-        self.notify(&[NotifyState::Status(why)]);
+        self.notify(&format!("STATUS={why}"));
     }
 
     /// Updates the status line of the service manager.
     pub fn shows(&mut self, state: String) {
         if self.shown != state {
-            self.notify(&[NotifyState::Status(&state)]);
+            self.notify(&format!("STATUS={state}"));
             self.shown = state;
         }
     }
 
     /// Startup waits for `what`. Extends the startup timeout of the service manager.
     pub fn waits(&mut self, what: String) {
-        let more = u32::try_from(STARTUP_EXTENSION.as_micros()).unwrap_or(u32::MAX);
-        self.notify(&[NotifyState::ExtendTimeoutUsec(more)]);
+        self.notify(&format!("EXTEND_TIMEOUT_USEC={}", STARTUP_EXTENSION.as_micros()));
         self.shows(what);
     }
 
     /// The daemon is shutting down.
     pub fn stopping(&self) {
-        self.notify(&[NotifyState::Stopping]);
+        self.notify("STOPPING=1");
     }
 
     /// Resets the watchdog of the service manager.
     pub fn alive(&self) {
-        self.notify(&[NotifyState::Watchdog]);
+        self.notify("WATCHDOG=1");
     }
 
     /// Interval for [`Readiness::alive`]: half of the watchdog timeout. `None` without a watchdog.
     #[must_use]
     pub fn pulse() -> Option<Duration> {
-        sd_notify::watchdog_enabled().map(|timeout| timeout / 2)
+        service_manager::watchdog_timeout().map(|timeout| timeout / 2)
     }
 
     fn send_result(&mut self, text: &str) {
@@ -93,10 +90,29 @@ impl Readiness {
         }
     }
 
-    fn notify(&self, state: &[NotifyState<'_>]) {
+    fn notify(&self, state: &str) {
         if !self.silent {
-            // Without a service manager this fails, and there is nobody to report it to.
-            let _ = sd_notify::notify(state);
+            service_manager::notify(state);
         }
     }
+}
+
+#[cfg(feature = "program")]
+mod service_manager {
+    pub(super) use sd_notify::watchdog_enabled as watchdog_timeout;
+
+    pub(super) fn notify(state: &str) {
+        // Without a service manager this fails, and there is nobody to report it to.
+        let _ = sd_notify::notify(&[sd_notify::NotifyState::Custom(state)]);
+    }
+}
+
+/// The service manager belongs to the program that embeds the node.
+#[cfg(not(feature = "program"))]
+mod service_manager {
+    pub(super) const fn watchdog_timeout() -> Option<std::time::Duration> {
+        None
+    }
+
+    pub(super) const fn notify(_state: &str) {}
 }

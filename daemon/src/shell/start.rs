@@ -59,7 +59,6 @@ use crate::ipc::listener::{ListenError, ListeningSocket};
 use crate::ipc::translate::Origin;
 use crate::ipc::translate::context::ReplyContext;
 use crate::ipc::{self, Ipc};
-use crate::load;
 use crate::names::Answers;
 use crate::net::address::{AddressError, Addresses};
 use crate::net::errors::NetError;
@@ -270,7 +269,8 @@ fn live(
             Ok(make) => {
                 logging.iter().for_each(Logging::started);
                 // The load generator ends with this scope at the latest.
-                let _generator = load::beside(options)
+                #[cfg(feature = "program")]
+                let _generator = crate::load::beside(options)
                     .inspect_err(|why| error!(target: "MAIN", "cannot send messages: {why}"));
                 if realtime {
                     realtime::enter();

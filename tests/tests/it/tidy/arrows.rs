@@ -126,3 +126,15 @@ fn nothing_that_ships_depends_on_a_crate_of_the_tests() {
     }
     nothing(&found, "move this code out of tests/");
 }
+
+#[test]
+fn the_library_compiles_nothing_that_only_the_program_needs() {
+    let options = ["--locked", "--all-features", "--edges=no-dev", "--prefix=none"];
+    let tree = cargo(&[&["tree", "--package=clusterd"][..], &options[..]].concat());
+    let packages: BTreeSet<&str> = tree.lines().filter_map(|it| it.split(' ').next()).collect();
+    assert!(packages.contains("daemon"), "{tree}");
+    // The demo does not compile without `testbed`.
+    for name in ["clap", "sd-notify", "testbed"] {
+        assert!(!packages.contains(name), "the library depends on {name}:\n{tree}");
+    }
+}
