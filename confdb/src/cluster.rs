@@ -25,6 +25,7 @@ pub mod local;
 pub mod logging;
 pub mod modes;
 pub mod nodes;
+mod original_paths;
 pub mod quorum_disk;
 mod reader;
 mod references;

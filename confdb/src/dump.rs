@@ -9,8 +9,7 @@ use core::fmt::Write;
 use text::internal::secrets::redact;
 
 use crate::error::TreeError;
-use crate::load::text::is_xml_character;
-use crate::load::xml::is_xml_name;
+use crate::markup::{escape, is_xml_character, is_xml_name};
 use crate::tree::{Handle, Tree};
 
 /// Writes an object and its descendants as an XML document. Values of other types are written as
@@ -61,21 +60,6 @@ fn element(tree: &Tree, object: Handle, depth: usize, out: &mut String) -> Resul
     }
     let _ = writeln!(out, "{indent}</{name}>");
     Ok(())
-}
-
-pub(crate) fn escape(c: char, out: &mut String) {
-    match c {
-        '<' => out.push_str("&lt;"),
-        '>' => out.push_str("&gt;"),
-        '&' => out.push_str("&amp;"),
-        '"' => out.push_str("&quot;"),
-        // XML parsers replace these characters with blanks, unless they are escaped (XML 1.0
-        // §3.3.3).
-        '\t' | '\n' | '\r' => {
-            let _ = write!(out, "&#{};", u32::from(c));
-        }
-        c => out.push(c),
-    }
 }
 
 #[cfg(test)]

@@ -18,10 +18,11 @@ use core::ops::Range;
 use thiserror::Error;
 
 use self::spans::Span;
-use crate::dump::escape;
 use crate::error::{Problem, Severity, TreeError};
-use crate::load::text::{decode, is_xml_character};
-use crate::load::xml::{self, is_xml_name};
+use crate::load::text::decode;
+use crate::load::xml;
+pub use crate::markup::escaped;
+use crate::markup::is_xml_name;
 #[doc(hidden)]
 pub use crate::renamed::edit_steps as steps;
 use crate::tree::{Handle, Tree};
@@ -110,22 +111,6 @@ fn write_key(name: &str, value: &str, out: &mut String) -> Result<(), TreeError>
     }
     let _ = write!(out, " {name}=\"{}\"", escaped(value)?);
     Ok(())
-}
-
-/// Escapes a value for use in double quotes.
-///
-/// # Errors
-/// The value contains characters that XML does not allow.
-pub fn escaped(value: &str) -> Result<String, TreeError> {
-    if !value.chars().all(is_xml_character) {
-        // The rest of the value may be a password.
-        let text = value.chars().filter(|it| !is_xml_character(*it)).collect();
-        let path = crate::path::Path::root();
-        return Err(TreeError::NotXml { path, text });
-    }
-    let mut text = String::new();
-    value.chars().for_each(|c| escape(c, &mut text));
-    Ok(text)
 }
 
 impl Document {

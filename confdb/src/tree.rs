@@ -8,14 +8,17 @@
 //! without name, parent and keys.
 
 mod change;
+pub(crate) mod error;
 mod merge;
 
 use core::num::NonZeroU32;
 use std::collections::BTreeMap;
 
 pub use self::change::{Change, ChangeKind, Edit};
-use crate::error::{MAX_VALUE_LEN, TreeError};
+use self::error::TreeError;
+use crate::error::MAX_VALUE_LEN;
 use crate::path::{MAX_SEGMENTS, Path, is_name};
+pub use crate::position::Position;
 #[doc(hidden)]
 pub use crate::renamed::tree::*;
 use crate::value::Value;
@@ -46,15 +49,6 @@ impl Handle {
     pub const fn from_number(number: u64) -> Self {
         Self(number)
     }
-}
-
-/// Line and column in a file.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Position {
-    /// Line number, from 1.
-    pub line: u32,
-    /// Column in characters, from 1.
-    pub column: u32,
 }
 
 /// A key of an object.

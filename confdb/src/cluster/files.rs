@@ -1,13 +1,14 @@
 //! Groups of files that are identical on all their nodes (`<files>`), for `cluster-files`. The
 //! meaning of the patterns is that of csync2.
 
+pub(crate) mod file_name;
 mod overlap;
 mod policy;
 
+use self::file_name::is_file_name;
 use super::Cluster;
 use super::reader::Reader;
 use super::schema::files::{DEFAULT_BACKUPS, DEFAULT_GENERATIONS, DEFAULT_PORT};
-use crate::edit::own_file::is_file_name;
 use crate::error::Fault;
 use crate::tree::Handle;
 

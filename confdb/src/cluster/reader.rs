@@ -6,10 +6,10 @@
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
+use super::original_paths::restore_paths;
 use super::schema::attributes::{Attribute, Values};
 use crate::boolean;
 use crate::error::{Fault, Location, Problem, Problems, Severity};
-use crate::load::corosync;
 use crate::path::Path;
 use crate::tree::{Handle, Tree};
 
@@ -34,7 +34,7 @@ impl<'t> Reader<'t> {
 
     pub(super) fn finish(self) -> Vec<Problem> {
         let mut problems = self.problems.finish();
-        corosync::restore_paths(self.tree, &mut problems);
+        restore_paths(self.tree, &mut problems);
         problems
     }
 

@@ -12,15 +12,13 @@
 use core::fmt::Display;
 
 use super::{Document, escaped};
+pub use crate::cluster::files::file_name::is_file_name;
 use crate::error::{Problem, Severity};
 use crate::load::encoding;
 use crate::load::normalize::normalize;
 use crate::tree::Handle;
 
 const ELEMENT: &str = "files";
-
-/// Configuration files with another purpose.
-const RESERVED: [&str; 2] = ["cluster.conf", "local.conf"];
 
 /// Two texts on disk.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -31,16 +29,6 @@ pub struct Separated {
     pub name: String,
     /// The text of the other file.
     pub part: Vec<u8>,
-}
-
-/// Whether `<files file="…">` can have this value: the name of a file beside `cluster.conf`.
-#[must_use]
-pub fn is_file_name(name: &str) -> bool {
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    name.strip_suffix(".conf").is_some_and(|stem| !stem.is_empty())
-        && !name.starts_with('.')
-        && name.chars().all(is_allowed)
-        && !RESERVED.contains(&name)
 }
 
 /// The name of the file that contains the element. `None` if `conf` contains everything itself.

@@ -27,8 +27,8 @@ pub use self::details::{Details, IpVersion};
 use self::text::decode;
 use self::translation::Translation;
 use super::Loaded;
+use crate::digest::Digest;
 use crate::error::{Location, Problem, Problems, Severity};
-use crate::replica::Digest;
 use crate::tree::{Handle, Tree};
 
 /// Default of `cluster_name`.
@@ -142,21 +142,6 @@ pub fn common_digest(bytes: &[u8]) -> Digest {
     let is_common = |line: &&str| line.split(':').next().map(str::trim) != Some("bindnetaddr");
     let lines: Vec<&str> = lines::significant(&text).filter(is_common).collect();
     Digest::from_bytes(digest(lines.join("\n").as_bytes()))
-}
-
-/// Replaces the paths in problems by those of the `corosync.conf`, since users never see the
-/// converted tree.
-pub(crate) fn restore_paths(tree: &Tree, problems: &mut [Problem]) {
-    let Some(written) = tree.original() else { return };
-    let positions = lines::positions(written);
-    for problem in problems.iter_mut().filter(|problem| problem.source == tree.source()) {
-        let position = (problem.line.unwrap_or_default(), problem.column.unwrap_or_default());
-        if let Some((object, key)) = positions.get(&position) {
-            let path = written.path(*object);
-            let path = key.iter().fold(path, |path, key| path.join(key, None));
-            problem.path = path.to_string();
-        }
-    }
 }
 
 #[cfg(test)]

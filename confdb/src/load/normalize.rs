@@ -13,7 +13,7 @@ use quick_xml::reader::Reader;
 use super::corosync::is_corosync;
 use super::entities::Entities;
 use super::text::decode;
-use crate::edit::escaped;
+use crate::markup::escaped;
 
 /// Converts a text to UTF-8, removes the document type, and expands all entities. Returns the input
 /// if that changes nothing, or if the text cannot be decoded.

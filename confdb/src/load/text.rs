@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use super::encoding::{self, Decoded};
 use crate::error::Fault;
+use crate::markup::is_xml_character;
 #[doc(hidden)]
 pub use crate::renamed::load_text::*;
 use crate::tree::Position;
@@ -11,12 +12,6 @@ use crate::tree::Position;
 /// Maximum length of a configuration in bytes. A cluster of 128 nodes with fencing and services
 /// needs a tenth of it.
 pub const MAX_TEXT_LEN: usize = 1 << 20;
-
-/// Whether XML allows the character (XML 1.0 §2.2).
-#[must_use]
-pub(crate) const fn is_xml_character(c: char) -> bool {
-    matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..)
-}
 
 /// Decodes a file to UTF-8 without byte order mark. Line numbers are unchanged. The error contains
 /// the position of the first invalid character.

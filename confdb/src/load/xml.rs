@@ -16,8 +16,9 @@ use quick_xml::reader::Reader;
 
 use super::Loaded;
 use super::entities::Entities;
-use super::text::{Cursor, decode, is_xml_character};
+use super::text::{Cursor, decode};
 use crate::error::{Fault, Location, Problems, Severity, TreeError, quoted};
+use crate::markup::{is_xml_character, is_xml_name};
 use crate::tree::{Handle, Key, MAX_KEYS, Position, Tree};
 
 /// Parses the text of a `cluster.conf`. `source` is the file name for error messages.
@@ -48,12 +49,6 @@ pub fn load(source: &str, bytes: &[u8]) -> Loaded {
         problems: loader.problems.finish(),
         well_formed: loader.well_formed,
     }
-}
-
-/// Whether the name is valid both in XML and in a tree.
-#[must_use]
-pub(crate) fn is_xml_name(name: &str) -> bool {
-    name.starts_with(|c: char| c.is_alphabetic() || c == '_') && crate::path::is_name(name)
 }
 
 /// An element without its end tag.

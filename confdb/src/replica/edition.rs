@@ -5,28 +5,24 @@
 //! comments and quotes.
 
 use core::cmp::{Ordering, Reverse};
-use core::fmt;
 use std::collections::BTreeMap;
 
 use sha2::{Digest as _, Sha256};
 
 use super::version::{has_revision, number, rank};
+pub use crate::digest::Digest;
 use crate::dump;
 use crate::load::{corosync, xml};
 #[doc(hidden)]
 pub use crate::renamed::replica_edition::*;
 use crate::tree::Handle;
 
-/// SHA-256 of the objects and keys in document order, or of the text itself if it is not valid XML.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Digest([u8; 32]);
-
 impl Digest {
     /// Computes the digest of a text.
     #[must_use]
     pub fn of(text: &[u8]) -> Self {
         if corosync::is_corosync("", text) {
-            return Self(corosync::digest(text));
+            return Self::from_bytes(corosync::digest(text));
         }
         let loaded = xml::load("", text);
         let first = loaded.tree.children(Handle::ROOT).first();
@@ -44,25 +40,7 @@ impl Digest {
                 hash.update(text);
             }
         }
-        Self(hash.finalize().into())
-    }
-
-    /// The digest as bytes.
-    #[must_use]
-    pub const fn bytes(&self) -> &[u8; 32] {
-        &self.0
-    }
-
-    /// Creates a digest from received or stored bytes.
-    #[must_use]
-    pub const fn from_bytes(bytes: [u8; 32]) -> Self {
-        Self(bytes)
-    }
-}
-
-impl fmt::Debug for Digest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().take(4).try_for_each(|byte| write!(f, "{byte:02x}"))
+        Self::from_bytes(hash.finalize().into())
     }
 }
 
@@ -78,7 +56,7 @@ pub struct Edition {
 impl Edition {
     /// No text has this one. Among the accepted editions it stands for [`ReplicaState::defers`].
     /// Older nodes ignore it there.
-    pub(super) const NONE: Self = Self { version: 0, digest: Digest([0; 32]) };
+    pub(super) const NONE: Self = Self { version: 0, digest: Digest::from_bytes([0; 32]) };
 
     /// Whether this version is newer than another one.
     #[must_use]

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use self::arrows::{Crate, crates};
 
 mod arrows;
+mod cycles;
 mod language;
 mod layers;
 pub(crate) mod limits;

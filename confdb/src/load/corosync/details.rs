@@ -4,7 +4,7 @@
 use core::net::IpAddr;
 use core::time::Duration;
 
-use crate::Cluster;
+use crate::cluster::Cluster;
 use crate::cluster::voting::{Rules, TieBreaker};
 use crate::tree::{Handle, Tree};
 

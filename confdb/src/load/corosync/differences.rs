@@ -9,9 +9,9 @@ use core::net::Ipv4Addr;
 use super::Details;
 use super::ring::MAX_DEFAULT_GRACE;
 use super::translation::is_true;
-use crate::Configuration;
 use crate::cluster::nodes::ClusterNode;
 use crate::cluster::ring::Key;
+use crate::load::Configuration;
 use crate::tree::Handle;
 
 /// A behaviour that differs from Corosync on purpose.

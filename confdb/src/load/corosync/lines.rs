@@ -4,7 +4,7 @@
 //! ignores other lines; here they cause a warning. The last value of a duplicate key is used.
 //! Sections with the same name are merged, except those in [`REPEATED`].
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::keys::SECTIONS;
 use crate::error::{Fault, Location, Problems, Severity, TreeError, quoted};
@@ -63,22 +63,6 @@ pub(super) fn significant(text: &str) -> impl Iterator<Item = &str> {
 pub(super) fn dotted(text: &str) -> BTreeSet<u32> {
     let is_dotted = |line: &str| line.trim_end().ends_with('{') && line.contains('.');
     (1..).zip(split(text)).filter(|(_, line)| is_dotted(line)).map(|(number, _)| number).collect()
-}
-
-/// Index of all sections and keys by line and column.
-pub(super) fn positions(written: &Tree) -> BTreeMap<(u32, u32), (Handle, Option<&str>)> {
-    let mut positions = BTreeMap::new();
-    let mut waiting = vec![Handle::ROOT];
-    while let Some(object) = waiting.pop() {
-        let section = written.position(object).map(|position| (position, None));
-        let keys = written.keys(object).iter();
-        let keys = keys.filter_map(|key| Some((key.position?, Some(key.name.as_str()))));
-        for (position, key) in section.into_iter().chain(keys) {
-            positions.insert((position.line, position.column), (object, key));
-        }
-        waiting.extend(written.children(object));
-    }
-    positions
 }
 
 /// Splits a text at the line endings of Linux, Windows or old versions of Mac OS.
