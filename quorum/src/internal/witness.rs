@@ -19,6 +19,8 @@
 //!    this node has seen counts as missing.
 //! 6. **A node whose disk is older than the record says becomes another copy.** Each write notes
 //!    the generation that the writer has stored, so a restored backup lacks it.
+//! 7. **A record without the [anchor](Arbiter::set_anchor) ends the permits of other topics.** It
+//!    may be from a second store, and a write there would start a second record.
 //!
 //! The witness must not return to an earlier record: a node that has not seen the later one cannot
 //! detect that. It may be emptied, unless a creation from before the previous record is still in
@@ -146,6 +148,7 @@ pub struct Arbiter {
     entries: BTreeMap<String, Entry>,
     /// The topics of the last valid record that was read or written.
     topics: BTreeMap<String, Claim>,
+    anchor: Option<&'static str>,
     access: Access,
     /// Something has happened since the last read began.
     must_read: bool,
@@ -161,9 +164,21 @@ impl Arbiter {
             stored: memory,
             entries: BTreeMap::new(),
             topics: BTreeMap::new(),
+            anchor: None,
             access: Access::Idle,
             must_read: true,
         }
+    }
+
+    /// Names the only topic that may start a record. See rule 7.
+    pub const fn set_anchor(&mut self, topic: &'static str) {
+        self.anchor = Some(topic);
+    }
+
+    /// The anchor, if the last record that was read or written lacks it.
+    #[must_use]
+    pub fn missing_anchor(&self) -> Option<&'static str> {
+        self.anchor.filter(|it| !self.topics.contains_key(*it))
     }
 
     /// Replaces the claim for a topic. A grant remains if the new claim only adds copies. Repeating
@@ -233,10 +248,12 @@ impl Arbiter {
         }
         self.memory.generation = seen.max(record.generation);
         self.topics.clone_from(&record.topics);
+        let missing_anchor = self.missing_anchor();
         for (topic, entry) in &mut self.entries {
             let last = self.topics.get(topic);
             entry.is_missing = last.is_none();
             entry.permit.take_if(|it| *it == Permit::Create && last.is_some());
+            entry.permit.take_if(|_| missing_anchor.is_some_and(|it| it != topic.as_str()));
             let refusal = entry.refusal(self.node, last);
             entry.is_sent = refusal.is_none();
             match refusal {

@@ -113,10 +113,9 @@ fn begin(now: Duration, session: &Session, request: Request) -> Result<Awaited, 
     Ok(Awaited::View)
 }
 
-/// Refuses a permit for data while the record lacks the vote. Writes to an empty store would raise
-/// the generation of this node, until peers with the real record confirm that it is missing.
+/// Refuses a permit for data while the record lacks the vote, because the next read would end it.
 fn check_permit(arbiter: &Arbiter, topic: &str) -> Result<(), String> {
-    if topic == VOTE || arbiter.topics().contains_key(VOTE) {
+    if arbiter.missing_anchor().is_none_or(|it| it == topic) {
         Ok(())
     } else {
         Err("the witness has no record of the vote yet".to_owned())
@@ -203,6 +202,7 @@ mod tests {
     #[test]
     fn data_get_a_permit_only_while_the_record_has_the_vote() {
         let mut arbiter = Arbiter::new(1, Memory { id: 10, generation: 0 });
+        arbiter.set_anchor(VOTE);
         let topics = [(VOTE.to_owned(), Claim::default())].into();
         arbiter.on_read(Some(Record { generation: 1, topics, ..Record::default() }), 0);
         assert_eq!(check_permit(&arbiter, "files/web"), Ok(()));

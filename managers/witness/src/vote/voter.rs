@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::{fs, io};
 
 use common::host_paths::HostPaths;
+use common::internal::witness::VOTE;
 use ring::rand::{SystemRandom, generate};
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
@@ -52,6 +53,7 @@ impl Voter {
             read => Some(read.map_err(|why| format!("cannot read {}: {why}", disk.0.display()))?),
         };
         let session = Session::new(me, saved.as_deref(), key, disk.random());
+        session.change(|it| it.set_anchor(VOTE));
         let stored: Option<(String, Option<String>, u64, Copies, bool)> =
             fs::read(&grant_file).ok().and_then(|text| serde_json::from_slice(&text).ok());
         let kept = stored.filter(|it| it.0 == address.url && it.1 == address.endpoint);

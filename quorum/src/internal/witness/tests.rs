@@ -198,3 +198,26 @@ fn a_write_keeps_the_topics_that_it_does_not_claim() {
     assert_eq!(one.claims().count(), 1);
     assert!(store.unwrap().topics.into_values().eq([claim(7, &[1]), claim(1, &[1, 2])]));
 }
+
+#[test]
+fn only_the_anchor_starts_a_record() {
+    for permit in [Permit::Create, Permit::AcceptLoss] {
+        let (mut one, _, mut store) = pair();
+        let (mut second, data) = (None, claim(7, &[1]));
+        one.set_anchor(TOPIC);
+        one.claim("files", data.clone());
+        serve(&mut one, &mut store);
+        assert_eq!(one.missing_anchor(), None);
+        // The address leads to an empty store after the permit was given.
+        one.permit("files", Some(permit));
+        serve(&mut one, &mut second);
+        assert_eq!((&second, one.missing_anchor()), (&None, Some(TOPIC)));
+        one.permit(TOPIC, Some(permit));
+        serve(&mut one, &mut second);
+        assert_eq!(one.missing_anchor(), None);
+        assert_eq!(one.standing("files", &data), Some(&Standing::Missing));
+        one.permit("files", Some(permit));
+        serve(&mut one, &mut second);
+        assert_eq!(one.standing("files", &data), Some(&Standing::Granted));
+    }
+}

@@ -8,7 +8,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use common::control::Asker;
-use common::internal::witness::{Health, Reply, Request, VOTE, View};
+use common::internal::witness::{Claim, Health, Reply, Request, VOTE, View};
 use lab::internal::Witnessed;
 
 use super::{REFUSED, is_quorate, losses, running, start_refused};
@@ -182,6 +182,10 @@ fn a_host_that_reaches_an_empty_store_creates_no_second_record() {
     site.divert(0);
     site.start_vote(0);
     site.until_logged(0, "reach the same store");
+    let (topic, claim) = ("files/web".to_owned(), Claim { term: 1, copies: [(1, 1)].into() });
+    ask(&site, 0, &Request::Claim { topic: topic.clone(), claim }).expect("root may claim");
+    let forced = ask(&site, 0, &Request::AcceptLoss { topic });
+    assert!(forced.is_err_and(|why| why.contains("no record of the vote")));
     assert!(!site.file("others/pair.record").exists(), "{}", site.logs());
     second_host_wins(&site);
 }
