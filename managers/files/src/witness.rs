@@ -83,6 +83,12 @@ impl<'a> Topic<'a> {
         Side { me, ballots, writers: holders.clone(), holders, has_proof: false }
     }
 
+    /// Whether this node awaits the agreed version, and no present node has it.
+    pub(crate) fn lacks_version(&self) -> bool {
+        let awaits = self.table.note(self.me, self.group).is_some_and(|it| it.awaited.is_some());
+        awaits && self.table.silent().next().is_none() && self.side().holders.is_empty()
+    }
+
     fn is_complete(&self, side: &Side<'_>) -> bool {
         self.nodes.iter().all(|id| side.holders.contains(id))
     }
@@ -117,12 +123,11 @@ impl<'a> Topic<'a> {
     /// Whether a push may report success.
     pub(crate) fn verdict(&self) -> Verdict {
         let side = self.side();
-        let awaits = self.table.note(self.me, self.group).is_some_and(|it| it.awaited.is_some());
         if self.has_old_member() || self.is_complete(&side) || planted!(WitnessIgnored) {
             Verdict::Granted
         } else if self.table.silent().next().is_some() {
             Verdict::Pending
-        } else if awaits && side.holders.is_empty() {
+        } else if self.lacks_version() {
             Verdict::Outdated(self.absent())
         } else {
             side.verdict()

@@ -70,7 +70,7 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
         } else if listing.affected.is_idle(&listing.export.installed.1, &plan) {
             // A node may still lack the present version, or its command may have failed.
             if plan.base.number > 0 {
-                let need = need_of(context, push, &group.name, Some(&plan));
+                let need = need_of(context, push, &group.name, &plan);
                 finish(context, &group, &plan.base, need, &mut pushed).await;
             }
             continue;
@@ -102,15 +102,15 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
     Ok(pushed)
 }
 
-/// What a command needs from the witness for a group that is idle, or has no plan yet.
-fn need_of(context: &Context, push: &Push, group: &str, idle: Option<&Plan>) -> Option<Need> {
+/// What a command needs from the witness for a group that is idle.
+fn need_of(context: &Context, push: &Push, group: &str, idle: &Plan) -> Option<Need> {
     let files = &push.base.files;
     let is_named = push.group.is_some()
         || push.revert.is_some()
-        || idle.is_some_and(|it| !it.proposal.entries.is_empty())
+        || !idle.proposal.entries.is_empty()
         || files.iter().any(|file| super::history::contains(context, group, file));
     let unnamed = if files.is_empty() { Selection::Implied } else { Selection::Other };
-    let is_confirmed = idle.is_some_and(|it| witness::is_confirmed(context, group, &it.base));
+    let is_confirmed = witness::is_confirmed(context, group, &idle.base);
     Need::of(if is_named { Selection::Named } else { unnamed }, push.base.force, is_confirmed)
 }
 
@@ -133,14 +133,7 @@ async fn plan(
     };
     let (mut planned, mut unmatched) = (Vec::new(), None::<BTreeMap<String, String>>);
     for group in groups {
-        let awaits =
-            context.shared().0.note(context.me, &group.name).map(|it| it.awaited.is_some());
-        if awaits == Some(true) && !push.base.dry_run {
-            let need = need_of(context, push, &group.name, None);
-            let admitted = witness::admit(context, &group, need).await;
-            admitted.map_err(|why| format!("group {}: {why}", group.name))?;
-        }
-        ready(context, &group.name).await?;
+        ready(context, &group).await?;
         let files = context.paths(&group.name, &push.base.files);
         context.report("the search for changed files".to_owned());
         if push.base.force || source != context.me || push.revert.is_some() {
@@ -226,8 +219,8 @@ impl Listing<'_> {
 }
 
 /// Waits until this node has the agreed version, and no other change is being made.
-async fn ready(context: &mut Context, group: &str) -> Result<(), String> {
-    let (me, end) = (context.me, Instant::now() + READY_TIMEOUT);
+async fn ready(context: &mut Context, settings: &files::Group) -> Result<(), String> {
+    let (me, group, end) = (context.me, &settings.name[..], Instant::now() + READY_TIMEOUT);
     loop {
         let is_ready = |table: &Table| {
             let is_idle = table.group(group).is_none_or(|it| it.change.is_none());
@@ -256,7 +249,9 @@ async fn ready(context: &mut Context, group: &str) -> Result<(), String> {
         let is_scanned = shared.0.note(me, group).is_some();
         if let Some(failure) = shared.0.note(me, group).and_then(|it| it.failure.as_ref()) {
             return Err(format!("group {group}: this node {failure}"));
-        } else if context.is_cancelled() || (Instant::now() > end && is_scanned) {
+        }
+        witness::require_version(context, settings)?;
+        if context.is_cancelled() || (Instant::now() > end && is_scanned) {
             return Err(format!("this node still waits for {why}: try again later"));
         }
         context.report(why);
@@ -275,7 +270,7 @@ pub(super) async fn push_group(
     let refused = |why: String| Reply::Refused(format!("group {name}: {why}"));
     let (mut last, need) = (None, Need::of(Selection::Named, request.force, false));
     for _ in 0..MAX_ATTEMPTS {
-        ready(context, name).await.map_err(Reply::Refused)?;
+        ready(context, group).await.map_err(Reply::Refused)?;
         let (shared, export) = (context.shared(), context.export(name));
         let is_new = |node: &u32| shared.0.report(*node).is_some() && !shared.0.is_mixed;
         let size = export.installed.1.len() + export.edits.len();

@@ -137,6 +137,22 @@ pub(super) async fn confirm(
     ))
 }
 
+/// Refuses a push while only absent nodes can have the agreed version. No consent changes that.
+pub(super) fn require_version(context: &Context, group: &files::Group) -> Result<(), String> {
+    let (shared, nodes) = (context.shared(), context.nodes(group));
+    let topic = Topic { table: &shared.0, group: &group.name, nodes: &nodes, me: context.me };
+    let absent = topic.absent();
+    if !context.has_witness || absent.is_empty() || !topic.lacks_version() {
+        return Ok(());
+    }
+    Err(format!(
+        "group {}: no present node has the newest version. Start cluster-files on {}. If a host \
+         is lost for good, replace it or remove it from the group",
+        group.name,
+        context.list(&absent)
+    ))
+}
+
 /// Like [`confirm`], before a change. If all nodes are present, they will all get it.
 pub(super) async fn admit(
     context: &mut Context,

@@ -35,10 +35,14 @@ fn until(site: &Witnessed, host: usize, line: &str) {
     site.shell(host, &format!("until {line}; do sleep 0.2; done"));
 }
 
-fn start_files(site: &Witnessed, host: usize) -> Process {
+fn spawn_files(site: &Witnessed, host: usize) -> Process {
     let mut command = Command::new(lab::programs().expect("they exist").join("cluster-files"));
     site.lab.home(host).settle(&mut command);
-    let daemon = site.lab.spawn(host, command.arg("serve").stderr(Stdio::null()));
+    site.lab.spawn(host, command.arg("serve").stderr(Stdio::null()))
+}
+
+fn start_files(site: &Witnessed, host: usize) -> Process {
+    let daemon = spawn_files(site, host);
     until(site, host, "cluster-files status | grep 'web: ' && cluster-files push -n");
     daemon
 }
@@ -48,6 +52,22 @@ fn start_files(site: &Witnessed, host: usize) -> Process {
 fn push_nothing(site: &Witnessed, host: usize, listed: &[u32]) {
     site.shell(host, "cluster-files push && cluster-files push --force");
     until_listed(site, host, "files/web", listed);
+}
+
+/// Checks the second host in the state in which it has stored the number of the last version, and
+/// has lost the first host before the transfer.
+fn push_without_the_agreed_version(site: &Witnessed) {
+    let [newer, own] = [0, 1].map(|host| site.lab.home(host).dir().join("lib/files/agreed.json"));
+    let before = fs::read(&own).expect("the test owns it");
+    fs::copy(newer, &own).expect("the test owns it");
+    let daemon = spawn_files(site, 1);
+    let reason = "no present node has the newest version. Start cluster-files on iscsi1.";
+    until(site, 1, &format!("cluster-files push | grep -F '{reason}'"));
+    let forced = site.lab.run(1, "cluster-files push --force --group web");
+    assert_eq!(forced.code, Some(3), "{forced:?}");
+    assert!(forced.stdout.contains(reason) && !forced.stdout.contains("--force"), "{forced:?}");
+    drop(daemon);
+    fs::write(own, before).expect("the test owns it");
 }
 
 #[test]
@@ -79,6 +99,7 @@ fn files_are_pushed_alone_only_by_a_host_that_has_every_version() {
     site.kill(1);
     site.start(1);
     site.until_current(&[1]);
+    push_without_the_agreed_version(&site);
     let second = start_files(&site, 1);
     push_nothing(&site, 1, &[1]);
     let refused = site.lab.run(1, &push(1, "forced"));
