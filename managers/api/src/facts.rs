@@ -218,7 +218,7 @@ impl Assessment {
             standby: &sources.modes.standby,
             maintenance: sources.modes.maintenance,
         };
-        let more = more_facts(sources, services.as_deref().unwrap_or_default());
+        let more = more_facts(sources, services.as_deref().unwrap_or_default(), witness.is_some());
         let mut coded = health::internal::problems(&facts, &more);
         if let Some(picture) = sources.picture.filter(|_| sources.away.is_none()) {
             problems::explain_fencings(&mut coded, sources);
@@ -234,7 +234,7 @@ impl Assessment {
     }
 }
 
-fn more_facts(sources: &Sources<'_>, services: &[Service]) -> MoreFacts {
+fn more_facts(sources: &Sources<'_>, services: &[Service], has_witness: bool) -> MoreFacts {
     let waiting = services.iter().filter(|it| !it.waits_for.is_empty() || !it.next.is_empty());
     let wait = |it: &Service| {
         Some((it.name.clone(), services::internal::wait(sources.services.ok()?, &it.name)))
@@ -245,7 +245,7 @@ fn more_facts(sources: &Sources<'_>, services: &[Service]) -> MoreFacts {
         node.is_safe() && !node.member && node.safe.iter().any(|it| proofs.contains(&it.proof))
     });
     let fenced = fenced.map(|node| node.name.clone()).collect();
-    MoreFacts { waits: waiting.filter_map(wait).collect(), fenced }
+    MoreFacts { waits: waiting.filter_map(wait).collect(), fenced, has_witness }
 }
 
 /// The services as [`health`] judges them, with commands of `cluster` as their remedies.

@@ -13,6 +13,8 @@ pub struct MoreFacts {
     pub waits: BTreeMap<String, Wait>,
     /// Names of the nodes that the fence domain has switched off, or an operator has confirmed.
     pub fenced: Vec<String>,
+    /// The cluster has a witness, which fewer expected votes would bypass.
+    pub has_witness: bool,
 }
 
 /// Like [`crate::problems`], with codes.

@@ -253,7 +253,7 @@ fn coded_problems(facts: &Facts<'_>, more: &MoreFacts) -> Vec<CodedProblem> {
         };
         list.push((Code::DaemonDown, found));
     } else if let Some(picture) = facts.picture {
-        list.extend(nodes::problems(picture, &times, &more.fenced));
+        list.extend(nodes::problems(picture, &times, more));
         list.extend(access::problems(picture));
     }
     let missing = |name: &str| times.of_node(name);

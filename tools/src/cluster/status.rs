@@ -57,7 +57,7 @@ pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8>
     problems.splice(..0, adopt::unfinished_here());
     problems.extend(super::diagnosis::files::unused_here(&socket));
     if json {
-        writeln!(out, "{}", object(view.as_ref(), &problems))?;
+        writeln!(out, "{}", object(view.as_ref(), &problems, witness.is_some()))?;
     } else {
         let (zone, now) = (TimeZone::system(), Timestamp::now().as_second());
         // Corosync does not list Pacemaker, and it may not have joined yet.
@@ -98,10 +98,10 @@ fn without_daemon(why: &Error) -> Vec<CodedProblem> {
     problems
 }
 
-fn object(view: Option<&ClusterView>, problems: &[CodedProblem]) -> Value {
+fn object(view: Option<&ClusterView>, problems: &[CodedProblem], has_witness: bool) -> Value {
     let facts = view.map(ClusterView::facts).unwrap_or_default();
     let mut object = match view {
-        Some(view) => top::object(view, problems),
+        Some(view) => top::object(view, problems, has_witness),
         None => json!({ "problems": problems }),
     };
     let Headline { severity, text, .. } = headline(&facts, problems);

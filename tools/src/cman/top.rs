@@ -38,12 +38,12 @@ pub(super) fn run(
     if !options.json && !options.once && io::stdout().is_terminal() {
         return Err(exec_cman_top(context));
     }
-    let Overview { view, problems, .. } = match context.connect() {
+    let Overview { view, problems, witness, .. } = match context.connect() {
         Ok(mut daemon) => Overview::query(&mut daemon, &context.socket)?,
         Err(why) => Overview::corosync().ok_or(why)?,
     };
     if options.json {
-        return Ok(print_json(out, &object(&view, &problems))?);
+        return Ok(print_json(out, &object(&view, &problems, witness.is_some()))?);
     }
     let shown =
         lines_with(&view, &without_codes(&problems), &context.zone, Timestamp::now().as_second());
@@ -57,7 +57,7 @@ fn exec_cman_top(context: &Context) -> Failure {
     Failure::Message(format!("cannot start {}: {why}; --once does not need it", program.display()))
 }
 
-pub(crate) fn object(view: &ClusterView, problems: &[CodedProblem]) -> Value {
+pub(crate) fn object(view: &ClusterView, problems: &[CodedProblem], has_witness: bool) -> Value {
     let ClusterView { picture, managers, .. } = view;
     let path = |path: &client::Way| {
         json!({
@@ -65,7 +65,8 @@ pub(crate) fn object(view: &ClusterView, problems: &[CodedProblem]) -> Value {
             "unheard": path.unheard, "largest_packet": path.fits,
         })
     };
-    let state = picture.condition().map(|it| condition::with_refusal(it, problems));
+    let adapt = |it| if has_witness { condition::with_refusal(it, problems) } else { it };
+    let state = picture.condition().map(adapt);
     json!({
         "status": status::object(&picture.status),
         "condition": state.as_ref().map(condition::object),

@@ -108,6 +108,16 @@ fn a_refused_node_names_the_host_and_is_not_advised_to_lower_the_votes() {
 }
 
 #[test]
+fn a_node_without_a_reply_of_the_witness_is_not_advised_to_lower_the_votes() {
+    let gone = with(|it| it.health = Health::Unavailable("timeout".to_owned()));
+    for witness in [gone, Witness { view: Err(Unknown::NotRunning) }] {
+        let problems = assessed(&witness, picture(1, 0));
+        assert_eq!(problems[0].code, Code::NotQuorate);
+        assert_eq!(problems[0].remedy, "start the missing nodes");
+    }
+}
+
+#[test]
 fn a_program_that_does_not_reply_has_no_view() {
     let dir = tempfile::tempdir().unwrap();
     assert_eq!(witness(dir.path()), Err(Unknown::NotRunning));

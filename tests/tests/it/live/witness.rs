@@ -37,4 +37,16 @@ fn one_host_takes_over_without_a_gap_and_the_other_one_is_outdated() {
     assert_eq!(losses(&site, 1), 0, "{}", site.lab.log(1));
     site.kill(1);
     start_refused(&mut site, 0, "iscsi2");
+
+    // Fewer expected votes are an override, which no status advises.
+    site.kill_vote(0);
+    for line in ["cman_tool status", "cluster status --json"] {
+        let shown = site.lab.run(0, line).stdout;
+        assert!(shown.contains("not quorate") && !shown.contains("cman_tool expected"), "{shown}");
+    }
+    let refused = site.lab.run(0, "cman_tool expected -e 1");
+    assert!(refused.stderr.contains("bypass the witness") && !is_quorate(&site, 0), "{refused:?}");
+    // The request of `corosync-quorumtool -e 1`.
+    site.lab.connect(0).and_then(|mut it| it.set_expected(1)).expect("root may override");
+    site.lab.shows(&[0], "a quorum", |it| it.quorum.quorate);
 }

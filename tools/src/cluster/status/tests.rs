@@ -55,7 +55,8 @@ fn shown(view: &ClusterView) -> String {
         precondition: Some(Precondition::NodeIsOff),
         remedy: Some(health::Remedy::Confirm("iscsi3".to_owned())),
     };
-    let more = MoreFacts { waits: [("service:www".to_owned(), wait)].into(), fenced: Vec::new() };
+    let waits = [("service:www".to_owned(), wait)].into();
+    let more = MoreFacts { waits, ..MoreFacts::default() };
     let problems = health::internal::problems(&view.facts(), &more);
     text(Some(view), &problems, Screen::default(), &TimeZone::UTC, NOW)
 }
@@ -186,7 +187,7 @@ fn a_large_cluster_shows_all_services_and_the_rest_on_one_screen() {
 fn without_a_daemon_the_problem_is_shown() {
     let facts = Facts { away: Some(("gone", None)), ..Facts::default() };
     let problems = health::internal::problems(&facts, &MoreFacts::default());
-    assert_eq!(object(None, &problems)["problems"][0]["code"], "daemon_down");
+    assert_eq!(object(None, &problems, false)["problems"][0]["code"], "daemon_down");
     let text = text(None, &problems, Screen::default(), &TimeZone::UTC, NOW);
     let expected = "PROBLEM the cluster daemon of this node does not answer\n        gone\n        \
                     To do: cluster start, or find the cause with: cluster check --here\n";

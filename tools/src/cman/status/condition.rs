@@ -24,22 +24,25 @@ pub(super) fn with_witness(
     daemon: &mut Connection,
     socket: &Path,
 ) -> Condition {
-    let mut problems = || {
-        let witness = Witness::query(daemon, &Managers::beside(socket)).ok()??;
-        Some(witness.problems(&Picture::take(daemon).ok()?))
+    if condition.quorate {
+        return condition;
+    }
+    // After an error, there may be a witness.
+    let Some(witness) = Witness::query(daemon, &Managers::beside(socket)).transpose() else {
+        return condition;
     };
-    let problems = if condition.quorate { None } else { problems() };
+    let problems = witness.and_then(|it| Ok(it.problems(&Picture::take(daemon)?)));
     with_refusal(condition, &problems.unwrap_or_default())
 }
 
-/// Replaces the advice to lower the expected votes if the witness refuses this node. That command
-/// would start it with old data.
+/// Adapts the condition to a cluster with a witness, and adds its refusal. Fewer expected votes are
+/// never advised there: they could start a node with old data.
 pub(in crate::cman) fn with_refusal(
     mut condition: Condition,
     problems: &[CodedProblem],
 ) -> Condition {
+    condition.remedy = None;
     if let Some(refusal) = problems.iter().find(|it| it.code == Code::WitnessRefuses) {
-        condition.remedy = None;
         condition
             .waits
             .push(format!("the vote of the witness: {}; {}", refusal.why, refusal.remedy));
