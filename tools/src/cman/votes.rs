@@ -8,6 +8,7 @@ use std::io::Write;
 
 use client::proto::Reason;
 use client::{Connection, Error};
+use confdb::internal::witness::MAP_KEY;
 use serde_json::json;
 
 use super::failure::Failure;
@@ -22,7 +23,7 @@ pub(super) fn expected(
     // Without `-e` the daemon refuses 0 expected votes, as in CMAN.
     let votes = options.number('e').unwrap_or(0);
     if !options.accept_quorum_loss
-        && has_witness(daemon)
+        && daemon.map_has_any(MAP_KEY)?
         && (1..daemon.status()?.quorum.expected).contains(&votes)
     {
         return Err(Failure::Refused {
@@ -42,13 +43,6 @@ pub(super) fn expected(
         print_json(out, &json!({ "expected_votes": votes }))?;
     }
     Ok(())
-}
-
-/// Whether the running configuration has a witness. False if the daemon does not return it.
-fn has_witness(daemon: &mut Connection) -> bool {
-    let Ok(running) = daemon.running() else { return false };
-    let read = confdb::load::configuration("cluster.conf", &running.text);
-    read.is_ok_and(|it| confdb::internal::witness::of(&it.tree).is_some())
 }
 
 pub(super) fn votes(
