@@ -298,9 +298,11 @@ impl Members {
         &mut self,
         now: Instant,
         request: RequestId,
-        leave: Leave,
+        mut leave: Leave,
         outbox: &mut Outbox,
     ) {
+        // A member of release 0.4 ignores the witness, and would lower its expected votes.
+        leave.remove &= self.voting.quorum().config().witness().is_none();
         if !self.refuses(request, outbox) {
             let agreed = self.shutdown.begin(now, request, leave, outbox);
             self.begin_leave(agreed, outbox);

@@ -46,7 +46,7 @@ fn etc(lab: &Lab, host: usize) -> PathBuf {
 }
 
 /// Gives a host the programs of a release.
-fn install(lab: &mut Lab, host: usize, programs: &Path) {
+pub(super) fn install(lab: &mut Lab, host: usize, programs: &Path) {
     let wrappers = lab.home(host).dir().join("bin");
     // A host has none at first.
     let _ = fs::remove_dir_all(&wrappers);
@@ -61,7 +61,7 @@ fn install(lab: &mut Lab, host: usize, programs: &Path) {
 }
 
 /// Starts a cluster without a key.
-fn start(hosts: u32) -> Option<Lab> {
+pub(super) fn start(hosts: u32) -> Option<Lab> {
     let nodes: Vec<(u32, u32)> = (1..=hosts).map(|id| (id, id)).collect();
     let text = conf(1, "", &nodes).replace("</cluster>", &format!("{DEVICES}</cluster>"));
     let mut lab = Lab::new(&Setup::new("", nodes.len()))?;
@@ -86,7 +86,7 @@ fn start(hosts: u32) -> Option<Lab> {
 }
 
 /// Runs `cluster` on the first host. It is killed at the call of `ssh` with the number `interrupt`.
-fn cluster(lab: &Lab, words: &str, interrupt: u32) -> Ran {
+pub(super) fn cluster(lab: &Lab, words: &str, interrupt: u32) -> Ran {
     let dir = lab.scratch().display();
     let variables = format!("CLUSTER_SSH={dir}/ssh INTERRUPT={interrupt} CALLER=$$");
     lab.run(0, &format!(": >{dir}/calls; {variables} exec {dir}/enter cluster {words} 2>&1"))

@@ -2,6 +2,7 @@
 
 mod data;
 mod pacemaker;
+mod releases;
 mod services;
 
 use std::fs;
