@@ -6,13 +6,14 @@ import hashlib
 import http.server
 import threading
 
-objects, lock = {}, threading.Lock()
+objects: dict[str, bytes] = {}
+lock = threading.Lock()
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
-    def reply(self, status, content=None):
+    def reply(self, status: int, content: bytes | None = None) -> None:
         body = content if content and self.command == "GET" else b""
         self.send_response(status)
         if content:
@@ -22,16 +23,18 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    def is_known(self):
+    def is_known(self) -> bool:
         with open("/run/bucket-keys") as keys:
             login = self.headers.get("Authorization", "")
             return any(f"Credential={key}/" in login for key in keys.read().split())
 
-    def do_GET(self):
+    def do_GET(self) -> None:
+        if not self.is_known():
+            return self.reply(403)
         content = objects.get(self.path)
-        self.reply(*((403,) if not self.is_known() else (200, content) if content else (404,)))
+        self.reply(200 if content else 404, content)
 
-    def do_PUT(self):
+    def do_PUT(self) -> None:
         content = self.rfile.read(int(self.headers["Content-Length"]))
         if not self.is_known():
             return self.reply(403)
@@ -44,7 +47,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.reply(200, content)
 
 
-def tag(content):
+def tag(content: bytes) -> str:
     return f'"{hashlib.sha256(content).hexdigest()}"'
 
 
