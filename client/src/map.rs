@@ -23,7 +23,9 @@ pub const FENCE_DEVICES: &str = "runtime.config.fence_devices";
 pub const SERVICES: &str = "runtime.config.services";
 
 /// Key with the differences between the files of this host and the settings in use, as text for
-/// people: those for a reload in the first line, and those for a restart in the second one.
+/// people: those for a reload in the first line, and those for a restart in the second one. A
+/// third line exists only if the votes or the expected votes differ. If a file cannot be read, the
+/// only line reports that.
 ///
 /// The daemon reads the files for each request. The key is not listed, and absent with a
 /// `cluster.conf` or before release 0.5.0.
