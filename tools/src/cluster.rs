@@ -200,6 +200,12 @@ pub(crate) fn usage_error(words: &[String]) -> Option<String> {
     read.err().filter(clap::Error::use_stderr).map(|why| why.to_string())
 }
 
+/// All commands and options. The reference in `docs/cluster.md` is generated from them.
+#[cfg(test)]
+pub(crate) fn command_line() -> clap::Command {
+    <options::Options as clap::CommandFactory>::command()
+}
+
 struct Session<'o, 's, 't> {
     options: &'o GlobalOptions,
     streams: &'s mut Streams<'t>,

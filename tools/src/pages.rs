@@ -4,6 +4,7 @@
 //! Commands run against a temporary `cluster.conf` and a socket that does not exist, so that no
 //! test reaches a daemon or changes this host.
 
+mod reference;
 mod resources;
 mod secrets;
 
