@@ -68,7 +68,7 @@ fn examples_are_valid_configurations() {
         let whole = blocks(&page, "xml").into_iter().filter(|text| text.starts_with("<?xml"));
         examples.extend(whole.map(|text| (path.clone(), text.to_owned())));
     }
-    assert!(examples.len() > 2, "the README has one, and the page on Pacemaker");
+    assert!(examples.len() > 2, "the package has one, and the pages on CMAN and on votes");
     for (path, text) in examples {
         let read = confdb::load::configuration("example", text.as_bytes());
         let read = read.unwrap_or_else(|problems| panic!("{}: {problems:?}", path.display()));
