@@ -10,20 +10,20 @@ use super::{Command, Expect, SOURCE, blocks, commands, play_with, prepared};
 use crate::live::script;
 
 /// Entries of the LDAP server besides the configuration.
-const BASE: &str = "dn: dc=tuxgeek,dc=de\nobjectClass: dcObject\n\
+const BASE: &str = "dn: dc=example,dc=com\nobjectClass: dcObject\n\
                     objectClass: organization\no: x\n\n\
-                    dn: cn=node,dc=tuxgeek,dc=de\nobjectClass: person\n\
+                    dn: cn=node,dc=example,dc=com\nobjectClass: person\n\
                     sn: x\nuserPassword: a\"b\n\n";
 
 const SERVER: &str = "include /etc/ldap/schema/core.schema\ninclude /shared/schema\n\
                       modulepath /usr/lib/ldap\nmoduleload back_mdb\ndatabase mdb\n\
-                      suffix dc=tuxgeek,dc=de\nrootdn cn=admin,dc=tuxgeek,dc=de\nrootpw secret\n\
+                      suffix dc=example,dc=com\nrootdn cn=admin,dc=example,dc=com\nrootpw secret\n\
                       directory /root\n";
 
 /// Both systemd and the tools have to understand this syntax.
 const DEFAULTS: &str = "CONFIG_LOADER = ldapconfig\nCOROSYNC_LDAP_URL=ldap://\\\nwitness\n\
-                        COROSYNC_LDAP_BASEDN='dc=tuxgeek,dc=de'\n\
-                        COROSYNC_LDAP_BINDDN=cn=node,dc=tuxgeek,dc=de\n\
+                        COROSYNC_LDAP_BASEDN='dc=example,dc=com'\n\
+                        COROSYNC_LDAP_BINDDN=cn=node,dc=example,dc=com\n\
                         COROSYNC_LDAP_BINDPWD=\"a\\\"b\"\n";
 
 /// The option of `cluster setup` in the tutorial.
