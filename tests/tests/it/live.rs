@@ -2,7 +2,7 @@
 //! timing.
 //!
 //! The tests need privileges and time, so they run only on request, see [`lab`]. Each test
-//! describes behavior that users can rely on. Time limits are those of the README.
+//! describes behavior that users can rely on. Time limits are those of the manual.
 
 mod access;
 mod addresses;

@@ -98,6 +98,13 @@ fn no_file_is_longer_than_600_lines() {
 }
 
 #[test]
+fn the_readme_has_at_most_120_lines() {
+    let readme = fs::read_to_string(root().join("README.md")).expect("it is checked in");
+    let lines = readme.lines().count();
+    assert!(lines <= 120, "README.md has {lines} lines: move details to a page in docs");
+}
+
+#[test]
 fn no_line_is_wider_than_100_columns() {
     let mut wide = Vec::new();
     for source in sources() {
