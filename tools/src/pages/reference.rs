@@ -1,5 +1,6 @@
 //! Generates the reference of `cluster` in `docs/cluster.md` from its options.
 
+use clap::builder::PossibleValue;
 use clap::{Arg, Command};
 
 use super::{read, root};
@@ -19,7 +20,7 @@ fn argument_row(argument: &Arg) -> String {
     let mut sentences = vec![markdown(&help.to_string())];
     let values = argument.get_possible_values();
     if !values.is_empty() {
-        let names: Vec<&str> = values.iter().map(|it| it.get_name()).collect();
+        let names: Vec<&str> = values.iter().map(PossibleValue::get_name).collect();
         sentences.push(format!("Values: `{}`", names.join("`, `")));
     }
     // The default of every flag is "false".
