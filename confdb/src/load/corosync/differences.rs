@@ -196,7 +196,7 @@ pub const ALL: &[Difference] = &[
     Difference {
         name: "one-count",
         subject: "partitions with different expected votes merge",
-        corosync: "each node keeps its own expected votes",
+        corosync: "each node keeps its own expected votes, or its earlier quorum",
         clusterd: "all members expect the number of the quorate side, or else the highest",
         reason: "the members agree on whether they are quorate",
         scope: Scope::All,
@@ -212,7 +212,7 @@ pub const ALL: &[Difference] = &[
     Difference {
         name: "reload-keeps-quorum",
         subject: "a reload that would cost the quorum, split the cluster, or give nodes different \
-                  keys",
+                  keys, or that follows a change of votes at runtime",
         corosync: "applies it, and discards votes that were set or raised at runtime",
         clusterd: "refuses it, or waits for the new node; keeps those votes unless the file \
                    changes votes",

@@ -134,8 +134,19 @@ fn settle(clusters: &[Cluster<'_>; 2], now: &Situation) -> Result<[Views; 2], Fa
 }
 
 /// Whether a node of Corosync only keeps the quorum of the votes that it expected before.
-fn needs_more(theirs: &View, ours: &View) -> bool {
-    theirs.differing(ours) == ["Quorum"].into() && theirs.number("Quorum") > ours.number("Quorum")
+/// Another member of its partition must show our number, and our members must agree.
+fn needs_more(theirs: &View, ours: &View, [all_theirs, all_ours]: [&Views; 2]) -> bool {
+    let is_member = |it: &&View| it.get("members") == ours.get("members");
+    let agrees = |it: &View| it.number("Quorum") == ours.number("Quorum");
+    theirs.differing(ours) == ["Quorum"].into()
+        && theirs.number("Quorum") > ours.number("Quorum")
+        && all_theirs.values().filter(is_member).any(agrees)
+        && all_ours.values().filter(is_member).all(agrees)
+}
+
+/// Whether the views differ only in numbers of votes, and not in their verdict.
+fn has_same_verdict((theirs, ours): (&View, &View)) -> bool {
+    ["Quorate", "Flags"].iter().all(|it| theirs.get(it) == ours.get(it))
 }
 
 /// The entry of the table that explains a difference.
@@ -155,9 +166,10 @@ fn intended(
         expected(one) < expected(other)
     };
     let expects_more = |(theirs, ours): (&View, &View)| expects_less((ours, theirs));
-    let expects_other = |(theirs, ours): (&View, &View)| {
-        expects_less((theirs, ours))
-            || theirs.is_quorate() && (expects_more((theirs, ours)) || needs_more(theirs, ours))
+    let expects_other = |(one, other): (&View, &View)| {
+        expects_less((one, other))
+            || one.is_quorate()
+                && (expects_more((one, other)) || needs_more(one, other, [theirs, ours]))
     };
     let wins_tie = |(theirs, ours): (&View, &View)| {
         let is_tie = theirs.number("Total votes") == theirs.number("Expected votes") / 2;
@@ -183,8 +195,10 @@ fn intended(
             "reload-keeps-quorum"
         }
         _ if outcomes[0] != outcomes[1] => return None,
-        // These steps contain a reload, at which Corosync discards such votes.
-        Some(Step::ReturnOlder(..) | Step::ReturnNewer(..)) if now.had_runtime_votes => {
+        // This step contains a reload, at which Corosync discards such votes.
+        Some(Step::ReturnOlder(..))
+            if now.had_runtime_votes && differing().all(has_same_verdict) =>
+        {
             "reload-keeps-quorum"
         }
         Some(Step::Restart(Change::Votes(..))) if differing().all(expects_more) => {
