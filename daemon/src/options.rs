@@ -32,8 +32,10 @@ pub const OUTSTANDING: usize = 512 << 10;
 /// Runs one node of a cluster, in the foreground.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "program", derive(Parser))]
-#[cfg_attr(feature = "program",
-    command(name = "clusterd", version, about, args_override_self = true))]
+#[cfg_attr(
+    feature = "program",
+    command(name = "clusterd", version, about, args_override_self = true)
+)]
 pub struct Options {
     /// Configuration file of the cluster.
     #[cfg_attr(feature = "program",
@@ -72,16 +74,22 @@ pub struct Options {
     #[cfg_attr(feature = "program", arg(long, env = "CLUSTER_LOCAL_CONF", value_name = "FILE"))]
     pub local_config: Option<PathBuf>,
     /// Directory of the socket and the lock.
-    #[cfg_attr(feature = "program",
-        arg(long, env = "CLUSTER_RUN_DIR", default_value = "/run/cluster"))]
+    #[cfg_attr(
+        feature = "program",
+        arg(long, env = "CLUSTER_RUN_DIR", default_value = "/run/cluster")
+    )]
     pub run_dir: PathBuf,
     /// Directory of the persistent state of this node.
-    #[cfg_attr(feature = "program",
-        arg(long, env = "CLUSTER_LIB_DIR", default_value = "/var/lib/cluster"))]
+    #[cfg_attr(
+        feature = "program",
+        arg(long, env = "CLUSTER_LIB_DIR", default_value = "/var/lib/cluster")
+    )]
     pub lib_dir: PathBuf,
     /// Directory of the log.
-    #[cfg_attr(feature = "program",
-        arg(long, env = "CLUSTER_LOG_DIR", default_value = "/var/log/cluster"))]
+    #[cfg_attr(
+        feature = "program",
+        arg(long, env = "CLUSTER_LOG_DIR", default_value = "/var/log/cluster")
+    )]
     pub log_dir: PathBuf,
     /// Configured node that this host is, if its host name does not match one.
     #[cfg_attr(feature = "program", arg(long, short = 'n', env = "CMAN_NODENAME"))]
