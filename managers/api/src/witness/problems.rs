@@ -197,7 +197,9 @@ fn of_store(view: &View, picture: &Picture) -> Option<CodedProblem> {
             Code::WitnessRecordMissing,
             "has no record of this cluster",
             "it is new, emptied or restored",
-            "start any missing node: a majority of the nodes creates the record".to_owned(),
+            "start any missing node: a majority of the nodes creates the record. If the missing \
+             nodes are off for good: cluster witness accept-loss"
+                .to_owned(),
         ),
         Health::Unavailable(why) => (
             Code::WitnessUnavailable,

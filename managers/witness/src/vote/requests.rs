@@ -122,6 +122,12 @@ fn check_permit(arbiter: &Arbiter, topic: &str) -> Result<(), String> {
     }
 }
 
+/// Whether the record has a claim; `None` if the claim has ended. A grant alone does not prove it.
+fn is_recorded(state: &State, topic: &str, claim: &rule::Claim) -> Option<bool> {
+    let is_granted = *state.arbiter.standing(topic, claim)? == rule::Standing::Granted;
+    Some(is_granted && !state.arbiter.is_missing(topic))
+}
+
 impl Awaited {
     fn result(
         &mut self,
@@ -144,9 +150,9 @@ impl Awaited {
                 None
             }
             Self::Grant { topic, claim, until } => {
-                let result = match session.read(|it| it.arbiter.standing(topic, claim).cloned()) {
+                let result = match session.read(|it| is_recorded(it, topic, claim)) {
                     None => return Some(Err("the members have changed: try again".to_owned())),
-                    Some(rule::Standing::Granted) => Ok(()),
+                    Some(true) => Ok(()),
                     Some(_) if now < *until => return None,
                     Some(_) => Err(match session.read(|it| it.health.clone()) {
                         session::Health::Failing(why) => format!("the witness failed: {why}"),
@@ -195,9 +201,36 @@ pub(super) fn view(state: &State) -> View {
 
 #[cfg(test)]
 mod tests {
-    use witness::internal::rule::{Arbiter, Claim, Memory, Record};
+    use witness::internal::rule::{Claim, Memory, Record};
+    use witness::internal::seal::Key;
 
-    use super::{VOTE, check_permit};
+    use super::{Arbiter, Duration, Permit, Request, Session, VOTE, View, begin, check_permit};
+
+    /// Reads an empty store, and completes the write if there is one.
+    fn access(arbiter: &mut Arbiter) {
+        arbiter.probe();
+        arbiter.poll();
+        arbiter.on_read(None, 0);
+        arbiter.poll();
+        arbiter.on_written();
+    }
+
+    #[test]
+    fn a_consent_lasts_until_a_missing_record_is_written_despite_a_grant() {
+        let session = Session::new(1, None, Key::derive("web", b"secret"), 10);
+        session.change(|it| {
+            it.claim(VOTE, Claim { term: 4, copies: [(1, 10)].into() });
+            it.permit(VOTE, Some(Permit::Create));
+            access(it);
+            access(it);
+        });
+        let (now, view) = (Duration::ZERO, View::default());
+        let request = Request::AcceptLoss { topic: VOTE.to_owned() };
+        let mut awaited = begin(now, &session, request).unwrap();
+        assert_eq!(awaited.result(now, &session, &view), None);
+        session.change(access);
+        assert_eq!(awaited.result(now, &session, &view), Some(Ok(())));
+    }
 
     #[test]
     fn data_get_a_permit_only_while_the_record_has_the_vote() {

@@ -57,7 +57,8 @@ impl Session<'_, '_, '_> {
             }));
         }
         let missing = || {
-            let has_vote = record::ask(&Request::Status).is_ok_and(|view| view.votes);
+            let view = record::ask(&Request::Status);
+            let has_vote = view.is_ok_and(|it| it.votes && it.recorded.contains_key(VOTE));
             (!has_vote).then(|| Lack::Undecided.to_string())
         };
         plan.steps.push(Step::Until("the witness votes".to_owned(), Box::new(missing)));
@@ -85,7 +86,9 @@ fn hosts_ahead(here: &Host, conf: &Configuration) -> Result<Option<Vec<String>>,
         if own.claim.copies.contains_key(id) { format!("the former host of {name}") } else { name }
     };
     let is_member = |(id, copy): (&u32, &u64)| view.identities.get(id) == Some(copy);
-    Ok(match &own.standing {
+    // A grant outlasts a missing record, but not the next restart.
+    let standing = if own.is_missing { &Standing::Missing } else { &own.standing };
+    Ok(match standing {
         Standing::Granted | Standing::Pending => None,
         // That member is about to list this node.
         Standing::Outdated(copies) if copies.iter().any(is_member) => None,

@@ -151,6 +151,29 @@ fn only_both_hosts_create_a_lost_record() {
     site.until_current(&[0, 1]);
 }
 
+/// Follows the advice of the status on the first host. The second one is off.
+fn continue_first_host(site: &mut Witnessed) {
+    let command = "cluster witness accept-loss";
+    probe(site, 0);
+    let shown = site.lab.run(0, "cluster status --full").stdout;
+    assert!(shown.contains(&format!("off for good: {command}")), "{shown}");
+    let refused = site.lab.run(0, &format!("{command} 2>&1"));
+    assert!(refused.code != Some(0) && refused.stdout.contains("--force"), "{refused:?}");
+    site.shell(0, &format!("{command} --force"));
+    site.kill(0);
+    site.start(0);
+    site.until_current(&[0]);
+}
+
+#[test]
+fn a_lone_host_creates_a_lost_record_with_consent() {
+    let Some(mut site) = running(2) else { return };
+    site.kill(1);
+    site.until_current(&[0]);
+    fs::remove_file(site.file("records/pair.record")).expect("the test owns it");
+    continue_first_host(&mut site);
+}
+
 #[test]
 fn a_returning_host_causes_no_gap_while_the_witness_is_gone_or_empty() {
     let Some(mut site) = running(2) else { return };

@@ -48,6 +48,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("witness/record.rs", "cluster witness accept-loss")],
     ),
     (
+        "a_lone_host_creates_a_lost_record_with_consent",
+        &[("witness/problems.rs", "nodes are off for good")],
+    ),
+    (
         "no_edit_drops_the_witness_and_a_stolen_node_loses_its_shell",
         &[("gate/config.rs", "cluster witness remove")],
     ),
