@@ -92,6 +92,8 @@ codes! {
         "the witness refuses the credentials of this node";
     WitnessForeign, "witness_foreign", Waiting, Warning,
         "the record of the witness has another key, or is damaged";
+    WitnessSplit, "witness_split", Waiting, Warning,
+        "this node and another one have reached different stores at the address of the witness";
     WitnessRecordMissing, "witness_record_missing", Waiting, Warning,
         "the witness has no record of this cluster";
     WitnessNotCurrent, "witness_not_current", Waiting, Warning,

@@ -86,7 +86,7 @@ groups:
       description: 'Reason and remedy: cluster status --full'
   # Every other warning and problem of "cluster status". The label severity is that of the metric.
   - alert: ClusterProblem
-    expr: max by (job, code, severity, name) (clusterd_problem{severity!="note",code!~"daemon_down|not_quorate|service_(down|failed)|check_fails|crash_loop|fencing_(failed|pending)|node_(missing|left|fenced)|no_fence_method|fence_device_fails|link_down|witness_(refuses|unavailable|denied|foreign|record_missing)"})
+    expr: max by (job, code, severity, name) (clusterd_problem{severity!="note",code!~"daemon_down|not_quorate|service_(down|failed)|check_fails|crash_loop|fencing_(failed|pending)|node_(missing|left|fenced)|no_fence_method|fence_device_fails|link_down|witness_(refuses|unavailable|denied|foreign|split|record_missing)"})
     for: 2m
     annotations:
       summary: '{{ $labels.code }} {{ $labels.name }}'

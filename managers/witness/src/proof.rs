@@ -64,7 +64,9 @@ const fn remedy(error: &StoreError) -> &'static str {
         StoreError::Conflict => "run one test at a time",
         StoreError::Denied(_) => "check the file of --credentials, and its rights in the bucket",
         StoreError::Foreign | StoreError::TooLarge => "check that the address is that of a witness",
-        StoreError::Unavailable(_) => "check the address, the network and the store",
+        StoreError::Split(_) | StoreError::Unavailable(_) => {
+            "check the address, the network and the store"
+        }
     }
 }
 

@@ -184,8 +184,8 @@ impl Node {
                 if let Some(Voter { session, policy, .. }) = &mut self.voter {
                     let mut must_read = false;
                     session.change(|it| must_read = policy.on_hello(from, &hello, it));
-                    if hello.granted.is_some() {
-                        session.expect_generation(hello.seen);
+                    if let Some(stamp) = hello.found.filter(|_| from != policy.me) {
+                        session.on_announcement(from, stamp, hello.granted.is_some());
                     }
                     must_read.then(|| session.probe());
                 }
@@ -282,18 +282,15 @@ impl Node {
     /// Updates the claim, and sends the vote if it has changed or a heartbeat is due.
     async fn vote(&mut self, is_heartbeat: bool) -> Result<(), Error> {
         let Some(voter) = &mut self.voter else { return Ok(()) };
-        if voter.session.read(|it| it.is_split) {
-            voter.policy.on_split();
-        }
+        voter.policy.set_split(voter.session.read(|it| it.split.peer.is_some()));
         voter.session.change(|it| voter.policy.step(self.start.elapsed(), it));
         // The session shares this thread, so it writes no new claim before the file has changed.
         voter.keep_grant();
         let (vote, hello) = voter.session.read(|it| {
             let is_failing = matches!(it.health, session::Health::Failing(_));
-            (
-                voter.policy.vote(&it.arbiter, is_failing),
-                voter.policy.hello(&it.arbiter, it.stored_id),
-            )
+            let hello = voter.policy.hello(&it.arbiter, it.stored_id);
+            let hello = hello.map(|hello| Hello { found: it.split.found, ..hello });
+            (voter.policy.vote(&it.arbiter, is_failing), hello)
         });
         self.hello.send_if_modified(|it| std::mem::replace(it, hello) != *it);
         let Some((device, ring)) = self.device.as_mut().zip(voter.policy.ring()) else {

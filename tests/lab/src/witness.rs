@@ -136,6 +136,12 @@ impl Witnessed {
         fs::write(target, port.to_string()).expect("the lab owns it");
     }
 
+    /// Ends [`Witnessed::divert`] for new connections.
+    pub fn undivert(&self, host: usize) {
+        let target = self.file(&format!("target.{}", address(host)));
+        fs::remove_file(target).expect("the host is diverted");
+    }
+
     /// Kills the server. Its host then closes each connection; [`Lab::cut`] makes it silent.
     pub fn stop_server(&mut self) {
         self.server = None;

@@ -22,6 +22,9 @@ pub enum StoreError {
     Foreign,
     #[error("the record is larger than the limit of {MAX_RECORD} bytes")]
     TooLarge,
+    /// A session refuses to write. No register returns this.
+    #[error("node {0} has found another record at the same address")]
+    Split(u32),
     #[error("{0}")]
     Unavailable(String),
 }

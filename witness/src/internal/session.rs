@@ -3,6 +3,11 @@
 //! **Keys.** A record is signed with the present key. During a rotation, a write with the previous
 //! key may still arrive after this node has dropped that key. So the node remembers dropped keys
 //! until a write of its own has succeeded, which makes all earlier writes fail.
+//!
+//! **Two stores.** While a peer is known to reach another store, each access fails after its read.
+//! So no topic is written, and the backoff repeats the read that can end the split.
+
+mod split;
 
 use std::convert::Infallible;
 use std::io;
@@ -14,8 +19,9 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{info, warn};
 
+pub use self::split::{Detector, Stamp};
 use super::register::{Register, StoreError, Version};
-use super::rule::{Arbiter, Memory, Record, Request};
+use super::rule::{Arbiter, Claim, Memory, Record, Request};
 use super::seal::{self, Key};
 
 /// Time after which a request has failed.
@@ -57,6 +63,9 @@ struct Saved {
     id: u64,
     generation: u64,
     keys: Vec<Key>,
+    /// See [`Detector::peer`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    split: Option<u32>,
 }
 
 impl Saved {
@@ -81,10 +90,9 @@ pub struct State {
     pub accesses: u64,
     /// The identity that is on the disk.
     pub stored_id: Option<u64>,
-    /// A read has found an older record than a peer had found before, so they use different stores.
-    pub is_split: bool,
-    /// The generation that the next read must reach.
-    expected: u64,
+    pub split: Detector,
+    /// The claim that an operator allows to be written despite a split.
+    consent: Option<Claim>,
     /// The key that signs, other keys of the node, and then those that it has dropped.
     keys: Vec<Key>,
     /// Number of keys that are not dropped.
@@ -114,7 +122,13 @@ impl State {
 
     fn saved(&self) -> Saved {
         let Memory { id, generation } = self.arbiter.memory();
-        Saved { id, generation, keys: self.keys.clone() }
+        Saved { id, generation, keys: self.keys.clone(), split: self.split.peer }
+    }
+
+    /// Fails during a split, unless a present claim has the consent of an operator.
+    fn check_split(&self) -> Result<(), StoreError> {
+        let has_consent = self.arbiter.claims().any(|it| Some(it.1) == self.consent.as_ref());
+        self.split.peer.filter(|_| !has_consent).map_or(Ok(()), |it| Err(StoreError::Split(it)))
     }
 }
 
@@ -147,8 +161,8 @@ impl Session {
             warn!("the state for the witness is damaged, so this node counts as new");
         }
         let stored_id = parsed.as_ref().map(|it| it.id);
-        let Saved { id, generation, keys } =
-            parsed.unwrap_or(Saved { id: random, generation: 0, keys: Vec::new() });
+        let Saved { id, generation, keys, split } =
+            parsed.unwrap_or(Saved { id: random, generation: 0, keys: Vec::new(), split: None });
         let arbiter = Arbiter::new(node, Memory { id, generation });
         let health = Health::Unknown;
         let mut state = State {
@@ -156,8 +170,8 @@ impl Session {
             health,
             accesses: 0,
             stored_id,
-            is_split: false,
-            expected: 0,
+            split: Detector::new(split),
+            consent: None,
             keys,
             present: 0,
             signer: None,
@@ -193,10 +207,18 @@ impl Session {
         self.0.work.notify_one();
     }
 
-    /// Notes that a peer has found this generation in its store. See [`State::is_split`].
-    pub fn expect_generation(&self, generation: u64) {
-        let mut state = self.lock();
-        state.expected = state.expected.max(generation);
+    /// Handles the [`Detector::found`] of a peer. Only a peer with a grant can cause a split.
+    pub fn on_announcement(&self, peer: u32, stamp: Stamp, has_grant: bool) {
+        let must_read = self.lock().split.on_announcement(peer, stamp, has_grant);
+        if must_read {
+            self.probe();
+        }
+    }
+
+    /// Allows a write despite a split while this claim lasts, or withdraws that consent. The write
+    /// ends the split.
+    pub fn override_split(&self, claim: Option<Claim>) {
+        self.lock().consent = claim;
     }
 
     /// Sets the key that signs, and the other keys that the node accepts during a rotation.
@@ -286,18 +308,14 @@ impl Session {
 
     /// Reads the record, and writes it if the rule has a write.
     async fn access(&self, register: &impl Register, random: u64) -> Result<(), StoreError> {
-        let expected = self.lock().expected;
+        let expected = self.lock().split.expected();
         let (record, found) = self.fetch(register).await?;
         let (record, keys) = {
             let mut state = self.lock();
             let Memory { id, generation } = state.arbiter.memory();
-            // An even older record counts as missing.
-            let behind = generation..expected;
-            state.is_split |= record.as_ref().is_some_and(|it| behind.contains(&it.generation));
-            if state.expected == expected {
-                state.expected = 0;
-            }
             state.signer = found.as_ref().map(|it| it.key.clone());
+            state.split.on_read(&expected, record.as_ref(), generation);
+            state.check_split()?;
             state.arbiter.on_read(record, random);
             if state.arbiter.memory().id != id {
                 warn!("the disk of this node is older than the witness notes: it counts as new");
@@ -314,10 +332,12 @@ impl Session {
         };
         self.0.changes.send_replace(());
         let (hash, earlier) = found.as_ref().map(|it| (it.hash.clone(), &it.key)).unzip();
+        let stamp = Stamp::of(&record);
         let text = seal::seal(record, hash, &keys[0], earlier)?;
         in_time(register.write(text, found.map(|it| it.version))).await?;
         let mut state = self.lock();
         state.arbiter.on_written();
+        state.split.on_written(stamp);
         state.signer = Some(keys[0].clone());
         if state.keys[..state.present] == keys {
             state.keys = keys;

@@ -87,6 +87,7 @@ impl Witness {
             Health::Unavailable(_) => "is unavailable",
             Health::Denied(_) => "refuses the credentials",
             Health::Foreign => "has a foreign record",
+            Health::Split(_) => "leads to different stores",
             Health::Working if !works(view) => "has no record",
             Health::Working => {
                 let vote = if view.votes { "votes" } else { "does NOT vote here" };
@@ -221,6 +222,16 @@ fn of_store(view: &View, picture: &Picture) -> Option<CodedProblem> {
              in the store while all nodes run. If the other host is lost, delete the record, then \
              run: cluster witness accept-loss"
                 .to_owned(),
+        ),
+        Health::Split(peer) => (
+            Code::WitnessSplit,
+            "leads to different stores",
+            "another node has found another record there, so this node does not vote",
+            format!(
+                "run {me} and {peer} with the same store: check the name in the address, and the \
+                 credentials. If {peer} is off for good: cluster witness accept-loss",
+                peer = names(std::iter::once(peer), picture)
+            ),
         ),
     };
     let what = format!("the witness {} {state}", view.url.as_deref().unwrap_or_default());

@@ -66,6 +66,7 @@ fn each_fault_is_one_warning_with_its_consequence_and_a_remedy() {
         (failing(Health::Unavailable("full".to_owned())), Code::WitnessUnavailable, vec![1]),
         (failing(Health::Denied("403".to_owned())), Code::WitnessDenied, vec![1]),
         (failing(Health::Foreign), Code::WitnessForeign, vec![1, 2]),
+        (failing(Health::Split(2)), Code::WitnessSplit, vec![1]),
         (failing(Health::Unknown), Code::WitnessUnknown, vec![1]),
         (with(|it| it.recorded.clear()), Code::WitnessRecordMissing, vec![1, 2]),
         (with(|it| it.url = None), Code::WitnessUnknown, vec![1]),

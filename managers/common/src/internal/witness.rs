@@ -86,6 +86,8 @@ pub enum Health {
     Denied(String),
     /// The record has another key, or is damaged.
     Foreign,
+    /// The node with this id has reached another store at the same address. Nothing is written.
+    Split(u32),
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

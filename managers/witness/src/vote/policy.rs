@@ -18,6 +18,7 @@ use std::time::Duration;
 use common::internal::witness::VOTE;
 use serde::{Deserialize, Serialize};
 use witness::internal::rule::{Arbiter, Claim, Copies, Permit, Standing};
+use witness::internal::session::Stamp;
 
 /// Time for new members to announce themselves, before a claim leaves them out.
 const GRACE: Duration = Duration::from_millis(500);
@@ -73,6 +74,8 @@ pub(super) struct Hello {
     pub(super) granted: Option<Copies>,
     /// The highest generation of the record that the sender has seen.
     pub(super) seen: u64,
+    /// The content of the sender's store at its last access. The session provides it.
+    pub(super) found: Option<Stamp>,
     /// Asks all members to read again, because the sender has found the record missing.
     pub(super) token: Option<u64>,
     /// The tokens of the members for which the sender has read again, and has found no record.
@@ -186,9 +189,10 @@ impl Policy {
         self.services = services;
     }
 
-    /// Ends the vote for the life of this process, because the members reach different stores.
-    pub(super) const fn on_split(&mut self) {
-        self.is_split = true;
+    /// Withholds the vote while a peer is known to reach another store. The claim stays for the
+    /// consent of an operator, but the session does not write it.
+    pub(super) const fn set_split(&mut self, is_split: bool) {
+        self.is_split = is_split;
     }
 
     /// Handles a new ring, or a change of the present one.
@@ -364,6 +368,7 @@ impl Policy {
             id: stored_id.filter(|id| ring.is_ready && *id == arbiter.memory().id),
             granted: granted.filter(is_recorded).map(|it| it.copies.clone()),
             seen: arbiter.memory().generation,
+            found: None,
             token: self.attempt.as_ref().map(|_| self.token),
             confirmed: confirmed.map(|(node, it)| (*node, it.token)).collect(),
         })

@@ -30,8 +30,8 @@ pub(super) fn log(vote: &Vote, settings: &Settings) {
              all of them run cluster-witness and reach the same store"
         ),
         Vote::No(Refusal::Split) => warn!(
-            "no vote: the members reach different stores at the address of the witness. Correct \
-             that, and then restart cluster-witness on all nodes"
+            "no vote: the nodes reach different stores at the address of the witness. Correct \
+             that while they run. If the other nodes are off for good, {ACCEPT}"
         ),
         Vote::No(Refusal::Missing) => warn!(
             "no vote: the witness has no record, and only a majority of the nodes can create it. \

@@ -106,6 +106,9 @@ fn begin(now: Duration, session: &Session, request: Request) -> Result<Awaited, 
                 "this node does not claim these data"
             })?;
             session.read(|it| check_permit(&it.arbiter, &topic))?;
+            if topic == VOTE {
+                session.override_split(Some(claim.clone()));
+            }
             session.change(|it| it.permit(&topic, Some(Permit::AcceptLoss)));
             return Ok(Awaited::Grant { topic, claim, until: now + CONSENT_TIMEOUT });
         }
@@ -125,7 +128,7 @@ fn check_permit(arbiter: &Arbiter, topic: &str) -> Result<(), String> {
 /// Whether the record has a claim; `None` if the claim has ended. A grant alone does not prove it.
 fn is_recorded(state: &State, topic: &str, claim: &rule::Claim) -> Option<bool> {
     let is_granted = *state.arbiter.standing(topic, claim)? == rule::Standing::Granted;
-    Some(is_granted && !state.arbiter.is_missing(topic))
+    Some(is_granted && !state.arbiter.is_missing(topic) && state.split.peer.is_none())
 }
 
 impl Awaited {
@@ -150,8 +153,9 @@ impl Awaited {
                 None
             }
             Self::Grant { topic, claim, until } => {
-                let result = match session.read(|it| is_recorded(it, topic, claim)) {
-                    None => return Some(Err("the members have changed: try again".to_owned())),
+                let recorded = session.read(|it| is_recorded(it, topic, claim));
+                let result = match recorded {
+                    None => Err("the members have changed: try again".to_owned()),
                     Some(true) => Ok(()),
                     Some(_) if now < *until => return None,
                     Some(_) => Err(match session.read(|it| it.health.clone()) {
@@ -161,7 +165,13 @@ impl Awaited {
                         }
                     }),
                 };
-                session.change(|it| it.permit(topic, None));
+                if topic == VOTE {
+                    session.override_split(None);
+                }
+                // A later claim may have a permit of its own.
+                if recorded.is_some() {
+                    session.change(|it| it.permit(topic, None));
+                }
                 Some(result)
             }
         }
@@ -184,7 +194,8 @@ pub(super) fn view(state: &State) -> View {
     });
     let health = match &state.health {
         session::Health::Unknown => Health::Unknown,
-        session::Health::Working => Health::Working,
+        session::Health::Working => state.split.peer.map_or(Health::Working, Health::Split),
+        session::Health::Failing(StoreError::Split(peer)) => Health::Split(*peer),
         session::Health::Failing(StoreError::Denied(why)) => Health::Denied(why.clone()),
         session::Health::Failing(StoreError::Foreign) => Health::Foreign,
         session::Health::Failing(why) => Health::Unavailable(why.to_string()),

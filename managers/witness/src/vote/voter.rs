@@ -1,5 +1,5 @@
-//! The session with one witness, and its two files: the identity of the node, and the grant that a
-//! restarted program continues.
+//! The session with one witness, and its two files: the identity of the node with a detected split,
+//! and the grant that a restarted program continues.
 
 use std::path::PathBuf;
 use std::{fs, io};

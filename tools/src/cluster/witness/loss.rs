@@ -1,7 +1,7 @@
 //! `cluster witness accept-loss`: an operator's consent that a node continues although it is not
 //! current. It needs no quorum.
 
-use api::internal::vote::{Request, Standing, VOTE};
+use api::internal::vote::{Health, Request, Standing, VOTE};
 use clap::Args;
 use confdb::Configuration;
 
@@ -74,7 +74,11 @@ fn hosts_ahead(here: &Host, conf: &Configuration) -> Result<Option<Vec<String>>,
         let what = "the cluster has no witness that remembers who is current";
         return Err(refuse(what.to_owned(), "nothing to do"));
     }
-    let view = record::probe().map_err(Lack::NoReply).and_then(record::working);
+    let view = record::probe().map_err(Lack::NoReply).and_then(|view| {
+        // A split with a member would be detected again.
+        let is_off = matches!(view.health, Health::Split(id) if !view.identities.contains_key(&id));
+        if is_off { Ok(view) } else { record::working(view) }
+    });
     let view = view.map_err(|lack| refuse(lack.to_string(), "no consent helps: correct that"))?;
     let Some(own) = view.claims.get(VOTE) else {
         let what = "it has not asked for the vote of the witness";
@@ -85,6 +89,9 @@ fn hosts_ahead(here: &Host, conf: &Configuration) -> Result<Option<Vec<String>>,
         let name = node.map_or_else(|| format!("node {id}"), |it| it.name.clone());
         if own.claim.copies.contains_key(id) { format!("the former host of {name}") } else { name }
     };
+    if let Health::Split(peer) = &view.health {
+        return Ok(Some(vec![name(peer)]));
+    }
     let is_member = |(id, copy): (&u32, &u64)| view.identities.get(id) == Some(copy);
     // A grant outlasts a missing record, but not the next restart.
     let standing = if own.is_missing { &Standing::Missing } else { &own.standing };

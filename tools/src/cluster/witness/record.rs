@@ -36,6 +36,8 @@ pub(super) enum Lack {
     Failing(String),
     #[error("the record of the witness belongs to another cluster, or has another key")]
     Foreign,
+    #[error("it reaches another store than node {0} at the address of the witness")]
+    Split(u32),
     #[error("the witness does not list it as current")]
     Outdated,
     #[error("the witness does not vote for it yet")]
@@ -53,6 +55,7 @@ impl Lack {
             Self::Outdated => "if no other host has more, run there: cluster witness accept-loss",
             Self::NoReply(_)
             | Self::Failing(_)
+            | Self::Split(_)
             | Self::Undecided
             | Self::OldKey
             | Self::OtherCopies => {
@@ -92,6 +95,7 @@ pub(super) fn working(view: View) -> Result<View, Lack> {
         Health::Unknown => Err(Lack::Undecided),
         Health::Unavailable(why) | Health::Denied(why) => Err(Lack::Failing(why)),
         Health::Foreign => Err(Lack::Foreign),
+        Health::Split(peer) => Err(Lack::Split(peer)),
     }
 }
 

@@ -6,7 +6,7 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::*;
-use crate::internal::rule::{Claim, Permit, Standing};
+use crate::internal::rule::{Permit, Standing};
 use crate::internal::seal::Signed;
 
 /// Time from a node to the store.
@@ -137,6 +137,21 @@ impl Node {
         self.session.read(|it| it.health.clone())
     }
 
+    fn split(&self) -> Option<u32> {
+        self.session.read(|it| it.split.peer)
+    }
+
+    fn announce_to(&self, peer: &Self) {
+        let found = self.session.read(|it| it.split.found).unwrap();
+        peer.session.on_announcement(self.host.id, found, self.split().is_none());
+    }
+
+    /// Starts the node again, with this store.
+    fn restart(&self, store: &Arc<Mutex<Store>>) -> Self {
+        self.task.abort();
+        Self::start(Host { store: Arc::clone(store), ..self.host.clone() }, key("old"))
+    }
+
     /// The times of its requests since the last call on any node.
     fn take_requests(&self) -> Vec<Instant> {
         let requests = std::mem::take(&mut self.host.store().requests);
@@ -259,6 +274,81 @@ async fn each_damage_of_the_state_makes_a_new_copy() {
         let mut changed = saved.clone();
         changed[at] ^= 1;
         assert_eq!([memory(&changed), memory(&saved[..at])], [Memory { id: 7, generation: 0 }; 2]);
+    }
+}
+
+/// Two nodes that have started together, the second one on a copy of the record. It has noticed.
+async fn split_cluster() -> [Node; 2] {
+    let [a, b] = cluster().await;
+    let copy = Store { text: a.host.store().text.clone(), ..Store::default() };
+    let [a, b] = [a.restart(&a.host.store), b.restart(&Arc::new(Mutex::new(copy)))];
+    a.claim(2, &[&a, &b]);
+    b.claim(2, &[&a, &b]);
+    seconds(1).await;
+    let [first, second] = [&a, &b].map(|node| node.session.read(|it| it.arbiter.memory()));
+    assert_eq!(first.generation, second.generation);
+    a.announce_to(&b);
+    seconds(1).await;
+    assert_eq!(b.health(), Health::Failing(StoreError::Split(1)));
+    [a, b]
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_split_survives_a_restart_and_ends_in_the_store_of_the_peer() {
+    let [a, b] = split_cluster().await;
+    let (before, b) = (b.host.store().text.clone(), b.restart(&b.host.store));
+    b.claim(3, &[&b]);
+    a.announce_to(&b);
+    seconds(100).await;
+    assert_eq!((b.split(), b.standing()), (Some(1), Standing::Pending));
+    assert_eq!(b.host.store().text, before);
+    let b = b.restart(&a.host.store);
+    b.claim(4, &[&a, &b]);
+    a.announce_to(&b);
+    seconds(1).await;
+    assert_eq!((b.split(), b.standing()), (None, Standing::Granted));
+    assert_eq!(b.restart(&a.host.store).split(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_consent_ends_a_split_only_by_a_write_of_its_claim() {
+    let [_a, b] = split_cluster().await;
+    let consent = |term| Some(Claim { term, copies: [b.copy()].into() });
+    b.claim(4, &[&b]);
+    for (term, is_full, split) in [(3, false, Some(1)), (4, true, Some(1)), (4, false, None)] {
+        b.host.store().is_full = is_full;
+        b.session.override_split(consent(term));
+        seconds(10).await;
+        assert_eq!(b.split(), split, "{term} {is_full}");
+    }
+    assert_eq!(b.standing(), Standing::Granted);
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_fault_of_a_single_store_is_a_split() {
+    let faults: [fn(&Node); 4] = [
+        |it| it.host.store().lost_replies = 1,
+        |it| it.host.store().delays = Some(1),
+        |it| it.session.set_keys(key("new"), vec![key("old")]),
+        |it| {
+            it.host.store().text = None;
+            it.session.change(|it| it.permit(TOPIC, Some(Permit::AcceptLoss)));
+        },
+    ];
+    for fault in faults {
+        let [a, b] = cluster().await;
+        b.session.set_keys(key("old"), vec![key("new")]);
+        seconds(1).await;
+        fault(&a);
+        for node in [&a, &a, &b, &a, &b] {
+            b.announce_to(&a);
+            node.session.probe();
+            seconds(6).await;
+            let late = a.host.store().delayed.take();
+            assert!(late.is_none_or(|it| a.host.store().apply(it).is_err()));
+            a.announce_to(&b);
+            assert_eq!([a.split(), b.split()], [None, None]);
+        }
     }
 }
 

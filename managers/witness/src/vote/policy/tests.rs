@@ -340,9 +340,12 @@ fn a_member_confirms_only_what_a_later_read_has_found() {
 #[test]
 fn a_node_with_another_store_wins_no_partition() {
     let mut it = Bench::complete(2);
-    it.policy.on_split();
+    it.policy.set_split(true);
     it.ring(8, &[1], &[]);
     assert_eq!((it.serve(), it.policy.grant()), (Vote::No(Refusal::Split), None));
+    it.policy.set_split(false);
+    it.wait(Duration::ZERO);
+    assert_eq!(it.serve(), Vote::Yes(copies(&[1])));
 }
 
 #[test]

@@ -160,6 +160,8 @@ fn continue_first_host(site: &mut Witnessed) {
     let refused = site.lab.run(0, &format!("{command} 2>&1"));
     assert!(refused.code != Some(0) && refused.stdout.contains("--force"), "{refused:?}");
     site.shell(0, &format!("{command} --force"));
+    let state = site.lab.home(0).dir().join("lib/witness.json");
+    drop(site.lab.written(0, &state, |it| !it.contains("split")));
     site.kill(0);
     site.start(0);
     site.until_current(&[0]);
@@ -214,13 +216,42 @@ fn a_host_that_reaches_an_empty_store_creates_no_second_record() {
     second_host_wins(&site);
 }
 
+/// Routes new connections of the first host to a second store with a copy of the record.
+fn divert_to_copy(site: &mut Witnessed) {
+    site.divert(0);
+    let [from, to] = ["records", "others"].map(|it| site.file(it).join("pair.record"));
+    fs::copy(from, to).expect("the test owns it");
+}
+
+#[test]
+fn hosts_that_start_together_notice_a_copy_and_recover_in_one_store() {
+    let Some(mut site) = running(2) else { return };
+    (0..2).for_each(|host| site.kill_vote(host));
+    divert_to_copy(&mut site);
+    // Both hosts write the same generation before either announces it.
+    site.set_delay(Duration::from_secs(1));
+    (0..2).for_each(|host| site.start_vote(host));
+    let end = Instant::now() + Duration::from_secs(120);
+    // A probe would put one store ahead.
+    while !(0..2).any(|host| site.log(host).contains("different stores")) {
+        assert!(Instant::now() < end, "{}", site.logs());
+        let _ = site.lab.watch(0).is_quiet(Duration::from_secs(1));
+    }
+    site.set_delay(Duration::ZERO);
+    site.partition([&[0], &[1]]);
+    (0..2).for_each(|host| site.lab.agree(&[host]));
+    assert!(!(0..2).all(|host| probe(&site, host).votes), "{}", site.logs());
+    site.undivert(0);
+    site.start_vote(0);
+    site.join();
+    site.until_current(&[0, 1]);
+}
+
 #[test]
 fn a_host_that_reaches_a_copy_of_the_store_withdraws_its_vote() {
     let Some(mut site) = running(2) else { return };
     site.kill_vote(0);
-    site.divert(0);
-    let [from, to] = ["records", "others"].map(|it| site.file(it).join("pair.record"));
-    fs::copy(from, to).expect("the test owns it");
+    divert_to_copy(&mut site);
     // The first store stays ahead, so only the first host finds an older record.
     (0..10).for_each(|_| drop(probe(&site, 1)));
     site.start_vote(0);
@@ -232,8 +263,22 @@ fn a_host_that_reaches_a_copy_of_the_store_withdraws_its_vote() {
         let vote = Asker::open_until(dir, Some(end));
         drop(vote.and_then(|mut it| it.ask(&Request::Probe)));
     }
-    site.until_logged(0, "restart cluster-witness on all nodes");
+    let advice = "are off for good, run here: cluster witness accept-loss";
+    site.until_logged(0, advice);
+    let path = site.file("others/pair.record");
+    let copy = fs::read_to_string(&path).expect("the test owns it");
     second_host_wins(&site);
+    // A reboot after fencing keeps the split.
+    let state = site.lab.home(0).dir().join("lib/witness.json");
+    drop(site.lab.written(0, &state, |it| it.contains("split")));
+    site.kill(0);
+    site.start(0);
+    site.until_logged(0, advice);
+    assert!(probe(&site, 0).health == Health::Split(2) && !is_quorate(&site, 0));
+    assert_eq!(fs::read_to_string(path).expect("the test owns it"), copy);
+    site.kill(1);
+    site.join();
+    continue_first_host(&mut site);
 }
 
 #[test]

@@ -52,6 +52,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("witness/problems.rs", "nodes are off for good")],
     ),
     (
+        "a_host_that_reaches_a_copy_of_the_store_withdraws_its_vote",
+        &[("witness/problems.rs", "{peer} is off for good")],
+    ),
+    (
         "no_edit_drops_the_witness_and_a_stolen_node_loses_its_shell",
         &[("gate/config.rs", "cluster witness remove")],
     ),
