@@ -9,7 +9,8 @@
 //! The claim is granted when that write has succeeded. No clock is part of these rules:
 //!
 //! 1. **Only a current copy may write.** Of two sides, one swap fails. That side reads again, and
-//!    finds that it is not current. It stays so until a current copy lists it in a claim.
+//!    finds that it is not current. It stays so until a current copy lists it in a claim. Any node
+//!    may [evict](Arbiter::evict) copies, because that makes none current.
 //! 2. **Each claim writes a new generation**, also if the copies stay. So an earlier write that is
 //!    still in transit fails, and cannot make a copy current that has missed something since.
 //! 3. **A claim never replaces one with a higher term.** A node may learn late that its side has
@@ -26,7 +27,7 @@
 //! detect that. It may be emptied, unless a creation from before the previous record is still in
 //! transit.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 
 /// The identity of the copy on each node, by node id.
@@ -152,6 +153,7 @@ pub struct Arbiter {
     access: Access,
     /// Something has happened since the last read began.
     must_read: bool,
+    evicted: BTreeSet<u32>,
 }
 
 impl Arbiter {
@@ -167,6 +169,7 @@ impl Arbiter {
             anchor: None,
             access: Access::Idle,
             must_read: true,
+            evicted: BTreeSet::new(),
         }
     }
 
@@ -212,6 +215,31 @@ impl Arbiter {
             entry.permit = permit;
             self.must_read |= permit.is_some();
         }
+    }
+
+    /// Takes the copies of these nodes out of the record, until the next call. The claims of this
+    /// node are still written unchanged.
+    pub fn evict(&mut self, nodes: BTreeSet<u32>) {
+        self.must_read |= !nodes.is_subset(&self.evicted);
+        self.evicted = nodes;
+    }
+
+    /// The nodes of the last call of [`Arbiter::evict`].
+    #[must_use]
+    pub const fn evicted(&self) -> &BTreeSet<u32> {
+        &self.evicted
+    }
+
+    /// Returns whether the record has changed.
+    fn remove_evicted(&self, record: &mut Record) -> bool {
+        let mut has_changed = false;
+        for (topic, claim) in &mut record.topics {
+            if !self.entries.get(topic).is_some_and(|it| it.is_sent) {
+                has_changed |= self.evicted.iter().any(|node| claim.copies.contains_key(node));
+                claim.copies.retain(|node, _| !self.evicted.contains(node));
+            }
+        }
+        has_changed
     }
 
     /// Reads the record, and writes all claims again that may be written.
@@ -265,7 +293,7 @@ impl Arbiter {
                 Some(refusal) => entry.standing = refusal,
             }
         }
-        if self.entries.values().any(|it| it.is_sent) {
+        if self.remove_evicted(&mut record) || self.entries.values().any(|it| it.is_sent) {
             record.generation = self.memory.generation.saturating_add(1);
             record.nonce = random;
             record.stored.insert(self.node, self.stored);

@@ -66,6 +66,19 @@ fn a_decision_takes_two_requests_and_the_loser_names_the_winner() {
 }
 
 #[test]
+fn a_node_without_a_claim_evicts_a_copy_with_one_write() {
+    let (mut one, mut two, mut store) = pair();
+    let mut three = node(3);
+    three.evict([2].into());
+    assert_eq!(serve(&mut three, &mut store), 2);
+    three.probe();
+    assert_eq!(serve(&mut three, &mut store), 1);
+    let refusal = Standing::Outdated(claim(1, &[1]).copies);
+    assert_eq!(decide(&mut two, &mut store, &claim(2, &[2])), refusal);
+    assert_eq!(decide(&mut one, &mut store, &claim(2, &[1])), Standing::Granted);
+}
+
+#[test]
 fn a_loser_is_current_again_once_the_winner_lists_it() {
     let (mut one, mut two, mut store) = pair();
     decide(&mut one, &mut store, &claim(2, &[1]));
