@@ -134,6 +134,9 @@ impl Node {
         let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
         leases.spawn(founding::record(leases.table().clone(), lease_group.clone(), overview));
+        if let Some(witness) = options.witness.clone() {
+            leases.spawn(witness.evict_removed(leases.table().clone()));
+        }
         let (checked_lease, changing) = (Mutex::new(Duration::MAX), Arc::default());
         Ok(Self(Arc::new(Inner {
             registry,
@@ -294,11 +297,18 @@ impl Node {
     /// One of two voters is no majority. To remove the other one after it has had a vote, call
     /// [`Node::accept_loss`] before, and `accept_loss` of each map and machine afterwards. A node
     /// that continues alone with a witness needs no consent if all its maps and machines do so.
+    /// The call waits for up to 5 seconds until the witness has stored the removal. After that,
+    /// keep the node stopped while [`Status::risk`] reports a problem with the witness.
     ///
     /// # Errors
     /// As [`Node::add_voter`].
     pub async fn remove_voter(&self, id: u32) -> Result<(), Error> {
-        self.set_voter(id, None).await
+        self.set_voter(id, None).await?;
+        if let Some(witness) = &self.0.registry.witness {
+            // The removal is in force without the witness. The status reports the risk.
+            let _ = timeout(REQUEST_TIMEOUT, witness.until_evicted(id)).await;
+        }
+        Ok(())
     }
 
     async fn set_voter(&self, id: u32, name: Option<&str>) -> Result<(), Error> {

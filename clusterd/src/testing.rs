@@ -231,6 +231,12 @@ impl Cluster {
         self.shared.peek().witness.requests
     }
 
+    /// Drops the handle that the cluster has of a running node.
+    #[cfg(test)]
+    pub(crate) fn drop_node(&self, id: u32) {
+        lock(&self.nodes).remove(&id);
+    }
+
     /// Changes a bit in the next large group message that a node delivers.
     #[cfg(test)]
     pub(crate) fn garble(&self, id: u32) {

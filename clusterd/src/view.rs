@@ -1,5 +1,6 @@
 //! Views: the members of the cluster and its quorum state, for any number of subscribers.
 
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use tokio::sync::broadcast::{self, error::RecvError};
@@ -94,6 +95,11 @@ impl Publisher {
             // Fails without subscribers.
             let _ = changes.send(view);
         }
+    }
+
+    /// The ids of the voters in the current view.
+    pub(crate) fn voters(&self) -> BTreeSet<u32> {
+        lock(&self.0).0.voters.iter().map(|voter| voter.id).collect()
     }
 
     /// Publishes a view without members.

@@ -1,5 +1,6 @@
 //! The witness of a node: its settings, and the session that all replicas of the node share.
 
+mod eviction;
 #[cfg(feature = "witness")]
 pub(crate) mod settings;
 
@@ -45,6 +46,12 @@ pub enum Risk {
          fewer names, and then a new URL for the witness"
     )]
     Full,
+    /// The witness has not yet stored the removal of this voter.
+    #[error(
+        "the witness still lists the removed node {0}, which could continue alone: keep that node \
+         stopped, and check the witness"
+    )]
+    Removed(u32),
 }
 
 /// The access of a node to its witness. Each replica has a topic, which is the name of its group.
@@ -64,23 +71,25 @@ impl Access {
                 Health::Unknown | Health::Working => None,
             };
             core.read_witness(group, &state.arbiter, failure.is_some());
+            let removed = state.arbiter.evicted().first().copied().map(Risk::Removed);
             if group.ends_with(LEASE_TABLE) {
-                return failure;
+                return removed.or(failure);
             }
             core.delay_claims(delay(&state.arbiter));
-            core.set_room(has_room(group, &state.arbiter));
+            core.set_room(has_room(group, &state.arbiter, &state.health));
             let topics = state.arbiter.topics();
             let is_full = !topics.contains_key(group)
                 && topics.keys().filter(|it| is_limited(it)).count() >= MAX_TOPICS;
-            is_full.then_some(Risk::Full).or(failure)
+            removed.or(is_full.then_some(Risk::Full)).or(failure)
         })
     }
 
     pub(crate) fn write<S: State>(&self, group: &str, core: &mut Core<S>) {
         if core.has_new_claim() {
+            let health = self.session.read(|state| state.health.clone());
             self.session.change(|arbiter| {
                 // A replica on another thread may have taken the last place.
-                core.set_room(has_room(group, arbiter));
+                core.set_room(has_room(group, arbiter, &health));
                 core.write_witness(group, arbiter);
             });
         }
@@ -109,14 +118,14 @@ fn is_limited(topic: &str) -> bool {
     is_group(topic) && !topic.ends_with(LEASE_TABLE)
 }
 
-/// Whether a group has a place in the record, or may take one. The leases go first, which also
-/// proves that this node has read the record.
-fn has_room(group: &str, arbiter: &Arbiter) -> bool {
+/// Whether a group has a place in the record, or may take one. Only a node that has read the
+/// record can count the places.
+fn has_room(group: &str, arbiter: &Arbiter, health: &Health) -> bool {
     let recorded = || arbiter.topics().keys().map(String::as_str);
     let taken = || recorded().chain(arbiter.claims().map(|(topic, ..)| topic));
     !is_limited(group)
         || taken().any(|topic| topic == group)
-        || (recorded().any(|topic| topic.ends_with(LEASE_TABLE))
+        || (*health == Health::Working
             && taken().filter(|it| is_limited(it)).collect::<BTreeSet<_>>().len() < MAX_TOPICS)
 }
 

@@ -32,6 +32,9 @@
 //!
 //! **A consent** overwrites the record, too. The identity of a copy contains the lineage, so that
 //! grant is useless to a replica that restarts before it has stored the loss.
+//!
+//! **A removed voter** may still have a seat in its own log. The remaining nodes evict it from the
+//! record (`witness::eviction`).
 
 use std::time::Duration;
 
@@ -43,11 +46,14 @@ use super::{Core, State};
 use crate::planted::{Bug, planted};
 use crate::{Risk, Wait};
 
-/// Time that a replica waits for a peer that is a member. It doubles until the next grant, so that
-/// a replica that cannot continue alone lets a slow peer finish.
+/// Time that a replica waits for a peer that is a member. It doubles after each timeout
+/// (backoff) until the peer is fast again, so that a peer that stays slow can finish.
 pub(crate) const PEER_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Time that a replica withholds its promise while the witness decides.
+/// Limit of the backoff while the witness works: 2 seconds, so that no request times out.
+const DOUBLINGS_WITH_GRANT: u32 = 2;
+
+/// Time that a replica without its peer withholds its promise while the witness decides.
 const GRANT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A topic without a meaning. After the witness was emptied, the first seat may write a generation
@@ -91,6 +97,8 @@ pub(super) struct Witnessed {
     attempt: Option<Attempt>,
     /// An acknowledgement that the peer has not matched, and its time.
     lag: Option<(u64, Duration)>,
+    /// The commit index at the last check of the lag; `None` unless commits needed the peer.
+    commit: Option<u64>,
     timeouts: u32,
     has_given_up: bool,
     /// Since when the first seat has waited for the peer to confirm its write.
@@ -254,18 +262,17 @@ impl<S: State> Core<S> {
             !self.members.contains(node)
                 || self.reports.get(*node).is_some_and(|it| it.log.id != *id)
         };
-        let is_needed = self.witness.has_given_up
-            || waited >= self.peer_timeout()
-            || voters.current.iter().any(is_gone);
+        let lacks_peer = voters.current.iter().any(is_gone);
+        let is_needed = lacks_peer || self.witness.has_given_up || waited >= self.peer_timeout();
+        // A peer that is only slow may answer before the witness, and then needs this promise.
+        let withholds = lacks_peer && waited < GRANT_TIMEOUT;
         let is_in_turn = waited >= self.witness.delay;
         if is_needed && is_in_turn {
             self.witness.attempt.get_or_insert(Attempt { term, lineage: voters.lineage });
         }
-        let Some(Attempt { lineage, .. }) = self.witness.attempt else {
-            return is_needed && waited < GRANT_TIMEOUT;
-        };
+        let Some(Attempt { lineage, .. }) = self.witness.attempt else { return withholds };
         match self.standing() {
-            Standing::Pending if !planted(Bug::AloneWithoutGrant) => waited < GRANT_TIMEOUT,
+            Standing::Pending if !planted(Bug::AloneWithoutGrant) => withholds,
             Standing::Pending | Standing::Granted => self.start_alone(lineage, waited),
             Standing::Outdated(_) | Standing::Superseded | Standing::Missing => {
                 if self.accepts_loss {
@@ -312,7 +319,7 @@ impl<S: State> Core<S> {
         let waits = is_granted && self.pair().is_some_and(is_unconfirmed);
         self.witness.written_at = waits.then(|| self.witness.written_at.unwrap_or(self.now));
         if is_granted {
-            self.witness.timeouts = 0;
+            self.witness.timeouts = self.witness.timeouts.min(DOUBLINGS_WITH_GRANT);
         }
         if is_own && !is_granted && !planted(Bug::AloneWithoutGrant) {
             self.interrupt();
@@ -329,7 +336,13 @@ impl<S: State> Core<S> {
 
     fn has_peer_timed_out(&mut self) -> bool {
         let shared = self.followed().filter(|it| it.alone.is_none() && self.may_claim());
-        let commit = shared.map_or(u64::MAX, |epoch| epoch.commit);
+        let commit = shared.map(|epoch| epoch.commit);
+        let earlier = std::mem::replace(&mut self.witness.commit, commit);
+        let is_fast = self.witness.lag.is_none_or(|(_, since)| self.now < since + PEER_TIMEOUT / 2);
+        if is_fast && earlier.is_some() && commit > earlier {
+            self.witness.timeouts = 0;
+        }
+        let commit = commit.unwrap_or(u64::MAX);
         self.witness.lag.take_if(|(index, _)| *index <= commit);
         if self.acknowledged > commit {
             self.witness.lag.get_or_insert((self.acknowledged, self.now));
@@ -340,7 +353,7 @@ impl<S: State> Core<S> {
 
     /// Forgets the acknowledgements of an epoch that has ended.
     pub(super) const fn reset_lag(&mut self) {
-        self.witness.lag = None;
+        (self.witness.lag, self.witness.commit) = (None, None);
     }
 
     fn announce(&mut self, is_granted: bool) {

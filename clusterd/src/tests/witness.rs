@@ -1,5 +1,7 @@
 //! Two voters and a witness: each loss, and each order of return.
 
+mod removal;
+
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
@@ -151,6 +153,68 @@ fn a_program_that_hangs_is_left_behind_and_returns() {
         until_safe(cluster, b, &other).await;
         cluster.crash(a);
         assert_eq!(value(&other, 1).await, Some(11));
+    });
+}
+
+#[test]
+fn a_witness_that_is_gone_does_not_prolong_a_short_hang() {
+    each_order(&durable(), async |cluster, a, b| {
+        let [map, _other] = pair(cluster, a, b).await;
+        let leader = cluster.node(a).lead("job", Safety::Lease(SECOND)).await.unwrap();
+        (1..=2).for_each(|id| cluster.set_witness_cut(id, true));
+        cluster.hang(b);
+        let start = Instant::now();
+        let resume = async {
+            sleep(SECOND * 6 / 10).await;
+            cluster.resume(b);
+        };
+        let node = cluster.node(a);
+        let (write, read, ()) = tokio::join!(map.put(1, 11), node.leader("job"), resume);
+        assert!(write.is_ok() && read.is_ok());
+        assert!(start.elapsed() < SECOND * 7 / 10, "{:?}", start.elapsed());
+        sleep(SECOND).await;
+        assert!(leader.is_valid());
+    });
+}
+
+#[test]
+fn a_slow_disk_is_not_left_behind_again_and_again() {
+    each_order(&durable(), async |cluster, a, b| {
+        let _maps = pair(cluster, a, b).await;
+        let node = cluster.node(a);
+        let read_for = async |time| {
+            let end = Instant::now() + time;
+            while Instant::now() < end {
+                node.leader("job").await.unwrap();
+                sleep(SECOND / 10).await;
+            }
+        };
+        cluster.set_disk_delay(b, SECOND * 6 / 10);
+        read_for(10 * SECOND).await;
+        let before = cluster.witness_requests();
+        read_for(10 * SECOND).await;
+        assert_eq!((cluster.witness_requests() - before, node.status().risk), (0, None));
+        // The backoff ends when the disk is fast again.
+        cluster.set_disk_delay(b, Duration::ZERO);
+        read_for(2 * SECOND).await;
+        cluster.hang(b);
+        let start = Instant::now();
+        node.leader("job").await.unwrap();
+        assert!(start.elapsed() < SECOND * 14 / 10, "{:?}", start.elapsed());
+    });
+}
+
+#[test]
+fn a_map_has_the_witness_after_its_node_is_dropped() {
+    each_order(&durable(), async |cluster, a, b| {
+        let maps = [open(cluster, a).await, open(cluster, b).await];
+        (1..=2).for_each(|id| cluster.drop_node(id));
+        for map in &maps {
+            map.ready().await.unwrap();
+            assert_eq!(map.status().risk, None);
+        }
+        cluster.crash(b);
+        maps[0].put(1, 11).await.unwrap();
     });
 }
 
