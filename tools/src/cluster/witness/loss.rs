@@ -74,9 +74,13 @@ fn hosts_ahead(here: &Host, conf: &Configuration) -> Result<Option<Vec<String>>,
         let what = "the cluster has no witness that remembers who is current";
         return Err(refuse(what.to_owned(), "nothing to do"));
     }
+    let is_present = |id| {
+        let mut nodes = conf.cluster.nodes.iter();
+        nodes.any(|it| it.id.get() == id && here.members().contains(&it.name))
+    };
     let view = record::probe().map_err(Lack::NoReply).and_then(|view| {
-        // A split with a member would be detected again.
-        let is_off = matches!(view.health, Health::Split(id) if !view.identities.contains_key(&id));
+        // A member still reaches the other store, even if its cluster-witness does not run now.
+        let is_off = matches!(view.health, Health::Split(id) if !is_present(id));
         if is_off { Ok(view) } else { record::working(view) }
     });
     let view = view.map_err(|lack| refuse(lack.to_string(), "no consent helps: correct that"))?;
