@@ -46,12 +46,10 @@ use super::{Core, State};
 use crate::planted::{Bug, planted};
 use crate::{Risk, Wait};
 
-/// Time that a replica waits for a peer that is a member. It doubles after each timeout
-/// (backoff) until the peer is fast again, so that a peer that stays slow can finish.
+/// Time that a replica waits for a peer that is a member. It doubles until the next grant, so that
+/// a replica that cannot continue alone lets a slow peer finish. A backoff that outlasted grants
+/// would make each commit as slow as the peer, and no short lease could be acquired.
 pub(crate) const PEER_TIMEOUT: Duration = Duration::from_millis(500);
-
-/// Limit of the backoff while the witness works: 2 seconds, so that no request times out.
-const DOUBLINGS_WITH_GRANT: u32 = 2;
 
 /// Time that a replica without its peer withholds its promise while the witness decides.
 const GRANT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -97,8 +95,6 @@ pub(super) struct Witnessed {
     attempt: Option<Attempt>,
     /// An acknowledgement that the peer has not matched, and its time.
     lag: Option<(u64, Duration)>,
-    /// The commit index at the last check of the lag; `None` unless commits needed the peer.
-    commit: Option<u64>,
     timeouts: u32,
     has_given_up: bool,
     /// Since when the first seat has waited for the peer to confirm its write.
@@ -319,7 +315,7 @@ impl<S: State> Core<S> {
         let waits = is_granted && self.pair().is_some_and(is_unconfirmed);
         self.witness.written_at = waits.then(|| self.witness.written_at.unwrap_or(self.now));
         if is_granted {
-            self.witness.timeouts = self.witness.timeouts.min(DOUBLINGS_WITH_GRANT);
+            self.witness.timeouts = 0;
         }
         if is_own && !is_granted && !planted(Bug::AloneWithoutGrant) {
             self.interrupt();
@@ -336,13 +332,7 @@ impl<S: State> Core<S> {
 
     fn has_peer_timed_out(&mut self) -> bool {
         let shared = self.followed().filter(|it| it.alone.is_none() && self.may_claim());
-        let commit = shared.map(|epoch| epoch.commit);
-        let earlier = std::mem::replace(&mut self.witness.commit, commit);
-        let is_fast = self.witness.lag.is_none_or(|(_, since)| self.now < since + PEER_TIMEOUT / 2);
-        if is_fast && earlier.is_some() && commit > earlier {
-            self.witness.timeouts = 0;
-        }
-        let commit = commit.unwrap_or(u64::MAX);
+        let commit = shared.map_or(u64::MAX, |epoch| epoch.commit);
         self.witness.lag.take_if(|(index, _)| *index <= commit);
         if self.acknowledged > commit {
             self.witness.lag.get_or_insert((self.acknowledged, self.now));
@@ -353,7 +343,7 @@ impl<S: State> Core<S> {
 
     /// Forgets the acknowledgements of an epoch that has ended.
     pub(super) const fn reset_lag(&mut self) {
-        (self.witness.lag, self.witness.commit) = (None, None);
+        self.witness.lag = None;
     }
 
     fn announce(&mut self, is_granted: bool) {

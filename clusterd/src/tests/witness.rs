@@ -178,29 +178,13 @@ fn a_witness_that_is_gone_does_not_prolong_a_short_hang() {
 }
 
 #[test]
-fn a_slow_disk_is_not_left_behind_again_and_again() {
+fn a_slow_disk_does_not_keep_the_other_voter_from_leading() {
     each_order(&durable(), async |cluster, a, b| {
         let _maps = pair(cluster, a, b).await;
-        let node = cluster.node(a);
-        let read_for = async |time| {
-            let end = Instant::now() + time;
-            while Instant::now() < end {
-                node.leader("job").await.unwrap();
-                sleep(SECOND / 10).await;
-            }
-        };
-        cluster.set_disk_delay(b, SECOND * 6 / 10);
-        read_for(10 * SECOND).await;
-        let before = cluster.witness_requests();
-        read_for(10 * SECOND).await;
-        assert_eq!((cluster.witness_requests() - before, node.status().risk), (0, None));
-        // The backoff ends when the disk is fast again.
-        cluster.set_disk_delay(b, Duration::ZERO);
-        read_for(2 * SECOND).await;
-        cluster.hang(b);
-        let start = Instant::now();
-        node.leader("job").await.unwrap();
-        assert!(start.elapsed() < SECOND * 14 / 10, "{:?}", start.elapsed());
+        cluster.set_disk_delay(b, SECOND * 12 / 10);
+        let leader = timeout(5 * LEASE, lead(cluster, a)).await.unwrap();
+        sleep(10 * LEASE).await;
+        assert!(leader.is_valid());
     });
 }
 
