@@ -298,15 +298,15 @@ impl Node {
     /// [`Node::accept_loss`] before, and `accept_loss` of each map and machine afterwards. A node
     /// that continues alone with a witness needs no consent if all its maps and machines do so.
     /// The call waits for up to 5 seconds until the witness has stored the removal. After that,
-    /// keep the node stopped while [`Status::risk`] reports a problem with the witness.
+    /// keep the node stopped until [`Status::risk`] is `None` or [`crate::Risk::Unused`].
     ///
     /// # Errors
     /// As [`Node::add_voter`].
     pub async fn remove_voter(&self, id: u32) -> Result<(), Error> {
         self.set_voter(id, None).await?;
-        if let Some(witness) = &self.0.registry.witness {
+        if let Registry { witness: Some(witness), host, .. } = &self.0.registry {
             // The removal is in force without the witness. The status reports the risk.
-            let _ = timeout(REQUEST_TIMEOUT, witness.until_evicted(id)).await;
+            let _ = timeout(REQUEST_TIMEOUT, witness.until_evicted(id, host.views())).await;
         }
         Ok(())
     }

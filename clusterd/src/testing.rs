@@ -215,6 +215,12 @@ impl Cluster {
         self.shared.world().witness.loss = share;
     }
 
+    /// Makes each write to the witness fail, and arrive after this time.
+    #[cfg(test)]
+    pub(crate) fn set_witness_write_delay(&self, delay: Option<Duration>) {
+        self.shared.world().witness.write_delay = delay;
+    }
+
     /// Deletes the record of the witness.
     pub fn empty_witness(&self) {
         self.shared.world().witness.empty();

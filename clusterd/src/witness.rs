@@ -27,7 +27,8 @@ pub enum Risk {
     /// This replica has the only current state.
     #[error("this node continues alone, and has the only current state: start the other voter")]
     Alone,
-    /// The last access of this node to the witness has failed, for this reason.
+    /// The last access of this node to the witness has failed, for this reason. A node that does
+    /// not use the witness also reports this until its first write, and after a change of voters.
     #[error("the witness fails, so the failure of the other voter would stop this node: {0}")]
     Witness(String),
     /// This is normal for a moment after each change of the members.
@@ -46,10 +47,10 @@ pub enum Risk {
          fewer names, and then a new URL for the witness"
     )]
     Full,
-    /// The witness has not yet stored the removal of this voter.
+    /// The witness lists a node that is not a voter. Usually it has not yet stored the removal.
     #[error(
-        "the witness still lists the removed node {0}, which could continue alone: keep that node \
-         stopped, and check the witness"
+        "the witness lists node {0}, which is not a voter here and could continue alone: if it was \
+         removed, keep it stopped and check the witness"
     )]
     Removed(u32),
 }
@@ -64,14 +65,22 @@ pub(crate) struct Access {
 
 impl Access {
     /// Passes the state of the witness to a replica, and returns the risk that it causes.
-    pub(crate) fn read<S: State>(&self, group: &str, core: &mut Core<S>) -> Option<Risk> {
+    pub(crate) fn read<S: State>(
+        &self,
+        group: &str,
+        voters: &BTreeSet<u32>,
+        core: &mut Core<S>,
+    ) -> Option<Risk> {
         self.session.read(|state| {
             let failure = match &state.health {
                 Health::Failing(why) => Some(Risk::Witness(why.to_string())),
                 Health::Unknown | Health::Working => None,
             };
             core.read_witness(group, &state.arbiter, failure.is_some());
-            let removed = state.arbiter.evicted().first().copied().map(Risk::Removed);
+            let removed = eviction::first_removed(&state.arbiter, voters).map(Risk::Removed);
+            let is_unsure = is_unused(core) && !eviction::has_barrier(&state.arbiter, voters);
+            let unsure = || Risk::Witness("it has not confirmed a write yet".to_owned());
+            let failure = failure.or_else(|| is_unsure.then(unsure));
             if group.ends_with(LEASE_TABLE) {
                 return removed.or(failure);
             }
@@ -84,7 +93,8 @@ impl Access {
         })
     }
 
-    pub(crate) fn write<S: State>(&self, group: &str, core: &mut Core<S>) {
+    pub(crate) fn write<S: State>(&self, group: &str, voters: &BTreeSet<u32>, core: &mut Core<S>) {
+        self.update_barrier(voters, is_unused(core));
         if core.has_new_claim() {
             let health = self.session.read(|state| state.health.clone());
             self.session.change(|arbiter| {
@@ -106,6 +116,11 @@ impl Access {
                 && state.arbiter.claims().all(|(topic, claim, _)| is_own(topic, claim))
         })
     }
+}
+
+/// Whether a replica works without a claim, so that it never writes the record.
+fn is_unused<S: State>(core: &Core<S>) -> bool {
+    core.risk() == Some(Risk::Unused)
 }
 
 /// Whether a topic belongs to a replica.

@@ -244,11 +244,12 @@ impl<M: Machine> Driver<M> {
     }
 
     fn flush(&mut self) -> Result<(), Error> {
-        let Place { witness, group, .. } = &self.place;
-        self.witness_risk = witness.as_ref().and_then(|it| it.read(group, &mut self.core));
+        let Place { witness, group, host, .. } = &self.place;
+        let voters = witness.as_ref().map(|_| host.views().voters()).unwrap_or_default();
+        self.witness_risk = witness.as_ref().and_then(|it| it.read(group, &voters, &mut self.core));
         self.core.flush(|id| self.callers.get(&id).is_none_or(Caller::is_closed))?;
         if let Some(witness) = witness {
-            witness.write(group, &mut self.core);
+            witness.write(group, &voters, &mut self.core);
         }
         if let Some(storage) = &self.storage
             && let Some(write) = self.core.next_write()

@@ -26,6 +26,8 @@ pub(super) struct Store {
     pub(super) content: Option<(Vec<u8>, Version)>,
     pub(super) round_trip: Duration,
     pub(super) loss: f64,
+    /// If set, each write fails, and arrives after this time.
+    pub(super) write_delay: Option<Duration>,
     /// The hosts that cannot reach the witness.
     pub(super) cut: BTreeSet<u32>,
     pub(super) requests: u64,
@@ -36,8 +38,16 @@ pub(super) struct Store {
 
 impl Store {
     pub(super) fn new() -> Self {
-        let (cut, late) = (BTreeSet::new(), Vec::new());
-        Self { content: None, round_trip: ROUND_TRIP, loss: 0.0, cut, requests: 0, writes: 0, late }
+        Self {
+            content: None,
+            round_trip: ROUND_TRIP,
+            loss: 0.0,
+            write_delay: None,
+            cut: BTreeSet::new(),
+            requests: 0,
+            writes: 0,
+            late: Vec::new(),
+        }
     }
 
     fn swap(&mut self, content: Vec<u8>, replaces: Option<&Version>) -> Result<(), StoreError> {
@@ -117,9 +127,11 @@ impl Register for Client {
 
     async fn write(&self, content: Vec<u8>, replaces: Option<Version>) -> Result<(), StoreError> {
         self.shared.peek().witness.requests += 1;
-        if self.travel().await {
+        let delay = self.shared.peek().witness.write_delay;
+        if self.travel().await || delay.is_some() {
             let mut world = self.shared.peek();
-            let at = Instant::now() + Duration::from_millis(world.random.u64(..MAX_LATE));
+            let random = Duration::from_millis(world.random.u64(..MAX_LATE));
+            let at = Instant::now() + delay.unwrap_or(random);
             world.witness.late.push((at, content, replaces));
             return broken();
         }

@@ -2,15 +2,33 @@
 //!
 //! The record should list only voters. Each node compares the two, so it stores nothing about a
 //! removal, and continues after a restart. That also covers maps that are closed.
+//!
+//! A read does not prove that a node is out of the record, because a write that lists it may still
+//! be in transit. Only a later write makes that one fail. A replica that uses the witness writes
+//! its own claim. Any other one makes its node claim the [`BARRIER`], which is written again after
+//! each start and each change of the voters.
 
 use std::collections::BTreeSet;
 
-use witness::internal::rule::Arbiter;
-use witness::internal::session::{Health, State};
+use witness::internal::rule::{Arbiter, Claim, Permit, Standing};
+use witness::internal::session::State;
 
 use super::{Access, is_group};
 use crate::Replica;
 use crate::leader::table::Table;
+use crate::view::Publisher;
+
+/// A topic that grants nothing. Its claim lists the voters, so that it changes with them.
+const BARRIER: &str = "barrier";
+
+fn barrier(voters: &BTreeSet<u32>) -> Claim {
+    Claim { term: 0, copies: voters.iter().map(|node| (*node, 0)).collect() }
+}
+
+/// Whether the barrier for these voters has been written. Its permit lasts until then.
+pub(super) fn has_barrier(arbiter: &Arbiter, voters: &BTreeSet<u32>) -> bool {
+    arbiter.standing(BARRIER, &barrier(voters)).is_some_and(|it| *it != Standing::Pending)
+}
 
 /// The nodes that are current for any replica, in the last record.
 fn listed(arbiter: &Arbiter) -> BTreeSet<u32> {
@@ -18,7 +36,27 @@ fn listed(arbiter: &Arbiter) -> BTreeSet<u32> {
     groups.flat_map(|(_, claim)| claim.copies.keys().copied()).collect()
 }
 
+/// A listed node that is not a voter. There are no voters before the first view.
+pub(super) fn first_removed(arbiter: &Arbiter, voters: &BTreeSet<u32>) -> Option<u32> {
+    listed(arbiter).difference(voters).next().copied().filter(|_| !voters.is_empty())
+}
+
 impl Access {
+    /// Claims the barrier if it `is_needed`. An existing claim always follows the voters.
+    pub(super) fn update_barrier(&self, voters: &BTreeSet<u32>, is_needed: bool) {
+        let is_due = |State { arbiter, .. }: &State| {
+            let own = arbiter.claims().find(|(topic, ..)| *topic == BARRIER);
+            own.map_or(is_needed, |(_, claim, _)| !claim.copies.keys().eq(voters))
+        };
+        if self.session.read(is_due) {
+            self.session.change(|arbiter| {
+                arbiter.release(BARRIER);
+                arbiter.claim(BARRIER, barrier(voters));
+                arbiter.permit(BARRIER, Some(Permit::AcceptLoss));
+            });
+        }
+    }
+
     /// Evicts the listed nodes that are not voters, until the lease table stops.
     pub(crate) async fn evict_removed(self, table: Replica<Table>) {
         let (mut changes, mut views) = (self.session.subscribe(), table.host.views().subscribe());
@@ -41,11 +79,19 @@ impl Access {
         }
     }
 
-    /// Waits until the first access has ended, and the last record does not list this node.
-    pub(crate) async fn until_evicted(&self, node: u32) {
+    /// Waits until a record without this node has been written after its removal.
+    pub(crate) async fn until_evicted(&self, node: u32, views: &Publisher) {
         let mut changes = self.session.subscribe();
-        let waits =
-            |it: &State| it.health == Health::Unknown || listed(&it.arbiter).contains(&node);
-        while self.session.read(waits) && changes.changed().await.is_ok() {}
+        loop {
+            let voters = views.voters();
+            self.update_barrier(&voters, true);
+            let is_stored = |State { arbiter, .. }: &State| {
+                has_barrier(arbiter, &voters) && !listed(arbiter).contains(&node)
+            };
+            let is_evicted = !voters.contains(&node) && self.session.read(is_stored);
+            if is_evicted || changes.changed().await.is_err() {
+                return;
+            }
+        }
     }
 }

@@ -2,9 +2,9 @@
 
 use tokio::time::{sleep, timeout};
 
-use super::{LEASE, SECOND, durable, each_order, lead, pair};
+use super::{LEASE, SECOND, alone, durable, each_order, lead, pair};
 use crate::testing::Cluster;
-use crate::tests::{open, restart, value};
+use crate::tests::{Numbers, open, restart, value};
 use crate::{Error, Risk, Wait};
 
 async fn expect_that_it_waits(cluster: &Cluster, removed: u32) {
@@ -14,18 +14,73 @@ async fn expect_that_it_waits(cluster: &Cluster, removed: u32) {
     assert!(timeout(3 * LEASE, lead(cluster, removed)).await.is_err());
 }
 
+/// Node `b` crashes, and node `a` removes it without the witness.
+async fn remove_with_consent(cluster: &Cluster, a: u32, b: u32, map: &Numbers) {
+    cluster.crash(b);
+    sleep(SECOND).await;
+    cluster.node(a).accept_loss().await;
+    cluster.node(a).remove_voter(b).await.unwrap();
+    map.accept_loss().await;
+    map.put(1, 11).await.unwrap();
+}
+
+/// Waits for a status that allows the start of a removed voter.
+async fn until_cleared(cluster: &Cluster, id: u32, map: &Numbers) {
+    let risks = || [cluster.node(id).status().risk, map.status().risk];
+    while !risks().iter().any(|it| matches!(it, None | Some(Risk::Unused))) {
+        sleep(SECOND / 100).await;
+    }
+}
+
+#[test]
+fn the_risk_of_a_removal_outlasts_a_restart() {
+    each_order(&durable(), async |cluster, a, b| {
+        let [map, _] = pair(cluster, a, b).await;
+        cluster.set_witness_cut(a, true);
+        remove_with_consent(cluster, a, b, &map).await;
+        let map = restart(cluster, a).await;
+        cluster.node(a).ready().await.unwrap();
+        assert!(matches!(cluster.node(a).status().risk, Some(Risk::Witness(_))));
+        assert!(timeout(7 * SECOND, until_cleared(cluster, a, &map)).await.is_err());
+        // This delays the read of the lease table that precedes the eviction.
+        cluster.set_disk_delay(a, SECOND);
+        cluster.set_witness_cut(a, false);
+        until_cleared(cluster, a, &map).await;
+        cluster.crash(a);
+        expect_that_it_waits(cluster, b).await;
+    });
+}
+
+#[test]
+fn a_late_write_does_not_list_a_removed_voter_again() {
+    for restarts in [false, true] {
+        each_order(&durable(), async |cluster, a, b| {
+            let mut map = alone(cluster, a, b).await;
+            drop(lead(cluster, a).await);
+            cluster.set_witness_write_delay(Some(30 * SECOND));
+            let _other = restart(cluster, b).await;
+            sleep(2 * SECOND).await;
+            remove_with_consent(cluster, a, b, &map).await;
+            if restarts {
+                map = restart(cluster, a).await;
+            }
+            assert!(timeout(6 * SECOND, until_cleared(cluster, a, &map)).await.is_err());
+            cluster.set_witness_write_delay(None);
+            until_cleared(cluster, a, &map).await;
+            cluster.crash(a);
+            sleep(30 * SECOND).await;
+            expect_that_it_waits(cluster, b).await;
+        });
+    }
+}
+
 #[test]
 fn a_removal_reaches_a_witness_that_returns_later() {
     for restarts in [false, true] {
         each_order(&durable(), async |cluster, a, b| {
             let [mut map, _] = pair(cluster, a, b).await;
             cluster.set_witness_cut(a, true);
-            cluster.crash(b);
-            sleep(SECOND).await;
-            cluster.node(a).accept_loss().await;
-            cluster.node(a).remove_voter(b).await.unwrap();
-            map.accept_loss().await;
-            map.put(1, 11).await.unwrap();
+            remove_with_consent(cluster, a, b, &map).await;
             assert_eq!(cluster.node(a).status().risk, Some(Risk::Removed(b)));
             if restarts {
                 map = restart(cluster, a).await;
