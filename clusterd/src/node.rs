@@ -135,7 +135,8 @@ impl Node {
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
         leases.spawn(founding::record(leases.table().clone(), lease_group.clone(), overview));
         if let Some(witness) = options.witness.clone() {
-            leases.spawn(witness.evict_removed(leases.table().clone()));
+            let (table, overview) = (leases.table().clone(), Arc::clone(&registry.overview));
+            leases.spawn(witness.evict_removed(table, lease_group.clone(), overview));
         }
         let (checked_lease, changing) = (Mutex::new(Duration::MAX), Arc::default());
         Ok(Self(Arc::new(Inner {

@@ -20,6 +20,8 @@ pub(crate) struct Summary {
     pub(crate) is_only_voter: bool,
     /// Whether the replica commits without its peer, with the grant of the witness.
     pub(crate) is_alone: bool,
+    /// The nodes that have lost their seat.
+    pub(crate) unseated: Vec<u32>,
 }
 
 #[derive(Debug)]

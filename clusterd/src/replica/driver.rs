@@ -358,8 +358,15 @@ impl<M: Machine> Driver<M> {
         let is_alone = core.is_alone();
         self.has_consent &= is_alone || !is_ready;
         let accepts_loss = accepts_loss || (is_alone && self.has_consent);
-        let summary =
-            Summary { is_ready, has_had_loss, accepts_loss, seating, is_only_voter, is_alone };
+        let summary = Summary {
+            is_ready,
+            has_had_loss,
+            accepts_loss,
+            seating,
+            is_only_voter,
+            is_alone,
+            unseated: core.unseated().to_vec(),
+        };
         place.overview.publish(&place.group, summary);
     }
 

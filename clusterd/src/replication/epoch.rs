@@ -11,6 +11,9 @@ use super::wire::{
 };
 use crate::planted::{Bug, planted};
 
+/// Maximum length of [`Voters::unseated`], which is part of each promise.
+const MAX_UNSEATED: usize = 64;
+
 /// The promises for a ballot, by node.
 pub(super) type Promises = BTreeMap<u32, Promise>;
 
@@ -67,6 +70,13 @@ impl Voters {
     pub(super) fn depends_on(&self, node: u32, id: u64) -> bool {
         let needs = |seats: &Seats| seats.len() <= 2 && seats.get(&node) == Some(&id);
         self.witness != 0 && needs(&self.current) && (self.next.is_empty() || needs(&self.next))
+    }
+
+    /// The value of `unseated` after the change that is in progress.
+    fn next_unseated(&self) -> Vec<u32> {
+        let nodes = self.unseated.iter().chain(self.current.keys()).copied();
+        let mut nodes: Vec<u32> = nodes.filter(|node| !self.next.contains_key(node)).collect();
+        nodes.split_off(nodes.len().saturating_sub(MAX_UNSEATED))
     }
 
     fn majority_index(&self, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
@@ -167,6 +177,7 @@ impl Epoch {
             founded: if best.last.index == 0 { first } else { best.voters.first_epoch() },
             consented_at: if force.consented { now } else { 0 },
             witness: 0,
+            unseated: Vec::new(),
         };
         let (epoch, entry) = Self::begin(ballot, donor, best.last, voters);
         Some((epoch, Entry { after_loss: true, ..entry }))
@@ -216,7 +227,8 @@ impl Epoch {
             let current = self.voters.next.clone();
             let witness = if current.len() == 2 { self.voters.witness } else { 0 };
             self.alone.take_if(|_| witness == 0);
-            self.set_voters(Voters { current, next: Seats::new(), witness, ..self.voters })
+            let (next, unseated) = (Seats::new(), self.voters.next_unseated());
+            self.set_voters(Voters { current, next, witness, unseated, ..self.voters })
         })
     }
 
@@ -322,6 +334,17 @@ mod tests {
         assert_eq!(founded(Promise::default(), 50), Ballot { number: 50, nonce: 90 });
         assert_eq!(founded(Promise::default(), 0), ballot(90), "release 0.4 sends no time");
         assert_eq!(founded(report(1, 1, history(7)).log, 50), ballot(7));
+    }
+
+    #[test]
+    fn only_the_last_nodes_without_a_seat_are_stored() {
+        let unseated = |next: u32| {
+            let (current, next) = ([(65, 1)].into(), [(next, 1)].into());
+            let unseated = (1..=64).collect();
+            Voters { current, next, unseated, ..Voters::default() }.next_unseated()
+        };
+        assert_eq!(unseated(66), (2..=65).collect::<Vec<_>>());
+        assert_eq!(unseated(64), (1..=63).chain([65]).collect::<Vec<_>>());
     }
 
     #[test]

@@ -94,6 +94,11 @@ impl<S: State> Core<S> {
         self.followed().map_or_else(|| self.log.voters_at(self.log.last().index), |it| &it.voters)
     }
 
+    /// The nodes that have lost their seat in this history.
+    pub(crate) fn unseated(&self) -> &[u32] {
+        &self.latest_voters().unseated
+    }
+
     pub(crate) fn claim(&self) -> Claim {
         let voters = self.latest_voters();
         let seats: BTreeSet<_> = voters.current.keys().chain(voters.next.keys()).copied().collect();

@@ -55,6 +55,10 @@ pub(crate) struct Voters {
     /// Identifies the witness that the two seats use, or is 0. Release 0.4 drops it.
     #[prost(fixed64, tag = "7")]
     pub(crate) witness: u64,
+    /// The nodes that have lost their seat since the last forced epoch, oldest first. Release 0.4
+    /// drops them.
+    #[prost(uint32, repeated, tag = "8")]
+    pub(crate) unseated: Vec<u32>,
 }
 
 /// A request of an application.

@@ -1,7 +1,11 @@
 //! Takes removed voters out of the record, so that the witness does not let them continue alone.
 //!
-//! The record should list only voters. Each node compares the two, so it stores nothing about a
-//! removal, and continues after a restart. That also covers maps that are closed.
+//! The record should list only voters. Each node compares the two, so it continues after a
+//! restart. That also covers maps that are closed.
+//!
+//! A founder that has lost its disk can start a second cluster, whose list lacks the real voters.
+//! So a node is evicted only if it has lost a seat in this lease table, or if a program has
+//! accepted a loss of the table. That consent gives up all absent voters, known or not.
 //!
 //! A read does not prove that a node is out of the record, because a write that lists it may still
 //! be in transit. Only a later write makes that one fail. A replica that uses the witness writes
@@ -9,6 +13,7 @@
 //! each start and each change of the voters.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use witness::internal::rule::{Arbiter, Claim, Permit, Standing};
 use witness::internal::session::State;
@@ -16,6 +21,7 @@ use witness::internal::session::State;
 use super::{Access, is_group};
 use crate::Replica;
 use crate::leader::table::Table;
+use crate::overview::Overview;
 use crate::view::Publisher;
 
 /// A topic that grants nothing. Its claim lists the voters, so that it changes with them.
@@ -57,23 +63,36 @@ impl Access {
         }
     }
 
-    /// Evicts the listed nodes that are not voters, until the lease table stops.
-    pub(crate) async fn evict_removed(self, table: Replica<Table>) {
+    /// Evicts the removed voters, until the lease table stops. `group` is that of the table.
+    pub(crate) async fn evict_removed(
+        self,
+        table: Replica<Table>,
+        group: String,
+        overview: Arc<Overview>,
+    ) {
         let (mut changes, mut views) = (self.session.subscribe(), table.host.views().subscribe());
-        let voters = || table.host.views().voters();
+        let mut summaries = overview.subscribe();
+        let removed_among = |nodes: &BTreeSet<u32>| {
+            let Some(summary) = overview.get(&group) else { return BTreeSet::new() };
+            let mut removed = nodes - &table.host.views().voters();
+            removed.retain(|node| summary.has_had_loss || summary.unseated.contains(node));
+            removed
+        };
         while table.check().is_ok() {
             let (listed, evicted) =
                 self.session.read(|it| (listed(&it.arbiter), it.arbiter.evicted().clone()));
             // A removed node has an old list of voters, but cannot read the lease table.
-            let has_new = !(&listed - &voters()).is_subset(&evicted);
+            let has_new = !removed_among(&listed).is_subset(&evicted);
             if has_new && table.read(|_| ()).await.is_err() {
                 continue;
             }
             let confirmed = if has_new { listed } else { &listed & &evicted };
-            self.session.change(|arbiter| arbiter.evict(&confirmed - &voters()));
+            let removed = removed_among(&confirmed);
+            self.session.change(|arbiter| arbiter.evict(removed));
             tokio::select! {
                 biased;
                 _ = changes.changed() => {}
+                _ = summaries.changed() => {}
                 view = views.next() => if view.is_none() { return },
             }
         }

@@ -2,8 +2,8 @@
 
 use tokio::time::{sleep, timeout};
 
-use super::{LEASE, SECOND, alone, durable, each_order, lead, pair};
-use crate::testing::Cluster;
+use super::{LEASE, SECOND, alone, durable, each_order, lead, pair, until_safe};
+use crate::testing::{Cluster, Simulation};
 use crate::tests::{Numbers, open, restart, value};
 use crate::{Error, Risk, Wait};
 
@@ -148,5 +148,40 @@ fn a_removed_voter_does_not_evict_its_successor() {
         cluster.resume(2);
         sleep(130 * SECOND).await;
         assert_eq!(value(&successor, 1).await, Some(12));
+    });
+}
+
+#[test]
+fn a_second_cluster_evicts_no_voter_of_the_first() {
+    Simulation::new(1).witness().run(async |cluster| {
+        let first = open(cluster, 1).await;
+        first.put(1, 10).await.unwrap();
+        cluster.node(1).add_voter(2, "node2").await.unwrap();
+        cluster.join(2).await;
+        let map = open(cluster, 2).await;
+        until_safe(cluster, 2, &map).await;
+        cluster.wipe(1);
+        cluster.partition(&[1]);
+        map.put(1, 11).await.unwrap();
+        cluster.start(1).await.ready().await.unwrap();
+        sleep(2 * SECOND).await;
+        assert_eq!(cluster.node(1).status().risk, Some(Risk::Removed(2)));
+        assert_eq!(value(&restart(cluster, 2).await, 1).await, Some(11));
+        drop(lead(cluster, 2).await);
+    });
+}
+
+#[test]
+fn a_removal_with_consent_works_after_the_loss_of_the_lease_table() {
+    each_order(&durable(), async |cluster, a, b| {
+        pair(cluster, a, b).await;
+        cluster.crash(b);
+        cluster.wipe(a);
+        let node = cluster.start(a).await;
+        sleep(3 * SECOND).await;
+        node.accept_loss().await;
+        node.remove_voter(b).await.unwrap();
+        cluster.crash(a);
+        expect_that_it_waits(cluster, b).await;
     });
 }
