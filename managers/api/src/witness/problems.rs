@@ -37,10 +37,7 @@ impl Witness {
             if node.id != me.id && !view.identities.contains_key(&node.id) {
                 problems.push(without_program(node, picture));
             } else if picture.status.quorum.quorate && works(view) && !is_current(view, node.id) {
-                let what = format!("the witness does not list {} as current", node.name);
-                let texts = [what, member_risk(node, picture), log(&node.name)];
-                let names = vec![node.name.clone()];
-                problems.push(CodedProblem::new(Code::WitnessNotCurrent, names, texts));
+                problems.push(not_current(node, view, picture));
             }
         }
         if problems.is_empty() && picture.status.quorum.quorate && !view.votes {
@@ -186,6 +183,34 @@ fn without_program(node: &Node, picture: &Picture) -> CodedProblem {
     let remedy = format!("on {}: systemctl enable --now cluster-witness", quote(&node.name));
     let texts = [what, member_risk(node, picture), remedy];
     CodedProblem::new(Code::WitnessProgramMissing, vec![node.name.clone()], texts)
+}
+
+fn not_current(node: &Node, view: &View, picture: &Picture) -> CodedProblem {
+    let what = format!("the witness does not list {} as current", node.name);
+    let (mut why, mut remedy) = (member_risk(node, picture), log(&node.name));
+    if let Some(hosts) = current_non_members(view, picture) {
+        why = format!("no member is current; {why}");
+        remedy = format!(
+            "if the state of {hosts} is lost for good, run on one member: cluster witness \
+             accept-loss"
+        );
+    }
+    CodedProblem::new(Code::WitnessNotCurrent, vec![node.name.clone()], [what, why, remedy])
+}
+
+/// The current hosts, if it is certain that no member is one of them.
+fn current_non_members(view: &View, picture: &Picture) -> Option<String> {
+    let Standing::Outdated(copies) = &view.claims.get(VOTE)?.standing else { return None };
+    // A member that has not announced its identity yet may be current.
+    let is_outdated = |node: &Node| {
+        view.identities.get(&node.id).is_some_and(|id| copies.get(&node.id) != Some(id))
+    };
+    let host = |id: &u32| {
+        let name = names(std::iter::once(id), picture);
+        if view.identities.contains_key(id) { format!("the former host of {name}") } else { name }
+    };
+    let hosts: Vec<String> = copies.keys().map(host).collect();
+    members(picture).all(is_outdated).then(|| hosts.join(" and "))
 }
 
 /// The problem of the last access.

@@ -88,6 +88,30 @@ fn each_fault_is_one_warning_with_its_consequence_and_a_remedy() {
 }
 
 #[test]
+fn members_are_advised_to_accept_the_loss_only_if_none_is_current() {
+    // The record lists only `b`, with this identity.
+    let listing = |id: u64, is_announced: bool| {
+        let witness = with(|it| {
+            it.votes = false;
+            it.identities.retain(|node, _| *node == 1 || is_announced);
+            it.claims.get_mut(VOTE).unwrap().standing = Standing::Outdated([(2, id)].into());
+            it.recorded.get_mut(VOTE).unwrap().copies = [(2, id)].into();
+        });
+        witness.problems(&picture(2, 0))
+    };
+    let lost = listing(19, true);
+    assert_eq!(lost.len(), 2, "{lost:?}");
+    for it in &lost {
+        assert!(it.why.starts_with("no member is current; "), "{it:?}");
+        assert!(it.remedy.contains("the former host of b "), "{it:?}");
+        assert!(it.remedy.ends_with(": cluster witness accept-loss"), "{it:?}");
+    }
+    for joining in [listing(20, true), listing(20, false)] {
+        assert!(joining.iter().all(|it| !it.remedy.contains("accept-loss")), "{joining:?}");
+    }
+}
+
+#[test]
 fn a_node_that_is_alone_depends_on_its_earlier_grant() {
     let gone = with(|it| it.health = Health::Unavailable("timeout".to_owned()));
     let problems = gone.problems(&picture(1, 1));

@@ -116,8 +116,9 @@ pub(super) enum Refusal {
     Missing,
     /// These members are current, and have not listed this node yet.
     Joining(Vec<u32>),
-    /// Only these nodes are current, in a state that no member has.
-    Outdated(Vec<u32>),
+    /// Only these nodes are current, in a state that no member has. The `replaced` ones are members
+    /// with another identity.
+    Outdated { absent: Vec<u32>, replaced: Vec<u32> },
     /// The record is from a later ring.
     Superseded,
 }
@@ -395,9 +396,11 @@ impl Policy {
             _ if is_missing => Vote::No(Refusal::Missing),
             (_, Some(Standing::Outdated(current))) => {
                 let mut here = self.identities(arbiter);
+                let (replaced, absent): (Vec<u32>, Vec<u32>) =
+                    current.keys().copied().partition(|node| here.contains_key(node));
                 here.retain(|node, id| current.get(node) == Some(id));
                 Vote::No(if here.is_empty() {
-                    Refusal::Outdated(current.keys().copied().collect())
+                    Refusal::Outdated { absent, replaced }
                 } else {
                     Refusal::Joining(here.into_keys().collect())
                 })

@@ -8,10 +8,8 @@ use super::settings::Settings;
 const ACCEPT: &str = "run here: cluster witness accept-loss";
 
 pub(super) fn log(vote: &Vote, settings: &Settings) {
-    let names = |nodes: &[u32], word: &str| {
-        let name = |id| settings.nodes.get(id).map_or(format!("node {id}"), |it| it.0.clone());
-        nodes.iter().map(name).collect::<Vec<_>>().join(word)
-    };
+    let name = |id: &u32| settings.nodes.get(id).map_or(format!("node {id}"), |it| it.0.clone());
+    let names = |nodes: &[u32], word: &str| nodes.iter().map(name).collect::<Vec<_>>().join(word);
     match vote {
         Vote::Yes(copies) => {
             let current = names(&Vec::from_iter(copies.keys().copied()), ", ");
@@ -40,11 +38,15 @@ pub(super) fn log(vote: &Vote, settings: &Settings) {
         Vote::No(Refusal::Joining(nodes)) => {
             info!("waiting for {} to list this node as current", names(nodes, " or "));
         }
-        Vote::No(Refusal::Outdated(nodes)) => warn!(
-            "no vote: this node is outdated, and waits for {}, which the witness lists as current. \
-             If that state is lost for good, {ACCEPT}",
-            names(nodes, " or ")
-        ),
+        Vote::No(Refusal::Outdated { absent, replaced }) => {
+            let former = replaced.iter().map(|id| format!("the former host of {}", name(id)));
+            let hosts: Vec<String> = absent.iter().map(name).chain(former).collect();
+            warn!(
+                "no vote: this node is outdated, and waits for {}, which the witness lists as \
+                 current. If that state is lost for good, {ACCEPT}",
+                hosts.join(" or ")
+            );
+        }
         Vote::No(Refusal::Superseded) => warn!(
             "no vote: the witness has recorded a later membership. If this lasts and no other \
              node runs, {ACCEPT}"

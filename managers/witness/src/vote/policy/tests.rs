@@ -7,6 +7,10 @@ fn copies(nodes: &[u32]) -> Copies {
     nodes.iter().map(|node| (*node, u64::from(10 * node))).collect()
 }
 
+fn outdated(absent: &[u32], replaced: &[u32]) -> Vote {
+    Vote::No(Refusal::Outdated { absent: absent.to_vec(), replaced: replaced.to_vec() })
+}
+
 /// Node 1 of a cluster, and its witness.
 struct Bench {
     policy: Policy,
@@ -175,10 +179,18 @@ fn a_side_that_the_vote_cannot_help_claims_nothing() {
 }
 
 #[test]
+fn a_wiped_node_waits_for_its_former_host() {
+    let mut it = Bench::new(2, &[1, 2]);
+    it.arbiter = Arbiter::new(1, Memory { id: 11, generation: 0 });
+    it.ring(4, &[1], &[]);
+    assert_eq!(it.serve(), outdated(&[2], &[1]));
+}
+
+#[test]
 fn an_outdated_node_reads_again_when_a_peer_lists_it() {
     let mut it = Bench::new(2, &[2]);
     it.ring(4, &[1], &[]);
-    assert_eq!(it.serve(), Vote::No(Refusal::Outdated(vec![2])));
+    assert_eq!(it.serve(), outdated(&[2], &[]));
     it.ring(8, &[1, 2], &[]);
     it.announce(2, 8);
     assert_eq!(it.serve(), Vote::No(Refusal::Joining(vec![2])));
@@ -269,7 +281,7 @@ fn a_grant_ends_when_the_record_lists_another_side() {
     it.restart();
     it.ring(8, &[1], &[]);
     it.record.as_mut().unwrap().topics.insert(VOTE.into(), Claim { term: 9, copies: copies(&[2]) });
-    assert_eq!((it.serve(), it.policy.grant()), (Vote::No(Refusal::Outdated(vec![2])), None));
+    assert_eq!((it.serve(), it.policy.grant()), (outdated(&[2], &[]), None));
 }
 
 #[test]

@@ -70,7 +70,7 @@ fn wiped_and_restored_hosts_are_refused_until_the_loss_is_accepted() {
         stop_all(&mut site, 2);
         let changed = if is_wiped { fs::remove_file(&state) } else { fs::write(&state, backup) };
         changed.expect("the test owns it");
-        start_refused(&mut site, 0, "iscsi1 or iscsi2");
+        start_refused(&mut site, 0, "iscsi2 or the former host of iscsi1");
         assert!(accept_loss(&site, 0).is_ok_and(|view| view.votes), "{}", site.logs());
         site.until_current(&[0]);
         site.kill(0);

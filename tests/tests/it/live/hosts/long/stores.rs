@@ -214,6 +214,7 @@ fn the_nodes_need_consent_if_the_record_lists_none_of_them() {
     let remedy = "cluster witness accept-loss";
     let failed = site.exits(1, 1, ADD);
     assert!(failed.contains("node1: wait until") && failed.contains(remedy), "{failed}");
+    site.until(1, &format!("cluster status --json | grep 'on one member: {remedy}'"));
     site.refuses(1, remedy, "the former host of node1");
     site.ok(1, &format!("{remedy} --force && {ADD}"));
 }
