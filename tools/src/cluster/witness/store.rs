@@ -81,7 +81,7 @@ impl StoreOptions {
             return Err(unused());
         }
         let store = if self.instance_credentials {
-            Store { address, credentials: Some(OF_THE_INSTANCE.into()) }
+            Store { address, credentials: Some(OF_THE_INSTANCE.into()), file: PathBuf::new() }
         } else {
             Store::read(address, self.credentials.as_deref())?
         };
@@ -94,6 +94,8 @@ impl StoreOptions {
 pub(in crate::cluster) struct Store {
     pub(in crate::cluster) address: Address,
     credentials: Option<Vec<u8>>,
+    /// The source of the credentials on this host, for error messages.
+    file: PathBuf,
 }
 
 impl fmt::Debug for Store {
@@ -112,7 +114,7 @@ impl Store {
             let what = format!("cannot read the credentials in {}: {why}", file.display());
             Finding::new(what, "see \"The witness\" in /usr/share/doc/clusterd/docs/operations.md")
         })?;
-        Ok(Self { address, credentials })
+        Ok(Self { address, credentials, file: file.to_path_buf() })
     }
 
     /// The problems that keep these hosts from using the store. If there is no other, each host in
@@ -160,13 +162,23 @@ impl Store {
         let output = remote.run(host, &line, input, STEP_TIMEOUT).map_err(|why| match why {
             RemoteError::Unreachable(_) => why.finding(host, "ssh failed"),
             RemoteError::Failed(..) => {
-                let line = why.cause().trim_start_matches("cluster-witness: ");
-                let (what, remedy) = line.rsplit_once("; ").unwrap_or((line, "correct that first"));
-                Finding::problem([host], what, remedy)
+                self.failure(host, remote.own().map_or(host, String::as_str), why.cause())
             }
         })?;
         let output = String::from_utf8_lossy(&output);
         Ok(output.split_whitespace().last().unwrap_or_default().to_owned())
+    }
+
+    /// The problem of a test that has failed on `host`, from its last line of output.
+    fn failure(&self, host: &str, here: &str, line: &str) -> Finding {
+        let line = line.trim_start_matches("cluster-witness: ");
+        let (what, remedy) = line.rsplit_once("; ").unwrap_or((line, "correct that first"));
+        // The test has read the file of this host from its standard input.
+        if let Some(why) = what.strip_prefix("cannot read the credentials in -: ") {
+            let what = format!("cannot read the credentials in {}: {why}", self.file.display());
+            return Finding::problem([here], what, remedy);
+        }
+        Finding::problem([host], what, remedy)
     }
 
     /// The step that writes the credentials on the hosts that have other ones.
@@ -276,6 +288,10 @@ mod tests {
         let Ok(Target::Store(store)) = options.target("s3://b/p") else { panic!() };
         assert_eq!(store.credentials.as_deref(), Some(b"S3cret".as_slice()));
         assert!(!format!("{store:?}").contains("credentials"));
+        let invalid = |file: &str| format!("cannot read the credentials in {file}: not UTF-8");
+        let found = store.failure("b", "a", &format!("cluster-witness: {}", invalid("-")));
+        assert_eq!(found.what, invalid(file.to_str().unwrap()));
+        assert_eq!(found.nodes, ["a"]);
         for witness in ["nas", "http://nas/web"] {
             assert!(options.target(witness).unwrap_err().what.starts_with("only a bucket"));
         }
