@@ -79,6 +79,10 @@ impl Session<'_, '_, '_> {
         }
         let ReplaceOptions { node, by, change_options, .. } = options;
         let new = by.as_ref().unwrap_or(node);
+        if self.options.verbose {
+            // No step is printed until the plan is complete, which can take long with a witness.
+            self.note(format_args!("inspecting the hosts, and testing any witness"))?;
+        }
         let remote = self.remote([new]);
         let (mut change, here) = self.plan_join(std::slice::from_ref(new), |here, hosts| {
             options.plan(&remote, here, hosts)
