@@ -422,16 +422,24 @@ impl Node {
 
     /// Waits until this node may continue without the only other voter. There is no majority for
     /// that, and node `id` could decide the same, so it needs consent unless that node has no seat
-    /// or the witness lists only this node for the leases and for each map and machine.
+    /// or this node continues alone with the leases and with each map and machine. The record does
+    /// not prove that: an eviction can leave an outdated copy as the only one of a topic.
     async fn wait_until_sufficient(&self, id: u32) -> Result<(), Error> {
         let Registry { overview, witness, .. } = &self.0.registry;
-        let has_all = |it: &Access| it.lists_only(self.id(), &overview.founding.recorded_groups());
-        let suffices = |table: &Summary| {
-            table.accepts_loss
-                || table.is_only_voter
-                || (table.is_alone && witness.as_ref().is_some_and(has_all))
-        };
-        let until = overview.until(&self.0.lease_group, suffices);
+        let until = overview.until(|replicas| {
+            let is_current = |group: &String| {
+                replicas.get(group).is_some_and(|it| it.is_alone || it.is_only_voter)
+            };
+            let has_all = |witness: &Access| {
+                let groups = overview.founding.recorded_groups();
+                groups.iter().all(is_current) && witness.lists_only(self.id(), &groups)
+            };
+            replicas.get(&self.0.lease_group).is_some_and(|table| {
+                table.accepts_loss
+                    || table.is_only_voter
+                    || (table.is_alone && witness.as_ref().is_some_and(has_all))
+            })
+        });
         if timeout(REQUEST_TIMEOUT, until).await.is_ok() {
             return Ok(());
         }

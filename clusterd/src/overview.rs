@@ -71,10 +71,11 @@ impl Overview {
         lock(&self.stopped).values().find_map(error).map_or(Ok(()), Err)
     }
 
-    /// Waits until a condition holds for the replica in this group.
-    pub(crate) async fn until(&self, group: &str, holds: impl Fn(&Summary) -> bool) {
+    /// Waits until a condition holds for the running replicas, by group. They are locked while it
+    /// runs, so it must not call [`Overview::get`].
+    pub(crate) async fn until(&self, holds: impl Fn(&BTreeMap<String, Summary>) -> bool) {
         // Fails only without a sender.
-        let _ = self.replicas.subscribe().wait_for(|all| all.get(group).is_some_and(&holds)).await;
+        let _ = self.replicas.subscribe().wait_for(holds).await;
     }
 
     pub(crate) fn get(&self, group: &str) -> Option<Summary> {

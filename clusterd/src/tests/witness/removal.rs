@@ -185,3 +185,31 @@ fn a_removal_with_consent_works_after_the_loss_of_the_lease_table() {
         expect_that_it_waits(cluster, b).await;
     });
 }
+
+#[test]
+fn an_eviction_does_not_replace_the_consent_to_the_next_removal() {
+    durable().run(async |cluster| {
+        let (node, [first, second]) = (cluster.node(1), pair(cluster, 1, 2).await);
+        node.add_voter(3, "node3").await.unwrap();
+        cluster.set_voters(3, &[1, 2, 3]);
+        cluster.join(3).await;
+        let _third = open(cluster, 3).await;
+        cluster.node(3).ready().await.unwrap();
+        sleep(SECOND).await;
+        drop(first);
+        sleep(SECOND).await;
+        second.put(1, 11).await.unwrap();
+        cluster.crash(2);
+        sleep(SECOND).await;
+        node.remove_voter(2).await.unwrap();
+        sleep(3 * SECOND).await;
+        cluster.crash(3);
+        drop(lead(cluster, 1).await);
+        let refusal = Err(Error::Unavailable(Wait::Majority));
+        assert_eq!(node.remove_voter(3).await, refusal);
+        let map = open(cluster, 1).await;
+        assert_eq!(node.remove_voter(3).await, refusal);
+        let _third = restart(cluster, 3).await;
+        assert_eq!(value(&map, 1).await, Some(11));
+    });
+}
