@@ -176,6 +176,8 @@ pub(crate) struct Core<S: State> {
     now: Duration,
     wall: Duration,
     roster: Roster,
+    /// Whether nodes keep their seats although the roster lacks them.
+    keeps_seats: bool,
     /// Nodes with a replica in the group, ascending.
     members: Vec<u32>,
     outputs: VecDeque<Output<S::Reply>>,
@@ -225,6 +227,7 @@ impl<S: State> Core<S> {
             now: Duration::ZERO,
             wall: Duration::ZERO,
             roster: Roster::default(),
+            keeps_seats: false,
             members: Vec::new(),
             outputs: VecDeque::new(),
             state,

@@ -5,6 +5,7 @@ use std::sync::Mutex;
 
 use tokio::sync::broadcast::{self, error::RecvError};
 
+use crate::configuration::Configuration;
 use crate::lock;
 use crate::replication::Roster;
 
@@ -45,6 +46,10 @@ impl View {
         Self { members: members.iter().map(member).collect(), voters: voters.collect(), quorate }
     }
 
+    pub(crate) fn voter_ids(&self) -> BTreeSet<u32> {
+        self.voters.iter().map(|voter| voter.id).collect()
+    }
+
     /// The view as the replicas of this node need it.
     pub(crate) fn roster(&self, node: u32) -> Roster {
         let voters: Vec<u32> = self.voters.iter().map(|voter| voter.id).collect();
@@ -81,15 +86,31 @@ impl Views {
 
 /// The current view and its subscribers. There is no sender after the node has left.
 #[derive(Debug)]
-pub(crate) struct Publisher(Mutex<(View, Option<broadcast::Sender<View>>)>);
+pub(crate) struct Publisher(Mutex<Published>);
+
+#[derive(Debug, Default)]
+struct Published {
+    current: View,
+    changes: Option<broadcast::Sender<View>>,
+    /// The voters of the program, if the node has started with them and has had no others since.
+    fallback: Option<BTreeSet<u32>>,
+}
 
 impl Publisher {
     pub(crate) fn new() -> Self {
-        Self(Mutex::new((View::default(), Some(broadcast::Sender::new(BACKLOG)))))
+        let changes = Some(broadcast::Sender::new(BACKLOG));
+        Self(Mutex::new(Published { changes, ..Published::default() }))
+    }
+
+    /// Notes the configuration that an embedded node starts with. Call it before the first view.
+    pub(crate) fn on_start(&self, configuration: &Configuration) {
+        let voters = configuration.voters.keys().copied().collect();
+        lock(&self.0).fallback = (configuration.version == 1).then_some(voters);
     }
 
     pub(crate) fn publish(&self, view: View) {
-        let (current, changes) = &mut *lock(&self.0);
+        let Published { current, changes, fallback } = &mut *lock(&self.0);
+        fallback.take_if(|it| !view.voters.is_empty() && *it != view.voter_ids());
         if let Some(changes) = changes.as_ref().filter(|_| *current != view) {
             current.clone_from(&view);
             // Fails without subscribers.
@@ -99,23 +120,30 @@ impl Publisher {
 
     /// The ids of the voters in the current view.
     pub(crate) fn voters(&self) -> BTreeSet<u32> {
-        lock(&self.0).0.voters.iter().map(|voter| voter.id).collect()
+        lock(&self.0).current.voter_ids()
+    }
+
+    /// Whether these are the current voters, and result from a change at run time. The list of the
+    /// program proves no removal: a node falls back to it when it has lost `voters.json`.
+    pub(crate) fn proves_removals(&self, voters: &BTreeSet<u32>) -> bool {
+        let published = lock(&self.0);
+        published.fallback.is_none() && published.current.voter_ids() == *voters
     }
 
     /// Publishes a view without members.
     pub(crate) fn disconnect(&self) {
-        let voters = lock(&self.0).0.voters.clone();
+        let voters = lock(&self.0).current.voters.clone();
         self.publish(View { voters, ..View::default() });
     }
 
     /// Ends all subscriptions, and with them all replicas of the node.
     pub(crate) fn close(&self) {
         self.disconnect();
-        lock(&self.0).1 = None;
+        lock(&self.0).changes = None;
     }
 
     pub(crate) fn subscribe(&self) -> Views {
-        let (current, changes) = &*lock(&self.0);
+        let Published { current, changes, .. } = &*lock(&self.0);
         let closed = || broadcast::channel(1).1;
         let changes = changes.as_ref().map_or_else(closed, broadcast::Sender::subscribe);
         Views { current: Some(current.clone()), changes }

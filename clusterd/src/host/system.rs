@@ -123,11 +123,12 @@ impl System {
             return Err(Error::Invalid(format!("no voter has the id {id}: the ids are {ids:?}")));
         };
         let text = configuration.text()?.into_bytes().into();
-        claim(database.clone(), "cluster", configuration.cluster).await?;
+        claim(database.clone(), "cluster", configuration.cluster.clone()).await?;
         claim(database.clone(), "node", id.to_string()).await?;
         let setup = embedded::Setup { text, name, key, state_dir, run_dir };
         let (mut shell, handle, stop) = when_free(|| open_shell(setup.clone())).await?;
         let mut system = Self::new(Endpoint::Embedded(handle), id, database, transfer_port);
+        system.views.on_start(&configuration);
         let texts = daemon::internal::watch_configuration(&mut shell);
         system.voters = voters.map(|file| Arc::new(VotersWriter::new(file, texts)));
         let shell = system.spawn_shell(shell);

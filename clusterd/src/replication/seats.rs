@@ -51,6 +51,12 @@ impl<S: State> Core<S> {
         self.roster = roster;
     }
 
+    /// Sets whether the roster is too doubtful to take a seat from another node. With a witness,
+    /// one replica can do that alone, so no majority corrects an old list.
+    pub(crate) const fn keep_seats(&mut self, keeps: bool) {
+        self.keeps_seats = keeps;
+    }
+
     pub(crate) fn seating(&self) -> Seating {
         let stable = |voters: &Voters| Seating::Stable(voters.current.keys().copied().collect());
         match &self.epoch {
@@ -130,7 +136,8 @@ impl<S: State> Core<S> {
     pub(super) fn obsolete_seat(&self, epoch: &Epoch) -> Option<Seat> {
         let is_obsolete =
             |node: &&u32| !self.roster.voters.contains(node) && self.reports.get(**node).is_none();
-        epoch.voters.current.keys().find(is_obsolete).map(|&node| Seat { node, id: 0 })
+        let node = epoch.voters.current.keys().find(is_obsolete).filter(|_| !self.keeps_seats);
+        node.map(|&node| Seat { node, id: 0 })
     }
 }
 

@@ -15,6 +15,7 @@ pub(super) use self::member::Running;
 use super::Simulation;
 use super::process::Process;
 use super::register::Store;
+use crate::configuration::Configuration;
 use crate::replication::Stored;
 use crate::view::Publisher;
 use crate::{Error, lock};
@@ -324,6 +325,7 @@ impl World {
         machine.boots += 1;
         let text = machine.disk.text.clone();
         let text = text.unwrap_or_else(|| member::first_text(&machine.voters, timeout));
+        views.on_start(&Configuration::parse(&text).expect("the node is embedded"));
         let (me, config) = member::config(machine.node, text, machine.boots, seed, machine.ring);
         machine.running = Some(Running::new(me, config, now, process, views));
         self.on_node(id, |_| ());

@@ -7,6 +7,9 @@
 //! So a node is evicted only if it has lost a seat in this lease table, or if a program has
 //! accepted a loss of the table. That consent gives up all absent voters, known or not.
 //!
+//! A node that has lost `voters.json` has the list of its program, which may lack a voter, too. It
+//! takes no seat with that list, and evicts nobody unless the list matches the seats.
+//!
 //! A read does not prove that a node is out of the record, because a write that lists it may still
 //! be in transit. Only a later write makes that one fail. A replica that uses the witness writes
 //! its own claim. Any other one makes its node claim the [`BARRIER`], which is written again after
@@ -22,6 +25,7 @@ use super::{Access, is_group};
 use crate::Replica;
 use crate::leader::table::Table;
 use crate::overview::Overview;
+use crate::replication::Seating;
 use crate::view::Publisher;
 
 /// A topic that grants nothing. Its claim lists the voters, so that it changes with them.
@@ -74,7 +78,12 @@ impl Access {
         let mut summaries = overview.subscribe();
         let removed_among = |nodes: &BTreeSet<u32>| {
             let Some(summary) = overview.get(&group) else { return BTreeSet::new() };
-            let mut removed = nodes - &table.host.views().voters();
+            let voters = table.host.views().voters();
+            let has_seats = summary.seating == Seating::Stable(voters.iter().copied().collect());
+            if !has_seats && !table.host.views().proves_removals(&voters) {
+                return BTreeSet::new();
+            }
+            let mut removed = nodes - &voters;
             removed.retain(|node| summary.has_had_loss || summary.unseated.contains(node));
             removed
         };

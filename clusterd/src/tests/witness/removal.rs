@@ -2,7 +2,7 @@
 
 use tokio::time::{sleep, timeout};
 
-use super::{LEASE, SECOND, alone, durable, each_order, lead, pair, until_safe};
+use super::{LEASE, SECOND, alone, durable, each_order, lead, pair, until, until_safe};
 use crate::testing::{Cluster, Simulation};
 use crate::tests::{Numbers, open, restart, value};
 use crate::{Error, Risk, Wait};
@@ -211,5 +211,50 @@ fn an_eviction_does_not_replace_the_consent_to_the_next_removal() {
         assert_eq!(node.remove_voter(3).await, refusal);
         let _third = restart(cluster, 3).await;
         assert_eq!(value(&map, 1).await, Some(11));
+    });
+}
+
+/// Node 1, whose program lists only itself, adds node 2. Key 1 has the value 10.
+async fn grow(cluster: &Cluster) -> [Numbers; 2] {
+    open(cluster, 1).await.put(1, 10).await.unwrap();
+    cluster.node(1).add_voter(2, "node2").await.unwrap();
+    cluster.join(2).await.ready().await.unwrap();
+    pair(cluster, 1, 2).await
+}
+
+#[test]
+fn a_node_that_has_lost_its_list_evicts_no_voter() {
+    for has_consented in [false, true] {
+        Simulation::new(1).witness().run(async |cluster| {
+            if has_consented {
+                cluster.node(1).accept_loss().await;
+            }
+            let [first, second] = grow(cluster).await;
+            drop(first);
+            second.put(1, 11).await.unwrap();
+            cluster.crash(2);
+            cluster.delete_voters(1);
+            cluster.start(1).await.ready().await.unwrap();
+            sleep(3 * SECOND).await;
+            assert_eq!(cluster.node(1).status().risk, Some(Risk::Alone));
+            let map = restart(cluster, 2).await;
+            cluster.node(2).ready().await.unwrap();
+            assert_eq!(value(&map, 1).await, Some(11));
+        });
+    }
+}
+
+#[test]
+fn a_node_that_has_lost_its_list_removes_a_voter_after_adding_it() {
+    Simulation::new(1).witness().run(async |cluster| {
+        grow(cluster).await;
+        cluster.crash(2);
+        cluster.delete_voters(1);
+        let (map, node) = (restart(cluster, 1).await, cluster.node(1));
+        until(cluster, 1, &map, |it| it.risk == Some(Risk::Alone)).await;
+        node.add_voter(2, "node2").await.unwrap();
+        node.remove_voter(2).await.unwrap();
+        until(cluster, 1, &map, |it| it.risk == Some(Risk::Unused)).await;
+        expect_that_it_waits(cluster, 2).await;
     });
 }
