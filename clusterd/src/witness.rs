@@ -55,6 +55,14 @@ pub enum Risk {
     Removed(u32),
 }
 
+/// The risks for one replica that follow from the state of the witness.
+#[derive(Debug, Default)]
+pub(crate) struct Risks {
+    pub(crate) removed: Option<Risk>,
+    /// Why the witness cannot confirm the replica: it fails, or is full.
+    pub(crate) obstacle: Option<Risk>,
+}
+
 /// The access of a node to its witness. Each replica has a topic, which is the name of its group.
 #[derive(Clone, Debug)]
 pub(crate) struct Access {
@@ -64,13 +72,13 @@ pub(crate) struct Access {
 }
 
 impl Access {
-    /// Passes the state of the witness to a replica, and returns the risk that it causes.
+    /// Passes the state of the witness to a replica, and returns the risks that it causes.
     pub(crate) fn read<S: State>(
         &self,
         group: &str,
         voters: &BTreeSet<u32>,
         core: &mut Core<S>,
-    ) -> Option<Risk> {
+    ) -> Risks {
         self.session.read(|state| {
             let failure = match &state.health {
                 Health::Failing(why) => Some(Risk::Witness(why.to_string())),
@@ -82,14 +90,14 @@ impl Access {
             let unsure = || Risk::Witness("it has not confirmed a write yet".to_owned());
             let failure = failure.or_else(|| is_unsure.then(unsure));
             if group.ends_with(LEASE_TABLE) {
-                return removed.or(failure);
+                return Risks { removed, obstacle: failure };
             }
             core.delay_claims(delay(&state.arbiter));
             core.set_room(has_room(group, &state.arbiter, &state.health));
             let topics = state.arbiter.topics();
             let is_full = !topics.contains_key(group)
                 && topics.keys().filter(|it| is_limited(it)).count() >= MAX_TOPICS;
-            removed.or(is_full.then_some(Risk::Full)).or(failure)
+            Risks { removed, obstacle: is_full.then_some(Risk::Full).or(failure) }
         })
     }
 

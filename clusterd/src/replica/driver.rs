@@ -20,6 +20,7 @@ use crate::overview::Summary;
 use crate::precedence::Claim;
 use crate::replication::wire::Position;
 use crate::replication::{Core, Outcome, Output};
+use crate::witness::Risks;
 use crate::{Error, Member, Risk, View, Views, Wait, lock};
 
 /// Resolution of the timeouts, and delay before the next attempt to join the group.
@@ -71,7 +72,7 @@ pub(super) struct Driver<M: Machine> {
     /// The last claim that the lease table has passed to its host.
     claim: Option<Claim>,
     witness_changes: Option<watch::Receiver<()>>,
-    witness_risk: Option<Risk>,
+    witness_risks: Risks,
     /// The program has called `accept_loss`. Unlike the consent of the core, this lasts while the
     /// replica is alone, and then only allows the removal of the other voter.
     has_consent: bool,
@@ -119,7 +120,7 @@ impl<M: Machine> Driver<M> {
             logged: None,
             claim: None,
             witness_changes: place.witness.as_ref().map(|it| it.session.subscribe()),
-            witness_risk: None,
+            witness_risks: Risks::default(),
             has_consent: false,
             confirm_until: None,
             place,
@@ -248,7 +249,9 @@ impl<M: Machine> Driver<M> {
     fn flush(&mut self) -> Result<(), Error> {
         let Place { witness, group, host, .. } = &self.place;
         let voters = witness.as_ref().map(|_| host.views().voters()).unwrap_or_default();
-        self.witness_risk = witness.as_ref().and_then(|it| it.read(group, &voters, &mut self.core));
+        if let Some(witness) = witness {
+            self.witness_risks = witness.read(group, &voters, &mut self.core);
+        }
         self.core.flush(|id| self.callers.get(&id).is_none_or(Caller::is_closed))?;
         if let Some(witness) = witness {
             witness.write(group, &voters, &mut self.core);
@@ -317,7 +320,7 @@ impl<M: Machine> Driver<M> {
             (hooks.on_applied)(&mut lock(&self.shared.machine), self.place.host.now());
         }
         let risk = self.risk();
-        let is_unconfirmed = self.awaits_witness(waiting.is_none(), risk.as_ref());
+        let is_unconfirmed = self.awaits_witness(waiting.is_none());
         let waiting = waiting.or(is_unconfirmed.then_some(Wait::CatchUp));
         self.summarize(waiting.is_none());
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
@@ -335,15 +338,23 @@ impl<M: Machine> Driver<M> {
     fn risk(&self) -> Option<Risk> {
         self.place.witness.as_ref()?;
         let risk = self.core.risk();
-        self.witness_risk.clone().filter(|_| risk != Some(Risk::Alone)).or(risk)
+        let Risks { removed, obstacle } = &self.witness_risks;
+        removed
+            .as_ref()
+            .or(obstacle.as_ref())
+            .cloned()
+            .filter(|_| risk != Some(Risk::Alone))
+            .or(risk)
     }
 
     /// A rolling restart must not stop the other voter before the witness lists this one. A witness
-    /// that fails must not block the program either.
-    fn awaits_witness(&mut self, works: bool, risk: Option<&Risk>) -> bool {
+    /// that fails or is full must not block the program either.
+    fn awaits_witness(&mut self, works: bool) -> bool {
+        let may_confirm = self.place.witness.is_some() && self.witness_risks.obstacle.is_none();
+        let waits = may_confirm && self.core.risk() == Some(Risk::Unconfirmed);
         let now = self.place.host.now();
         let until = self.confirm_until.unwrap_or(now + CONFIRMATION_TIMEOUT);
-        let until = if risk == Some(&Risk::Unconfirmed) { until } else { now };
+        let until = if waits { until } else { now };
         self.confirm_until = works.then_some(until);
         works && now < until
     }

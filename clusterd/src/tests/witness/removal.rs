@@ -258,3 +258,28 @@ fn a_node_that_has_lost_its_list_removes_a_voter_after_adding_it() {
         expect_that_it_waits(cluster, 2).await;
     });
 }
+
+#[test]
+fn ready_waits_for_the_witness_although_it_lists_a_stranger() {
+    durable().run(async |cluster| {
+        pair(cluster, 1, 2).await;
+        (1..=2).for_each(|id| cluster.wipe(id));
+        for id in [1, 3] {
+            cluster.set_voters(id, &[1, 3]);
+            cluster.start(id).await;
+        }
+        sleep(5 * SECOND).await;
+        cluster.crash(3);
+        drop(lead(cluster, 1).await);
+        cluster.set_witness_round_trip(SECOND * 4 / 10);
+        // Node 3 reads the record before it meets node 1.
+        cluster.partition(&[3]);
+        let node = cluster.start(3).await;
+        sleep(2 * SECOND).await;
+        cluster.heal();
+        node.ready().await.unwrap();
+        assert_eq!(node.status().risk, Some(Risk::Removed(2)));
+        cluster.crash(1);
+        assert!(timeout(10 * LEASE, lead(cluster, 3)).await.is_ok());
+    });
+}
