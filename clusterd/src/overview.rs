@@ -15,6 +15,7 @@ use crate::{Error, Status, lock};
 pub(crate) struct Summary {
     pub(crate) is_ready: bool,
     pub(crate) has_had_loss: bool,
+    pub(crate) has_had_consent: bool,
     pub(crate) accepts_loss: bool,
     pub(crate) seating: Seating,
     pub(crate) is_only_voter: bool,

@@ -428,6 +428,12 @@ impl<S: State> Core<S> {
         voters.is_some_and(|voters| voters.origin == 0)
     }
 
+    /// Whether the history has the time of a consent. Release 0.4 stores none, and accepts each
+    /// loss of the lease table by itself.
+    pub(crate) fn has_had_consent(&self) -> bool {
+        self.epoch.as_ref().is_some_and(|epoch| epoch.voters.consented_at != 0)
+    }
+
     /// Whether a consent has been given and not yet used.
     pub(crate) const fn accepts_loss(&self) -> bool {
         self.accepts_loss

@@ -274,6 +274,15 @@ impl Cluster {
         self.shared.world().disk(id).text = None;
     }
 
+    /// Cuts the power of a node and drops the times of consents from its logs, like release 0.4.
+    #[cfg(test)]
+    pub(crate) fn forget_consents(&self, id: u32) {
+        self.crash(id);
+        let mut world = self.shared.world();
+        let entries = world.disk(id).replicas.values_mut().flat_map(|it| &mut it.entries);
+        entries.filter_map(|it| it.voters.as_mut()).for_each(|it| it.consented_at = 0);
+    }
+
     /// Bytes of all packets of the ring that have arrived at a node.
     #[cfg(test)]
     pub(crate) fn received(&self, id: u32) -> usize {

@@ -374,6 +374,7 @@ impl<M: Machine> Driver<M> {
         let summary = Summary {
             is_ready,
             has_had_loss,
+            has_had_consent: core.has_had_consent(),
             accepts_loss,
             seating,
             is_only_voter,

@@ -84,7 +84,7 @@ impl Access {
                 return BTreeSet::new();
             }
             let mut removed = nodes - &voters;
-            removed.retain(|node| summary.has_had_loss || summary.unseated.contains(node));
+            removed.retain(|node| summary.has_had_consent || summary.unseated.contains(node));
             removed
         };
         while table.check().is_ok() {

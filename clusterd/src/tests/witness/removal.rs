@@ -283,3 +283,23 @@ fn ready_waits_for_the_witness_although_it_lists_a_stranger() {
         assert!(timeout(10 * LEASE, lead(cluster, 3)).await.is_ok());
     });
 }
+
+#[test]
+fn a_loss_that_release_0_4_has_accepted_evicts_no_stranger() {
+    Simulation::new(1).witness().run(async |cluster| {
+        let [_, map] = grow(cluster).await;
+        cluster.wipe(1);
+        cluster.partition(&[1]);
+        map.put(1, 11).await.unwrap();
+        cluster.set_witness_cut(1, true);
+        let node = cluster.start(1).await;
+        node.accept_loss().await;
+        node.ready().await.unwrap();
+        cluster.forget_consents(1);
+        cluster.set_witness_cut(1, false);
+        cluster.start(1).await.ready().await.unwrap();
+        sleep(2 * SECOND).await;
+        assert_eq!(cluster.node(1).status().risk, Some(Risk::Removed(2)));
+        assert_eq!(value(&restart(cluster, 2).await, 1).await, Some(11));
+    });
+}
