@@ -321,6 +321,12 @@ impl Node {
             text = host.configuration().await?;
         }
         let Some(mut proposal) = configuration::with_voter(&text, id, name)? else {
+            if is_removal && self.keeps_unlisted_vote(id) {
+                return Err(Error::Invalid(format!(
+                    "node {id} has a vote, but this node has lost its list of voters: first start \
+                     that node, or call add_voter for it"
+                )));
+            }
             return host.store_voters().await;
         };
         if is_removal && proposal.before.len() == 2 {
@@ -363,6 +369,15 @@ impl Node {
         } else {
             result
         }
+    }
+
+    /// Whether a node keeps its vote, because only the list of the program lacks it.
+    fn keeps_unlisted_vote(&self, id: u32) -> bool {
+        let Registry { host, overview, witness, .. } = &self.0.registry;
+        let seating = overview.get(&self.0.lease_group).map(|it| it.seating);
+        witness.is_some()
+            && !host.views().proves_removals(&host.views().voters())
+            && matches!(seating, Some(Seating::Stable(seats)) if seats.contains(&id))
     }
 
     /// Waits until a majority has stored the voters in use. Each replica stores them before it

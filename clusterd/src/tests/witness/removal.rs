@@ -252,6 +252,7 @@ fn a_node_that_has_lost_its_list_removes_a_voter_after_adding_it() {
         cluster.delete_voters(1);
         let (map, node) = (restart(cluster, 1).await, cluster.node(1));
         until(cluster, 1, &map, |it| it.risk == Some(Risk::Alone)).await;
+        assert!(matches!(node.remove_voter(2).await, Err(Error::Invalid(_))));
         node.add_voter(2, "node2").await.unwrap();
         node.remove_voter(2).await.unwrap();
         until(cluster, 1, &map, |it| it.risk == Some(Risk::Unused)).await;
