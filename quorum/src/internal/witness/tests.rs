@@ -69,13 +69,26 @@ fn a_decision_takes_two_requests_and_the_loser_names_the_winner() {
 fn a_node_without_a_claim_evicts_a_copy_with_one_write() {
     let (mut one, mut two, mut store) = pair();
     let mut three = node(3);
+    assert_eq!(serve(&mut three, &mut store), 1);
     three.evict([2].into());
     assert_eq!(serve(&mut three, &mut store), 2);
+    three.evict([2].into());
+    assert_eq!(serve(&mut three, &mut store), 0);
     three.probe();
     assert_eq!(serve(&mut three, &mut store), 1);
     let refusal = Standing::Outdated(claim(1, &[1]).copies);
     assert_eq!(decide(&mut two, &mut store, &claim(2, &[2])), refusal);
     assert_eq!(decide(&mut one, &mut store, &claim(2, &[1])), Standing::Granted);
+}
+
+#[test]
+fn a_failed_request_is_followed_by_a_read() {
+    let (mut one, _, mut store) = pair();
+    one.claim(TOPIC, claim(2, &[1]));
+    assert_eq!(one.poll(), Some(Request::Read));
+    one.on_failure();
+    assert_eq!(serve(&mut one, &mut store), 2);
+    assert_eq!(one.standing(TOPIC, &claim(2, &[1])), Some(&Standing::Granted));
 }
 
 #[test]
