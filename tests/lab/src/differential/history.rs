@@ -144,9 +144,31 @@ fn needs_more(theirs: &View, ours: &View, [all_theirs, all_ours]: [&Views; 2]) -
         && all_ours.values().filter(is_member).all(agrees)
 }
 
-/// Whether the views differ only in numbers of votes, and not in their verdict.
-fn has_same_verdict((theirs, ours): (&View, &View)) -> bool {
-    ["Quorate", "Flags"].iter().all(|it| theirs.get(it) == ours.get(it))
+/// Whether a step contains a reload that costs only Corosync its quorum, or its votes of runtime.
+fn keeps_quorum(
+    step: Option<&Step>,
+    now: &Situation,
+    [theirs, ours]: [&Views; 2],
+    outcomes: &[View; 2],
+) -> bool {
+    let mut pairs = theirs.values().zip(ours.values());
+    let keeps_votes = now.had_runtime_votes && outcomes[0] == outcomes[1];
+    match step {
+        Some(Step::Reload(_, change) | Step::Restart(change)) => {
+            let is_refused = outcomes[1].get("exit") == "Some(7)";
+            let loses_quorum =
+                pairs.any(|(theirs, ours)| ours.is_quorate() && !theirs.is_quorate());
+            let changes_votes = matches!(change, Change::Votes(..) | Change::AddNode);
+            keeps_votes || changes_votes && (loses_quorum || is_refused)
+        }
+        Some(Step::ReturnOlder(..)) => {
+            let verdict = ["Quorate", "Flags"];
+            keeps_votes
+                && pairs
+                    .all(|(theirs, ours)| verdict.iter().all(|it| theirs.get(it) == ours.get(it)))
+        }
+        Some(_) | None => false,
+    }
 }
 
 /// The entry of the table that explains a difference.
@@ -178,29 +200,15 @@ fn intended(
     let waits = |(theirs, ours): (&View, &View)| {
         theirs.is_quorate() && !ours.is_quorate() && ours.get("Flags").contains("WaitForAll")
     };
-    let loses_quorum = |(theirs, ours): (&View, &View)| ours.is_quorate() && !theirs.is_quorate();
     let splits = |(one, other): (&View, &View)| {
         let is_rival = |it: &View| it.is_quorate() && it.get("members") != one.get("members");
         one.is_quorate() && !other.is_quorate() && theirs.values().any(is_rival)
     };
     let merges = matches!(step, None | Some(Step::Start(_) | Step::Resume(_) | Step::Restart(_)))
         || step == Some(&Step::Partition(Vec::new()));
-    let changes_votes = |change: &Change| matches!(change, Change::Votes(..) | Change::AddNode);
     let name = match step {
-        Some(Step::Reload(_, change) | Step::Restart(change))
-            if changes_votes(change) && differing().any(loses_quorum)
-                || changes_votes(change) && outcomes[1].get("exit") == "Some(7)"
-                || now.had_runtime_votes && outcomes[0] == outcomes[1] =>
-        {
-            "reload-keeps-quorum"
-        }
+        _ if keeps_quorum(step, now, [theirs, ours], outcomes) => "reload-keeps-quorum",
         _ if outcomes[0] != outcomes[1] => return None,
-        // This step contains a reload, at which Corosync discards such votes.
-        Some(Step::ReturnOlder(..))
-            if now.had_runtime_votes && differing().all(has_same_verdict) =>
-        {
-            "reload-keeps-quorum"
-        }
         Some(Step::Restart(Change::Votes(..))) if differing().all(expects_more) => {
             "restart-lowers-votes"
         }
