@@ -35,7 +35,7 @@ pub enum Error {
     Stopped,
 }
 
-/// Why a replica is not ready.
+/// Why a replica is not ready, or a request has had no turn.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum Wait {
@@ -102,4 +102,15 @@ pub enum Wait {
          it is gone for good, call accept_loss"
     )]
     Outdated,
+    /// The replicas work, but earlier requests have taken all the time of this one.
+    #[error("the network or the disks are too slow for this load: send fewer or smaller writes")]
+    Overloaded,
+    /// A voter has release 0.4, or had it when this replica last saw it. That release cannot apply
+    /// [`Map::write`](crate::Map::write).
+    #[error("a node has release 0.4, which cannot apply this write: upgrade it, or remove it")]
+    Upgrade,
+    /// The name is free, but the lease table is new or has had a loss. So it may lack a lease,
+    /// which [`Node::try_lead`](crate::Node::try_lead) must let expire.
+    #[error("a lease from before the first start or a loss may still run: wait for its duration")]
+    Expiry,
 }

@@ -1,6 +1,8 @@
 //! Leader election and locks: the handle of a leader, which ends by the local clock.
 
+mod announcements;
 mod fenced;
+mod guard;
 mod lease;
 pub(crate) mod table;
 
@@ -12,9 +14,12 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::sleep_until;
 
+pub use self::announcements::{LeaderInfo, Leaders};
+pub use self::guard::Guard;
 pub(crate) use self::lease::Leases;
+use self::table::Table;
 use crate::host::Host;
-use crate::{Error, lock};
+use crate::{Error, Replica, lock};
 
 const MAX_NAME: usize = 255;
 const MIN_LEASE: Duration = Duration::from_millis(100);
@@ -46,6 +51,14 @@ pub enum Safety {
     Fenced,
 }
 
+/// What a candidate does if the name has a holder.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Patience {
+    Wait,
+    /// It fails with [`Error::Conflict`].
+    Try,
+}
+
 /// The holder of a lease.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -58,6 +71,10 @@ pub struct Holder {
 /// the work has ended.
 #[must_use = "the leadership ends when it is dropped"]
 pub struct Leader {
+    /// The only strong reference, so that a [`Guard`] sees the end of the leader.
+    name: Arc<str>,
+    /// The table that has the lease; `None` for a lock of `fenced`.
+    table: Option<Replica<Table>>,
     token: u64,
     validity: Arc<Validity>,
     /// The file by which `fenced` sees that the leader exists.
@@ -116,6 +133,7 @@ pub(crate) async fn acquire(
     run_dir: Option<&Path>,
     name: &str,
     safety: Safety,
+    patience: Patience,
 ) -> Result<Leader, Error> {
     if !(1..=MAX_NAME).contains(&name.len()) {
         let text = format!("the name has {} bytes, and needs 1 to {MAX_NAME}", name.len());
@@ -125,10 +143,12 @@ pub(crate) async fn acquire(
         Safety::Fenced => {
             let text = "Safety::Fenced needs the daemon and fenced: use Node::connect";
             let run_dir = run_dir.ok_or_else(|| Error::Invalid(text.to_owned()))?;
-            fenced::acquire(&leases.table().host, run_dir, name).await
+            let leader = fenced::acquire(&leases.table().host, run_dir, name, patience).await?;
+            Ok(Leader { name: name.into(), ..leader })
         }
         Safety::Lease(duration) if (MIN_LEASE..=MAX_LEASE).contains(&duration) => {
-            leases.acquire(name, duration).await
+            let leader = leases.acquire(name, duration, patience).await?;
+            Ok(Leader { name: name.into(), table: Some(leases.table().clone()), ..leader })
         }
         Safety::Lease(duration) => {
             Err(Error::Invalid(format!("a lease lasts from 100 ms to one day, not {duration:?}")))
@@ -142,7 +162,8 @@ impl Leader {
         let (keeper, handle) = mpsc::channel(1);
         let (sender, released) = oneshot::channel();
         let term = Term { validity: Arc::clone(&validity), leader: keeper, _released: sender };
-        (Self { token, validity, _record: None, _alive: handle, released }, term)
+        let (name, table) = ("".into(), None);
+        (Self { name, table, token, validity, _record: None, _alive: handle, released }, term)
     }
 
     /// The fencing token: higher than that of every earlier leader under this name.
@@ -200,8 +221,8 @@ impl Leader {
     /// Like dropping the leader, and waits for at most 5 seconds until the cluster has recorded it.
     /// Cancel safe: the release continues.
     pub async fn resign(self) {
-        let Self { _record: record, _alive: alive, released, .. } = self;
-        drop((record, alive));
+        let Self { name, _record: record, _alive: alive, released, .. } = self;
+        drop((name, record, alive));
         // The sender is dropped after the release.
         let _ = released.await;
     }

@@ -7,8 +7,10 @@
 //! |---|---|
 //! | [`Node::views`] | the members and the quorum state, then every change |
 //! | [`Node::lead`] | a [`Leader`], or the holder of a lock, with a fencing token |
-//! | [`Node::map`] | a linearizable [`Map`] with compare-and-set and watch |
+//! | [`Node::leaders`] | the leader under a name and its value, then every change |
+//! | [`Node::map`] | a linearizable [`Map`] with compare-and-set, atomic batches and watch |
 //! | [`Node::replicate`] | a [`Replica`] of your own state [`Machine`] |
+//! | [`Node::status`] | readiness, lag, sizes, and the problems of the replicas on all nodes |
 //!
 //! With the feature `witness`, two voters and a bucket or a small server tolerate one failure.
 //! The module `testing` runs an application on a simulated cluster.
@@ -35,6 +37,7 @@ mod planted;
 mod precedence;
 mod replica;
 mod replication;
+mod status;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod view;
@@ -42,10 +45,11 @@ mod witness;
 
 pub use self::builder::{Builder, Connector};
 pub use self::error::{Error, Wait};
-pub use self::leader::{Holder, Leader, Safety};
-pub use self::map::{Change, Map, Versioned, Watch};
+pub use self::leader::{Guard, Holder, Leader, LeaderInfo, Leaders, Safety};
+pub use self::map::{Batch, Change, Map, Versioned, Watch};
 pub use self::node::Node;
 pub use self::replica::{Data, Machine, Replica, Status};
+pub use self::status::{Condition, NodeStatus, Problem, ReplicaStatus, Statuses};
 pub use self::view::{Member, View, Views};
 pub use self::witness::Risk;
 #[cfg(feature = "witness")]

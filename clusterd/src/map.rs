@@ -1,27 +1,31 @@
-//! A replicated map with revisions, compare-and-set and watch, built as a state machine.
+//! A replicated map with revisions, compare-and-set, batches and watch, built as a state machine.
 
+mod batch;
 mod kept;
+mod prefix;
+mod watch;
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use tokio::sync::broadcast::{self, error::TryRecvError};
 
+pub use self::batch::Batch;
+use self::batch::{Head, Transaction};
 use self::kept::Kept;
+pub use self::watch::Watch;
+use self::watch::Watches;
+use crate::planted::{Bug, planted};
 use crate::replica::{Place, hash};
 use crate::replication::wire::StateHash;
 use crate::{Data, Error, Machine, Replica, Status};
-
-/// Number of changes that a watch can be behind before it starts again with all entries.
-const BACKLOG: usize = 1024;
 
 /// A value, and the revision of the write that stored it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Versioned<V> {
     pub value: V,
-    /// Each change of the map has a higher revision than the one before.
+    /// Each write has a higher revision than the one before. A batch is one write.
     pub revision: u64,
 }
 
@@ -29,7 +33,7 @@ pub struct Versioned<V> {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Change<K, V> {
-    /// All entries. They replace everything that the watch has returned before.
+    /// All watched entries. They replace everything that the watch has returned before.
     #[non_exhaustive]
     Reset { entries: BTreeMap<K, Versioned<V>> },
     #[non_exhaustive]
@@ -44,13 +48,13 @@ type Rows<K, V> = BTreeMap<Kept<K>, Versioned<Kept<V>>>;
 #[serde(bound = "K: Data + Ord, V: Data", from = "Snapshot<K, V>")]
 pub(crate) struct Entries<K, V> {
     entries: Rows<K, V>,
-    revision: u64,
+    #[serde(rename = "revision")]
+    head: Head,
     /// Follows each change, so that a comparison costs nothing for a map of any size.
     #[serde(skip)]
     hash: hash::Sum,
-    /// A snapshot replaces the channel, too. Its end tells the watches to start again.
     #[serde(skip)]
-    changes: broadcast::Sender<Change<K, V>>,
+    watches: Watches<K, V>,
 }
 
 /// The serialized fields of [`Entries`].
@@ -58,16 +62,18 @@ pub(crate) struct Entries<K, V> {
 #[serde(bound = "K: Data + Ord, V: Data")]
 struct Snapshot<K, V> {
     entries: Rows<K, V>,
-    revision: u64,
+    #[serde(rename = "revision")]
+    head: Head,
 }
 
 impl<K: Data, V: Data> From<Snapshot<K, V>> for Entries<K, V> {
-    fn from(Snapshot { entries, revision }: Snapshot<K, V>) -> Self {
+    fn from(Snapshot { entries, head }: Snapshot<K, V>) -> Self {
         let mut hash = hash::Sum::default();
         for (key, entry) in &entries {
             hash.add(&hashed(key, entry));
         }
-        Self { entries, revision, hash, ..Self::default() }
+        head.tokens.iter().for_each(|token| hash.add(&token));
+        Self { entries, head, hash, ..Self::default() }
     }
 }
 
@@ -98,51 +104,72 @@ impl<K: Clone + Ord, V: Clone> Entries<K, V> {
 
 impl<K, V> Default for Entries<K, V> {
     fn default() -> Self {
-        let changes = broadcast::Sender::new(BACKLOG);
-        Self { entries: BTreeMap::new(), revision: 0, hash: hash::Sum::default(), changes }
+        let (entries, head, hash, watches) = Default::default();
+        Self { entries, head, hash, watches }
     }
 }
 
-/// The last field is the expected revision of the key, with 0 for an absent key.
+/// The option is the expected revision of the key, with 0 for an absent key.
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "K: Data, V: Data")]
 pub(crate) enum Command<K, V> {
     Put(Kept<K>, Kept<V>, Option<u64>),
     Remove(Kept<K>, Option<u64>),
+    Batch(Transaction<K, V>),
 }
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Machine for Entries<K, V> {
     type Command = Command<K, V>;
-    /// The new revision; `None` if nothing has changed.
-    type Reply = Option<u64>;
+    /// The revision afterwards, or why nothing has changed.
+    type Reply = Result<u64, Error>;
 
-    fn apply(&mut self, command: Command<K, V>) -> Option<u64> {
-        let (Command::Put(key, _, expected) | Command::Remove(key, expected)) = &command;
-        let found = || self.entries.get(key).map_or(0, |entry| entry.revision);
-        if expected.is_some_and(|expected| expected != found()) {
-            return None;
-        }
-        let (revision, is_watched) = (self.revision + 1, self.changes.receiver_count() > 0);
-        let old = self.entries.remove_entry(key);
-        if let Some((key, entry)) = &old {
-            self.hash.remove(&hashed(key, entry));
-        }
-        let change = match command {
-            Command::Put(key, value, _) => {
-                let change = is_watched.then(|| (key.value.clone(), value.value.clone()));
-                let entry = Versioned { value, revision };
-                self.hash.add(&hashed(&key, &entry));
-                self.entries.insert(key, entry);
-                change.map(|(key, value)| Change::Put { key, value, revision })
+    fn apply(&mut self, command: Command<K, V>) -> Result<u64, Error> {
+        match command {
+            Command::Put(key, value, expected) => {
+                self.check(&key, expected)?;
+                self.head.revision += 1;
+                self.insert(key, value);
             }
-            Command::Remove(..) => Some(Change::Removed { key: old?.0.value, revision }),
-        };
-        if let Some(change) = change {
-            // Fails without watches.
-            let _ = self.changes.send(change);
+            Command::Remove(key, expected) => {
+                self.check(&key, expected)?;
+                self.entries.get(&key).ok_or(Error::Conflict)?;
+                self.head.revision += 1;
+                self.remove(&key);
+            }
+            Command::Batch(batch) => self.apply_batch(batch)?,
         }
-        self.revision = revision;
-        Some(revision)
+        Ok(self.head.revision)
+    }
+}
+
+/// The steps of a write. It raises the revision of the map before it changes a key.
+impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
+    fn check(&self, key: &Kept<K>, expected: Option<u64>) -> Result<(), Error> {
+        let found = || self.entries.get(key).map_or(0, |entry| entry.revision);
+        if expected.is_some_and(|it| it != found()) { Err(Error::Conflict) } else { Ok(()) }
+    }
+
+    fn take(&mut self, key: &Kept<K>) -> Option<K> {
+        let (key, entry) = self.entries.remove_entry(key)?;
+        self.hash.remove(&hashed(&key, &entry));
+        Some(key.value)
+    }
+
+    fn insert(&mut self, key: Kept<K>, value: Kept<V>) {
+        let revision = self.head.revision;
+        self.take(&key);
+        let put = || Change::Put { key: key.value.clone(), value: value.value.clone(), revision };
+        self.watches.publish(&key.value, Some(&value.value), put);
+        let entry = Versioned { value, revision };
+        self.hash.add(&hashed(&key, &entry));
+        self.entries.insert(key, entry);
+    }
+
+    fn remove(&mut self, key: &Kept<K>) {
+        let revision = self.head.revision;
+        if let Some(key) = self.take(key).filter(|_| !planted(Bug::WatchMissesRemovals)) {
+            self.watches.publish(&key, None, || Change::Removed { key: key.clone(), revision });
+        }
     }
 }
 
@@ -159,7 +186,9 @@ pub struct Map<K: Data + Clone + Ord, V: Data + Clone>(Replica<Entries<K, V>>);
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     pub(crate) async fn open(place: Place) -> Result<Self, Error> {
-        Replica::open_with_hash(place, None, Entries::hash).await.map(Self)
+        let replica = Replica::open_with_hash(place, None, Entries::hash).await?;
+        replica.count_keys_with(|map| map.entries.len());
+        Ok(Self(replica))
     }
 
     /// Returns the latest value of a key (a linearizable read).
@@ -179,7 +208,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
 
     /// Stores a value, and returns its revision.
     pub async fn put(&self, key: K, value: V) -> Result<u64, Error> {
-        self.0.submit(Command::Put(key.into(), value.into(), None)).await?.ok_or(Error::Conflict)
+        self.0.submit(Command::Put(key.into(), value.into(), None)).await?
     }
 
     /// Stores a value if the key has the `expected` revision, or is absent for `None`. Returns the
@@ -191,27 +220,23 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
         value: V,
     ) -> Result<u64, Error> {
         let command = Command::Put(key.into(), value.into(), Some(expected.unwrap_or(0)));
-        self.0.submit(command).await?.ok_or(Error::Conflict)
+        self.0.submit(command).await?
     }
 
     /// Removes a key. Returns whether it was present.
     pub async fn remove(&self, key: K) -> Result<bool, Error> {
-        Ok(self.0.submit(Command::Remove(key.into(), None)).await?.is_some())
+        Ok(self.0.submit(Command::Remove(key.into(), None)).await?.is_ok())
     }
 
     /// Removes a key if it has the `expected` revision, and otherwise returns [`Error::Conflict`].
     pub async fn compare_and_remove(&self, key: K, expected: u64) -> Result<(), Error> {
-        self.0
-            .submit(Command::Remove(key.into(), Some(expected)))
-            .await?
-            .map(drop)
-            .ok_or(Error::Conflict)
+        self.0.submit(Command::Remove(key.into(), Some(expected))).await?.map(drop)
     }
 
     /// Follows the changes of this replica.
     #[must_use]
     pub fn watch(&self) -> Watch<K, V> {
-        Watch { map: self.clone(), changes: None }
+        Watch::new(self.clone(), None)
     }
 
     /// Like [`Replica::status`].
@@ -231,47 +256,8 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     }
 }
 
-/// A subscription to the changes of a map, from [`Map::watch`]. It keeps the replica open.
-pub struct Watch<K: Data + Clone + Ord, V: Data + Clone> {
-    map: Map<K, V>,
-    changes: Option<broadcast::Receiver<Change<K, V>>>,
-}
-
-impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
-    /// Waits until the replica is ready and returns [`Change::Reset`]. Then returns each change, in
-    /// the order of the revisions. Another reset replaces changes that this replica has skipped
-    /// with a snapshot, and a backlog of more than 1024. Cancel safe.
-    ///
-    /// # Errors
-    /// The error that has stopped the replica.
-    pub async fn next(&mut self) -> Result<Change<K, V>, Error> {
-        let replica = &self.map.0;
-        while let Some(changes) = &mut self.changes {
-            let changed = replica.changed();
-            match changes.try_recv() {
-                Ok(change) => return Ok(change),
-                Err(TryRecvError::Lagged(_) | TryRecvError::Closed) => self.changes = None,
-                Err(TryRecvError::Empty) => {
-                    replica.check()?;
-                    changed.await;
-                }
-            }
-        }
-        replica.ready().await?;
-        let (changes, entries) = replica.read_local(|it| (it.changes.subscribe(), it.copy()));
-        self.changes = Some(changes);
-        Ok(Change::Reset { entries })
-    }
-}
-
 impl<K: Data + Clone + Ord, V: Data + Clone> fmt::Debug for Map<K, V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Map").field(&self.0).finish()
-    }
-}
-
-impl<K: Data + Clone + Ord, V: Data + Clone> fmt::Debug for Watch<K, V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Watch").field(&self.map).finish()
     }
 }

@@ -1,5 +1,7 @@
 //! The handle of a node, and the names of its replicas.
 
+mod subscriptions;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
@@ -13,15 +15,15 @@ use tracing::warn;
 use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
 use crate::founding::{self, Founding};
 use crate::host::Host;
-use crate::leader::Leases;
 use crate::leader::table::Table;
+use crate::leader::{Leases, Patience};
 use crate::overview::{Overview, Summary};
 use crate::replica::{LeaseHooks, Place};
 use crate::replication::{REQUEST_TIMEOUT, Seating};
 use crate::witness::Access;
 use crate::{
-    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, Status, View,
-    Views, Wait, configuration, leader, lock,
+    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, View, Views,
+    Wait, configuration, leader, lock,
 };
 
 /// Maximum length of the name of an application, a map or a state machine, bytes.
@@ -171,12 +173,6 @@ impl Node {
         self.0.registry.overview.until_all(|replica| replica.is_ready).await
     }
 
-    /// The condition of the lease table, which says why [`Node::lead`] waits.
-    #[must_use]
-    pub fn status(&self) -> Status {
-        self.0.leases.table().status()
-    }
-
     /// Like [`Replica::accept_loss`], for the lease table. The absent voters must be gone for good:
     /// otherwise there can be two leaders. Maps and machines need their own consent. The table
     /// records which of them exist, so with `join_only`, new ones need it from then on, too.
@@ -199,10 +195,36 @@ impl Node {
     /// [`Error::Io`] if `fenced` is needed and does not run, or the error that has stopped the
     /// node.
     pub async fn lead(&self, name: &str, safety: Safety) -> Result<Leader, Error> {
+        self.acquire(name, safety, Patience::Wait).await
+    }
+
+    /// Like [`Node::lead`], but returns `None` if the name has a holder. A failed holder counts
+    /// until this node has seen no renewal for 110 % of the lease, and a dropped one until its
+    /// release is stored: [`Leader::resign`] waits for that. With [`Safety::Fenced`], `None` means
+    /// that `fenced` cannot grant the name now. The call takes at most 15 seconds. Cancel safe.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] without a majority. It has [`Wait::Expiry`] if the name is free, and
+    /// `lead` would still wait for more than 5 seconds. Those of [`Node::lead`].
+    pub async fn try_lead(&self, name: &str, safety: Safety) -> Result<Option<Leader>, Error> {
+        match timeout(3 * REQUEST_TIMEOUT, self.acquire(name, safety, Patience::Try)).await {
+            Ok(Err(Error::Conflict)) => Ok(None),
+            Ok(result) => result.map(Some),
+            Err(_) => Err(Error::Unavailable(self.status().waiting.unwrap_or(Wait::Majority))),
+        }
+    }
+
+    async fn acquire(
+        &self,
+        name: &str,
+        safety: Safety,
+        patience: Patience,
+    ) -> Result<Leader, Error> {
         if let Safety::Lease(duration) = safety {
             self.check_lease(duration)?;
         }
-        leader::acquire(&self.0.leases, self.0.options.run_dir.as_deref(), name, safety).await
+        let run_dir = self.0.options.run_dir.as_deref();
+        leader::acquire(&self.0.leases, run_dir, name, safety, patience).await
     }
 
     #[cfg(test)]

@@ -8,6 +8,7 @@ use tokio::sync::watch;
 
 use crate::founding::Founding;
 use crate::replication::Seating;
+use crate::status::listing::Rows;
 use crate::{Error, Status, lock};
 
 /// The condition of one replica.
@@ -28,6 +29,8 @@ pub(crate) struct Summary {
 #[derive(Debug)]
 pub(crate) struct Overview {
     pub(crate) founding: Founding,
+    /// The open replicas, for the status of the node.
+    pub(crate) rows: watch::Sender<Rows>,
     /// The running replicas, by group.
     replicas: watch::Sender<BTreeMap<String, Summary>>,
     /// The status of each replica that has stopped. It exists while the program has a handle.
@@ -36,7 +39,8 @@ pub(crate) struct Overview {
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        Self { founding, replicas: watch::Sender::default(), stopped: Mutex::default() }
+        let (rows, replicas, stopped) = Default::default();
+        Self { founding, rows, replicas, stopped }
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {

@@ -4,7 +4,7 @@ mod driver;
 pub(crate) mod hash;
 
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,11 +13,12 @@ use serde::de::DeserializeOwned;
 use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, OwnedMutexGuard, mpsc, oneshot};
 
-use self::driver::{Driver, Request};
+use self::driver::{Caller, Driver, Request};
 use crate::host::Host;
 use crate::overview::Overview;
 use crate::replication::State;
 use crate::replication::wire::{Ballot, StateHash};
+use crate::status::listing::Listing;
 use crate::witness::Access;
 use crate::{Error, Risk, Wait, lock};
 
@@ -105,6 +106,9 @@ struct Shared<M> {
     changed: Notify,
     hooks: Option<LeaseHooks<M>>,
     hash: HashFunction<M>,
+    listing: Listing,
+    /// Only a map has this function.
+    count_keys: OnceLock<fn(&M) -> usize>,
 }
 
 impl<M: Machine> Replica<M> {
@@ -122,7 +126,10 @@ impl<M: Machine> Replica<M> {
         let waiting = Some(Wait::Majority);
         let status = Status { waiting, unresponsive, differing, risk, ahead: None, stopped: None };
         let (machine, status) = (Mutex::default(), Arc::new(Mutex::new(status)));
-        let shared = Arc::new(Shared { machine, status, changed: Notify::new(), hooks, hash });
+        let listing = Listing::new(Arc::clone(&place.overview), place.node, &place.group);
+        let (changed, count_keys) = (Notify::new(), OnceLock::new());
+        let shared =
+            Arc::new(Shared { machine, status, changed, hooks, hash, listing, count_keys });
         let (requests, queue) = mpsc::channel(QUEUE);
         let (host, node) = (Arc::clone(&place.host), place.node);
         let driver = Driver::load(place, Arc::clone(&shared), queue).await?;
@@ -139,7 +146,22 @@ impl<M: Machine> Replica<M> {
     /// [`Error::Unavailable`] or [`Error::OutcomeUnknown`] after 5 seconds, the second also if the
     /// replica stops or takes over a snapshot. [`Error::Invalid`] above 512 KiB.
     pub async fn submit(&self, command: M::Command) -> Result<M::Reply, Error> {
-        let encoded = encode(&command)?;
+        let encoded = Self::encode_command(&command)?;
+        self.request(false, |reply| Request::Submit(Some(encoded), reply))
+            .await?
+            .ok_or(Error::OutcomeUnknown)
+    }
+
+    /// Like [`Replica::submit`], for a command that release 0.4 cannot decode.
+    pub(crate) async fn submit_new(&self, command: M::Command) -> Result<M::Reply, Error> {
+        let encoded = Self::encode_command(&command)?;
+        self.request(false, |reply| Request::SubmitNew(encoded, reply))
+            .await?
+            .ok_or(Error::OutcomeUnknown)
+    }
+
+    fn encode_command(command: &M::Command) -> Result<Bytes, Error> {
+        let encoded = encode(command)?;
         if encoded.len() > MAX_COMMAND {
             let size = encoded.len();
             let text = format!("the command has {size} bytes, at most {MAX_COMMAND} are possible");
@@ -147,7 +169,7 @@ impl<M: Machine> Replica<M> {
         }
         // A command that cannot be decoded would stop all replicas.
         decode::<M::Command>("the command", &encoded)?;
-        self.request(Some(encoded)).await?.ok_or(Error::OutcomeUnknown)
+        Ok(encoded)
     }
 
     /// Reads a state that contains every command that had returned on any node before this call (a
@@ -156,7 +178,7 @@ impl<M: Machine> Replica<M> {
     /// # Errors
     /// [`Error::Unavailable`] after 5 seconds, or the error that has stopped the replica.
     pub async fn read<T>(&self, read: impl FnOnce(&M) -> T) -> Result<T, Error> {
-        self.request(None).await?;
+        self.request(true, |reply| Request::Submit(None, reply)).await?;
         Ok(self.read_local(read))
     }
 
@@ -201,6 +223,11 @@ impl<M: Machine> Replica<M> {
         let _ = self.requests.send(Request::AcceptLoss).await;
     }
 
+    /// Sets the function for [`ReplicaStatus::keys`](crate::ReplicaStatus::keys).
+    pub(crate) fn count_keys_with(&self, count: fn(&M) -> usize) {
+        self.shared.count_keys.get_or_init(|| count);
+    }
+
     /// Completes at the next change of the state or the status after this call.
     pub(crate) fn changed(&self) -> Notified<'_> {
         self.shared.changed.notified()
@@ -211,11 +238,20 @@ impl<M: Machine> Replica<M> {
         lock(&self.shared.status).stopped.clone().map_or(Ok(()), Err)
     }
 
-    async fn request(&self, command: Option<Bytes>) -> Result<Option<M::Reply>, Error> {
+    async fn request(
+        &self,
+        is_read: bool,
+        request: impl FnOnce(Caller<M::Reply>) -> Request<M::Reply>,
+    ) -> Result<Option<M::Reply>, Error> {
         let stopped = || self.check().err().unwrap_or(Error::Stopped);
-        let ((reply, result), is_read) = (oneshot::channel(), command.is_none());
-        self.requests.send(Request::Submit(command, reply)).await.map_err(|_| stopped())?;
-        result.await.map_err(|_| if is_read { stopped() } else { Error::OutcomeUnknown })?
+        let ((reply, result), start) = (oneshot::channel(), self.host.now());
+        let result = async {
+            self.requests.send(request(reply)).await.map_err(|_| stopped())?;
+            result.await.map_err(|_| if is_read { stopped() } else { Error::OutcomeUnknown })?
+        };
+        let (result, time) = (result.await, self.host.now().saturating_sub(start));
+        self.shared.listing.instruments.on_result(is_read, result.as_ref().err(), time);
+        result
     }
 }
 

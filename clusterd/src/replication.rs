@@ -58,6 +58,8 @@ mod durability;
 mod election;
 mod epoch;
 mod log;
+mod progress;
+mod releases;
 mod reports;
 mod requests;
 #[cfg(test)]
@@ -69,7 +71,7 @@ mod tests;
 mod watchdog;
 pub(crate) mod wire;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -85,6 +87,8 @@ use self::election::Election;
 use self::epoch::Epoch;
 pub(crate) use self::epoch::is_majority;
 use self::log::Log;
+pub(crate) use self::progress::Progress;
+use self::releases::Release;
 use self::reports::Reports;
 use self::requests::Queue;
 pub(crate) use self::seats::{Roster, Seating};
@@ -191,6 +195,7 @@ pub(crate) struct Core<S: State> {
     role: Role,
     epoch: Option<Epoch>,
     reports: Reports,
+    releases: BTreeMap<u32, Release>,
     must_report: bool,
     prepare_at: Duration,
     last_prepared: u64,
@@ -238,6 +243,7 @@ impl<S: State> Core<S> {
             role: Role::Idle,
             epoch: None,
             reports: Reports::default(),
+            releases: BTreeMap::new(),
             must_report: false,
             prepare_at: Duration::ZERO,
             last_prepared: 0,
@@ -360,7 +366,7 @@ impl<S: State> Core<S> {
     /// A request that `is_cancelled` is refused instead of being sent.
     pub(crate) fn flush(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Result<(), Error> {
         while let Some((id, is_unknown)) = self.requests.next_expired(self.now) {
-            let refused = Outcome::Refused(self.wait().unwrap_or(Wait::Majority));
+            let refused = Outcome::Refused(self.wait().unwrap_or(self.watchdog.timeout_reason()));
             let outcome = if is_unknown { Outcome::Unknown } else { refused };
             self.outputs.push_back(Output::Done(id, outcome));
         }
@@ -368,6 +374,7 @@ impl<S: State> Core<S> {
             self.offer = None;
         }
         self.watchdog.check(self.now, self.epoch.as_ref(), &self.listed_members());
+        self.learn_releases();
         self.report();
         self.follow_witness();
         match &self.role {
@@ -521,6 +528,9 @@ impl<S: State> Core<S> {
         }
         for id in self.requests.withdraw(is_cancelled) {
             self.outputs.push_back(Output::Done(id, Outcome::Refused(Wait::Majority)));
+        }
+        if self.withhold_new_commands() {
+            return;
         }
         while let Some(requests) = self.requests.next_batch(ballot) {
             self.send(Body::Requests(Requests { requests }));

@@ -76,8 +76,8 @@ impl Host {
     }
 
     async fn until_safe(&self) {
-        let status = || [self.node.status(), self.map.status()];
-        until(async || status().iter().all(|it| it.waiting.is_none() && it.risk.is_none())).await;
+        let is_safe = |status: clusterd::NodeStatus| status.is_ready && status.risk.is_none();
+        until(async || is_safe(self.node.status())).await;
     }
 
     async fn put(&self, value: u32) {
@@ -143,7 +143,7 @@ async fn writes_resume_after_either_host_crashes() {
             drop(victim);
             let outdated = start(id).await;
             until(async || outdated.node.status().waiting == Some(Wait::Outdated)).await;
-            assert_eq!(outdated.node.status().ahead, Some(voter));
+            assert_eq!(outdated.node.status().replicas["leases"].status.ahead, Some(voter));
             drop(outdated);
             start(voter).await.expect(10).await;
             break;

@@ -19,7 +19,7 @@ use tokio::net::UnixStream;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use super::{Leader, Term};
+use super::{Leader, Patience, Term};
 use crate::Error;
 use crate::host::Host;
 use crate::replication::REQUEST_TIMEOUT;
@@ -82,6 +82,7 @@ pub(super) async fn acquire(
     host: &Arc<dyn Host>,
     run_dir: &Path,
     name: &str,
+    patience: Patience,
 ) -> Result<Leader, Error> {
     let id = format!("{}-{}", std::process::id(), host.random()?);
     let command = std::env::args_os().next().unwrap_or_default();
@@ -97,6 +98,7 @@ pub(super) async fn acquire(
     let token = loop {
         match request.next().await? {
             State::Pending => {}
+            State::Waiting(_) if patience == Patience::Try => return Err(Error::Conflict),
             State::Waiting(why) => info!(name, "waiting for the lock: {}", text::printable(&why)),
             State::Granted(token) => break token,
             State::Lost(_) => return Err(Error::Lost),

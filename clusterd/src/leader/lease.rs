@@ -11,11 +11,12 @@ use std::time::Duration;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{sleep_until, timeout};
 
+use super::announcements::remove_obsolete;
 use super::table::{Command, Table, Version};
-use super::{Leader, Term};
+use super::{Leader, Patience, Term};
 use crate::planted::{Bug, planted};
 use crate::replication::REQUEST_TIMEOUT;
-use crate::{Error, Replica, lock};
+use crate::{Error, Replica, Wait, lock};
 
 /// Number of renewals per lease duration.
 const RENEWALS: u32 = 5;
@@ -45,6 +46,8 @@ enum Step {
     Receive(oneshot::Receiver<(Leader, Duration)>),
     /// Wait for a change, and at most until this time.
     Wait(Option<Duration>),
+    /// The same, because the name has a holder.
+    Held(Option<Duration>),
 }
 
 impl Leases {
@@ -69,14 +72,26 @@ impl Leases {
         }));
     }
 
-    pub(super) async fn acquire(&self, name: &str, duration: Duration) -> Result<Leader, Error> {
+    pub(super) async fn acquire(
+        &self,
+        name: &str,
+        duration: Duration,
+        patience: Patience,
+    ) -> Result<Leader, Error> {
         let Shared { table, attempt_ended, .. } = &*self.shared;
-        let host = &table.host;
+        let (host, tries) = (&table.host, patience == Patience::Try);
+        if tries && !planted(Bug::TryLeadReadsLocally) {
+            table.read(|_| ()).await?;
+        }
         loop {
             let (changed, ended) = (table.changed(), attempt_ended.notified());
             table.check()?;
             match self.next_step(name, duration)? {
-                Step::Wait(until) => tokio::select! {
+                Step::Held(_) if tries => return Err(Error::Conflict),
+                Step::Wait(Some(at)) if tries && at > host.now() + REQUEST_TIMEOUT => {
+                    return Err(Error::Unavailable(Wait::Expiry));
+                }
+                Step::Held(until) | Step::Wait(until) => tokio::select! {
                     biased;
                     () = changed => {}
                     () = ended => {}
@@ -120,6 +135,7 @@ impl Leases {
                 attempts.insert(name.to_owned(), Attempt { duration, caller });
                 Ok(Step::Receive(grant))
             }
+            Some((seen, free_at)) if seen.is_held() => Ok(Step::Held(Some(free_at))),
             observed => Ok(Step::Wait(observed.map(|(_, free_at)| free_at))),
         }
     }
@@ -225,6 +241,9 @@ impl Task {
             let result = table.submit(Command::Release { name: self.name.clone(), token }).await;
             drop(term.take());
             let has_failed = matches!(result, Err(Error::Unavailable(_) | Error::OutcomeUnknown));
+            if result.is_ok() {
+                remove_obsolete(table, &self.name).await;
+            }
             if !has_failed || !self.may_retry() || table.host.now() >= end {
                 return;
             }

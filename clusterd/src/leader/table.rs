@@ -22,6 +22,8 @@
 //! least the Unix time in microseconds. Between two losses with a grant lies at least one lease, so
 //! tokens also rise then, if the wall clocks differ by less than that and are never set back.
 
+mod values;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -73,6 +75,12 @@ struct Lease {
 pub(crate) struct Version {
     loss: u64,
     lease: Option<Lease>,
+}
+
+impl Version {
+    pub(super) const fn is_held(&self) -> bool {
+        self.lease.is_some()
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -2,6 +2,8 @@
 //! callers. It decides nothing. All events that are ready are handled together, so that one write
 //! and one acknowledgement cover many commands.
 
+mod monitor;
+
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::io;
@@ -13,6 +15,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 
+use self::monitor::Monitor;
 use super::{Machine, Place, Shared, Status};
 use crate::founding::Founder;
 use crate::host::{Event, Link, Storage, Task};
@@ -38,11 +41,13 @@ const LOG_DELAY: Duration = Duration::from_secs(3);
 /// Time that a replica is not ready while the witness records both voters.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
-type Caller<R> = oneshot::Sender<Result<Option<R>, Error>>;
+pub(super) type Caller<R> = oneshot::Sender<Result<Option<R>, Error>>;
 
 pub(super) enum Request<R> {
     /// A command, or a read barrier.
     Submit(Option<Bytes>, Caller<R>),
+    /// A command that release 0.4 cannot decode.
+    SubmitNew(Bytes, Caller<R>),
     AcceptLoss,
 }
 
@@ -69,6 +74,7 @@ pub(super) struct Driver<M: Machine> {
     published: Position,
     waiting_since: Duration,
     logged: Option<Wait>,
+    monitor: Monitor,
     /// The last claim that the lease table has passed to its host.
     claim: Option<Claim>,
     witness_changes: Option<watch::Receiver<()>>,
@@ -118,6 +124,7 @@ impl<M: Machine> Driver<M> {
             published: Position::default(),
             waiting_since: host.now(),
             logged: None,
+            monitor: Monitor::default(),
             claim: None,
             witness_changes: place.witness.as_ref().map(|it| it.session.subscribe()),
             witness_risks: Risks::default(),
@@ -125,6 +132,8 @@ impl<M: Machine> Driver<M> {
             confirm_until: None,
             place,
         };
+        let status = lock(&driver.shared.status).clone();
+        driver.sample(&status);
         driver.summarize(false);
         Ok(driver)
     }
@@ -227,6 +236,9 @@ impl<M: Machine> Driver<M> {
             Request::Submit(command, caller) => {
                 self.callers.insert(self.core.submit(command), caller);
             }
+            Request::SubmitNew(command, caller) => {
+                self.callers.insert(self.core.submit_new(command), caller);
+            }
             Request::AcceptLoss => {
                 if self.core.wait() == Some(Wait::Majority) {
                     let group = &self.place.group;
@@ -322,11 +334,12 @@ impl<M: Machine> Driver<M> {
         let risk = self.risk();
         let is_unconfirmed = self.awaits_witness(waiting.is_none());
         let waiting = waiting.or(is_unconfirmed.then_some(Wait::CatchUp));
-        self.summarize(waiting.is_none());
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
         let ahead = self.core.peer().filter(|_| waiting == Some(Wait::Outdated));
         let new = Status { waiting, unresponsive, differing, risk, ahead, stopped: None };
+        self.sample(&new);
+        self.summarize(waiting.is_none());
         let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());
         self.log(&old, &new);
         let applied = self.core.applied();
@@ -445,7 +458,10 @@ fn missing(view: &View, replicas: &[u32]) -> Option<String> {
 /// Also runs after a panic of the state machine, and when the runtime shuts down.
 impl<M: Machine> Drop for Driver<M> {
     fn drop(&mut self) {
-        lock(&self.shared.status).stopped.get_or_insert(Error::Stopped);
+        let why = lock(&self.shared.status).stopped.get_or_insert(Error::Stopped).clone();
+        if !self.requests.is_closed() {
+            self.shared.listing.stop(why);
+        }
         if let Some(witness) = &self.place.witness {
             witness.session.change(|arbiter| arbiter.release(&self.place.group));
         }

@@ -50,7 +50,7 @@ pub(super) struct Compaction {
     /// Applied index at the last compaction. The next one removes the entries up to it from memory.
     index: u64,
     /// Size of the last snapshot, and of the entries applied since then, bytes.
-    snapshot_bytes: usize,
+    pub(super) snapshot_bytes: usize,
     pub(super) applied_bytes: usize,
 }
 

@@ -273,6 +273,11 @@ impl Epoch {
         self.voters.next.is_empty() && self.commit >= self.voters_index
     }
 
+    /// Whether the replica on a node follows this epoch, and has the seat of that node.
+    pub(super) fn has_vote(&self, node: u32) -> bool {
+        self.acks.get(&node).is_some_and(|ack| self.voters.current.get(&node) == Some(&ack.id))
+    }
+
     /// The highest index that the replica on a node has acknowledged.
     pub(super) fn acknowledged(&self, node: u32) -> u64 {
         self.acks.get(&node).map_or(0, |ack| ack.index)

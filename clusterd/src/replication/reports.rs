@@ -70,7 +70,7 @@ impl Reports {
         self.admitted.contains_key(&node) || self.refused.contains(&node)
     }
 
-    fn is_former(&self, node: u32) -> bool {
+    pub(super) fn is_former(&self, node: u32) -> bool {
         self.former.contains(&node)
     }
 

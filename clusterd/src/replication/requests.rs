@@ -24,6 +24,8 @@ struct Pending {
     command: Option<Bytes>,
     sent_in: Option<Ballot>,
     deadline: Duration,
+    /// Whether release 0.4 cannot decode the command.
+    is_new: bool,
 }
 
 impl Pending {
@@ -49,9 +51,20 @@ impl Queue {
     /// Adds a request and returns its id. It does not expire before the earlier ones.
     pub(super) fn push(&mut self, command: Option<Bytes>, deadline: Duration) -> u64 {
         self.last_id += 1;
-        self.pending.insert(self.last_id, Pending { command, sent_in: None, deadline });
+        self.pending
+            .insert(self.last_id, Pending { command, sent_in: None, deadline, is_new: false });
         self.unsent.insert(self.last_id);
         self.last_id
+    }
+
+    pub(super) fn mark_as_new(&mut self, id: u64) {
+        self.pending.entry(id).and_modify(|pending| pending.is_new = true);
+    }
+
+    /// The unsent commands that release 0.4 cannot decode.
+    pub(super) fn unsent_new(&self) -> BTreeSet<u64> {
+        let is_new = |id: &u64| self.pending.get(id).is_some_and(|pending| pending.is_new);
+        self.unsent.iter().copied().filter(is_new).collect()
     }
 
     /// Removes the unsent requests that are `is_cancelled`, and returns their ids.

@@ -1,10 +1,12 @@
 //! Names the replicas that hang: they are members of the group, but neither acknowledge entries
 //! nor fetch any. The result is only reported. The protocol never waits for a particular replica.
+//! The watchdog also tells an overload from a majority that hangs.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::epoch::Epoch;
+use crate::Wait;
 
 /// Time in which a replica must acknowledge an entry. It is named after at most twice this time.
 const ACK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -16,11 +18,15 @@ pub(super) struct Watchdog {
     head: u64,
     fetching: BTreeSet<u32>,
     unresponsive: Vec<u32>,
+    /// The commit index at the start of the interval, and whether it rose in the previous one.
+    commit: u64,
+    has_progress: bool,
 }
 
 impl Watchdog {
     pub(super) fn restart(&mut self, now: Duration, head: u64) {
         (self.since, self.head) = (now, head);
+        (self.commit, self.has_progress) = (head, false);
         self.fetching.clear();
     }
 
@@ -34,7 +40,14 @@ impl Watchdog {
         let hangs =
             |node: &u32| epoch.acknowledged(*node) < self.head && !self.fetching.contains(node);
         self.unresponsive = members.iter().copied().filter(hangs).collect();
+        let has_progress = epoch.commit > self.commit;
         self.restart(now, epoch.head);
+        (self.commit, self.has_progress) = (epoch.commit, has_progress);
+    }
+
+    /// Why a request has timed out although the replica is ready.
+    pub(super) const fn timeout_reason(&self) -> Wait {
+        if self.has_progress { Wait::Overloaded } else { Wait::Majority }
     }
 
     pub(super) fn unresponsive(&self) -> &[u32] {

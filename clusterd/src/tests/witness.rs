@@ -32,7 +32,7 @@ async fn lead(cluster: &Cluster, id: u32) -> Leader {
 }
 
 async fn until(cluster: &Cluster, id: u32, map: &Numbers, holds: impl Fn(&Status) -> bool) {
-    let status = || [cluster.node(id).status(), map.status()];
+    let status = || [cluster.node(id).leases().table().status(), map.status()];
     let wait = async {
         while !status().iter().all(&holds) {
             sleep(SECOND / 100).await;

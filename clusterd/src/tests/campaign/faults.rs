@@ -10,7 +10,7 @@ use super::{KEYS, Shared, candidate, client, impatient, pause, watcher};
 use crate::testing::Cluster;
 use crate::tests::history::Operation;
 use crate::tests::{Numbers, open};
-use crate::{Error, Node, Safety, lock};
+use crate::{Condition, Error, Node, Safety, lock};
 
 const FAULTS: usize = 16;
 
@@ -282,13 +282,20 @@ impl Run<'_> {
 
     async fn settle(&self) -> Result<(), String> {
         for id in &self.voters {
-            let (node, map) = (self.cluster.node(*id), &self.maps[id]);
-            let ready = timeout(RECOVERY, node.ready()).await;
-            let status = [node.status(), map.status()];
-            ready.map_err(|_| format!("stalled: node {id} has {status:?}"))?.unwrap();
-            if status.iter().any(|status| !status.differing.is_empty()) {
-                return Err(format!("the states differ: node {id} has {status:?}"));
-            }
+            let mut statuses = self.cluster.node(*id).statuses();
+            let healthy = async {
+                while let Some(status) = statuses.next().await {
+                    if status.problems.iter().any(|it| it.condition == Condition::Differs) {
+                        return Err(format!("the states differ: node {id} has {status:?}"));
+                    } else if status.is_ready && status.problems.is_empty() {
+                        return Ok(());
+                    }
+                }
+                Err(format!("node {id} has left"))
+            };
+            let stalled =
+                |_| format!("stalled: node {id} has {:?}", self.cluster.node(*id).status());
+            timeout(RECOVERY, healthy).await.map_err(stalled)??;
         }
         Ok(())
     }

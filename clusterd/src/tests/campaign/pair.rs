@@ -57,12 +57,12 @@ impl Run<'_> {
 
     /// Waits until either voter may fail.
     pub(super) async fn settle_pair(&self) -> Result<(), String> {
-        let status = || [1, 2].map(|id| [self.cluster.node(id).status(), self.maps[&id].status()]);
+        let status = || [1, 2].map(|id| self.cluster.node(id).status());
         let protected = async {
             loop {
                 // A node that has just resumed still shows its old status.
                 sleep(Duration::from_millis(700)).await;
-                if status().iter().flatten().all(|it| it.risk.is_none() && it.waiting.is_none()) {
+                if status().iter().all(|it| it.risk.is_none() && it.is_ready) {
                     break;
                 }
             }

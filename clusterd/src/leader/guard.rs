@@ -1,0 +1,42 @@
+//! The part of a leadership that a write to a map needs as its condition.
+
+use std::fmt;
+use std::sync::{Arc, Weak};
+
+use super::{Leader, Validity};
+
+/// The result of [`Map::guard`](crate::Map::guard), for
+/// [`Batch::if_leading`](crate::Batch::if_leading) on the same map. It does not prolong the
+/// leadership.
+#[derive(Clone)]
+pub struct Guard {
+    /// Leases and the locks of `fenced` have separate names and tokens.
+    pub(crate) name: String,
+    pub(crate) token: u64,
+    validity: Arc<Validity>,
+    /// Has no strong reference after the leader has been dropped.
+    leader: Weak<str>,
+}
+
+impl Guard {
+    pub(crate) fn of(leader: &Leader) -> Self {
+        let kind = if leader.table.is_some() { "lease" } else { "fenced" };
+        Self {
+            name: format!("{kind}/{}", leader.name),
+            token: leader.token,
+            validity: Arc::clone(&leader.validity),
+            leader: Arc::downgrade(&leader.name),
+        }
+    }
+
+    pub(crate) fn is_valid(&self) -> bool {
+        self.leader.strong_count() > 0 && self.validity.is_valid()
+    }
+}
+
+impl fmt::Debug for Guard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { name, token, .. } = self;
+        f.debug_struct("Guard").field("name", name).field("token", token).finish_non_exhaustive()
+    }
+}

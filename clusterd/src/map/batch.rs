@@ -1,0 +1,210 @@
+//! Transactions: one atomic write of several keys, on conditions that are revisions or the fencing
+//! token of a leader.
+//!
+//! # Leaders
+//!
+//! The leases and a map have separate logs, so a map cannot ask who leads when it applies a write.
+//! It stores the highest token of each name, and refuses lower ones. A [`Guard`] proves that its
+//! token is stored. So the reads of a leader with a guard contain all writes of its predecessors.
+//!
+//! # Release 0.4
+//!
+//! That release ignores unknown fields, and stops at an unknown command or a field of another type.
+//! So a batch is a command of its own, and a snapshot has the tokens inside the field `revision`. A
+//! replica of 0.4 then stops before its state could differ, whether it receives the log or a
+//! snapshot, and continues from its files after the upgrade. `replication::releases` withholds
+//! batches while it knows of such a replica.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::kept::Kept;
+use super::{Command, Entries, Map};
+use crate::planted::{Bug, planted};
+use crate::{Data, Error, Guard, Leader};
+
+/// Conditions and writes for [`Map::write`]. All conditions refer to the map before the writes.
+///
+/// ```no_run
+/// use clusterd::{Batch, Error, Leader, Map};
+///
+/// async fn start_job(jobs: &Map<String, String>, leader: &Leader) -> Result<(), Error> {
+///     let guard = jobs.guard(leader).await?;
+///     let Some(job) = jobs.get(&"queued/1".into()).await? else { return Ok(()) };
+///     let batch = Batch::new()
+///         .if_leading(&guard)
+///         .if_revision("queued/1".into(), Some(job.revision))
+///         .remove("queued/1".into())
+///         .put("running/1".into(), job.value);
+///     jobs.write(batch).await.map(drop)
+/// }
+/// ```
+#[derive(Clone, Debug)]
+#[must_use = "a batch has no effect before `Map::write`"]
+pub struct Batch<K, V> {
+    guards: Vec<Guard>,
+    revisions: Vec<(K, Option<u64>)>,
+    /// `None` removes the key.
+    writes: BTreeMap<K, Option<V>>,
+}
+
+impl<K, V> Default for Batch<K, V> {
+    fn default() -> Self {
+        Self { guards: Vec::new(), revisions: Vec::new(), writes: BTreeMap::new() }
+    }
+}
+
+impl<K: Ord, V> Batch<K, V> {
+    /// A batch without conditions and writes.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Requires that the key has the `expected` revision, or is absent for `None`.
+    pub fn if_revision(mut self, key: K, expected: Option<u64>) -> Self {
+        self.revisions.push((key, expected));
+        self
+    }
+
+    /// Requires that the leader is valid when [`Map::write`] is called, and that no later leader
+    /// under its name has called [`Map::guard`] when the batch is applied.
+    pub fn if_leading(mut self, guard: &Guard) -> Self {
+        self.guards.push(guard.clone());
+        self
+    }
+
+    /// Stores a value. It replaces an earlier write of this batch to the key.
+    pub fn put(mut self, key: K, value: V) -> Self {
+        self.writes.insert(key, Some(value));
+        self
+    }
+
+    /// Removes a key, if it is present. It replaces an earlier write of this batch to the key.
+    pub fn remove(mut self, key: K) -> Self {
+        self.writes.insert(key, None);
+        self
+    }
+
+    fn into_command(self) -> Command<K, V> {
+        let tokens = self.guards.into_iter().map(|it| (it.name, it.token)).collect();
+        let revisions = self.revisions.into_iter().map(|(key, it)| (key.into(), it)).collect();
+        let (mut puts, mut removals) = (Vec::new(), Vec::new());
+        for (key, value) in self.writes {
+            match value {
+                Some(value) => puts.push((key.into(), value.into())),
+                None => removals.push(key.into()),
+            }
+        }
+        Command::Batch(Transaction { tokens, revisions, removals, puts })
+    }
+}
+
+/// The state of a map apart from its entries.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(from = "StoredHead", into = "StoredHead")]
+pub(super) struct Head {
+    pub(super) revision: u64,
+    /// The highest fencing token under each name of a leader.
+    pub(super) tokens: BTreeMap<String, u64>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum StoredHead {
+    /// The form of release 0.4.
+    Plain(u64),
+    Guarded(u64, BTreeMap<String, u64>),
+}
+
+impl From<Head> for StoredHead {
+    fn from(Head { revision, tokens }: Head) -> Self {
+        if tokens.is_empty() { Self::Plain(revision) } else { Self::Guarded(revision, tokens) }
+    }
+}
+
+impl From<StoredHead> for Head {
+    fn from(stored: StoredHead) -> Self {
+        match stored {
+            StoredHead::Plain(revision) => Self { revision, tokens: BTreeMap::new() },
+            StoredHead::Guarded(revision, tokens) => Self { revision, tokens },
+        }
+    }
+}
+
+/// The encoded form of a batch. Removals have their own list, because MessagePack has one encoding
+/// for `None` and `Some(())`. A further field would be a further rule, so this release refuses it.
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "K: Data, V: Data", deny_unknown_fields)]
+pub(crate) struct Transaction<K, V> {
+    tokens: Vec<(String, u64)>,
+    revisions: Vec<(Kept<K>, Option<u64>)>,
+    removals: Vec<Kept<K>>,
+    puts: Vec<(Kept<K>, Kept<V>)>,
+}
+
+impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
+    pub(super) fn apply_batch(&mut self, batch: Transaction<K, V>) -> Result<(), Error> {
+        let Transaction { tokens, revisions, removals, puts } = batch;
+        let is_outdated =
+            |name: &String, token| self.head.tokens.get(name).is_some_and(|it| *it > token);
+        if tokens.iter().any(|it| is_outdated(&it.0, it.1)) && !planted(Bug::BatchIgnoresToken) {
+            return Err(Error::Lost);
+        }
+        for (key, expected) in revisions.iter().skip(planted(Bug::BatchSkipsCondition).into()) {
+            self.check(key, Some(expected.unwrap_or(0)))?;
+        }
+        for (name, token) in tokens {
+            if let Some(old) = self.head.tokens.get(&name) {
+                self.hash.remove(&(&name, old));
+            }
+            self.hash.add(&(&name, token));
+            self.head.tokens.insert(name, token);
+        }
+        let removes = removals.iter().any(|key| self.entries.contains_key(key));
+        self.head.revision += u64::from(removes || !puts.is_empty());
+        removals.iter().for_each(|key| self.remove(key));
+        for (key, value) in puts.into_iter().skip(planted(Bug::BatchSkipsWrite).into()) {
+            self.insert(key, value);
+        }
+        Ok(())
+    }
+}
+
+impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
+    /// Applies all writes of a batch in one step if all its conditions hold, and otherwise none.
+    /// Returns the revision of the map afterwards, which all stored values have.
+    ///
+    /// A replica of release 0.4 cannot apply a batch. If one joins later, it stops until it is
+    /// upgraded.
+    ///
+    /// # Errors
+    /// [`Error::Lost`] for [`Batch::if_leading`], or else [`Error::Conflict`] for
+    /// [`Batch::if_revision`]. [`Wait::Upgrade`](crate::Wait::Upgrade) while a replica has release
+    /// 0.4. Those of [`Replica::submit`](crate::Replica::submit): a batch has at most 512 KiB.
+    pub async fn write(&self, batch: Batch<K, V>) -> Result<u64, Error> {
+        if !batch.guards.iter().all(Guard::is_valid) {
+            return Err(Error::Lost);
+        }
+        self.0.submit_new(batch.into_command()).await?
+    }
+
+    /// Makes this map refuse the batches of all earlier leaders under the name of this one, also
+    /// those that are in transit. Returns the argument for [`Batch::if_leading`]. Call it once in
+    /// each term, **before the leader reads the map**. It costs one write.
+    ///
+    /// The map keeps the highest token of each name forever, so use a fixed set of names.
+    ///
+    /// # Errors
+    /// As [`Map::write`].
+    pub async fn guard(&self, leader: &Leader) -> Result<Guard, Error> {
+        let guard = Guard::of(leader);
+        if !planted(Bug::GuardStoresNothing) {
+            self.write(Batch::new().if_leading(&guard)).await?;
+        }
+        Ok(guard)
+    }
+}
+
+#[cfg(test)]
+mod tests;

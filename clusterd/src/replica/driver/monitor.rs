@@ -1,0 +1,89 @@
+//! Passes the condition of a replica and of its peers to the status of the node. Numbers change
+//! with each write, so they are sampled.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tracing::warn;
+
+use super::{Driver, LOG_DELAY, TICK};
+use crate::replication::Progress;
+use crate::{Condition, Machine, ReplicaStatus, Status};
+
+#[derive(Default)]
+pub(super) struct Monitor {
+    /// The last sample, and the time of the next one.
+    status: Option<Status>,
+    keys: Option<usize>,
+    due: Duration,
+    /// The members without a replica, and the time for the warning until it is logged.
+    missing: BTreeMap<u32, Option<Duration>>,
+}
+
+impl<M: Machine> Driver<M> {
+    pub(super) fn sample(&mut self, status: &Status) {
+        let now = self.place.host.now();
+        if now < self.monitor.due && self.monitor.status.as_ref() == Some(status) {
+            return;
+        }
+        (self.monitor.due, self.monitor.status) = (now + TICK, Some(status.clone()));
+        // A long read of the program must not delay the replica.
+        if let Some(count) = self.shared.count_keys.get()
+            && let Ok(machine) = self.shared.machine.try_lock()
+        {
+            self.monitor.keys = Some(count(&machine));
+        }
+        let Progress { lag, behind, log_bytes, snapshot_bytes } = self.core.progress();
+        let conditions = self.conditions(status, &behind);
+        // A replica that waits logs the missing nodes as its reason.
+        if status.waiting.is_none() {
+            self.warn_of_missing(now, &conditions);
+        }
+        let replica = ReplicaStatus {
+            status: status.clone(),
+            applied: self.core.applied().index,
+            lag,
+            pending: self.callers.len(),
+            keys: self.monitor.keys,
+            log_bytes,
+            snapshot_bytes,
+        };
+        self.shared.listing.publish(replica, conditions);
+    }
+
+    /// The problem of each node that has one. Later ones in this function replace earlier ones.
+    fn conditions(&self, status: &Status, behind: &[u32]) -> BTreeMap<u32, Condition> {
+        let (own, mut all) = (self.place.node, BTreeMap::new());
+        all.extend(behind.iter().filter(|it| **it != own).map(|it| (*it, Condition::Behind)));
+        all.extend(status.unresponsive.iter().map(|node| (*node, Condition::Unresponsive)));
+        all.extend(status.differing.iter().map(|node| (*node, Condition::Differs)));
+        let is_in_group = self.outside.is_none() && self.members.contains(&own);
+        if let Some(view) = &self.view {
+            for voter in view.voters.iter().filter(|voter| voter.id != own) {
+                if !view.members.contains(voter) {
+                    all.insert(voter.id, Condition::Unreachable);
+                } else if is_in_group && !self.members.contains(&voter.id) {
+                    all.insert(voter.id, Condition::Missing);
+                }
+            }
+        }
+        all.extend(status.waiting.map(|reason| (own, Condition::Waiting(reason))));
+        all
+    }
+
+    fn warn_of_missing(&mut self, now: Duration, conditions: &BTreeMap<u32, Condition>) {
+        let (group, missing) = (&self.place.group, &mut self.monitor.missing);
+        missing.retain(|node, _| conditions.get(node) == Some(&Condition::Missing));
+        for (&node, _) in conditions.iter().filter(|(_, it)| **it == Condition::Missing) {
+            let due = missing.entry(node).or_insert(Some(now + LOG_DELAY));
+            if due.take_if(|due| *due <= now).is_some() {
+                warn!(
+                    group,
+                    node,
+                    "the replica on node {node} has stopped or is not open, so fewer failures are \
+                     tolerated: see the log of that node"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! The lag of each replica and the sizes of this one, for the status. The result is only reported.
+
+use std::collections::BTreeMap;
+
+use super::{Core, Role, State};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Progress {
+    /// Committed entries that the replica on each node has not acknowledged.
+    pub(crate) lag: BTreeMap<u32, u64>,
+    /// Nodes whose replicas do not follow the epoch yet, or lack the vote of their node.
+    pub(crate) behind: Vec<u32>,
+    pub(crate) log_bytes: usize,
+    pub(crate) snapshot_bytes: usize,
+}
+
+impl<S: State> Core<S> {
+    pub(crate) fn progress(&self) -> Progress {
+        let (log_bytes, snapshot_bytes) = (self.log.bytes(), self.compaction.snapshot_bytes);
+        let mut progress = Progress { log_bytes, snapshot_bytes, ..Progress::default() };
+        let is_behind = matches!(self.role, Role::Behind(_));
+        let Some(epoch) = self.followed().or(self.epoch.as_ref().filter(|_| is_behind)) else {
+            return progress;
+        };
+        for node in self.listed_members() {
+            let is_fetching = is_behind && node == self.node;
+            let reached = if is_fetching { self.applied.index } else { epoch.acknowledged(node) };
+            progress.lag.insert(node, epoch.commit.saturating_sub(reached));
+            if reached == 0 || (self.roster.voters.contains(&node) && !epoch.has_vote(node)) {
+                progress.behind.push(node);
+            }
+        }
+        progress
+    }
+}
