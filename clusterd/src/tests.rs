@@ -1,9 +1,11 @@
 //! Tests on the simulated cluster: scenarios for each promise, and random histories.
 
+mod batches;
 mod campaign;
 mod cancellation;
 mod consent;
 mod damage;
+mod discovery;
 mod founding;
 mod history;
 mod kit;
@@ -13,7 +15,9 @@ mod planted;
 mod replicas;
 mod returns;
 mod rivals;
+mod status;
 mod voters;
+mod watches;
 mod witness;
 
 use crate::Map;

@@ -80,6 +80,9 @@ async fn the_next_leader_waits_for_the_proof_of_fenced() {
     lead(&first, TIMEOUT).await.unwrap().resign().await;
     let old = lead(&third, TIMEOUT).await.unwrap();
     assert_eq!(lab.run(0, "cluster-lock --nowait job -- true").code, Some(1));
+    assert!(first.try_lead("job", Safety::Fenced).await.unwrap().is_none());
+    let other = first.try_lead("other", Safety::Fenced).await.unwrap().unwrap();
+    assert!(matches!(other.announce("here").await, Err(Error::Invalid(_))));
 
     rack.set_device(Some("fails=1"));
     let _ = rack.crash(2);

@@ -43,7 +43,7 @@ async fn the_lease_passes_from_old_nodes_to_new_ones() {
     };
     let upgrade = async {
         let mut processes: Vec<_> = (1..=3).map(start_old).collect();
-        let (mut last, mut nodes) = (old_tokens.recv().await.unwrap(), Vec::new());
+        let (mut last, mut nodes) = (old_tokens.recv().await.unwrap(), Vec::<Node>::new());
         for (id, process) in (1..).zip(&mut processes) {
             process.kill().await.unwrap();
             let builder = Node::builder("shop", KEY).voters((1..).zip(hosts()));
@@ -54,7 +54,16 @@ async fn the_lease_passes_from_old_nodes_to_new_ones() {
                 && !node.leader(NAME).await.is_ok_and(|it| it.is_some_and(|it| it.node > id))
             {
             }
-            node.lead("other", LEASE).await.unwrap().resign().await;
+            // The old nodes apply the value, too. They would stop at a command that they lack.
+            let other = loop {
+                if let Ok(Some(leader)) = node.try_lead("other", LEASE).await {
+                    break leader;
+                }
+            };
+            other.announce("here").await.unwrap();
+            let mut leaders = nodes.first().unwrap_or(&node).leaders("other");
+            while leaders.next().await.unwrap().and_then(|it| it.value).is_none() {}
+            other.resign().await;
             nodes.push(node);
         }
         while let Ok(token) = old_tokens.try_recv() {

@@ -1,9 +1,10 @@
-//! Random histories: clients on all nodes use a map and a lock, while faults happen.
+//! Random histories: clients on all nodes use maps and locks, while faults happen.
 //!
 //! `SEEDS=FIRST..END` selects the seeds. A seed also selects the number of nodes, memory or
 //! disks, the lease, and whether a majority may lose its state. If it may not, the voters change,
 //! and removed nodes return with their old settings.
 
+mod batches;
 mod faults;
 mod pair;
 
@@ -33,6 +34,7 @@ struct Observations {
     refused: BTreeSet<u64>,
     /// Nodes whose replica is empty, or has not been ready since it was.
     empty: BTreeSet<u32>,
+    batches: batches::Log,
 }
 
 type Shared = Arc<Mutex<Observations>>;
@@ -72,6 +74,7 @@ impl Observations {
                 return Err(format!("the write of {value} was refused and applied"));
             }
         }
+        self.batches.check()?;
         history::check(&self.records.iter().flatten().copied().collect::<Vec<_>>())
     }
 }

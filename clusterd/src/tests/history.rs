@@ -18,6 +18,8 @@ pub(crate) enum Operation {
     Acquire(u64),
     /// The leader with this token has found itself valid.
     Act(u64),
+    /// `try_lead` has failed because of the holder with this token.
+    Taken(u64),
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -52,6 +54,8 @@ impl Specification for Model {
             Operation::Swap(..) => (!operation.1, state),
             Operation::Conflict(old) => (old != state, state),
             Operation::Acquire(token) => (token > state, token),
+            // A grant whose caller has left is not in the history.
+            Operation::Taken(token) => (token >= state, state),
         }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use tokio::time::{sleep, timeout};
 
-use super::{KEYS, Shared, candidate, client, impatient, pause, watcher};
+use super::{KEYS, Shared, batches, candidate, client, impatient, pause, watcher};
 use crate::testing::Cluster;
 use crate::tests::history::Operation;
 use crate::tests::{Numbers, open};
@@ -61,6 +61,9 @@ impl Run<'_> {
     async fn launch(&mut self, id: u32) {
         let (cluster, seen, node) = (self.cluster, &self.seen, self.cluster.node(id));
         let map = open(cluster, id).await;
+        let (random, keeps_leases) = (self.random.fork(), self.is_durable && !self.is_reckless);
+        let writer = batches::Client::open(node.clone(), seen.clone(), random).await;
+        writer.launch(cluster, self.lease, keeps_leases);
         cluster.spawn(id, watcher(node.clone(), map.clone(), seen.clone()));
         cluster.spawn(id, client(map.clone(), seen.clone(), self.random.fork()));
         cluster.spawn(id, client(map.clone(), seen.clone(), self.random.fork()));

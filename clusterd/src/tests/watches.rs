@@ -1,0 +1,85 @@
+//! Reads and watches by prefix, the bound of a backlog, and a watch on a node that is cut off.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+
+use super::open_all;
+use crate::testing::Simulation;
+use crate::{Batch, Change, Error, Map, Wait};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn a_prefix_selects_exactly_its_keys() {
+    Simulation::new(1).run(async |cluster| {
+        let map: Map<String, u8> = cluster.node(1).map("tree").await.unwrap();
+        let keys = ["", "a", "a/", "a/1", "a/é", "a0", "b"];
+        map.write(keys.iter().fold(Batch::new(), |all, key| all.put((*key).into(), 0)))
+            .await
+            .unwrap();
+        for (prefix, range) in [("", 0..7), ("a/", 2..5), ("a/1", 3..4), ("a/2", 0..0), ("c", 0..0)]
+        {
+            let found = map.get_prefix(prefix).await.unwrap();
+            assert_eq!(found.keys().collect::<Vec<_>>(), keys[range]);
+        }
+        let (mut watch, entries) = (map.watch_prefix("a/"), map.get_prefix("a/").await.unwrap());
+        assert_eq!(watch.next().await, Ok(Change::Reset { entries }));
+        let others = (0..2000).fold(Batch::new(), |all, key| all.put(format!("b/{key}"), 0));
+        let batch = others.remove("a".into()).remove("a/1".into()).put("a/2".into(), 7);
+        let revision = map.write(batch).await.unwrap();
+        assert_eq!(watch.next().await, Ok(Change::Removed { key: "a/1".into(), revision }));
+        assert_eq!(watch.next().await, Ok(Change::Put { key: "a/2".into(), value: 7, revision }));
+        assert!(timeout(SECOND, watch.next()).await.is_err());
+    });
+}
+
+#[test]
+fn a_stalled_watch_holds_a_bounded_number_of_changes_and_bytes() {
+    Simulation::new(1).run(async |cluster| {
+        let map: Map<u32, String> = cluster.node(1).map("large").await.unwrap();
+        let (mut stalled, mut prompt) = (map.watch(), map.watch());
+        for watch in [&mut stalled, &mut prompt] {
+            watch.next().await.unwrap();
+        }
+        for _ in 0..34 {
+            map.put(0, "x".repeat(500_000)).await.unwrap();
+            assert!(matches!(prompt.next().await, Ok(Change::Put { .. })));
+        }
+        assert!(matches!(stalled.next().await, Ok(Change::Reset { .. })));
+        for (count, is_reset) in [(1025, true), (1024, false)] {
+            let batch = (0..count).fold(Batch::new(), |all, key| all.put(key, String::new()));
+            map.write(batch).await.unwrap();
+            assert_eq!(matches!(stalled.next().await, Ok(Change::Reset { .. })), is_reset);
+        }
+    });
+}
+
+#[test]
+fn a_watch_reports_that_its_node_is_cut_off_and_then_continues() {
+    Simulation::new(3).run(async |cluster| {
+        let [a, _b, c] = open_all(cluster).await;
+        let (mut watch, mut silent) = (c.watch().require_ready(), c.watch());
+        for watch in [&mut watch, &mut silent] {
+            watch.next().await.unwrap();
+        }
+        assert!(timeout(20 * SECOND, watch.next()).await.is_err(), "an idle map is no error");
+        cluster.partition(&[3]);
+        let (start, revision) = (Instant::now(), a.put(1, 10).await.unwrap());
+        for seconds in [5, 10] {
+            // Short calls, as in a `select!` with a ticker.
+            let result = loop {
+                if let Ok(result) = timeout(SECOND, watch.next()).await {
+                    break result;
+                }
+            };
+            let unavailable = Err(Error::Unavailable(Wait::Majority));
+            assert_eq!((result, start.elapsed().as_secs()), (unavailable, seconds));
+        }
+        assert!(timeout(10 * SECOND, silent.next()).await.is_err());
+        cluster.heal();
+        for watch in [&mut watch, &mut silent] {
+            assert_eq!(watch.next().await, Ok(Change::Put { key: 1, value: 10, revision }));
+        }
+    });
+}
