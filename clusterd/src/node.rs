@@ -200,16 +200,18 @@ impl Node {
 
     /// Like [`Node::lead`], but returns `None` if the name has a holder. A failed holder counts
     /// until this node has seen no renewal for 110 % of the lease, and a dropped one until its
-    /// release is stored: [`Leader::resign`] waits for that. With [`Safety::Fenced`], `None` means
-    /// that `fenced` cannot grant the name now. The call takes at most 15 seconds. Cancel safe.
+    /// release is stored: [`Leader::resign`] waits for that. The call takes at most 15 seconds.
+    /// Cancel safe.
     ///
     /// # Errors
     /// [`Error::Unavailable`] without a majority. It has [`Wait::Expiry`] if the name is free, and
-    /// `lead` would still wait for more than 5 seconds. Those of [`Node::lead`].
+    /// `lead` would still wait for more than 5 seconds, and [`Wait::Fenced`] if `fenced` grants no
+    /// lock. Those of [`Node::lead`].
     pub async fn try_lead(&self, name: &str, safety: Safety) -> Result<Option<Leader>, Error> {
         match timeout(3 * REQUEST_TIMEOUT, self.acquire(name, safety, Patience::Try)).await {
             Ok(Err(Error::Conflict)) => Ok(None),
             Ok(result) => result.map(Some),
+            Err(_) if safety == Safety::Fenced => Err(Error::Unavailable(Wait::Fenced)),
             Err(_) => Err(Error::Unavailable(self.status().waiting.unwrap_or(Wait::Majority))),
         }
     }
@@ -321,7 +323,8 @@ impl Node {
     /// [`Node::accept_loss`] before, and `accept_loss` of each map and machine afterwards. A node
     /// that continues alone with a witness needs no consent if all its maps and machines do so.
     /// The call waits for up to 5 seconds until the witness has stored the removal. After that,
-    /// keep the node stopped until [`Status::risk`] is `None` or [`crate::Risk::Unused`].
+    /// keep the node stopped until [`crate::NodeStatus::risk`] is `None` or
+    /// [`crate::Risk::Unused`].
     ///
     /// # Errors
     /// As [`Node::add_voter`].

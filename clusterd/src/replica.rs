@@ -106,6 +106,7 @@ struct Shared<M> {
     changed: Notify,
     hooks: Option<LeaseHooks<M>>,
     hash: HashFunction<M>,
+    group: String,
     listing: Listing,
     /// Only a map has this function.
     count_keys: OnceLock<fn(&M) -> usize>,
@@ -127,9 +128,9 @@ impl<M: Machine> Replica<M> {
         let status = Status { waiting, unresponsive, differing, risk, ahead: None, stopped: None };
         let (machine, status) = (Mutex::default(), Arc::new(Mutex::new(status)));
         let listing = Listing::new(Arc::clone(&place.overview), place.node, &place.group);
-        let (changed, count_keys) = (Notify::new(), OnceLock::new());
+        let (changed, count_keys, group) = (Notify::new(), OnceLock::new(), place.group.clone());
         let shared =
-            Arc::new(Shared { machine, status, changed, hooks, hash, listing, count_keys });
+            Arc::new(Shared { machine, status, changed, hooks, hash, group, listing, count_keys });
         let (requests, queue) = mpsc::channel(QUEUE);
         let (host, node) = (Arc::clone(&place.host), place.node);
         let driver = Driver::load(place, Arc::clone(&shared), queue).await?;
@@ -221,6 +222,10 @@ impl<M: Machine> Replica<M> {
     pub async fn accept_loss(&self) {
         // Fails if the replica has stopped, which the next call reports.
         let _ = self.requests.send(Request::AcceptLoss).await;
+    }
+
+    pub(crate) fn group(&self) -> &str {
+        &self.shared.group
     }
 
     /// Sets the function for [`ReplicaStatus::keys`](crate::ReplicaStatus::keys).

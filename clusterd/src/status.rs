@@ -20,10 +20,12 @@ use crate::{Error, Risk, Status, Views, Wait};
 #[non_exhaustive]
 pub struct NodeStatus {
     /// Whether all replicas of this node are ready, as for [`Node::ready`](crate::Node::ready).
+    /// It is also false from 2 to 4 seconds after a request for which a majority hangs.
     pub is_ready: bool,
     /// Why the lease table is not ready, and [`Node::lead`](crate::Node::lead) waits.
     pub waiting: Option<Wait>,
-    /// The first [`Status::risk`] of any replica of this node.
+    /// The first [`Status::risk`] of any replica of this node. It is [`Risk::Unused`] only if no
+    /// replica has another one.
     pub risk: Option<Risk>,
     /// The replicas that are open on this node: `leases`, `map/NAME` and `machine/NAME`.
     pub replicas: BTreeMap<String, ReplicaStatus>,
@@ -105,11 +107,16 @@ impl NodeStatus {
         Self {
             is_ready: leases.is_some() && statuses().all(works),
             waiting: leases.and_then(|it| it.waiting),
-            risk: statuses().find_map(|it| it.risk.clone()),
+            risk: first_risk(statuses().filter_map(|it| it.risk.as_ref())),
             replicas: rows.iter().map(|(name, row)| (name.clone(), row.replica.clone())).collect(),
             problems: rows.values().flat_map(|row| row.problems.clone()).collect(),
         }
     }
+}
+
+/// [`Risk::Unused`] allows the start of a removed voter, so it must not hide another risk.
+fn first_risk<'a>(risks: impl Iterator<Item = &'a Risk>) -> Option<Risk> {
+    risks.min_by_key(|risk| **risk == Risk::Unused).cloned()
 }
 
 /// A subscription to the status of a node, from [`Node::statuses`](crate::Node::statuses).
@@ -135,5 +142,17 @@ impl Statuses {
             changed = self.rows.changed() => changed.ok()?,
         }
         Some(NodeStatus::of(&self.rows.borrow_and_update()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Risk, first_risk};
+
+    #[test]
+    fn an_unused_witness_hides_no_other_risk() {
+        let risks = [Risk::Unused, Risk::Removed(2), Risk::Alone];
+        let firsts = [0, 1, 3].map(|count| first_risk(risks.iter().take(count)));
+        assert_eq!(firsts, [None, Some(Risk::Unused), Some(Risk::Removed(2))]);
     }
 }

@@ -13,17 +13,20 @@ pub struct Guard {
     /// Leases and the locks of `fenced` have separate names and tokens.
     pub(crate) name: String,
     pub(crate) token: u64,
+    /// The group of the map that stores the token.
+    pub(crate) group: String,
     validity: Arc<Validity>,
     /// Has no strong reference after the leader has been dropped.
     leader: Weak<str>,
 }
 
 impl Guard {
-    pub(crate) fn of(leader: &Leader) -> Self {
+    pub(crate) fn of(leader: &Leader, group: &str) -> Self {
         let kind = if leader.table.is_some() { "lease" } else { "fenced" };
         Self {
             name: format!("{kind}/{}", leader.name),
             token: leader.token,
+            group: group.to_owned(),
             validity: Arc::clone(&leader.validity),
             leader: Arc::downgrade(&leader.name),
         }

@@ -182,7 +182,12 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     /// [`Error::Lost`] for [`Batch::if_leading`], or else [`Error::Conflict`] for
     /// [`Batch::if_revision`]. [`Wait::Upgrade`](crate::Wait::Upgrade) while a replica has release
     /// 0.4. Those of [`Replica::submit`](crate::Replica::submit): a batch has at most 512 KiB.
+    /// [`Error::Invalid`] for the guard of another map.
     pub async fn write(&self, batch: Batch<K, V>) -> Result<u64, Error> {
+        if batch.guards.iter().any(|guard| guard.group != self.0.group()) {
+            let text = "the guard belongs to another map: call guard on this one";
+            return Err(Error::Invalid(text.to_owned()));
+        }
         if !batch.guards.iter().all(Guard::is_valid) {
             return Err(Error::Lost);
         }
@@ -198,7 +203,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     /// # Errors
     /// As [`Map::write`].
     pub async fn guard(&self, leader: &Leader) -> Result<Guard, Error> {
-        let guard = Guard::of(leader);
+        let guard = Guard::of(leader, self.0.group());
         if !planted(Bug::GuardStoresNothing) {
             self.write(Batch::new().if_leading(&guard)).await?;
         }

@@ -334,12 +334,15 @@ impl<M: Machine> Driver<M> {
         let risk = self.risk();
         let is_unconfirmed = self.awaits_witness(waiting.is_none());
         let waiting = waiting.or(is_unconfirmed.then_some(Wait::CatchUp));
+        // A stall is only reported. It must not prolong a consent, or delay a change of the voters.
+        let is_ready = waiting.is_none();
+        let waiting = waiting.or(self.core.is_stalled().then_some(Wait::Majority));
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
         let ahead = self.core.peer().filter(|_| waiting == Some(Wait::Outdated));
         let new = Status { waiting, unresponsive, differing, risk, ahead, stopped: None };
         self.sample(&new);
-        self.summarize(waiting.is_none());
+        self.summarize(is_ready);
         let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());
         self.log(&old, &new);
         let applied = self.core.applied();

@@ -15,6 +15,11 @@ pub(crate) struct Progress {
 }
 
 impl<S: State> Core<S> {
+    /// Whether entries wait for a majority that is in the group, and does not acknowledge them.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.followed().is_some_and(|epoch| self.watchdog.is_stalled(epoch))
+    }
+
     pub(crate) fn progress(&self) -> Progress {
         let (log_bytes, snapshot_bytes) = (self.log.bytes(), self.compaction.snapshot_bytes);
         let mut progress = Progress { log_bytes, snapshot_bytes, ..Progress::default() };

@@ -21,12 +21,14 @@ pub(super) struct Watchdog {
     /// The commit index at the start of the interval, and whether it rose in the previous one.
     commit: u64,
     has_progress: bool,
+    /// The commit index, if an entry has waited for a whole interval in which it did not rise.
+    stalled_at: Option<u64>,
 }
 
 impl Watchdog {
     pub(super) fn restart(&mut self, now: Duration, head: u64) {
         (self.since, self.head) = (now, head);
-        (self.commit, self.has_progress) = (head, false);
+        (self.commit, self.has_progress, self.stalled_at) = (head, false, None);
         self.fetching.clear();
     }
 
@@ -41,8 +43,15 @@ impl Watchdog {
             |node: &u32| epoch.acknowledged(*node) < self.head && !self.fetching.contains(node);
         self.unresponsive = members.iter().copied().filter(hangs).collect();
         let has_progress = epoch.commit > self.commit;
+        let stalled_at = (!has_progress && epoch.commit < self.head).then_some(epoch.commit);
         self.restart(now, epoch.head);
         (self.commit, self.has_progress) = (epoch.commit, has_progress);
+        self.stalled_at = stalled_at;
+    }
+
+    /// Whether a majority hangs. That ends with the next commit.
+    pub(super) fn is_stalled(&self, epoch: &Epoch) -> bool {
+        self.stalled_at == Some(epoch.commit)
     }
 
     /// Why a request has timed out although the replica is ready.

@@ -116,8 +116,20 @@ fn batches_continue_while_a_replica_hangs_or_is_away() {
 }
 
 #[test]
+fn a_guard_of_another_map_is_refused() {
+    Simulation::new(1).run(async |cluster| {
+        let open = async |name| cluster.node(1).map::<u32, u64>(name).await.unwrap();
+        let (first, second, leader) = (open("a").await, open("b").await, lead(cluster, 1).await);
+        let batch = Batch::new().if_leading(&first.guard(&leader).await.unwrap()).put(1, 1);
+        assert!(matches!(second.write(batch.clone()).await, Err(Error::Invalid(_))));
+        assert_eq!(first.write(batch).await, Ok(1));
+    });
+}
+
+/// One turn of the token takes 0.6 s on this link. The default timeout would break the ring.
+#[test]
 fn an_overloaded_link_is_not_taken_for_a_missing_majority() {
-    Simulation::new(3).run(async |cluster| {
+    Simulation::new(3).failure_timeout(Duration::from_secs(2)).run(async |cluster| {
         let open = async |id| cluster.node(id).map::<u32, String>("large").await.unwrap();
         let maps = [open(1).await, open(2).await, open(3).await];
         maps[0].put(0, String::new()).await.unwrap();
@@ -131,6 +143,7 @@ fn an_overloaded_link_is_not_taken_for_a_missing_majority() {
         errors.retain(|it| *it != Error::OutcomeUnknown);
         errors.dedup();
         assert_eq!(errors, [Error::Unavailable(Wait::Overloaded)]);
+        assert!(cluster.node(1).status().is_ready);
         sleep(Duration::from_secs(10)).await;
         maps[0].put(0, String::new()).await.unwrap();
         (2..=3).for_each(|id| cluster.hang(id));

@@ -48,10 +48,10 @@ pub(super) fn try_lead_fails_without_a_majority() {
 #[test]
 fn try_lead_names_a_long_wait_after_the_first_start() {
     Simulation::new(3).run(async |cluster| {
-        let (node, minute) = (cluster.node(1), Duration::from_secs(60));
-        let attempt = async || node.try_lead("job", Safety::Lease(minute)).await;
+        let (node, lease) = (cluster.node(1), Duration::from_secs(12));
+        let attempt = async || node.try_lead("job", Safety::Lease(lease)).await;
         assert_eq!(attempt().await.err(), Some(Error::Unavailable(Wait::Expiry)));
-        sleep(minute + minute / 10).await;
+        sleep(lease + lease / 10).await;
         assert!(attempt().await.unwrap().is_some());
     });
 }

@@ -132,6 +132,28 @@ fn a_replica_that_hangs_is_away_or_catches_up_is_named_with_its_lag() {
     });
 }
 
+#[test]
+fn a_node_is_not_ready_while_a_majority_hangs() {
+    Simulation::new(3).run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        let (node, mut watch) = (cluster.node(1), a.watch().require_ready());
+        watch.next().await.unwrap();
+        cluster.hang(3);
+        a.put(1, 10).await.unwrap();
+        watch.next().await.unwrap();
+        sleep(5 * SECOND).await;
+        assert!(node.status().is_ready);
+        cluster.hang(2);
+        let unavailable = Some(Error::Unavailable(Wait::Majority));
+        assert_eq!(a.get(&1).await.err(), unavailable);
+        assert_eq!((node.status().is_ready, a.status().waiting), (false, Some(Wait::Majority)));
+        assert_eq!(watch.next().await.err(), unavailable);
+        cluster.resume(2);
+        sleep(SECOND / 2).await;
+        assert!(node.status().is_ready);
+    });
+}
+
 /// The series of node 1 for the map, by name and further labels.
 #[derive(Default)]
 struct Recorder(Mutex<BTreeMap<String, Arc<AtomicU64>>>);

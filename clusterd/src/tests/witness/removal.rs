@@ -26,7 +26,7 @@ async fn remove_with_consent(cluster: &Cluster, a: u32, b: u32, map: &Numbers) {
 
 /// Waits for a status that allows the start of a removed voter.
 async fn until_cleared(cluster: &Cluster, id: u32, map: &Numbers) {
-    let risks = || [cluster.node(id).status().risk, map.status().risk];
+    let risks = || [cluster.node(id).leases().table().status().risk, map.status().risk];
     while !risks().iter().any(|it| matches!(it, None | Some(Risk::Unused))) {
         sleep(SECOND / 100).await;
     }
