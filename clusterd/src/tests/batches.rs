@@ -161,13 +161,13 @@ mod long {
     fn planted_bugs_are_found() {
         let takeover = super::a_write_in_transit_is_refused_after_the_guard_of_the_next_leader;
         let cases: [(Bug, fn()); _] = [
-            (Bug::BatchIgnoresToken, campaign::expect_safety),
             (Bug::BatchSkipsCondition, campaign::expect_safety),
             (Bug::BatchSkipsWrite, campaign::expect_safety),
             (Bug::PrefixReadsLocally, campaign::expect_safety),
             (Bug::TryLeadReadsLocally, campaign::expect_safety),
             (Bug::ValueOutlastsLeader, campaign::expect_safety),
             (Bug::WatchMissesRemovals, campaign::expect_safety),
+            // The random histories miss this bug: it needs a batch that outlasts a takeover.
             (Bug::BatchIgnoresToken, takeover),
             (Bug::GuardStoresNothing, takeover),
             (Bug::TryLeadReadsLocally, discovery::try_lead_fails_without_a_majority),
