@@ -113,8 +113,4 @@ pub enum Wait {
     /// which [`Node::try_lead`](crate::Node::try_lead) must let expire.
     #[error("a lease from before the first start or a loss may still run: wait for its duration")]
     Expiry,
-    /// `fenced` grants no lock now, so [`Node::try_lead`](crate::Node::try_lead) cannot find out
-    /// whether the name is free.
-    #[error("fenced grants no lock now: the log has the reason")]
-    Fenced,
 }

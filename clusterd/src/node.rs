@@ -205,13 +205,12 @@ impl Node {
     ///
     /// # Errors
     /// [`Error::Unavailable`] without a majority. It has [`Wait::Expiry`] if the name is free, and
-    /// `lead` would still wait for more than 5 seconds, and [`Wait::Fenced`] if `fenced` grants no
-    /// lock. Those of [`Node::lead`].
+    /// `lead` would still wait for more than 5 seconds. [`Error::Invalid`] for [`Safety::Fenced`].
+    /// Those of [`Node::lead`].
     pub async fn try_lead(&self, name: &str, safety: Safety) -> Result<Option<Leader>, Error> {
         match timeout(3 * REQUEST_TIMEOUT, self.acquire(name, safety, Patience::Try)).await {
             Ok(Err(Error::Conflict)) => Ok(None),
             Ok(result) => result.map(Some),
-            Err(_) if safety == Safety::Fenced => Err(Error::Unavailable(Wait::Fenced)),
             Err(_) => Err(Error::Unavailable(self.status().waiting.unwrap_or(Wait::Majority))),
         }
     }

@@ -80,8 +80,8 @@ async fn the_next_leader_waits_for_the_proof_of_fenced() {
     lead(&first, TIMEOUT).await.unwrap().resign().await;
     let old = lead(&third, TIMEOUT).await.unwrap();
     assert_eq!(lab.run(0, "cluster-lock --nowait job -- true").code, Some(1));
-    assert!(first.try_lead("job", Safety::Fenced).await.unwrap().is_none());
-    let other = first.try_lead("other", Safety::Fenced).await.unwrap().unwrap();
+    assert!(matches!(first.try_lead("job", Safety::Fenced).await, Err(Error::Invalid(_))));
+    let other = first.lead("other", Safety::Fenced).await.unwrap();
     assert!(matches!(other.announce("here").await, Err(Error::Invalid(_))));
 
     rack.set_device(Some("fails=1"));

@@ -19,7 +19,7 @@ use tokio::net::UnixStream;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use super::{Leader, Patience, Term};
+use super::{Leader, Term};
 use crate::Error;
 use crate::host::Host;
 use crate::replication::REQUEST_TIMEOUT;
@@ -82,7 +82,6 @@ pub(super) async fn acquire(
     host: &Arc<dyn Host>,
     run_dir: &Path,
     name: &str,
-    patience: Patience,
 ) -> Result<Leader, Error> {
     let id = format!("{}-{}", std::process::id(), host.random()?);
     let command = std::env::args_os().next().unwrap_or_default();
@@ -98,9 +97,6 @@ pub(super) async fn acquire(
     let token = loop {
         match request.next().await? {
             State::Pending => {}
-            State::Waiting(why) if patience == Patience::Try && is_taken(&why) => {
-                return Err(Error::Conflict);
-            }
             State::Waiting(why) => info!(name, "waiting for the lock: {}", text::printable(&why)),
             State::Granted(token) => break token,
             State::Lost(_) => return Err(Error::Lost),
@@ -111,12 +107,6 @@ pub(super) async fn acquire(
     let leader = Leader { _record: Some(Box::new(record)), ..leader };
     host.spawn(Box::pin(request.keep(term)));
     Ok(leader)
-}
-
-/// Whether a request waits for a holder or its queue. `fenced` sends the reason only as a text.
-/// Other reasons delay free names, too: for example, this node is outside the fence domain.
-fn is_taken(reason: &str) -> bool {
-    reason.contains(" holds it: ") || reason == "other requests wait before this one"
 }
 
 impl Request {
@@ -179,14 +169,4 @@ async fn send(socket: &Path, message: &Value) -> io::Result<Replies> {
 
 fn unreachable(socket: &Path, why: &io::Error) -> Error {
     Error::Io(format!("fenced does not answer on {}: {why}", socket.display()))
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn only_a_holder_or_a_queue_means_that_a_name_is_taken() {
-        let taken = ["node2 holds it: backup", "other requests wait before this one"];
-        assert!(taken.into_iter().all(super::is_taken));
-        assert!(!super::is_taken("this node is not in the fence domain"));
-    }
 }

@@ -16,8 +16,11 @@ impl Node {
     /// ```no_run
     /// /// Waits until every voter has every replica, so that one of them may stop.
     /// async fn until_healthy(node: &clusterd::Node) {
+    ///     let is_healthy = |it: clusterd::NodeStatus| {
+    ///         it.problems.is_empty() && matches!(it.risk, None | Some(clusterd::Risk::Unused))
+    ///     };
     ///     let mut statuses = node.statuses();
-    ///     while statuses.next().await.is_some_and(|status| !status.problems.is_empty()) {}
+    ///     while statuses.next().await.is_some_and(|status| !is_healthy(status)) {}
     /// }
     /// ```
     #[must_use]
