@@ -62,8 +62,9 @@ fn a_node_without_unicast_does_not_disturb_the_others() {
     let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
     lab.start_all();
     let mut watch = lab.watch(0);
-    let cut = Instant::now();
     drop_there(&lab, 2, "ip daddr 192.168.10.13 udp dport { 5404, 5405 }");
+    // On a busy machine, `nft` alone can take seconds.
+    let cut = Instant::now();
     let lost = watch.members(&[0, 1]).duration_since(cut);
     super::figure("no unicast to one of three, token 1000 ms", &[lost]);
     assert!(lost < Duration::from_millis(1500), "{lost:?}\n{}", lab.log(0));
