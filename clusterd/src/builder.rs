@@ -1,13 +1,14 @@
 //! Settings for the start of an embedded node, and for the connection to a daemon.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::settings::KeySource;
 
 use crate::configuration::Configuration;
-use crate::host::system::{Local, System};
+use crate::host::local::Local;
+use crate::host::system::System;
 use crate::node::Options;
 use crate::{Error, Node};
 
@@ -15,8 +16,8 @@ use crate::{Error, Node};
 const MIN_KEY: usize = 16;
 const MAX_KEY: usize = 128;
 
-/// Settings of an embedded node, from [`Node::builder`]. All except the directories and the
-/// transfer port must be the same on all nodes.
+/// Settings of an embedded node, from [`Node::builder`]. All except the directories, the bind
+/// address and the transfer port must be the same on all nodes.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Builder {
@@ -42,8 +43,12 @@ impl Builder {
         }
     }
 
-    /// Adds nodes, including this one: an id from 1, and a host name or an IP address. Each node
-    /// needs an address of its own. Names may resolve late, and their addresses may change.
+    /// Adds nodes, including this one: an id from 1, and the host name or IP address at which the
+    /// others reach the node. Names may resolve late, and their addresses may change.
+    ///
+    /// `HOST:PORT` or `[IPV6]:PORT` gives a node its own port, for UDP and TCP. It uses the UDP
+    /// port below, too, so the ports on one host must differ by at least 2. This needs release 0.5
+    /// on all nodes.
     ///
     /// After [`Node::add_voter`] or [`Node::remove_voter`], the list in the state directory is used
     /// instead.
@@ -56,7 +61,17 @@ impl Builder {
         self
     }
 
-    /// Sets the UDP port of all nodes. They use the port below it, too. The default is 5405.
+    /// Sets the local address of this node, if it is not the one in the list of voters: behind NAT,
+    /// or in a container with published ports. The address may be `0.0.0.0` or `[::]`, and port 0
+    /// stands for the announced port. The node uses this port for UDP and TCP, and the UDP port
+    /// below it. The announced ports must be forwarded to them.
+    pub fn bind(mut self, address: impl Into<SocketAddr>) -> Self {
+        self.local.bind = Some(address.into());
+        self
+    }
+
+    /// Sets the UDP port of the voters that have none in the list. They use the port below it, too.
+    /// The default is 5405.
     pub const fn port(mut self, port: u16) -> Self {
         self.configuration.port = port;
         self
@@ -101,6 +116,9 @@ impl Builder {
 
     /// Sets the TCP port on which other nodes fetch the state from this one, for a firewall. The
     /// default is any free port. If they cannot connect, the state travels on the ring.
+    ///
+    /// With [`Builder::bind`] or a port in the list of voters, the default is the port of the node.
+    /// A port that is set here is announced unchanged, so NAT must keep its number.
     pub const fn transfer_port(mut self, port: u16) -> Self {
         self.local.transfer_port = port;
         self
@@ -123,7 +141,8 @@ impl Builder {
     /// seconds for a port or directory that is in use, so it can be repeated at once.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for a setting, and [`Error::Io`] if a port or directory cannot be used.
+    /// [`Error::Invalid`] for a setting. [`Error::Io`] if a port or directory cannot be used, or
+    /// the system is not Linux.
     pub async fn start(self, id: u32) -> Result<Node, Error> {
         let Self { configuration, key, duplicate, local, options, .. } = self;
         if let KeySource::Configured(key) = &key
@@ -145,12 +164,13 @@ impl Builder {
             (_, _) => None,
         };
         let system = System::embed(id, configuration, key, local).await?;
+        let host = system.into_host();
         #[cfg(feature = "witness")]
         let options = match client {
-            Some(client) => Options { witness: Some(client.start(id, &system).await?), ..options },
+            Some(client) => Options { witness: Some(client.start(id, &*host).await?), ..options },
             None => options,
         };
-        Node::new(Arc::new(system), id, &application, options).await
+        Node::new(host, id, &application, options).await
     }
 }
 
@@ -208,6 +228,6 @@ impl Connector {
         let (system, id) = System::connect(socket, self.local).await?;
         let (run_dir, is_join_only) = (Some(run_dir), self.is_join_only);
         let options = Options { run_dir, is_join_only, ..Options::default() };
-        Node::new(Arc::new(system), id, &self.application, options).await
+        Node::new(system.into_host(), id, &self.application, options).await
     }
 }

@@ -3,6 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use confdb::cluster::identity::{MAX_CLUSTER_NAME_LEN, check_cluster_name};
+use confdb::cluster::nodes::{MAX_NODE_NAME_LEN, MAX_NODES, is_node_name};
+use confdb::cluster::ring::{MAX_TIMEOUT, MIN_TOKEN_TIMEOUT};
+use daemon::internal::split_port;
+
 use crate::Error;
 
 pub(crate) const DEFAULT_PORT: u16 = 5405;
@@ -21,6 +26,7 @@ pub(crate) struct Configuration {
     pub(crate) cluster: String,
     /// 1 for the voters of the program. Each change at run time adds 1.
     pub(crate) version: u32,
+    /// The announced address of each voter: a host, with or without a port.
     pub(crate) voters: BTreeMap<u32, String>,
     pub(crate) port: u16,
     pub(crate) failure_timeout: Duration,
@@ -50,30 +56,52 @@ impl Configuration {
         configuration.text().is_ok_and(|own| own.as_bytes() == text).then_some(configuration)
     }
 
-    /// Finds mistakes in the list of voters, which `confdb` would report by a line of the text.
-    fn check_voters(&self) -> Result<(), Error> {
-        let mut ids = BTreeMap::new();
-        for (id, host) in &self.voters {
-            let shown = text::printable(host);
-            if host.matches(':').count() == 1 || host.starts_with('[') {
+    /// Finds the mistakes that `confdb` would report by a line of the text, in the words of CMAN.
+    fn check(&self) -> Result<(), Error> {
+        let (name, timeout) = (text::printable(&self.cluster), self.failure_timeout);
+        let timeouts = u128::from(MIN_TOKEN_TIMEOUT)..=u128::from(MAX_TIMEOUT);
+        Err(invalid(if check_cluster_name(&self.cluster).is_err() {
+            format!("the cluster name \"{name}\" needs 1 to {MAX_CLUSTER_NAME_LEN} printable bytes")
+        } else if !timeouts.contains(&timeout.as_millis()) {
+            format!("failure_timeout is {timeout:?}, and needs {MIN_TOKEN_TIMEOUT} ms to a day")
+        } else if self.port < 2 {
+            format!("port {} is too low: a node needs the port below it, too", self.port)
+        } else if self.voters.len() > MAX_NODES {
+            format!("there are {} voters, and at most {MAX_NODES} are possible", self.voters.len())
+        } else if self.voters.contains_key(&0) {
+            "a voter cannot have the id 0".to_owned()
+        } else {
+            return self.check_addresses();
+        }))
+    }
+
+    fn check_addresses(&self) -> Result<(), Error> {
+        let mut earlier: Vec<(u32, &str, u16)> = Vec::new();
+        for (&id, name) in &self.voters {
+            let is_plain = name.matches(':').count() != 1 && !name.starts_with('[');
+            let address = if is_plain { Some((&**name, self.port)) } else { split_port(name) };
+            let Some((host, port)) = address.filter(|_| is_node_name(name)) else {
                 return Err(invalid(format!(
-                    "voter {id} is {shown}: give only a name or an IP address. All nodes use the \
-                     same port, see Builder::port"
+                    "voter {id} is \"{}\": give HOST, HOST:PORT or [IPV6]:PORT, with a port from \
+                     2, without blanks, and in at most {MAX_NODE_NAME_LEN} bytes",
+                    text::printable(name)
+                )));
+            };
+            let overlaps = |it: &&(u32, &str, u16)| it.1 == host && it.2.abs_diff(port) < 2;
+            if let Some((other, ..)) = earlier.iter().find(overlaps) {
+                return Err(invalid(format!(
+                    "voters {other} and {id} are both at {host}: give them ports that differ by at \
+                     least 2, as in 127.0.0.1:7001 and 127.0.0.1:7003"
                 )));
             }
-            if let Some(other) = ids.insert(host, id) {
-                return Err(invalid(format!(
-                    "voters {other} and {id} are both {shown}: each needs its own address. On one \
-                     machine, use 127.0.0.1, 127.0.0.2 and so on"
-                )));
-            }
+            earlier.push((id, host, port));
         }
         Ok(())
     }
 
     /// A node takes over any later version of the text from the cluster.
     pub(crate) fn text(&self) -> Result<String, Error> {
-        self.check_voters()?;
+        self.check()?;
         let escaped = |value: &str| confdb::edit::escaped(value).map_err(invalid);
         let (name, version, port) = (escaped(&self.cluster)?, self.version, self.port);
         let token = self.failure_timeout.as_millis();
@@ -133,3 +161,6 @@ pub(crate) fn with_voter(
 fn invalid(why: impl std::fmt::Display) -> Error {
     Error::Invalid(why.to_string())
 }
+
+#[cfg(test)]
+mod tests;

@@ -3,13 +3,21 @@
 //! [`system`] implements it with the operating system, and the test kit with a simulation. All code
 //! above this interface is the same in both.
 
+#[cfg(target_os = "linux")]
 mod courier;
+#[cfg(target_os = "linux")]
 pub(crate) mod database;
+#[cfg(target_os = "linux")]
 mod files;
+#[cfg(target_os = "linux")]
 mod journal;
+pub(crate) mod local;
+#[cfg(target_os = "linux")]
 mod opening;
 pub(crate) mod socket;
+#[cfg_attr(not(target_os = "linux"), path = "host/unsupported.rs")]
 pub(crate) mod system;
+#[cfg(target_os = "linux")]
 mod voters;
 
 use std::io;
@@ -20,8 +28,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
-#[cfg(feature = "witness")]
-pub(crate) use self::files::PRIVATE;
 use crate::configuration::Proposal;
 use crate::precedence::Claim;
 use crate::replication::wire::Ticket;

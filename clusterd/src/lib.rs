@@ -20,6 +20,9 @@
 //! ```
 //!
 //! `docs/programs.md` in the repository is the guide, and lists the assumptions of each guarantee.
+//!
+//! A real node needs Linux. On macOS, the types and the module `testing` are available.
+#![cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only a real node uses it"))]
 
 mod builder;
 #[cfg(test)]

@@ -31,7 +31,7 @@ pub struct View {
 #[non_exhaustive]
 pub struct Member {
     pub id: u32,
-    /// Host name or address, as configured.
+    /// Host name or address, as configured: with its port, if it has one.
     pub name: String,
 }
 

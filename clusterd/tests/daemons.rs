@@ -129,7 +129,18 @@ async fn embedded_nodes_wait_for_a_name_that_appears_late() {
 
 #[tokio::test]
 async fn an_embedded_node_returns_with_another_address_behind_its_name() {
-    let hosts = ["iscsi1", "moving"];
+    return_with_another_address(["iscsi1", "moving"]).await;
+}
+
+mod long {
+    #[tokio::test]
+    async fn a_node_with_a_port_returns_with_another_address_behind_its_name() {
+        super::return_with_another_address(["iscsi1:7001", "moving:7003"]).await;
+    }
+}
+
+#[cfg(test)]
+async fn return_with_another_address(hosts: [&str; 2]) {
     let Some(lab) = Lab::new(&Setup::new(&configuration(&hosts), 3)) else { return };
     let example = std::env::current_exe().unwrap().with_file_name("../examples/leader");
     let (output, input) = std::io::pipe().unwrap();

@@ -234,8 +234,8 @@ async fn wrong_settings_are_errors() {
     invalid(Node::builder("tests", "short").voters([(1, host(4, 1))]), 1, "5 bytes").await;
     invalid(builder(4, 1), 2, "no voter has the id 2").await;
     invalid(builder(4, 1).voters([(1, host(4, 2))]), 1, "two voters").await;
-    invalid(builder(4, 1).voters([(0, host(4, 2))]), 1, "nodeid").await;
-    invalid(builder(4, 1).failure_timeout(Duration::ZERO), 1, "token").await;
+    invalid(builder(4, 1).voters([(0, host(4, 2))]), 1, "the id 0").await;
+    invalid(builder(4, 1).failure_timeout(Duration::ZERO), 1, "failure_timeout").await;
     let _first = builder(4, 1).start(1).await.unwrap();
     assert!(matches!(builder(4, 1).start(1).await, Err(Error::Io(_))));
 }
@@ -372,7 +372,7 @@ async fn mistakes_in_the_settings_are_named() {
         limited(builder.state_dir(dir.path()).start(id)).await.unwrap_err().to_string()
     };
     let with = |host: &str| builder(10, 1).voters([(2, host)]);
-    assert!(error(with("127.0.0.1:7000"), 2).await.ends_with("see Builder::port"));
+    assert!(error(with("127.0.0.1:http"), 2).await.contains("give HOST, HOST:PORT"));
     assert!(error(with(&host(10, 1)), 1).await.starts_with("voters 1 and 2 are both"));
     assert!(error(builder(10, 2), 4).await.ends_with("the ids are [1, 2]"));
     let node = builder(10, 2).state_dir(dir.path()).start(1).await.unwrap();

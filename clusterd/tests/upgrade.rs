@@ -4,7 +4,7 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use clusterd::{Node, Safety};
+use clusterd::{Error, Node, Safety};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::sync::mpsc;
@@ -78,4 +78,26 @@ async fn the_lease_passes_from_old_nodes_to_new_ones() {
         assert!(old_tokens.recv().await.unwrap() > token);
     };
     timeout(TIMEOUT, upgrade).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_voter_with_a_port_is_refused_beside_an_old_node() {
+    let Some(old) = lab::programs().and_then(|_| lab::old_release::built("0.4.0")) else { return };
+    let hosts: Vec<String> = hosts().map(|host| host + "0").collect();
+    let mut command = Command::new(old.programs.join("examples/leader"));
+    command.arg("2").args(&hosts[..2]).env("KEY", KEY).stdout(Stdio::null());
+    let _old = command.kill_on_drop(true).spawn().unwrap();
+    let builder = Node::builder("shop", KEY).voters((1..).zip(&hosts[..2]));
+    let node = builder.start(1).await.unwrap();
+    let add = async {
+        node.ready().await.unwrap();
+        loop {
+            match node.add_voter(3, &format!("{}:7001", hosts[2])).await {
+                Err(Error::Unavailable(_)) => {}
+                result => return result,
+            }
+        }
+    };
+    let error = timeout(TIMEOUT, add).await.unwrap().unwrap_err().to_string();
+    assert!(error.ends_with("needs release 0.5.0: upgrade node 2 first"), "{error}");
 }

@@ -117,7 +117,9 @@ pub fn candidates<'a>(
         address.is_ipv4() == own.is_ipv4()
             && (own.is_loopback() || !address.is_loopback())
             && Some(*address) != known
-            && (node == addresses.me() || *address != own)
+            && (node == addresses.me()
+                || *address != own
+                || !addresses.share_port(node, addresses.me()))
     };
     found.iter().copied().filter(fits)
 }

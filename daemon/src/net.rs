@@ -75,22 +75,7 @@ pub use self::receive_statistics::Received;
 use self::receive_statistics::{Receiving, Which};
 use self::socket::Socket;
 pub use self::transmit::Sent;
-
-/// How a packet reaches all nodes.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Transport {
-    /// One packet to a multicast group.
-    Multicast {
-        /// Multicast address.
-        group: IpAddr,
-        /// Time to live: maximum number of hops.
-        ttl: u8,
-    },
-    /// One packet to 255.255.255.255.
-    Broadcast,
-    /// One packet per node (`udpu` in Corosync).
-    Unicast,
-}
+pub use crate::transport::Transport;
 
 /// Event for the ring.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -269,6 +254,11 @@ impl Net {
         self.is_alone = members.len() <= 1;
     }
 
+    /// Sets whether this node runs inside a program, whose peers may have ports of their own.
+    pub(crate) const fn set_embedded(&mut self, is_embedded: bool) {
+        self.inward.is_embedded = is_embedded;
+    }
+
     /// Sets the nodes that relay packets for each other.
     pub fn set_relay_peers(&mut self, peers: RelayPeers) {
         self.transport.links.set_relay_peers(peers);
@@ -382,7 +372,7 @@ impl Net {
             match opened {
                 Ok(opened) => {
                     let from = opened.from;
-                    if let Origin::Direct { link, source, .. } = origin {
+                    if let Origin::Direct { link, .. } = origin {
                         self.locate(link, from, source);
                         self.admission.accept(now, from, &opened.bytes);
                     }
@@ -482,7 +472,7 @@ impl Net {
         };
         for address in errors::refusals(sockets.token.socket(), most) {
             self.inward.received.refused += 1;
-            if let Some(node) = link.config.addresses.node(address)
+            if let Some(node) = link.config.addresses.node_at(address.ip(), address.port())
                 && self.transport.links.refused(at, node)
                 && !self.inward.refused.contains(&node)
             {

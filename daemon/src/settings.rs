@@ -5,9 +5,11 @@
 //! a file is returned as the path of the file. Every part is built once here as a check, so that an
 //! invalid value stops the start early, with the reason.
 
-mod addresses;
+pub(crate) mod addresses;
 mod links;
+#[cfg(target_os = "linux")]
 mod map_keys;
+#[cfg(target_os = "linux")]
 mod objects;
 mod voting;
 
@@ -29,12 +31,13 @@ use totem::links::MAX_LINKS;
 use totem::{Identity, Limits, NodeId, RingSeq, Timing, Tuning};
 
 pub use self::links::Further;
+#[cfg(target_os = "linux")]
 pub(crate) use self::links::zone;
-use crate::net::Transport;
 use crate::stack::command::NodeEntry;
 use crate::stack::lookup::Shown;
 use crate::stack::reconfigure::Reconfiguration;
 use crate::stack::{self, StoredConfiguration};
+use crate::transport::Transport;
 
 /// Default log file.
 const LOG_FILE: &str = "/var/log/cluster/clusterd.log";
@@ -308,6 +311,7 @@ pub(crate) fn settings_with(
 impl Settings {
     /// Adds the keys that programs can look up, from the configuration as written, as parsed, and
     /// as this node uses it. Also adds the users and groups that may change things.
+    #[cfg(target_os = "linux")]
     #[must_use]
     pub fn showing(mut self, tree: &Tree, cluster: &Cluster, users: &Users) -> Self {
         self.assigned = addresses::assigned(tree);
@@ -322,6 +326,11 @@ impl Settings {
     #[must_use]
     pub fn host(&self) -> &str {
         self.hosts.get(&self.me).unwrap_or(&self.name)
+    }
+
+    /// The configured nodes, with their data ports unless they use that of the cluster.
+    pub(crate) fn node_ports(&self) -> BTreeMap<NodeId, Option<u16>> {
+        self.nodes.iter().map(|node| (node.id, addresses::node_port(node, &self.hosts))).collect()
     }
 
     /// Configuration of the ring. `boot` must grow with every start of this node; `seed` is any

@@ -395,6 +395,10 @@ impl Shell {
                     self.on_file_proposed(now, &reply);
                 }
                 Effect::Reply { to, reply } if to.session == OWN => self.answered(&reply),
+                Effect::Reply { to, reply: Reply::Reload(Err(why)) } if self.embedded => {
+                    let reply = Reply::Reload(Err(self.refusal_for_program(why)));
+                    self.sources.ipc.reply(to, &reply);
+                }
                 Effect::Reply { to, reply } => {
                     // `Done` contains no times, and is sent for every message.
                     if reply != Reply::Done {

@@ -3,4 +3,5 @@
 #[cfg(feature = "channel")]
 pub mod channel;
 pub mod file;
+#[cfg(target_os = "linux")]
 pub mod process;

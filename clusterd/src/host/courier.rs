@@ -19,6 +19,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
+use super::local::TcpPort;
 use crate::lock;
 use crate::replication::wire::Ticket;
 
@@ -48,8 +49,7 @@ type Parts = Mutex<BTreeMap<(String, u32), ([u8; ID_SIZE], Bytes)>>;
 
 #[derive(Debug, Default)]
 pub(super) struct Courier {
-    /// The TCP port; 0 for any free one.
-    port: u16,
+    port: TcpPort,
     /// The address of this node on the ring.
     address: Mutex<Option<IpAddr>>,
     /// Opened for the first part, and again after a change of the address.
@@ -60,9 +60,9 @@ pub(super) struct Courier {
 }
 
 impl Courier {
-    pub(super) fn new(port: u16) -> Self {
+    pub(super) fn new(port: impl Into<TcpPort>) -> Self {
         let mut courier = Self::default();
-        courier.port = port;
+        courier.port = port.into();
         courier
     }
 
@@ -123,18 +123,19 @@ impl Courier {
         lock(&self.connections).clear();
     }
 
+    /// Opens the port, and returns the address at which other nodes reach it.
     fn listen(&self) -> io::Result<SocketAddr> {
         let ip = lock(&self.address).ok_or_else(|| io::Error::other("this node has no address"))?;
-        let mut listener = lock(&self.listener);
-        if let Some((address, _)) = listener.as_ref().filter(|(address, _)| address.ip() == ip) {
-            return Ok(*address);
+        let (mut listener, local) = (lock(&self.listener), self.port.local(ip));
+        if let Some((address, _)) = listener.as_ref().filter(|(it, _)| it.ip() == local.ip()) {
+            return Ok(self.port.announced(ip, *address));
         }
-        let socket = std::net::TcpListener::bind((ip, self.port))?;
+        let socket = std::net::TcpListener::bind(local)?;
         socket.set_nonblocking(true)?;
         let address = socket.local_addr()?;
         let task = tokio::spawn(accept(TcpListener::from_std(socket)?, Arc::clone(&self.parts)));
         listener.replace((address, task.abort_handle())).inspect(|(_, old)| old.abort());
-        Ok(address)
+        Ok(self.port.announced(ip, address))
     }
 }
 

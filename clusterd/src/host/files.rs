@@ -14,7 +14,7 @@ use redb::backends::FileBackend;
 use tracing::warn;
 
 /// Mode of all state files.
-pub(crate) const PRIVATE: u32 = 0o600;
+pub(super) const PRIVATE: u32 = 0o600;
 
 /// The files of a node have names that begin like this.
 const PREFIXES: [&str; 4] = ["replicas.", "voters.", "ringid_", "boot"];

@@ -2,17 +2,20 @@
 //! and connections to the embedded shell or to the daemon.
 
 use std::io;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use client::proto::{self, reply, request};
+use daemon::internal::embedded::{follow_arbiter, watch_configuration};
+use daemon::internal::split_port;
 use daemon::net::errors::NetError;
 use daemon::settings::KeySource;
-use daemon::shell::Shell;
 use daemon::shell::clock::{self, Clock};
 use daemon::shell::start::{StartError, embedded};
+use daemon::shell::{End, Shell};
 use daemon::stack::internal::Arbiter;
 use rustix::rand::{GetRandomFlags, getrandom};
 use tokio::net::UnixStream;
@@ -24,6 +27,7 @@ use tracing::{info, warn};
 
 use super::courier::Courier;
 use super::database::Database;
+use super::local::{Local, TcpPort};
 use super::opening::{Unopened, when_free};
 use super::socket::{Connection, Failure};
 use super::voters::{VotersFile, VotersWriter};
@@ -41,16 +45,9 @@ const RECONNECT_DELAY: Duration = Duration::from_millis(200);
 /// Timeout for a request to the daemon, including a change of the configuration on all nodes.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
-const PORT_HINT: &str = ". Each node needs its own address; Builder::port selects other ports";
-
-/// Settings that may differ between the nodes.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Local {
-    pub(crate) state_dir: Option<PathBuf>,
-    pub(crate) run_dir: Option<PathBuf>,
-    /// TCP port for state transfers; 0 for any free one.
-    pub(crate) transfer_port: u16,
-}
+const PORT_HINT: &str =
+    ". Give each voter its own address or port (HOST:PORT), or see Builder::port";
+const BIND_HINT: &str = ". Behind NAT, set the local address with Builder::bind";
 
 /// Where connections lead.
 #[derive(Debug)]
@@ -107,7 +104,7 @@ impl System {
         key: KeySource,
         local: Local,
     ) -> Result<Self, Error> {
-        let Local { state_dir, run_dir, transfer_port } = local;
+        let (state_dir, run_dir) = (local.state_dir.clone(), local.run_dir.clone());
         let database = open(state_dir.clone()).await?;
         let (dir, own) = (state_dir.clone(), configuration.voters.clone());
         let (voters, configuration) = blocking(move || {
@@ -123,13 +120,15 @@ impl System {
             return Err(Error::Invalid(format!("no voter has the id {id}: the ids are {ids:?}")));
         };
         let text = configuration.text()?.into_bytes().into();
+        let own_port = split_port(&name).map(|(_, port)| port);
+        let (bind, tcp) = local.sockets(own_port, configuration.port)?;
         claim(database.clone(), "cluster", configuration.cluster.clone()).await?;
         claim(database.clone(), "node", id.to_string()).await?;
         let setup = embedded::Setup { text, name, key, state_dir, run_dir };
-        let (mut shell, handle, stop) = when_free(|| open_shell(setup.clone())).await?;
-        let mut system = Self::new(Endpoint::Embedded(handle), id, database, transfer_port);
+        let (mut shell, handle, stop) = when_free(|| open_shell(setup.clone(), bind)).await?;
+        let mut system = Self::new(Endpoint::Embedded(handle), id, database, tcp);
         system.views.on_start(&configuration);
-        let texts = daemon::internal::watch_configuration(&mut shell);
+        let texts = watch_configuration(&mut shell);
         system.voters = voters.map(|file| Arc::new(VotersWriter::new(file, texts)));
         let shell = system.spawn_shell(shell);
         *lock(&system.shell) = Some((stop, shell));
@@ -139,16 +138,15 @@ impl System {
     /// Runs an embedded node as soon as it has its first claim.
     fn spawn_shell(&self, mut shell: Shell) -> JoinHandle<()> {
         let (views, voters) = (Arc::clone(&self.views), self.voters.clone());
-        let texts = daemon::internal::watch_configuration(&mut shell);
+        let texts = watch_configuration(&mut shell);
         let mut arbiter = self.arbiter.subscribe();
         tokio::spawn(async move {
             // Fails if the start has failed. The shell then ends by itself.
             let _ = arbiter.wait_for(Option::is_some).await;
-            daemon::internal::follow_arbiter(&mut shell, arbiter);
+            follow_arbiter(&mut shell, arbiter);
             let run = async {
-                let (end, _) = shell.run().await;
-                if end != daemon::shell::End::Left {
-                    warn!("the node has ended: {end:?}");
+                if shell.run().await.0 != End::Left {
+                    warn!("the node has ended without leaving the cluster");
                 }
                 views.close();
             };
@@ -167,10 +165,14 @@ impl System {
         let me = status.me.ok_or_else(|| failed(Failure::Unexpected))?;
         let database = open(local.state_dir).await?;
         claim(database.clone(), "node", me.id.to_string()).await?;
-        Ok((Self::new(endpoint, me.id, database, local.transfer_port), me.id))
+        Ok((Self::new(endpoint, me.id, database, local.transfer_port.into()), me.id))
     }
 
-    fn new(endpoint: Endpoint, id: u32, database: Option<Arc<Database>>, port: u16) -> Self {
+    pub(crate) fn into_host(self) -> Arc<dyn Host> {
+        Arc::new(self)
+    }
+
+    fn new(endpoint: Endpoint, id: u32, database: Option<Arc<Database>>, port: TcpPort) -> Self {
         let courier = Arc::new(Courier::new(port));
         let (endpoint, views) = (Arc::new(endpoint), Arc::new(Publisher::new()));
         let follower = follow(id, endpoint.clone(), views.clone(), courier.clone());
@@ -238,14 +240,25 @@ async fn open(dir: Option<PathBuf>) -> Result<Option<Arc<Database>>, Error> {
 /// Opens the sockets of an embedded node. It leaves the cluster when the sender is dropped.
 async fn open_shell(
     setup: embedded::Setup,
+    bind: Option<SocketAddr>,
 ) -> Result<(Shell, embedded::Handle, oneshot::Sender<()>), Unopened> {
     let (stop, stopped) = oneshot::channel();
-    let (shell, handle) = embedded::start(setup, stopped).await.map_err(|why| {
+    let started = daemon::internal::embedded::start(setup, bind, stopped).await;
+    let (shell, handle) = started.map_err(|why| {
         let is_invalid = matches!(
             why,
-            StartError::Configuration(_) | StartError::Local(_) | StartError::Settings(_)
+            StartError::Configuration(_)
+                | StartError::Local(_)
+                | StartError::Settings(_)
+                | StartError::Unconfigured(_)
         );
-        let hint = if matches!(why, StartError::Net(_)) { PORT_HINT } else { "" };
+        let hint = if let StartError::Net(NetError::NotLocal(_)) = why {
+            BIND_HINT
+        } else if let StartError::Net(_) = why {
+            PORT_HINT
+        } else {
+            ""
+        };
         if is_invalid {
             Unopened::Failed(Error::Invalid(why.to_string()))
         } else if matches!(why, StartError::Running(_) | StartError::Net(NetError::InUse { .. })) {

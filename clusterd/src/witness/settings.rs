@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use host::internal::file::{replace_with, write_new};
+use host::internal::file::{PRIVATE, replace_with, write_new};
 use tokio::task::spawn_blocking;
 use witness::internal::Address;
 use witness::internal::credentials::Credentials;
@@ -13,8 +13,8 @@ use witness::internal::store::{Object, Store};
 
 use super::{Access, serve};
 use crate::Error;
+use crate::host::Host;
 use crate::host::system::{blocking, random};
-use crate::host::{Host, PRIVATE};
 
 const FILE: &str = "witness.json";
 

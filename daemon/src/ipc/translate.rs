@@ -22,9 +22,10 @@ use quorum::{DeviceRefused, FaultTolerance, RegisteredDevice, Verdict, Votes, Wh
 use totem::{Configuration, Evidence, Guarantee, Instant, Kind, NodeId, NodeSet};
 
 use self::context::ReplyContext;
-pub(super) use self::groups::group_message;
 pub use self::tree::Origin;
 use super::session::{Key, VERSION};
+pub(super) use crate::group_notices::group_message;
+use crate::group_notices::{self, guarantee, ids};
 use crate::stack::command::{
     Command, DeviceCommand, GroupCommand, Leave, ManageCommand, PortCommand, VoteCommand, Wanted,
 };
@@ -287,7 +288,7 @@ pub(crate) fn notice(notice: &Notice) -> proto::notice::What {
             guarantee: self::guarantee(*guarantee).into(),
             payload: payload.clone(),
         }),
-        Notice::Group(notice) => groups::notice(notice),
+        Notice::Group(notice) => group_notices::notice(notice),
         Notice::Key(change) => What::MapChange(map::change(change)),
         Notice::View(view) => managers::view(view),
         Notice::Object(change) => What::TreeChange(tree::change(change)),
@@ -392,13 +393,6 @@ fn departure(departure: Departure) -> proto::Departure {
         Departure::Killed(KillReason::Rejected | KillReason::Operator | KillReason::Other(_)) => {
             proto::Departure::Killed
         }
-    }
-}
-
-fn guarantee(guarantee: Guarantee) -> proto::Guarantee {
-    match guarantee {
-        Guarantee::Agreed => proto::Guarantee::Agreed,
-        Guarantee::Safe => proto::Guarantee::Safe,
     }
 }
 
@@ -545,10 +539,6 @@ fn running(running: &Running) -> reply::What {
 
 pub(super) fn refused(reason: Reason, text: String) -> reply::What {
     reply::What::Refused(proto::Refused { reason: reason.into(), text })
-}
-
-fn ids(nodes: &NodeSet) -> Vec<u32> {
-    nodes.iter().copied().map(NodeId::get).collect()
 }
 
 /// Counts and sizes here are far below the limit. A larger one is sent as `u32::MAX`.

@@ -4,12 +4,16 @@
 //! reverse direction is used only for ICMP errors, which are confirmed by a probe. Addresses of
 //! nodes that are not configured are learned from their authenticated packets.
 
+mod endpoints;
+
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 
 use thiserror::Error;
 use totem::wire::MAX_MEMBERS;
 use totem::{NodeId, NodeSet};
+
+use self::endpoints::{Endpoints, NodePorts};
 
 /// Consistent address table: one address per node, all of one address family.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -28,6 +32,7 @@ pub struct Addresses {
     learned: NodeSet,
     /// Configured addresses of nodes that have moved to another one.
     moved: BTreeMap<NodeId, IpAddr>,
+    endpoints: Endpoints,
 }
 
 /// Why the configured addresses are invalid.
@@ -58,20 +63,30 @@ impl Addresses {
     /// # Errors
     /// The first inconsistency.
     pub fn new(me: NodeId, port: u16, of: BTreeMap<NodeId, IpAddr>) -> Result<Self, AddressError> {
+        Self::with_node_ports(me, port, of, NodePorts::new())
+    }
+
+    /// Like [`Addresses::new`], for nodes that may have ports of their own.
+    pub(crate) fn with_node_ports(
+        me: NodeId,
+        port: u16,
+        of: BTreeMap<NodeId, IpAddr>,
+        configured: NodePorts,
+    ) -> Result<Self, AddressError> {
+        Self::checked(me, port, of, Endpoints { configured, ..Endpoints::default() })
+    }
+
+    fn checked(
+        me: NodeId,
+        port: u16,
+        of: BTreeMap<NodeId, IpAddr>,
+        endpoints: Endpoints,
+    ) -> Result<Self, AddressError> {
         let own = *of.get(&me).ok_or(AddressError::Missing(me))?;
         if port < 2 {
             return Err(AddressError::Port(port));
         }
-        let mut who: BTreeMap<IpAddr, NodeId> = BTreeMap::new();
-        for (&node, &address) in &of {
-            if address.is_ipv4() != own.is_ipv4() {
-                return Err(AddressError::Mixed { node, address, own });
-            }
-            if let Some(first) = who.insert(address, node) {
-                return Err(AddressError::Shared { address, first, second: node });
-            }
-        }
-        Ok(Self {
+        let mut table = Self {
             me,
             own,
             port,
@@ -79,10 +94,22 @@ impl Addresses {
             zone: None,
             link_number: None,
             of,
-            who,
+            who: BTreeMap::new(),
             learned: NodeSet::new(),
             moved: BTreeMap::new(),
-        })
+            endpoints,
+        };
+        for (&node, &address) in &table.of {
+            if address.is_ipv4() != own.is_ipv4() {
+                return Err(AddressError::Mixed { node, address, own });
+            }
+            let mut earlier = table.of.range(..node).filter(|(_, at)| **at == address);
+            if let Some((&first, _)) = earlier.find(|(other, _)| table.share_port(**other, node)) {
+                return Err(AddressError::Shared { address, first, second: node });
+            }
+            table.who.entry(address).or_insert(node);
+        }
+        Ok(table)
     }
 
     /// The table after a configuration change, with the new addresses `of`. Nodes in `staying` are
@@ -97,20 +124,22 @@ impl Addresses {
         staying: &NodeSet,
     ) -> Result<Self, AddressError> {
         // This node has that address now, so a node that is configured with it must be elsewhere.
-        of.retain(|_, address| *address != self.own);
+        of.retain(|node, address| *address != self.own || !self.share_port(*node, self.me));
         of.insert(self.me, self.own);
         for node in staying {
             if let Some(&address) = self.of.get(node) {
                 of.entry(*node).or_insert(address);
             }
         }
-        let new = Self::new(self.me, self.port, of)?.with_scope(self.scope);
+        let new =
+            Self::checked(self.me, self.port, of, self.endpoints.clone())?.with_scope(self.scope);
         let mut new = new.with_interface_name(self.zone.clone()).with_link_number(self.link_number);
         for node in &self.learned {
             if let Some(&address) = self.of.get(node) {
                 new.learn(*node, address);
             }
         }
+        new.endpoints.others.retain(|node, _| new.of.contains_key(node));
         for (&node, &configured) in &self.moved {
             // If the configured address is the same as before, the address that the node moved to
             // is newer.
@@ -199,7 +228,7 @@ impl Addresses {
     #[must_use]
     pub fn come_to(&self, own: IpAddr) -> Self {
         let mut new = self.clone();
-        new.of.retain(|node, address| *address != own || *node == self.me);
+        new.of.retain(|node, address| *address != own || !self.share_port(*node, self.me));
         new.who.retain(|_, node| new.of.contains_key(node) && *node != self.me);
         new.learned.retain(|node| new.of.contains_key(node));
         new.moved.retain(|node, _| new.of.contains_key(node));
@@ -246,7 +275,7 @@ impl Addresses {
         self.own
     }
 
-    /// Data port.
+    /// Data port of the nodes that have none of their own.
     #[must_use]
     pub const fn port(&self) -> u16 {
         self.port
@@ -272,20 +301,20 @@ impl Addresses {
     /// Address and token port of a node.
     #[must_use]
     pub fn token_of(&self, node: NodeId) -> Option<SocketAddr> {
-        self.of.get(&node).map(|&address| self.at(address, self.token_port()))
+        self.of.get(&node).map(|&address| self.at(address, self.port_of(node) - 1))
     }
 
     /// Address and data port of a node.
     #[must_use]
     pub fn data_of(&self, node: NodeId) -> Option<SocketAddr> {
-        self.of.get(&node).map(|&address| self.at(address, self.port))
+        self.of.get(&node).map(|&address| self.at(address, self.port_of(node)))
     }
 
     /// Addresses and data ports of all other nodes, in ring order after this one. The next token
     /// holder thus gets the data first.
     #[must_use]
     pub fn peers(&self) -> Vec<SocketAddr> {
-        let data = |(_, &address): (&NodeId, &IpAddr)| self.at(address, self.port);
+        let data = |(&node, &address): (&NodeId, &IpAddr)| self.at(address, self.port_of(node));
         let after = self.of.iter().filter(|&(&node, _)| node > self.me).map(data);
         let before = self.of.iter().filter(|&(&node, _)| node < self.me).map(data);
         after.chain(before).collect()

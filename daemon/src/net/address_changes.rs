@@ -4,7 +4,8 @@
 //! A changed name alone has no effect. This node moves only if no interface has its address any
 //! more. If the configuration has an address instead of a name, the node takes another address of
 //! the same interface, as after a new DHCP lease. Another node is considered to have moved only if
-//! it responds at the new address and not at the old one (`totem::paths`).
+//! it responds at the new address and not at the old one (`totem::paths`). A pinned node
+//! that does not respond follows its name without such a probe.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -14,7 +15,7 @@ use tracing::{info, warn};
 
 use super::binding::is_link_local;
 use super::host_addresses::{AddressState, presence};
-use super::{Net, interfaces};
+use super::{Net, Row, interfaces};
 use crate::names::{LinkNode, candidates};
 
 impl Net {
@@ -25,7 +26,8 @@ impl Net {
         let me = self.addresses().me();
         let away = self.links.iter().enumerate().filter(|(_, link)| link.away);
         let own = away.map(|(at, _)| (at, me));
-        let silent = self.rows_by_position().filter(|row| !row.way.answers && !row.way.inbound);
+        let is_unheard = |row: &Row| !row.way.inbound || self.addresses().is_pinned(row.way.node);
+        let silent = self.rows_by_position().filter(|row| !row.way.answers && is_unheard(row));
         let all = silent.map(|row| (row.link, row.way.node)).chain(own);
         all.filter(|(at, _)| !self.is_former(*at)).collect()
     }
@@ -34,7 +36,7 @@ impl Net {
     pub fn lost(&self) -> impl Iterator<Item = (usize, IpAddr)> {
         let configured = self.links.iter().take(self.configured_links);
         let lost = configured.enumerate().filter(|(_, link)| link.away);
-        lost.map(|(at, link)| (at, link.config.addresses.own()))
+        lost.map(|(at, link)| (at, link.config.addresses.local().ip()))
     }
 
     /// Whether this node has lost its addresses on all links.
@@ -54,10 +56,13 @@ impl Net {
             return self.come_to(at, own).then_some(own);
         }
         let to = tried().next()?;
-        if self.silent().contains(&(at, node))
-            && let Some(paths) = self.transport.links.paths_mut(at)
-        {
-            paths.note_resolved_address(node, to);
+        if !self.silent().contains(&(at, node)) {
+            return None;
+        }
+        if !addresses.is_pinned(node) {
+            self.transport.links.paths_mut(at)?.note_resolved_address(node, to);
+        } else if addresses.of(node).is_some_and(|used| !found.contains(&used)) {
+            self.moved(at, node, to);
         }
         None
     }

@@ -57,7 +57,7 @@ pub(super) struct Admission {
     seen: NodeSet,
     members: NodeSet,
     refused: BTreeMap<NodeId, RefusedHost>,
-    /// Refused nodes whose names are not being looked up yet.
+    /// Nodes with packets from unexpected addresses, whose names are not being looked up yet.
     unchecked: NodeSet,
     dropped: u64,
     log: LogBackoff,
@@ -79,6 +79,11 @@ impl Admission {
     /// Follows a change of the cluster id in packets.
     pub(super) fn set_cluster_id(&mut self, id: u32) {
         self.public_key.iter_mut().for_each(|(cluster, _)| *cluster = id);
+    }
+
+    /// Ends the backoff of the lookups of a node, if it does not respond.
+    pub(super) fn request_lookup(&mut self, node: NodeId) {
+        self.unchecked.insert(node);
     }
 
     /// Stores the result of a name lookup.

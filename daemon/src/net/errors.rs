@@ -101,9 +101,9 @@ impl Failure {
 /// Maximum number of errors that are read at once.
 const MAX_ERRORS: usize = 64;
 
-/// Reads the error queue of a socket. Returns the addresses of hosts that reported a closed port up
-/// to `most`. Other errors are dropped.
-pub(super) fn refusals(socket: impl AsFd, most: u16) -> Vec<IpAddr> {
+/// Reads the error queue of a socket. Returns the destinations that were reported as closed, with
+/// ports up to `most`. Other errors are dropped.
+pub(super) fn refusals(socket: impl AsFd, most: u16) -> Vec<SocketAddr> {
     let fd = socket.as_fd().as_raw_fd();
     let mut found = Vec::new();
     for _ in 0..MAX_ERRORS {
@@ -120,7 +120,7 @@ pub(super) fn refusals(socket: impl AsFd, most: u16) -> Vec<IpAddr> {
         // The name is the original destination of the packet (ip(7), `IP_RECVERR`).
         let to = message.address.as_ref().and_then(socket_address);
         if let (true, Some(to)) = (refused, to.filter(|to| to.port() <= most)) {
-            found.push(to.ip());
+            found.push(to);
         }
     }
     found

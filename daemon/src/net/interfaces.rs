@@ -52,14 +52,16 @@ pub(super) fn all() -> Vec<Interface> {
 pub(super) fn of<'a>(all: &'a [Interface], addresses: &Addresses) -> Option<&'a Interface> {
     all.iter().find(|it| {
         let zone = addresses.zone().is_none_or(|zone| *zone == it.attachment.interface);
-        it.attachment.address == addresses.own() && zone
+        it.attachment.address == addresses.local().ip() && zone
     })
 }
 
-/// Index of that interface; 0 for an address that only a route assigns to this host.
+/// Index of that interface; 0 for the wildcard address, and for an address that only a route
+/// assigns to this host.
 pub(super) fn index_of(addresses: &Addresses) -> Option<u32> {
     let index = of(&all(), addresses).map(|it| it.index);
-    index.or_else(|| is_routed_here(addresses.own()).then_some(0))
+    let local = addresses.local().ip();
+    index.or_else(|| (local.is_unspecified() || is_routed_here(local)).then_some(0))
 }
 
 /// Whether sockets can use an address that no interface has, because a local route leads to it

@@ -5,7 +5,7 @@
 //! old ones would report no error, but receive no multicast.
 
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use rustix::rand::{GetRandomFlags, getrandom};
 use tokio::io::Interest;
@@ -162,7 +162,12 @@ impl Net {
             Change::Path { link, node, change: news } => {
                 let Some(config) = self.links.get(link).map(|link| &link.config) else { return };
                 let unicast = config.transport == Transport::Unicast;
-                let (port, headers) = (config.addresses.port(), config.headers());
+                let is_inbound = matches!(
+                    news,
+                    PathChange::InboundMulticastLost | PathChange::InboundMulticastRestored
+                );
+                let receiver = if is_inbound { config.addresses.me() } else { node };
+                let (port, headers) = (config.addresses.port_of(receiver), config.headers());
                 let news = if let PathChange::MtuReduced(plain) = news {
                     PathChange::MtuReduced(plain + headers)
                 } else {
@@ -234,11 +239,12 @@ impl Net {
 
     /// Compares the source address of an authenticated packet with the stored address of its
     /// sender.
-    pub(super) fn locate(&mut self, at: usize, node: NodeId, source: Option<IpAddr>) {
-        let Some(source) = source else { return };
+    pub(super) fn locate(&mut self, at: usize, node: NodeId, source: Option<SocketAddr>) {
+        let Some((source, port)) = source.map(|it| (it.ip(), it.port())) else { return };
         let Some(link) = self.links.get_mut(at) else { return };
         match link.config.addresses.of(node) {
             Some(known) if known == source => {}
+            Some(_) if link.config.addresses.is_pinned(node) => self.admission.request_lookup(node),
             Some(_) => {
                 if let Some(paths) = self.transport.links.paths_mut(at) {
                     paths.note_source_address(node, source);
@@ -246,6 +252,9 @@ impl Net {
             }
             None => {
                 link.config.addresses.learn(node, source);
+                if self.inward.is_embedded {
+                    link.config.addresses.learn_port(node, port);
+                }
                 self.transport.links.set_nodes(at, &link.config.addresses.nodes());
                 if at > 0 {
                     self.update_expected_addresses();
@@ -254,7 +263,7 @@ impl Net {
         }
     }
 
-    fn moved(&mut self, at: usize, node: NodeId, to: IpAddr) {
+    pub(super) fn moved(&mut self, at: usize, node: NodeId, to: IpAddr) {
         self.flush();
         let Some(link) = self.links.get_mut(at) else { return };
         let Some(from) = link.config.addresses.relocate(node, to) else { return };
@@ -288,7 +297,7 @@ impl Net {
     fn reopen_if_moved(&mut self, at: usize, gone: bool) {
         let number = self.number(at);
         let Some(link) = self.links.get_mut(at) else { return };
-        let own = link.config.addresses.own();
+        let own = link.config.addresses.local().ip();
         let Some(interface) = interfaces::index_of(&link.config.addresses) else {
             if !std::mem::replace(&mut link.away, true) {
                 warn!(

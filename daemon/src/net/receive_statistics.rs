@@ -68,6 +68,8 @@ pub(super) struct Receiving {
     pub(super) received: Received,
     pub(super) refused: VecDeque<NodeId>,
     pub(super) errors: bool,
+    /// Whether this node runs inside a program.
+    pub(super) is_embedded: bool,
     /// Last value of the drop counter of each socket.
     overflowed: [[u32; 3]; MAX_LINKS],
     full: Limiter,
@@ -141,6 +143,7 @@ impl Receiving {
     ) {
         let from = source.map_or_else(|| "nowhere".to_owned(), |source| source.ip().to_string());
         let (kind, text) = complaint(&why, &from, size);
+        let text = complaint_for_program(&why, &from).filter(|_| self.is_embedded).unwrap_or(text);
         let (Some(limit), Some(suspect)) =
             (self.strangers.get_mut(kind), self.suspects.get_mut(kind))
         else {
@@ -152,6 +155,21 @@ impl Receiving {
             warn!(target: "TOTEM", "{text} ({held} packets since the last message)");
         }
     }
+}
+
+/// The message of an embedded node, if the usual one names a file or a command as the remedy.
+fn complaint_for_program(why: &SealError, from: &str) -> Option<String> {
+    let setting = if matches!(why, SealError::ForeignCluster(_)) {
+        "cluster name"
+    } else if matches!(why, SealError::UnknownKey { .. } | SealError::Forged { .. }) {
+        "key"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "packets with another {setting} come from {from} and are ignored: if that is a node of \
+         this cluster, give both the same {setting}"
+    ))
 }
 
 /// Log message for a rejected packet, and the index of its rate limit.

@@ -82,7 +82,10 @@ impl Network for Outgoing<'_> {
         let addresses = &link.config.addresses;
         let at = match to {
             Target::Node(node, port) => link.at(node, port),
-            Target::Address(_, address) => Some(addresses.at(address, addresses.token_port())),
+            Target::Address(node, address) => {
+                let pinned = addresses.token_of(node).filter(|_| addresses.is_pinned(node));
+                pinned.or_else(|| Some(addresses.at(address, addresses.port_of(node) - 1)))
+            }
         };
         if let Some(at) = at {
             link.send(datagram, at);

@@ -11,7 +11,9 @@ use super::socket::Socket;
 
 /// Opens the sockets of the transport.
 pub(super) fn open(addresses: &Addresses, replacing: bool) -> Result<Ports, NetError> {
-    let token = Socket::open(addresses.at(addresses.own(), addresses.token_port()), replacing)?;
-    let data = Socket::open(addresses.at(addresses.own(), addresses.port()), replacing)?;
+    let (local, mut below) = (addresses.local(), addresses.local());
+    below.set_port(local.port() - 1);
+    let token = Socket::open(below, replacing)?;
+    let data = Socket::open(local, replacing)?;
     Ok(Ports { data, token, aside: None, everyone: addresses.peers() })
 }

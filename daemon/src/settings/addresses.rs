@@ -16,6 +16,24 @@ pub(super) fn hosts(cluster: &Cluster) -> BTreeMap<NodeId, String> {
     cluster.nodes.iter().map(|node| (node_id(node.id), node.host().to_owned())).collect()
 }
 
+/// Splits the name of an embedded node, `HOST:PORT` or `[HOST]:PORT`. Returns `None` for any other
+/// name, such as an IPv6 address.
+#[must_use]
+pub fn split_port(name: &str) -> Option<(&str, u16)> {
+    let (host, port) = name.rsplit_once(':')?;
+    let bracketed = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    let host = bracketed.or_else(|| (!host.contains(':')).then_some(host))?;
+    let is_host = !host.is_empty() && !host.contains(['[', ']']);
+    Some((host, port.parse().ok().filter(|port| is_host && *port >= 2)?))
+}
+
+/// The port in the name of a node, if its host is the rest of that name. Only an embedded node
+/// splits names.
+pub(crate) fn node_port(node: &NodeEntry, hosts: &BTreeMap<NodeId, String>) -> Option<u16> {
+    let (host, port) = split_port(&node.name)?;
+    (hosts.get(&node.id)? == host).then_some(port)
+}
+
 /// Removes duplicate addresses. A name server may still return the old address of a node after
 /// another node got it. The node is then looked up again, and found at the source address of its
 /// packets. Duplicates in the configuration itself stay, and are refused.
@@ -24,12 +42,14 @@ pub(super) fn distinct(
     hosts: &BTreeMap<NodeId, String>,
     me: &LocalNode,
 ) -> Vec<String> {
-    let mut taken = BTreeMap::from([(me.address, me.name.clone())]);
+    let own_port = nodes.iter().find(|it| it.name == me.name).and_then(|it| node_port(it, hosts));
+    let mut taken = BTreeMap::from([((me.address, own_port), me.name.clone())]);
     let mut notes = Vec::new();
     for node in nodes.iter_mut().filter(|node| node.name != me.name) {
         let Some(&address) = node.addresses.first() else { continue };
         let host = hosts.get(&node.id).unwrap_or(&node.name);
-        if let Some(other) = taken.get(&address)
+        let port = node_port(node, hosts);
+        if let Some(other) = taken.get(&(address, port))
             && host.parse::<IpAddr>().is_err()
         {
             notes.push(format!(
@@ -38,7 +58,7 @@ pub(super) fn distinct(
             ));
             node.addresses.clear();
         } else {
-            taken.insert(address, node.name.clone());
+            taken.insert((address, port), node.name.clone());
         }
     }
     notes

@@ -17,7 +17,7 @@ use totem::NodeId;
 use totem::links::MAX_LINKS;
 
 use super::{Network, node_id};
-use crate::net::Transport;
+use crate::transport::Transport;
 
 /// A further network.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -46,7 +46,17 @@ impl Shell {
             self.stack.locate(&nodes);
         }
         let outdated = self.sources.names.outdated().filter(|text| !before.contains(text));
-        outdated.for_each(|text| warn!(target: "MAIN", "waiting for {text}"));
+        for text in outdated {
+            if self.embedded {
+                warn!(
+                    target: "MAIN",
+                    "this node has the address {to} now, and would not start again: replace it by \
+                     a voter with that address, or with a host name"
+                );
+            } else {
+                warn!(target: "MAIN", "waiting for {text}");
+            }
+        }
     }
 
     /// Applies another address of a peer.

@@ -20,6 +20,7 @@ use tracing::{info, warn};
 
 use crate::names::{Answers, Known, LinkNode, SuspectedMoves};
 use crate::settings::Settings;
+use crate::settings::addresses::node_port;
 use crate::stack::command::NodeEntry;
 
 /// Interval between lookups.
@@ -336,14 +337,15 @@ impl Lookup {
     /// Stores answers about the first network. Returns whether a node was resolved.
     fn take(&mut self, answers: &Answers) -> bool {
         let (own, hosts) = (self.own, &self.hosts);
-        let mut taken: BTreeSet<IpAddr> =
-            self.nodes.iter().filter_map(|node| node.addresses.first().copied()).collect();
+        let endpoint = |node: &NodeEntry| Some((*node.addresses.first()?, node_port(node, hosts)));
+        let mut taken: BTreeSet<_> = self.nodes.iter().filter_map(endpoint).collect();
         let mut found = false;
         for node in self.nodes.iter_mut().filter(|node| node.addresses.is_empty()) {
+            let port = node_port(node, hosts);
             let fits = |address: &&IpAddr| {
                 address.is_ipv4() == own.is_ipv4()
                     && (own.is_loopback() || !address.is_loopback())
-                    && !taken.contains(address)
+                    && !taken.contains(&(**address, port))
             };
             let host = hosts.get(&node.id).unwrap_or(&node.name);
             let all = answers.get(host);
@@ -356,7 +358,7 @@ impl Lookup {
                 );
                 self.known.names.insert(host.clone(), all.clone());
                 node.addresses.push(address);
-                taken.insert(address);
+                taken.insert((address, port));
                 found = true;
             }
         }

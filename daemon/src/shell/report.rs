@@ -4,6 +4,7 @@
 //! This module makes no decisions, and adds nothing to the reports. Its functions are pure: they
 //! return lines, and the shell logs them.
 
+mod embedded;
 mod identity;
 mod paths;
 mod pauses;
@@ -123,7 +124,10 @@ impl Reporter {
 
     /// Returns the lines of a report, in order.
     pub fn lines(&mut self, report: &Report) -> Vec<Line> {
-        let lines = self.lines_for(report);
+        let mut lines = self.lines_for(report);
+        if self.is_embedded {
+            lines = embedded::lines(self, report, lines);
+        }
         self.waits.note(report, &lines);
         lines
     }
@@ -196,7 +200,9 @@ impl Reporter {
     /// Returns the line for a change of the path to a node.
     #[must_use]
     pub fn path(&self, event: &PathEvent) -> Line {
-        paths::line(self, event)
+        let line = paths::line(self, event);
+        let text = self.is_embedded.then(|| embedded::path_text(self, event)).flatten();
+        Line { text: text.unwrap_or(line.text), ..line }
     }
 
     /// Reports whether the cluster is quorate, and which nodes are missing, in one line.

@@ -15,6 +15,7 @@ mod origins;
 mod persistent_state;
 mod unconfigured;
 mod users;
+pub(super) mod voter;
 mod waiting;
 
 use std::path::PathBuf;
@@ -454,8 +455,8 @@ fn open(
     let seal = keys.seal(settings.cluster.id.into(), me, boot)?;
     let mut net = Net::open(addresses, settings.network.transport, seal, settings.limits.packet)?;
     net.set_cluster(&settings.cluster.name, settings.cluster.id, options.no_config);
-    let (former_links, former) = prepared.former;
-    net.set_former_links(former);
+    net.set_embedded(program.is_some());
+    net.set_former_links(prepared.former.1);
     net.follow(further, &NodeSet::new());
     net.set_priorities(settings.link_priorities);
     let (text, corosync) = (Arc::clone(&held.text), Corosync::new(options, &settings, &held.text));
@@ -496,7 +497,7 @@ fn open(
         errors: Limiter::default(),
         rotation: Rotation::default(),
         corosync,
-        former_links,
+        former_links: prepared.former.0,
         end: None,
         stopping: None,
         outgrown: false,

@@ -8,13 +8,17 @@ use tracing::{error, info, warn};
 use super::reload::{Done, Reload, Text};
 use super::start::evaluate::{Evaluation, first_addresses};
 use super::{OWN, Shell};
+use crate::refusals::refusal_for_program;
 use crate::stack::command::{Command, NodeEntry, RequestId};
-use crate::stack::effect::FileJob;
+use crate::stack::effect::{FileJob, NotReloaded};
 use crate::stack::internal::{has_witness, set_version_before_restore};
 use crate::stack::reconfigure::Reconfiguration;
 
 /// The first release that counts the vote of a witness.
 const WITNESS_RELEASE: Release = Release { major: 0, minor: 5, patch: 0 };
+
+/// The first release whose embedded nodes accept a port in a name, and refuse in their own words.
+const PORTS_RELEASE: Release = Release { major: 0, minor: 5, patch: 0 };
 
 impl Shell {
     /// Handles the result of a job on a text of the configuration.
@@ -69,7 +73,32 @@ impl Shell {
 
     /// Why this node refuses a configuration unless the change is forced.
     fn objection(&self, new: &Evaluation) -> Option<String> {
-        self.unsupported_witness(new).or_else(|| self.separation(new))
+        let unsupported = self.unsupported_witness(new).or_else(|| self.unsupported_ports(new));
+        unsupported.or_else(|| self.separation(new))
+    }
+
+    /// Refuses a list of voters with ports while a member could neither use nor store it.
+    fn unsupported_ports(&self, new: &Evaluation) -> Option<String> {
+        let has_ports = new.settings.node_ports().values().any(Option::is_some);
+        let older = self.stack.ring_members().iter().copied().find(|it| self.is_older(it.get()));
+        older.filter(|_| has_ports).map(|node| {
+            format!("a voter with a port needs release {PORTS_RELEASE}: upgrade node {node} first")
+        })
+    }
+
+    fn is_older(&self, node: u32) -> bool {
+        self.stack.releases().iter().any(|(id, it)| id.get() == node && *it < PORTS_RELEASE)
+    }
+
+    /// Replaces advice that a program cannot follow. The result has the same kind of reply.
+    pub(super) fn refusal_for_program(&self, why: NotReloaded) -> NotReloaded {
+        if let NotReloaded::Refused { node, .. } = why
+            && self.is_older(node)
+        {
+            let reason = "it is not in the new list, or cannot use an address in it".to_owned();
+            return NotReloaded::Refused { node, reason };
+        }
+        refusal_for_program(&why).map_or(why, |text| NotReloaded::Restart(text.to_owned()))
     }
 
     /// Refuses to add a witness while a member would ignore it.
@@ -163,7 +192,8 @@ impl Shell {
         if let Some(first) = first {
             net.arrange(first, further, staying);
         } else {
-            match net.addresses().changed(first_addresses(&settings), staying) {
+            let addresses = net.addresses().clone().with_ports(settings.node_ports());
+            match addresses.changed(first_addresses(&settings), staying) {
                 Ok(addresses) => net.readdress(addresses),
                 Err(why) => {
                     error!(target: "TOTEM", "keeping the old addresses of the nodes: {why}");

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use confdb::cluster::local::LocalNode;
+use daemon::internal::{group_notice, refusal_for_program};
 use daemon::settings::{Overrides, Settings, settings};
 use daemon::stack::command::{
     Command, GroupCommand, ManageCommand, RequestId, SessionId, ViewParts, Wanted,
@@ -243,7 +244,9 @@ impl Running {
             let table: Vec<_> = nodes.into_iter().map(row).collect();
             self.views.publish(View::new(&table, &self.members.0, self.members.1));
         } else if let Reply::Reload(result) = reply {
-            let result = result.map(drop).map_err(|why| Error::Invalid(why.to_string()));
+            let result = result.map(drop).map_err(|why| {
+                Error::Invalid(refusal_for_program(&why).map_or(why.to_string(), str::to_owned))
+            });
             self.proposal.take().map(|(_, caller)| caller.send(result));
         } else if let Reply::Refused(_) = reply {
             self.close(session);
@@ -257,7 +260,8 @@ impl Running {
         if matches!(notice, Notice::View(_) | Notice::ConfigUpdate { .. }) {
             self.command(OWN, Command::Nodes);
         }
-        let Some(mut event) = socket::event(daemon::internal::notice(notice)) else { return };
+        let Notice::Group(notice) = notice else { return };
+        let Some(mut event) = socket::event(group_notice(notice)) else { return };
         if let Event::Message { payload, .. } = &mut event
             && payload.len() > 500
             && std::mem::take(&mut self.garbles)
@@ -287,5 +291,5 @@ impl Running {
 }
 
 fn instant(time: Duration) -> Instant {
-    Instant::from_nanos(daemon::shell::clock::nanos_of(time))
+    Instant::from_nanos(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX))
 }

@@ -101,7 +101,7 @@ fn a_refused_port_is_reported_and_does_not_stop_the_next_packet() {
     transmitter.one(&from, b"hello", address(&alive));
     assert_eq!(read(&alive, 1), [b"hello".to_vec()]);
     assert!(transmitter.take_refusals(), "the second send returned the error of the first");
-    assert_eq!(super::super::errors::refusals(&from, u16::MAX), [dead.ip()]);
+    assert_eq!(super::super::errors::refusals(&from, u16::MAX), [dead]);
     assert!(super::super::errors::refusals(&from, u16::MAX).is_empty());
 }
 

@@ -8,9 +8,9 @@ use tokio::sync::{mpsc, watch};
 
 use super::{Done, JOBS, Job, Reload, limited};
 use crate::names::Known;
-use crate::options::Options;
 use crate::settings::Settings;
-use crate::shell::start::evaluate::{Evaluation, fits, understand_with_key};
+use crate::shell::start::evaluate::{Evaluation, fits};
+use crate::shell::start::voter::Voter;
 
 /// Name of the configuration in messages.
 pub(in crate::shell) const SOURCE: &str = "the settings of the program";
@@ -18,7 +18,7 @@ pub(in crate::shell) const SOURCE: &str = "the settings of the program";
 impl Reload {
     /// Starts the task for an embedded node. A reload proposes the latest text of `candidate`.
     pub(in crate::shell) fn in_memory(
-        options: Options,
+        voter: Voter,
         running: &Settings,
         candidate: watch::Receiver<Arc<[u8]>>,
         known: &Known,
@@ -26,7 +26,7 @@ impl Reload {
         let (jobs, mut queue) = mpsc::channel(JOBS);
         let (results, done) = mpsc::channel(JOBS);
         let (known, names) = watch::channel(known.clone());
-        let checker = Arc::new(Checker { options, running: running.clone(), names });
+        let checker = Arc::new(Checker { voter, running: running.clone(), names });
         let mut in_use = Arc::clone(&candidate.borrow());
         tokio::spawn(async move {
             while let Some(job) = queue.recv().await {
@@ -57,7 +57,7 @@ impl Reload {
 }
 
 struct Checker {
-    options: Options,
+    voter: Voter,
     running: Settings,
     names: watch::Receiver<Known>,
 }
@@ -67,8 +67,7 @@ impl Checker {
     async fn check(self: &Arc<Self>, text: Arc<[u8]>) -> Result<Box<Evaluation>, String> {
         let (this, known) = (Arc::clone(self), self.names.borrow().clone());
         let check = move || {
-            let key = Some(&this.running.key);
-            let new = understand_with_key(&this.options, SOURCE, &text, Some(&known), key);
+            let new = this.voter.evaluate(&text, Some((this.running.me, &known)));
             let new = new.map_err(|why| why.to_string())?;
             fits(&this.running, &new.settings)?;
             Ok(Box::new(new))

@@ -15,9 +15,6 @@ pub(super) fn lines(reporter: &Reporter, me: NodeId, event: &Event) -> Vec<Line>
         Some(node) => reporter.name(node),
         None => "node 0".to_owned(),
     };
-    if let Some(line) = for_program(event).filter(|_| reporter.is_embedded) {
-        return vec![line];
-    }
     match event {
         Event::VersionMismatch { node, status, held, wanted } => {
             let me = *node == me.get();
@@ -66,24 +63,6 @@ pub(super) fn lines(reporter: &Reporter, me: NodeId, event: &Event) -> Vec<Line>
             reason.replace('\n', "; ")
         ))],
     }
-}
-
-/// The line for an embedded node, if the usual one names a file or a command as the remedy.
-fn for_program(event: &Event) -> Option<Line> {
-    if let Event::VersionMismatch { node, status, .. } = event
-        && *status != VersionStatus::Behind
-    {
-        return Some(error(format!(
-            "node {node} has other voters or another failure_timeout than the cluster, and cannot \
-             be a member: start it with the settings of the members"
-        )));
-    }
-    let Event::CatchUpFailed { reason, .. } = event else { return None };
-    Some(error(format!(
-        "cannot use the voters and settings of the cluster, which may have removed or never added \
-         this node: {}",
-        reason.replace('\n', "; ")
-    )))
 }
 
 fn kept_out(node: u32, me: bool, status: VersionStatus, held: &str, wanted: &str) -> Line {

@@ -5,6 +5,7 @@
 //! This module is the private interface of the crate `clusterd`, and may change with every release.
 
 use std::io;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +18,9 @@ use totem::seal::epoch;
 use tracing::level_filters::LevelFilter;
 use tracing::warn;
 
-use super::evaluate::{Evaluation, understand_with_key};
+use super::evaluate::Evaluation;
 use super::persistent_state::{PersistentState, recall};
+use super::voter::Voter;
 use super::{Lock, Prepared, StartError, announce, open};
 use crate::ipc::credentials::Policy;
 use crate::ipc::listener::ListeningSocket;
@@ -68,7 +70,7 @@ pub struct Handle {
 /// The shell's side of an embedded node.
 #[derive(Debug)]
 pub(super) struct Program {
-    options: Options,
+    voter: Voter,
     connections: mpsc::Receiver<UnixStream>,
     candidate: watch::Receiver<Arc<[u8]>>,
     stop: oneshot::Receiver<()>,
@@ -83,10 +85,20 @@ pub async fn start(
     setup: Setup,
     stop: oneshot::Receiver<()>,
 ) -> Result<(Shell, Handle), StartError> {
+    start_at(setup, None, stop).await
+}
+
+/// Like [`start`], with a bind address whose port is at least 2.
+pub(crate) async fn start_at(
+    setup: Setup,
+    bind: Option<SocketAddr>,
+    stop: oneshot::Receiver<()>,
+) -> Result<(Shell, Handle), StartError> {
+    let voter = Voter { options: options(&setup), key: setup.key.clone(), bind };
     let mut attempts = 0_u32;
     let prepared = loop {
-        let setup = setup.clone();
-        let prepared = tokio::task::spawn_blocking(move || prepare(&setup)).await;
+        let (setup, voter) = (setup.clone(), voter.clone());
+        let prepared = tokio::task::spawn_blocking(move || prepare(&setup, &voter)).await;
         match prepared.map_err(|why| StartError::System("start", why.to_string()))? {
             Err(StartError::Local(LocalError::Unresolved(name))) => {
                 attempts += 1;
@@ -98,10 +110,10 @@ pub async fn start(
             prepared => break prepared?,
         }
     };
-    let options = options(&setup);
+    let options = voter.options.clone();
     let (connect, connections) = mpsc::channel(BACKLOG);
     let (propose, candidate) = watch::channel(setup.text);
-    let program = Some(Program { options: options.clone(), connections, candidate, stop });
+    let program = Some(Program { voter, connections, candidate, stop });
     let shell = open(&options, Prepared { program, ..prepared })?(Readiness::silent());
     Ok((shell, Handle { connections: connect, candidate: propose }))
 }
@@ -136,16 +148,15 @@ impl Program {
         let clients = ipc::Settings { socket: PathBuf::new(), policy, limits, context };
         Ok((
             Ipc::accepting(listening, Some(self.connections), clients)?,
-            Reload::in_memory(self.options, settings, self.candidate, known),
+            Reload::in_memory(self.voter, settings, self.candidate, known),
             Signals::embedded(self.stop),
         ))
     }
 }
 
 /// Does the blocking part of the start: name lookups and files.
-fn prepare(setup: &Setup) -> Result<Prepared, StartError> {
-    let evaluation =
-        understand_with_key(&options(setup), SOURCE, &setup.text, None, Some(&setup.key))?;
+fn prepare(setup: &Setup, voter: &Voter) -> Result<Prepared, StartError> {
+    let evaluation = voter.evaluate(&setup.text, None)?;
     let Evaluation { settings, addresses, further, keys, names, .. } = evaluation;
     let (mut lock, mut listening) = (None, None);
     if let Some(dir) = &setup.run_dir {

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::IpAddr;
 
+use confdb::cluster::local::LocalNode;
 use confdb::cluster::nodes::ClusterNode;
 use confdb::diff::changes_address;
 use confdb::load::corosync::{Details, add_users, is_corosync};
@@ -87,14 +88,14 @@ pub(in crate::shell) fn understand_with_key(
     known: Option<&Known>,
     key: Option<&KeySource>,
 ) -> Result<Evaluation, StartError> {
-    let path = options.config_path();
     let load = if key.is_some() { without_user_files } else { configuration };
-    let Configuration { tree, cluster, warnings } = load(options, source, text)?;
+    let configuration = load(options, source, text)?;
+    let Configuration { tree, cluster, .. } = &configuration;
     if let Some(why) = options.objection(&cluster.nodes).filter(|_| known.is_none()) {
         return Err(StartError::Unconfigured(why));
     }
-    let details = Details::of(&tree, &cluster);
-    let mut resolved = names::resolve(&cluster, known);
+    let details = Details::of(tree, cluster);
+    let mut resolved = names::resolve(cluster, known);
     let all_addresses = resolved.clone();
     if let Some(details) = &details {
         names::select_family(&mut resolved, details.ip_version, known);
@@ -102,12 +103,25 @@ pub(in crate::shell) fn understand_with_key(
     let running = known.and_then(|known| running_node(&cluster.nodes, known));
     let configured = options.node_name.as_deref().or(cluster.host_settings.node_name.as_deref());
     let name = running.map(|node| node.name.as_str()).or(configured);
-    let mut me = names::local_node(&cluster, name, &resolved)?;
+    let mut me = names::local_node(cluster, name, &resolved)?;
     // A running node keeps its address, unless a corosync.conf gives it another one that it has.
     let moves =
         details.is_some() && running.is_none() && presence(me.address) == AddressState::Usable;
     me.address = known.filter(|_| !moves).and_then(Known::own).unwrap_or(me.address);
-    let settings = settings_with(&cluster, details.as_ref(), &me, &resolved, &options.overrides())?;
+    Ok(Evaluation { all_addresses, ..for_node(options, configuration, &me, resolved, key)? })
+}
+
+/// Evaluates a configuration for a node whose entry and address are known.
+pub(super) fn for_node(
+    options: &Options,
+    configuration: Configuration,
+    me: &LocalNode,
+    resolved: Answers,
+    key: Option<&KeySource>,
+) -> Result<Evaluation, StartError> {
+    let Configuration { tree, cluster, warnings } = configuration;
+    let (path, details) = (options.config_path(), Details::of(&tree, &cluster));
+    let settings = settings_with(&cluster, details.as_ref(), me, &resolved, &options.overrides())?;
     let settings = settings.with_witness(&tree);
     let log_file = options.log_dir.join(LOG_FILE);
     let (users, unknown) = users::resolve(&tree);
@@ -121,7 +135,7 @@ pub(in crate::shell) fn understand_with_key(
     let further = further(&mut settings, numbers);
     let keys = Keys::read(&settings.key, settings.next_key.as_deref())?;
     let (local, start) = (origins::local(&tree), origins::start(options, &settings.name));
-    let names = resolved;
+    let (all_addresses, names) = (resolved.clone(), resolved);
     Ok(Evaluation {
         settings,
         addresses,
@@ -300,8 +314,8 @@ pub(super) fn held(
 }
 
 fn addresses(settings: &Settings, numbers: &[u8]) -> Result<Addresses, AddressError> {
-    let addresses = Addresses::new(settings.me, settings.network.port, first_addresses(settings))?;
-    Ok(addresses
+    let (of, ports) = (first_addresses(settings), settings.node_ports());
+    Ok(Addresses::with_node_ports(settings.me, settings.network.port, of, ports)?
         .with_interface_name(zone(settings.host()))
         .with_link_number(numbers.first().copied()))
 }

@@ -138,3 +138,13 @@ fn the_library_compiles_nothing_that_only_the_program_needs() {
         assert!(!packages.contains(name), "the library depends on {name}:\n{tree}");
     }
 }
+
+#[test]
+fn the_library_does_not_change_the_json_or_the_clock_of_an_application() {
+    let options = ["--locked", "--no-default-features", "--features=witness", "--edges=no-dev"];
+    let tree = cargo(&[&["tree", "--package=clusterd", "--format={p} {f}"][..], &options].concat());
+    assert!(tree.contains("serde_json") && tree.contains("tokio"), "{tree}");
+    for feature in ["preserve_order", "test-util"] {
+        assert!(!tree.contains(feature), "the library turns on {feature}:\n{tree}");
+    }
+}

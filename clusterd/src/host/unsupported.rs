@@ -1,0 +1,48 @@
+//! The module `system` where the kernel is not Linux: no real node can start.
+
+use std::convert::Infallible;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use daemon::settings::KeySource;
+
+use super::Host;
+use super::local::Local;
+use crate::Error;
+use crate::configuration::Configuration;
+
+pub(crate) struct System(Infallible);
+
+impl System {
+    pub(crate) async fn embed(
+        _: u32,
+        _: Configuration,
+        _: KeySource,
+        _: Local,
+    ) -> Result<Self, Error> {
+        Err(unsupported())
+    }
+
+    pub(crate) async fn connect(_: PathBuf, _: Local) -> Result<(Self, u32), Error> {
+        Err(unsupported())
+    }
+
+    pub(crate) fn into_host(self) -> Arc<dyn Host> {
+        match self.0 {}
+    }
+}
+
+pub(crate) async fn blocking<T>(_: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    Err(unsupported())
+}
+
+pub(crate) fn random() -> Result<u64, Error> {
+    Err(unsupported())
+}
+
+fn unsupported() -> Error {
+    Error::Io(format!(
+        "a real node needs Linux, and this is {}: use clusterd::testing, or a container",
+        std::env::consts::OS
+    ))
+}
