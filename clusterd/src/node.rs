@@ -405,7 +405,7 @@ impl Node {
     }
 
     /// Waits until a majority has stored the voters in use. Each replica stores them before it
-    /// acknowledges a read.
+    /// acknowledges an entry.
     ///
     /// A removal does not wait for a first start, which may need that removal. An addition does,
     /// or the first start would wait for the new node.
@@ -413,11 +413,11 @@ impl Node {
         let (Registry { host, overview, .. }, table) = (&self.0.registry, self.0.leases.table());
         let is_empty = |table: Summary| table.seating == Seating::Empty;
         if !is_removal || !overview.get(&self.0.lease_group).is_none_or(is_empty) {
-            return table.read(|_| ()).await;
+            return table.store().await;
         }
         // Until then, a running cluster with another list may still find this node.
         sleep_until(host.instant(overview.founding.listens_until)).await;
-        let mut read = std::pin::pin!(table.read(|_| ()));
+        let mut store = std::pin::pin!(table.store());
         loop {
             let changed = table.changed();
             if table.status().waiting == Some(Wait::FirstStart) {
@@ -425,7 +425,7 @@ impl Node {
             }
             tokio::select! {
                 biased;
-                result = &mut read => return result,
+                result = &mut store => return result,
                 () = changed => {}
             }
         }

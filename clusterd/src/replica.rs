@@ -174,7 +174,7 @@ impl<M: Machine> Replica<M> {
     }
 
     /// Reads a state that contains every command that had returned on any node before this call (a
-    /// linearizable read). It costs as much as a command. Cancel safe.
+    /// linearizable read). It needs a reply of a majority, and no disk. Cancel safe.
     ///
     /// # Errors
     /// [`Error::Unavailable`] after 5 seconds, or the error that has stopped the replica.
@@ -231,6 +231,14 @@ impl<M: Machine> Replica<M> {
     /// Sets the function for [`ReplicaStatus::keys`](crate::ReplicaStatus::keys).
     pub(crate) fn count_keys_with(&self, count: fn(&M) -> usize) {
         self.shared.count_keys.get_or_init(|| count);
+    }
+
+    /// Waits until a majority has written to its disks after this call. Fails like a read.
+    pub(crate) async fn store(&self) -> Result<(), Error> {
+        let stopped = || self.check().err().unwrap_or(Error::Stopped);
+        let (reply, result) = oneshot::channel();
+        self.requests.send(Request::Store(reply)).await.map_err(|_| stopped())?;
+        result.await.map_err(|_| stopped())?.map(drop)
     }
 
     /// Completes at the next change of the state or the status after this call.

@@ -12,8 +12,8 @@
 //! 3. Each replica appends the requests in the order of their delivery, stores them, and sends an
 //!    `Ack`. An entry is committed and applied when a majority has acknowledged it.
 //!
-//! A linearizable read is an entry without a command. No step waits for all replicas, so a replica
-//! that hangs delays nobody.
+//! Linearizable [`reads`] need a majority, and no write. No step waits for all replicas, so a
+//! replica that hangs delays nobody.
 //!
 //! # Safety
 //!
@@ -59,6 +59,7 @@ mod election;
 mod epoch;
 mod log;
 mod progress;
+mod reads;
 mod releases;
 mod reports;
 mod requests;
@@ -88,6 +89,7 @@ use self::epoch::Epoch;
 pub(crate) use self::epoch::is_majority;
 use self::log::Log;
 pub(crate) use self::progress::Progress;
+use self::reads::Barriers;
 use self::releases::Release;
 use self::reports::Reports;
 use self::requests::Queue;
@@ -191,6 +193,7 @@ pub(crate) struct Core<S: State> {
     meta: Meta,
     log: Log,
     requests: Queue,
+    barriers: Barriers,
 
     role: Role,
     epoch: Option<Epoch>,
@@ -240,6 +243,7 @@ impl<S: State> Core<S> {
             meta: Meta { id: random.u64(1..), ..Meta::default() },
             log: Log::default(),
             requests: Queue::new(random.u64(..)),
+            barriers: Barriers::default(),
             role: Role::Idle,
             epoch: None,
             reports: Reports::default(),
@@ -303,16 +307,11 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// Submits a command, or a read barrier. Exactly one [`Output::Done`] has the returned id.
+    /// Submits a command, or an entry without one. One [`Output::Done`] has the returned id.
     pub(crate) fn submit(&mut self, command: Option<Bytes>) -> u64 {
-        let is_skipped = command.is_none() && planted(Bug::ReadsLocally);
         // The wait before a first start does not count.
         let start = self.first_start.filter(|_| self.is_empty()).unwrap_or_default().max(self.now);
-        let id = self.requests.push(command, start + REQUEST_TIMEOUT);
-        if is_skipped {
-            self.outputs.push_back(Output::Done(id, Outcome::Applied(None)));
-        }
-        id
+        self.requests.push(command, start + REQUEST_TIMEOUT)
     }
 
     /// Handles a message that was delivered in a regular configuration.
@@ -346,6 +345,8 @@ impl<S: State> Core<S> {
                 self.requested_seat &= from != self.node;
                 self.append(|epoch| epoch.on_seat(seat));
             }
+            Body::Barrier(last_read) => self.on_barrier(from, last_read),
+            Body::Confirm(ack) => self.epoch.iter_mut().for_each(|it| it.on_confirm(from, ack)),
             Body::Compare(()) => self.on_compare(),
             Body::Digest(digest) => self.on_digest(from, digest),
             Body::Fetch(fetch) => {
@@ -388,7 +389,11 @@ impl<S: State> Core<S> {
             Role::Behind(_) | Role::Excluded | Role::Unlisted => {}
             Role::Following => {
                 self.acknowledge();
+                if self.reports.has_former() {
+                    self.requests.log_reads();
+                }
                 self.send_requests(is_cancelled);
+                self.serve_reads();
             }
         }
         self.compare();

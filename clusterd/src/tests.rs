@@ -12,6 +12,7 @@ mod kit;
 mod leaders;
 mod limits;
 mod planted;
+mod reads;
 mod replicas;
 mod returns;
 mod rivals;

@@ -44,10 +44,12 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) type Caller<R> = oneshot::Sender<Result<Option<R>, Error>>;
 
 pub(super) enum Request<R> {
-    /// A command, or a read barrier.
+    /// A command, or a read.
     Submit(Option<Bytes>, Caller<R>),
     /// A command that release 0.4 cannot decode.
     SubmitNew(Bytes, Caller<R>),
+    /// An entry without a command.
+    Store(Caller<R>),
     AcceptLoss,
 }
 
@@ -233,12 +235,14 @@ impl<M: Machine> Driver<M> {
 
     fn on_request(&mut self, request: Request<M::Reply>) {
         match request {
+            Request::Submit(None, caller) => drop(self.callers.insert(self.core.read(), caller)),
             Request::Submit(command, caller) => {
                 self.callers.insert(self.core.submit(command), caller);
             }
             Request::SubmitNew(command, caller) => {
                 self.callers.insert(self.core.submit_new(command), caller);
             }
+            Request::Store(caller) => drop(self.callers.insert(self.core.submit(None), caller)),
             Request::AcceptLoss => {
                 if self.core.wait() == Some(Wait::Majority) {
                     let group = &self.place.group;

@@ -337,8 +337,9 @@ impl<S: State> Core<S> {
         if self.acknowledged > commit {
             self.witness.lag.get_or_insert((self.acknowledged, self.now));
         }
-        let deadline = self.witness.lag.map(|(_, since)| since + self.peer_timeout());
-        deadline.is_some_and(|deadline| deadline <= self.now)
+        let reads = self.unconfirmed_since().filter(|_| commit != u64::MAX);
+        let mut waits = self.witness.lag.map(|(_, since)| since).into_iter().chain(reads);
+        waits.any(|since| since + self.peer_timeout() <= self.now)
     }
 
     /// Forgets the acknowledgements of an epoch that has ended.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::catch_up::{CatchUp, Download};
 use super::epoch::{Epoch, Promises, is_majority};
+use super::reads::Barriers;
 use super::reports::Reports;
 use super::wire::{Alone, Ballot, Body, Entry, Force, Promise, Report};
 use super::{Core, Role, State};
@@ -286,6 +287,7 @@ impl<S: State> Core<S> {
         let is_foreign = self.is_foreign(&epoch);
         self.watchdog.restart(self.now, epoch.head);
         self.reset_lag();
+        self.barriers = Barriers::default();
         (self.epoch, self.acknowledged, self.requested_seat) = (Some(epoch), 0, false);
         let consents = self.accepts_loss || self.is_volatile();
         if !is_listed {

@@ -109,6 +109,9 @@ pub(super) struct Epoch {
     pub(super) alone: Option<u32>,
     pub(super) presences: BTreeMap<u32, Presence>,
     acks: BTreeMap<u32, Ack>,
+    /// Number of read barriers, and the last one that each replica has confirmed.
+    barriers: u64,
+    confirms: BTreeMap<u32, Ack>,
 }
 
 /// The promise with the most recent log.
@@ -195,6 +198,8 @@ impl Epoch {
             alone: None,
             presences: BTreeMap::new(),
             acks: BTreeMap::new(),
+            barriers: 0,
+            confirms: BTreeMap::new(),
         };
         let entry = epoch.set_voters(voters);
         (epoch, entry)
@@ -220,7 +225,7 @@ impl Epoch {
         self.acks.insert(node, ack);
         let has_returned = self.voters.next.is_empty() && self.majority_index() > 0;
         self.alone.take_if(|_| has_returned);
-        let stored = self.alone.map_or(self.majority_index(), |node| self.index_alone(node));
+        let stored = self.quorum_index(&|node| self.acks.get(&node).copied());
         let stored = if planted(Bug::OneAckCommits) { ack.index } else { stored };
         self.commit = self.commit.max(stored.min(self.head));
         (!self.voters.next.is_empty() && self.commit >= self.voters_index).then(|| {
@@ -236,13 +241,33 @@ impl Epoch {
         self.voters.majority_index(&|node| self.acks.get(&node).copied())
     }
 
-    /// The grant stands for the second seat. It does not count among three.
-    fn index_alone(&self, node: u32) -> u64 {
-        let Some(own) = self.acks.get(&node) else { return 0 };
+    /// The highest index that enough replicas for a commit have `reached`. The grant of the witness
+    /// stands for the second seat. It does not count among three.
+    fn quorum_index(&self, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
+        let Some(node) = self.alone else { return self.voters.majority_index(reached) };
+        let Some(own) = reached(node) else { return 0 };
         if self.voters.depends_on(node, own.id) {
             return own.index;
         }
-        own.index.min(majority_index(&self.voters.next, &|node| self.acks.get(&node).copied()))
+        own.index.min(majority_index(&self.voters.next, reached))
+    }
+
+    /// Counts a read barrier, and returns its number.
+    pub(super) const fn on_barrier(&mut self) -> u64 {
+        self.barriers += 1;
+        self.barriers
+    }
+
+    pub(super) fn on_confirm(&mut self, node: u32, confirm: Ack) {
+        self.confirms.insert(node, confirm);
+    }
+
+    /// The number of the last confirmed barrier, for a replica that still follows this epoch.
+    pub(super) fn confirmed(&self, own: u32, id: u64) -> u64 {
+        let all = Ack { id, index: self.barriers };
+        self.quorum_index(&|node| {
+            if node == own { Some(all) } else { self.confirms.get(&node).copied() }
+        })
     }
 
     /// Whether there are two seats, which have all committed entries and are needed for more.

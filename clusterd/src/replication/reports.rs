@@ -70,6 +70,11 @@ impl Reports {
         self.admitted.contains_key(&node) || self.refused.contains(&node)
     }
 
+    /// Whether a replica of release 0.4 has promised.
+    pub(super) fn has_former(&self) -> bool {
+        !self.former.is_empty()
+    }
+
     pub(super) fn is_former(&self, node: u32) -> bool {
         self.former.contains(&node)
     }

@@ -40,6 +40,8 @@ pub(super) struct Queue {
     last_id: u64,
     pending: BTreeMap<u64, Pending>,
     unsent: BTreeSet<u64>,
+    /// The pending reads that need no entry.
+    reads: BTreeSet<u64>,
     in_flight: usize,
 }
 
@@ -65,6 +67,27 @@ impl Queue {
     pub(super) fn unsent_new(&self) -> BTreeSet<u64> {
         let is_new = |id: &u64| self.pending.get(id).is_some_and(|pending| pending.is_new);
         self.unsent.iter().copied().filter(is_new).collect()
+    }
+
+    /// Keeps a new request without a command out of the log.
+    pub(super) fn mark_read(&mut self, id: u64) {
+        self.unsent.remove(&id);
+        self.reads.insert(id);
+    }
+
+    pub(super) const fn reads(&self) -> &BTreeSet<u64> {
+        &self.reads
+    }
+
+    /// Removes the first read if its id is at most `last`, and returns that id.
+    pub(super) fn next_read(&mut self, last: u64) -> Option<u64> {
+        let id = *self.reads.first().filter(|id| **id <= last)?;
+        self.remove(id).map(|_| id)
+    }
+
+    /// Queues all reads as entries.
+    pub(super) fn log_reads(&mut self) {
+        self.unsent.append(&mut self.reads);
     }
 
     /// Removes the unsent requests that are `is_cancelled`, and returns their ids.
@@ -109,6 +132,7 @@ impl Queue {
     fn remove(&mut self, id: u64) -> Option<bool> {
         let pending = self.pending.remove(&id)?;
         self.unsent.remove(&id);
+        self.reads.remove(&id);
         self.in_flight -= pending.sent_in.map_or(0, |_| pending.size());
         Some(pending.sent_in.is_some() && pending.command.is_some())
     }

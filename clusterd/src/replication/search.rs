@@ -5,12 +5,15 @@
 
 mod fingerprint;
 mod model;
+mod reads;
 mod register;
+mod traffic;
 
 use std::collections::BTreeSet;
 
-use self::model::{Fault, Model, Step, Tear};
+use self::model::{Fault, Model, Step};
 use self::register::Service;
+use self::traffic::Tear;
 use crate::planted::{Bug, PLANTED};
 
 /// The bounds of a search.
@@ -31,6 +34,8 @@ struct Scope {
     tears: u8,
     /// Maximum number of faults of the witness; `None` without a witness.
     witness: Option<u8>,
+    /// Whether each node reads after each step. A loss would make a read outdated.
+    reads: bool,
     /// The kinds of message at which a ring can tear.
     tear_at: &'static [Tear],
     /// Maximum number of steps.
@@ -47,6 +52,7 @@ const THREE: Scope = Scope {
     disks: 0,
     tears: 0,
     witness: None,
+    reads: false,
     tear_at: &[Tear::Promise, Tear::Force, Tear::Seat, Tear::Request, Tear::Ack],
     depth: 0,
 };
@@ -195,6 +201,15 @@ fn one_of_two_voters_continues_only_with_all_entries() {
 fn an_old_claim_of_both_voters_does_not_replace_a_grant() {
     let scope = Scope { disks: 0, tears: 0, depth: 4, ..PAIR };
     scope.expect_violation(Bug::PairOverwritesRecord, "token");
+}
+
+#[test]
+fn no_read_returns_an_old_token() {
+    let three = Scope { reads: true, changes: 1, tears: 1, depth: 2, ..THREE };
+    for scope in [three, Scope { reads: true, depth: 2, ..PAIR }] {
+        scope.expect_violation(Bug::ReadsWithoutMajority, "reads the old token");
+        scope.expect_safety();
+    }
 }
 
 const ALL_FAULTS: Scope = Scope { changes: 2, disks: 2, tears: 1, ..THREE };

@@ -69,7 +69,7 @@ pub(crate) struct Request {
     pub(crate) session: u64,
     #[prost(uint64, tag = "2")]
     pub(crate) id: u64,
-    /// The encoded command; `None` for the barrier of a linearizable read.
+    /// The encoded command; `None` for a barrier in the log.
     #[prost(bytes = "bytes", optional, tag = "3")]
     pub(crate) command: Option<Bytes>,
     /// Changes [`Voters::witness`]. Release 0.4 sees a barrier, so it computes the same indexes.
@@ -123,7 +123,7 @@ pub(crate) struct Meta {
 pub(super) struct Envelope {
     #[prost(message, required, tag = "1")]
     pub(super) epoch: Ballot,
-    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, 21, 22, 23")]
+    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, 21, 22, 23, 32, 33")]
     pub(super) body: Option<Body>,
 }
 
@@ -159,6 +159,12 @@ pub(super) enum Body {
     Alone(Alone),
     #[prost(message, tag = "23")]
     Presence(Presence),
+    /// Stands for the open reads of the sender up to this id.
+    #[prost(uint64, tag = "32")]
+    Barrier(u64),
+    /// The sender still followed the epoch after this number of barriers.
+    #[prost(message, tag = "33")]
+    Confirm(Ack),
 }
 
 /// Starts an epoch in which the sender commits alone. It has the grant of the witness.

@@ -2,7 +2,7 @@
 
 use std::panic::catch_unwind;
 
-use super::{campaign, consent, leaders, replicas, returns};
+use super::{campaign, consent, leaders, reads, replicas, returns};
 use crate::host::database::tests as database;
 use crate::planted::{Bug, PLANTED};
 
@@ -15,7 +15,9 @@ fn planted_bugs_are_found() {
         (Bug::KeepsConflictingEntries, replicas::uncommitted_entries_give_way_to_committed_ones),
         (Bug::LongestLogWins, replicas::uncommitted_entries_give_way_to_committed_ones),
         (Bug::OneAckCommits, replicas::a_command_that_was_sent_has_an_unknown_outcome),
+        (Bug::ReadsBeforeApply, reads::a_read_follows_the_commands_that_were_sent_before),
         (Bug::ReadsLocally, campaign::expect_safety),
+        (Bug::ReadsWithoutMajority, reads::a_read_needs_a_majority),
         (Bug::ResendsAfterSnapshot, replicas::a_command_in_a_snapshot_is_not_sent_again),
         (Bug::StartsWithoutConsent, replicas::empty_replicas_do_not_replace_the_only_copy),
         (Bug::TimeoutMeansRefused, replicas::a_command_that_was_sent_has_an_unknown_outcome),

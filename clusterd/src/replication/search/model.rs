@@ -8,6 +8,7 @@
 //! # Properties
 //!
 //! - No lease is granted before the previous one has ended, and each token is higher.
+//! - A read returns the last grant, also on a node that has not noticed that it is cut off.
 //! - A node that is not a voter gets no lease and no seat.
 //! - A replica has stored everything that it promises or acknowledges.
 //! - A majority of the voters that has kept its state is ready, with that state.
@@ -19,15 +20,15 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use prost::Message;
 use witness::internal::rule::{Arbiter, Memory};
 
 use super::Scope;
 use super::register::{Register, Service, TOPIC};
+use super::traffic::{Tear, Traffic, is_stored};
 use crate::leader::table::{Command, Table};
 use crate::planted::{Bug, PLANTED};
 use crate::replication::epoch::is_majority;
-use crate::replication::wire::{Ballot, Body, Envelope};
+use crate::replication::wire::Ballot;
 use crate::replication::{Core, Limits, Outcome, Output, Roster, State, Stored};
 use crate::{Error, Machine, Risk};
 
@@ -57,15 +58,6 @@ pub(super) enum Step {
     /// The late write reaches the witness.
     Arrive,
     Empty,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Tear {
-    Promise,
-    Force,
-    Seat,
-    Request,
-    Ack,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -146,15 +138,6 @@ pub(super) struct Model {
     pub(super) led_until: Duration,
 }
 
-/// The messages of one ring.
-struct Traffic<'a> {
-    ring: &'a [u32],
-    tear: Option<(Tear, usize)>,
-    /// Number of nodes that receive messages.
-    reached: usize,
-    queue: VecDeque<(u32, Bytes)>,
-}
-
 fn up_to(last: u32) -> Vec<u32> {
     (1..=last).collect()
 }
@@ -207,11 +190,11 @@ impl Model {
         Replica { core, config, disk, arbiter: Arbiter::new(node, memory), request: None }
     }
 
-    fn host(&self, node: u32) -> &Host {
+    pub(super) fn host(&self, node: u32) -> &Host {
         &self.hosts[usize::try_from(node).unwrap() - 1]
     }
 
-    fn host_mut(&mut self, node: u32) -> &mut Host {
+    pub(super) fn host_mut(&mut self, node: u32) -> &mut Host {
         Rc::make_mut(&mut self.hosts[usize::try_from(node).unwrap() - 1])
     }
 
@@ -351,6 +334,7 @@ impl Model {
         if self.last_token != token && !config.voters.contains(&ring[0]) {
             return Err(format!("node {} leads, and is not a voter", ring[0]));
         }
+        self.check_reads(&ring[..traffic.reached])?;
         if traffic.reached < ring.len() {
             self.used[2] += 1;
             self.current.clear();
@@ -535,30 +519,4 @@ impl Model {
         }
         Ok(())
     }
-}
-
-impl Tear {
-    fn matches(self, message: &Bytes) -> bool {
-        matches!(
-            (self, Envelope::decode(message.clone()).unwrap().body),
-            (Self::Promise, Some(Body::Promise(_)))
-                | (Self::Force, Some(Body::Force(_)))
-                | (Self::Seat, Some(Body::Seat(_)))
-                | (Self::Request, Some(Body::Requests(_)))
-                | (Self::Ack, Some(Body::Ack(_)))
-        )
-    }
-}
-
-/// Whether a message is true after a power failure.
-fn is_stored(message: &Bytes, disk: &Stored) -> bool {
-    let Envelope { epoch, body } = Envelope::decode(message.clone()).unwrap();
-    let snapshot = disk.snapshot.as_ref().map(|it| it.position).unwrap_or_default();
-    let last = disk.entries.last().map_or(snapshot.epoch, |entry| entry.epoch);
-    let index = snapshot.index + u64::try_from(disk.entries.len()).unwrap();
-    if let Some(Body::Ack(ack)) = &body {
-        return last == epoch && index >= ack.index;
-    }
-    !matches!(body, Some(Body::Promise(_) | Body::Alone(_)))
-        || disk.meta.is_some_and(|it| it.promised == epoch)
 }
