@@ -62,10 +62,11 @@ impl Builder {
         self
     }
 
-    /// Sets the time after which a silent node is removed from the view (the token timeout). Writes
-    /// and the renewals of leases pause for up to 1.5 times this when any host fails, so a lease
-    /// should last at least twice as long. [`Node::lead`] refuses a lease that is not longer than
-    /// the value given here. The default is 300 ms.
+    /// Sets the time after which a silent node is removed from the view (the token timeout). While
+    /// the ring orders them ([`Status::sequencer`](crate::Status::sequencer)), writes and the
+    /// renewals of leases pause for up to 1.5 times this when any host fails. So a lease should
+    /// last at least twice as long. [`Node::lead`] refuses a lease that is not longer than the
+    /// value given here. The default is 300 ms.
     pub const fn failure_timeout(mut self, timeout: Duration) -> Self {
         self.configuration.failure_timeout = timeout;
         self.options.failure_timeout = Some(timeout);
@@ -99,8 +100,9 @@ impl Builder {
         self
     }
 
-    /// Sets the TCP port on which other nodes fetch the state from this one, for a firewall. The
-    /// default is any free port. If they cannot connect, the state travels on the ring.
+    /// Sets the TCP port on which the replicas of other nodes connect to this one, for a firewall.
+    /// The default is any free port. If they cannot connect, commands and states travel on the
+    /// ring, which is slower.
     pub const fn transfer_port(mut self, port: u16) -> Self {
         self.local.transfer_port = port;
         self

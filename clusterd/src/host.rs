@@ -8,6 +8,8 @@ pub(crate) mod database;
 mod files;
 mod journal;
 mod opening;
+pub(crate) mod pipe;
+mod sealed;
 pub(crate) mod socket;
 pub(crate) mod system;
 mod voters;
@@ -22,6 +24,7 @@ use tokio::sync::mpsc;
 
 #[cfg(feature = "witness")]
 pub(crate) use self::files::PRIVATE;
+use self::pipe::{Ends, Pipe};
 use crate::configuration::Proposal;
 use crate::precedence::Claim;
 use crate::replication::wire::Ticket;
@@ -53,6 +56,10 @@ pub(crate) trait Host: Send + Sync {
     fn deposit(&self, group: &str, to: u32, part: &Bytes) -> io::Result<Ticket>;
     /// Fetches a part from another node. Fails after a few seconds without progress.
     fn collect(&self, ticket: Ticket) -> Task<'static, io::Result<Bytes>>;
+    /// Opens the port for direct connections, and returns its address with a new id and key.
+    fn ticket(&self) -> io::Result<Ticket>;
+    /// Connects to another replica, or waits for its connection. Fails after a few seconds.
+    fn open_pipe<'a>(&'a self, ends: &'a Ends) -> Task<'a, io::Result<Pipe>>;
     /// Stable storage for a replica; `None` if the node keeps its state in memory.
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>>;
     /// The text of the configuration in use.

@@ -38,6 +38,13 @@ pub(crate) enum Bug {
     TryLeadReadsLocally,
     ValueOutlastsLeader,
     WatchMissesRemovals,
+    BallotOutlastsConnection,
+    CountsOwnWriteEarly,
+    JoinsOnTheRing,
+    LeavesMembersOnTheRing,
+    NoBackoff,
+    NoFallback,
+    NoPreVote,
     // The rules of release 0.4.
     InheritedReplyCounts,
     LeasesAlwaysConsent,

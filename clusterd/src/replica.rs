@@ -2,6 +2,7 @@
 
 mod driver;
 pub(crate) mod hash;
+mod mesh;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -64,6 +65,9 @@ pub struct Status {
     pub risk: Option<Risk>,
     /// During [`Wait::Outdated`]: the voter that may have later writes.
     pub ahead: Option<u32>,
+    /// The node that orders the commands over direct connections. `None` while the ring orders
+    /// them, which is slower and pauses when any node fails.
+    pub sequencer: Option<u32>,
     /// The error that has stopped the replica.
     pub stopped: Option<Error>,
 }
@@ -125,7 +129,8 @@ impl<M: Machine> Replica<M> {
         let (unresponsive, differing) = (Vec::new(), Vec::new());
         let risk = place.witness.as_ref().map(|_| Risk::Unconfirmed);
         let waiting = Some(Wait::Majority);
-        let status = Status { waiting, unresponsive, differing, risk, ahead: None, stopped: None };
+        let (ahead, sequencer, stopped) = (None, None, None);
+        let status = Status { waiting, unresponsive, differing, risk, ahead, sequencer, stopped };
         let (machine, status) = (Mutex::default(), Arc::new(Mutex::new(status)));
         let listing = Listing::new(Arc::clone(&place.overview), place.node, &place.group);
         let (changed, count_keys, group) = (Notify::new(), OnceLock::new(), place.group.clone());

@@ -13,7 +13,8 @@
 //!    `Ack`. An entry is committed and applied when a majority has acknowledged it.
 //!
 //! Linearizable [`reads`] need a majority, and no write. No step waits for all replicas, so a
-//! replica that hangs delays nobody.
+//! replica that hangs delays nobody. When all replicas are connected, one of them orders the
+//! messages of the next epoch in place of the ring ([`direct`]).
 //!
 //! # Safety
 //!
@@ -54,6 +55,7 @@
 mod alone;
 mod catch_up;
 mod comparison;
+mod direct;
 mod durability;
 mod election;
 mod epoch;
@@ -82,6 +84,8 @@ pub(crate) use self::alone::PEER_TIMEOUT;
 use self::alone::Witnessed;
 use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part};
 use self::comparison::Comparison;
+use self::direct::Direct;
+pub(crate) use self::direct::{Action, announcement};
 use self::durability::{Compaction, KEEP_LOG, Receipt};
 pub(crate) use self::durability::{Stored, Write};
 use self::election::Election;
@@ -142,7 +146,8 @@ impl Default for Limits {
 pub(crate) enum Output<R> {
     /// Multicast this message to the group, with agreed delivery.
     Send(Bytes),
-    /// Deposit this part and multicast its announcement, or else multicast its content.
+    Direct(Action),
+    /// Deposit this part. Pass its announcement to [`Core::route`], or else its content.
     Deposit(Part),
     /// Fetch a part from this node in place of any earlier one, and call [`Core::on_collected`].
     Collect(u32, Ticket),
@@ -213,6 +218,7 @@ pub(crate) struct Core<S: State> {
     watchdog: Watchdog,
     comparison: Comparison,
     witness: Witnessed,
+    direct: Direct,
 
     download: Download,
     offer: Option<Offer>,
@@ -260,6 +266,7 @@ impl<S: State> Core<S> {
             watchdog: Watchdog::default(),
             comparison: Comparison::default(),
             witness: Witnessed::default(),
+            direct: Direct::default(),
             download: Download::new(limits),
             offer: None,
             served_at: None,
@@ -289,7 +296,8 @@ impl<S: State> Core<S> {
     /// The group has other members.
     pub(crate) fn set_members(&mut self, members: Vec<u32>) {
         self.members = members;
-        self.interrupt();
+        self.reset_backoff();
+        self.on_ring_change();
     }
 
     /// This replica is no longer in the group.
@@ -316,6 +324,10 @@ impl<S: State> Core<S> {
 
     /// Handles a message that was delivered in a regular configuration.
     pub(crate) fn on_message(&mut self, from: u32, message: Bytes) -> Result<(), Error> {
+        self.deliver(from, message, true)
+    }
+
+    fn deliver(&mut self, from: u32, message: Bytes, is_on_ring: bool) -> Result<(), Error> {
         // The others may have received an intact copy, so this replica has a gap.
         if !checksum::is_intact(&message) {
             self.interrupt();
@@ -326,7 +338,11 @@ impl<S: State> Core<S> {
             return Ok(());
         };
         match body {
-            Body::Prepare(()) => self.on_prepare(epoch),
+            Body::Prepare(it) if is_on_ring => self.on_ring_prepare(from, epoch, it.is_tentative),
+            Body::Announce(ref ticket) if is_on_ring => self.on_announce(from, ticket),
+            _ if is_on_ring && (epoch != self.meta.promised || self.sequencer().is_some()) => {
+                self.on_foreign_message(from, epoch, &body);
+            }
             _ if epoch != self.meta.promised => {}
             Body::Report(report) => self.on_report(from, report),
             Body::Promise(promise) => self.on_promise(from, promise),
@@ -359,6 +375,7 @@ impl<S: State> Core<S> {
             Body::Chunk(chunk) if chunk.to == self.node => self.on_chunk(&chunk)?,
             Body::Parcel(parcel) if parcel.to == self.node => self.on_parcel(from, parcel.ticket),
             Body::Entries(_) | Body::Chunk(_) | Body::Parcel(_) => {}
+            Body::Prepare(_) | Body::Announce(_) | Body::Moved(()) => {}
         }
         self.apply(self.followed().map_or(0, |epoch| epoch.commit))
     }
@@ -366,6 +383,14 @@ impl<S: State> Core<S> {
     /// Handles timeouts, and sends the messages that the events since the last call require.
     /// A request that `is_cancelled` is refused instead of being sent.
     pub(crate) fn flush(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Result<(), Error> {
+        self.step(&is_cancelled)?;
+        while self.deliver_ordered()? {
+            self.step(&is_cancelled)?;
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Result<(), Error> {
         while let Some((id, is_unknown)) = self.requests.next_expired(self.now) {
             let refused = Outcome::Refused(self.wait().unwrap_or(self.watchdog.timeout_reason()));
             let outcome = if is_unknown { Outcome::Unknown } else { refused };
@@ -376,6 +401,7 @@ impl<S: State> Core<S> {
         }
         self.watchdog.check(self.now, self.epoch.as_ref(), &self.listed_members());
         self.learn_releases();
+        self.choose_path();
         self.report();
         self.follow_witness();
         match &self.role {
@@ -389,6 +415,7 @@ impl<S: State> Core<S> {
             Role::Behind(_) | Role::Excluded | Role::Unlisted => {}
             Role::Following => {
                 self.acknowledge();
+                self.apply_early()?;
                 if self.reports.has_former() {
                     self.requests.log_reads();
                 }
@@ -414,8 +441,8 @@ impl<S: State> Core<S> {
         self.watchdog.unresponsive()
     }
 
-    /// Why this replica is not ready; `None` if it is up to date and has the vote of its node.
-    pub(crate) fn wait(&self) -> Option<Wait> {
+    /// Like [`Core::wait`], without regard to a change of the path.
+    fn obstacle_to_readiness(&self) -> Option<Wait> {
         if let Some(reason) = self.exclusion() {
             return Some(reason);
         }
@@ -513,7 +540,12 @@ impl<S: State> Core<S> {
     fn acknowledge(&mut self) {
         let Some(epoch) = &self.epoch else { return };
         let seat = self.own_seat(epoch).or_else(|| self.obsolete_seat(epoch));
-        let seat = seat.filter(|seat| !self.requested_seat && epoch.changed_by(*seat).is_some());
+        // A direct epoch keeps the acknowledgements of nodes that have left.
+        let is_present = |seats: wire::Seats| {
+            is_majority(&seats.into_keys().collect::<Vec<_>>(), |it| self.members.contains(it))
+        };
+        let works = |seat: &wire::Seat| epoch.changed_by(*seat).is_some_and(is_present);
+        let seat = seat.filter(|seat| !self.requested_seat && works(seat));
         let stored = self.durable().last;
         let stored = stored.filter(|it| it.epoch == epoch.ballot || planted(Bug::AcksEarlierEpoch));
         if let Some(Position { index, .. }) = stored.filter(|it| it.index > self.acknowledged) {
@@ -548,11 +580,7 @@ impl<S: State> Core<S> {
     }
 
     fn send(&mut self, body: Body) {
-        self.send_in(self.meta.promised, body);
-    }
-
-    fn send_in(&mut self, epoch: Ballot, body: Body) {
-        self.outputs.push_back(Output::Send(encode(epoch, body)));
+        self.route(encode(self.meta.promised, body));
     }
 }
 

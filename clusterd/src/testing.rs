@@ -162,7 +162,7 @@ impl Cluster {
         self.shared.world().partition(ids);
     }
 
-    /// Ends all partitions.
+    /// Ends all partitions, and all cuts of [`Cluster::set_connection_cut`].
     pub fn heal(&self) {
         self.shared.world().heal();
     }
@@ -189,9 +189,29 @@ impl Cluster {
         self.shared.world().faults(id).reply_loss = share;
     }
 
-    /// Closes or opens the TCP ports for state transfers. They are open at first.
+    /// Drops all packets of TCP, or lets them pass as at first. Without TCP, the ring carries the
+    /// commands and the state transfers.
     pub fn set_firewall(&self, is_closed: bool) {
         self.shared.world().has_firewall = is_closed;
+    }
+
+    /// Stalls the direct connections between the replicas of two nodes, or lets them pass again.
+    /// The ring is not affected.
+    pub fn set_connection_cut(&self, a: u32, b: u32, is_cut: bool) {
+        self.shared.world().connections.set_cut(a, b, is_cut);
+    }
+
+    /// Resets the direct connections of a node. Frames in transit are lost.
+    pub fn reset_connections(&self, id: u32) {
+        self.shared.world().connections.reset(id);
+    }
+
+    /// Number of epochs in the stored logs of the maps of a node.
+    #[cfg(test)]
+    pub(crate) fn epochs(&self, id: u32) -> usize {
+        let mut world = self.shared.peek();
+        let maps = world.disk(id).replicas.iter().filter(|(group, _)| group.contains("/map/"));
+        maps.map(|(_, it)| it.entries.chunk_by(|a, b| a.epoch == b.epoch).count()).sum()
     }
 
     /// Cuts a node off from the witness, or connects it again.
@@ -283,7 +303,7 @@ impl Cluster {
         entries.filter_map(|it| it.voters.as_mut()).for_each(|it| it.consented_at = 0);
     }
 
-    /// Bytes of all packets of the ring that have arrived at a node.
+    /// Bytes of all packets of the ring and all direct frames that have arrived at a node.
     #[cfg(test)]
     pub(crate) fn received(&self, id: u32) -> usize {
         self.shared.peek().received(id)

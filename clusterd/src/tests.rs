@@ -5,6 +5,7 @@ mod campaign;
 mod cancellation;
 mod consent;
 mod damage;
+mod direct;
 mod discovery;
 mod founding;
 mod history;

@@ -386,3 +386,30 @@ async fn mistakes_in_the_settings_are_named() {
     let other = Node::builder("other", KEY).voters([(1, host(10, 1))]);
     assert!(error(other, 1).await.contains("belongs to cluster tests, not other"));
 }
+
+#[tokio::test]
+async fn commands_bypass_the_ring_and_another_node_orders_them_after_the_first_has_left() {
+    const SIZE: usize = 400_000;
+    let (dir, mut nodes, mut maps) = (tempfile::tempdir().unwrap(), Vec::new(), Vec::new());
+    for id in 1..=3 {
+        let run_dir = dir.path().join(id.to_string());
+        std::fs::create_dir(&run_dir).unwrap();
+        nodes.push(builder(20, 3).run_dir(run_dir).start(id).await.unwrap());
+        maps.push(open(nodes.last().unwrap()).await);
+    }
+    for (key, value) in [(1, "x".repeat(SIZE)), (2, "y".repeat(SIZE))] {
+        let is_direct = |map: &Map<u32, String>| map.status().sequencer.is_some_and(|it| it >= key);
+        limited(async {
+            while !is_direct(&maps[2]) {
+                put(&maps[2], 0, "").await;
+            }
+        })
+        .await;
+        let before = delivered(&dir.path().join("2")).await;
+        put(&maps[2], key, &value).await;
+        assert!(get(&maps[1], key).await == Some(value));
+        let bytes = usize::try_from(delivered(&dir.path().join("2")).await - before).unwrap();
+        assert!(bytes < SIZE, "{bytes} bytes");
+        limited(nodes.remove(0).leave()).await;
+    }
+}

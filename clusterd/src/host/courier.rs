@@ -3,6 +3,8 @@
 //! The donor encrypts a part with a random key (AES-256-GCM), and keeps it under a random id. Both
 //! travel on the ring in a [`Ticket`], so the connection needs no secret of its own. The receiver
 //! sends the id, and the donor replies with the part. The next part uses the same connection.
+//!
+//! The direct connections between replicas share the port. They begin with an id, too.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,9 +18,12 @@ use bytes::Bytes;
 use rustix::rand::{GetRandomFlags, getrandom};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
+use super::pipe::{Ends, Pipe};
+use super::sealed;
 use crate::lock;
 use crate::replication::wire::Ticket;
 
@@ -46,15 +51,22 @@ const ACCEPT_DELAY: Duration = Duration::from_millis(100);
 /// The id and the content of the last part for each group and receiver.
 type Parts = Mutex<BTreeMap<(String, u32), ([u8; ID_SIZE], Bytes)>>;
 
+/// The replicas that wait for a direct connection, by its id.
+type Waiters = Mutex<BTreeMap<Vec<u8>, mpsc::Sender<TcpStream>>>;
+
+/// Number of connections with the same id that wait for their handshake.
+const BACKLOG: usize = 8;
+
 #[derive(Debug, Default)]
 pub(super) struct Courier {
     /// The TCP port; 0 for any free one.
     port: u16,
     /// The address of this node on the ring.
     address: Mutex<Option<IpAddr>>,
-    /// Opened for the first part, and again after a change of the address.
+    /// Opened for the first ticket, and again after a change of the address.
     listener: Mutex<Option<(SocketAddr, AbortHandle)>>,
     parts: Arc<Parts>,
+    waiters: Arc<Waiters>,
     /// The idle connection to each donor.
     connections: Mutex<BTreeMap<SocketAddr, TcpStream>>,
 }
@@ -68,6 +80,37 @@ impl Courier {
 
     pub(super) fn set_address(&self, address: Option<IpAddr>) {
         *lock(&self.address) = address;
+    }
+
+    /// Opens the port, and returns a ticket for the direct connections of one replica.
+    pub(super) fn ticket(&self) -> io::Result<Ticket> {
+        let (mut id, mut key) = (vec![0; ID_SIZE], vec![0; KEY_SIZE]);
+        getrandom(&mut id[..], GetRandomFlags::empty())?;
+        getrandom(&mut key[..], GetRandomFlags::empty())?;
+        Ok(Ticket { address: self.listen()?.to_string(), id, key, ..Ticket::default() })
+    }
+
+    /// Opens a direct connection, or waits for it.
+    pub(super) async fn open_pipe(&self, ends: &Ends) -> io::Result<Pipe> {
+        if ends.dials {
+            let address: SocketAddr = ends.peer.address.parse().map_err(io::Error::other)?;
+            let mut stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??;
+            stream.write_all(&ends.id()).await?;
+            return timeout(CONNECT_TIMEOUT, sealed::open(stream, ends)).await?;
+        }
+        let (waiter, mut streams) = mpsc::channel(BACKLOG);
+        lock(&self.waiters).retain(|_, waiter| !waiter.is_closed());
+        lock(&self.waiters).insert(ends.id(), waiter);
+        let accept = async {
+            // After a pause of this process, the first ones have been given up.
+            while let Some(stream) = streams.recv().await {
+                if let Ok(Ok(pipe)) = timeout(CONNECT_TIMEOUT, sealed::open(stream, ends)).await {
+                    return Ok(pipe);
+                }
+            }
+            Err(io::ErrorKind::ConnectionAborted.into())
+        };
+        timeout(STALL_TIMEOUT, accept).await?
     }
 
     /// Keeps a part for node `to`, in place of the previous one.
@@ -132,7 +175,8 @@ impl Courier {
         let socket = std::net::TcpListener::bind((ip, self.port))?;
         socket.set_nonblocking(true)?;
         let address = socket.local_addr()?;
-        let task = tokio::spawn(accept(TcpListener::from_std(socket)?, Arc::clone(&self.parts)));
+        let (parts, waiters) = (Arc::clone(&self.parts), Arc::clone(&self.waiters));
+        let task = tokio::spawn(accept(TcpListener::from_std(socket)?, parts, waiters));
         listener.replace((address, task.abort_handle())).inspect(|(_, old)| old.abort());
         Ok(address)
     }
@@ -159,7 +203,7 @@ async fn request(stream: &mut TcpStream, id: &[u8], mut rest: &mut [u8]) -> io::
     Ok(())
 }
 
-async fn accept(listener: TcpListener, parts: Arc<Parts>) {
+async fn accept(listener: TcpListener, parts: Arc<Parts>, waiters: Arc<Waiters>) {
     let (mut tasks, mut open) = (JoinSet::new(), Vec::<AbortHandle>::new());
     loop {
         let Ok((mut stream, _)) = listener.accept().await else {
@@ -171,20 +215,27 @@ async fn accept(listener: TcpListener, parts: Arc<Parts>) {
         if open.len() == MAX_CONNECTIONS {
             open.remove(0).abort();
         }
-        let parts = Arc::clone(&parts);
+        let (parts, waiters) = (Arc::clone(&parts), Arc::clone(&waiters));
         open.push(tasks.spawn(async move {
-            while let Ok(Ok(())) = timeout(PART_TIMEOUT, reply(&mut stream, &parts)).await {}
+            while let Ok(Ok(other)) = timeout(PART_TIMEOUT, reply(&mut stream, &parts)).await {
+                if let Some(id) = other {
+                    // Without a waiter or without room, this closes the connection.
+                    lock(&waiters).get(&id[..]).map(|waiter| waiter.try_send(stream));
+                    break;
+                }
+            }
         }));
     }
 }
 
-async fn reply(stream: &mut TcpStream, parts: &Parts) -> io::Result<()> {
+/// Sends the part that is requested next, or returns an id that names no part.
+async fn reply(stream: &mut TcpStream, parts: &Parts) -> io::Result<Option<[u8; ID_SIZE]>> {
     let mut wanted = [0; ID_SIZE];
     stream.read_exact(&mut wanted).await?;
     let found = lock(parts).values().find(|(id, _)| *id == wanted).map(|(_, part)| part.clone());
-    let part = found.ok_or(io::ErrorKind::NotFound)?;
+    let Some(part) = found else { return Ok(Some(wanted)) };
     stream.set_nodelay(true)?;
-    stream.write_all(&part).await
+    stream.write_all(&part).await.map(|()| None)
 }
 
 #[cfg(test)]

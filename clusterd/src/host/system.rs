@@ -25,6 +25,7 @@ use tracing::{info, warn};
 use super::courier::Courier;
 use super::database::Database;
 use super::opening::{Unopened, when_free};
+use super::pipe::{Ends, Pipe};
 use super::socket::{Connection, Failure};
 use super::voters::{VotersFile, VotersWriter};
 use super::{Event, Host, LINK_QUEUE, Link, Storage, Task};
@@ -48,7 +49,7 @@ const PORT_HINT: &str = ". Each node needs its own address; Builder::port select
 pub(crate) struct Local {
     pub(crate) state_dir: Option<PathBuf>,
     pub(crate) run_dir: Option<PathBuf>,
-    /// TCP port for state transfers; 0 for any free one.
+    /// TCP port for direct connections and state transfers; 0 for any free one.
     pub(crate) transfer_port: u16,
 }
 
@@ -328,6 +329,14 @@ impl Host for System {
             let failed = |why| io::Error::other(format!("TCP {}: {why}", ticket.address));
             courier.collect(&ticket).await.map_err(failed)
         })
+    }
+
+    fn ticket(&self) -> io::Result<Ticket> {
+        self.courier.ticket()
+    }
+
+    fn open_pipe<'a>(&'a self, ends: &'a Ends) -> Task<'a, io::Result<Pipe>> {
+        Box::pin(self.courier.open_pipe(ends))
     }
 
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {

@@ -16,6 +16,7 @@ use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 
 use self::monitor::Monitor;
+use super::mesh::Mesh;
 use super::{Machine, Place, Shared, Status};
 use crate::founding::Founder;
 use crate::host::{Event, Link, Storage, Task};
@@ -64,6 +65,7 @@ pub(super) struct Driver<M: Machine> {
     view: Option<View>,
     members: Vec<u32>,
     link: Option<Link>,
+    mesh: Mesh,
     /// Why this replica is not in its group, and the details for the log.
     outside: Option<(Wait, String)>,
     storage: Option<Arc<dyn Storage>>,
@@ -96,6 +98,7 @@ impl<M: Machine> Driver<M> {
     ) -> Result<Self, Error> {
         let host = &place.host;
         let mut core = Core::new(place.node, Arc::clone(&shared), host.random()?, host.limits());
+        core.enable_direct();
         if shared.hooks.is_some() {
             core.tolerate_loss();
         }
@@ -117,6 +120,7 @@ impl<M: Machine> Driver<M> {
             view: None,
             members: Vec::new(),
             link: Some(host.join(&place.group)),
+            mesh: Mesh::new(&place),
             outside: None,
             storage,
             is_damaged,
@@ -147,6 +151,7 @@ impl<M: Machine> Driver<M> {
         }
         lock(&self.shared.status).stopped = Some(why);
         self.link = None;
+        self.mesh.close();
         // The next replica under this name must find the final state on the disk.
         if let Some(write) = self.write.take() {
             let _ = write.await;
@@ -155,7 +160,8 @@ impl<M: Machine> Driver<M> {
 
     async fn serve(&mut self) -> Result<std::convert::Infallible, Error> {
         let host = Arc::clone(&self.place.host);
-        let mut tick = std::pin::pin!(sleep_until(host.instant(host.now() + TICK)));
+        let mut tick_at = host.now() + TICK;
+        let mut tick = std::pin::pin!(sleep_until(host.instant(tick_at)));
         loop {
             let (mut event, mut request, mut part) = (None, None, None);
             tokio::select! {
@@ -171,12 +177,14 @@ impl<M: Machine> Driver<M> {
                     self.core.on_written();
                 }
                 () = &mut tick => {
-                    tick.as_mut().reset(host.instant(host.now() + TICK));
+                    tick_at = host.now() + TICK;
+                    tick.as_mut().reset(host.instant(tick_at));
                     self.link.get_or_insert_with(|| host.join(&self.place.group));
                 }
                 () = changed(&mut self.witness_changes) => {}
                 result = finished(&mut self.collection) => part = Some(result),
                 next = next_event(&mut self.link) => event = Some(next),
+                () = self.mesh.ready() => {}
                 next = self.requests.recv(), if self.callers.len() < MAX_PENDING => {
                     request = Some(next.ok_or(Error::Stopped)?);
                 }
@@ -193,12 +201,17 @@ impl<M: Machine> Driver<M> {
                 let Some(event) = event.take().or_else(ready) else { break };
                 self.on_event(event)?;
             }
+            self.mesh.receive(&mut self.core)?;
             for _ in 0..BATCH.min(MAX_PENDING - self.callers.len()) {
                 let ready = || self.requests.try_recv().ok();
                 let Some(request) = request.take().or_else(ready) else { break };
                 self.on_request(request);
             }
             self.flush()?;
+            if let Some(deadline) = self.core.deadline().filter(|at| *at < tick_at) {
+                tick_at = deadline;
+                tick.as_mut().reset(host.instant(tick_at));
+            }
         }
     }
 
@@ -218,7 +231,7 @@ impl<M: Machine> Driver<M> {
                 self.members.clone_from(&members);
                 self.core.set_members(members);
             }
-            Event::Interrupted => self.core.interrupt(),
+            Event::Interrupted => self.core.on_ring_change(),
             Event::Message { from, payload } => self.core.on_message(from, payload)?,
             Event::Closed(wait, why) => self.close_link(wait, why),
         }
@@ -280,6 +293,11 @@ impl<M: Machine> Driver<M> {
         while let Some(output) = self.core.next_output() {
             match output {
                 Output::Send(message) => self.send(message),
+                Output::Direct(action) => {
+                    if let Some(message) = self.mesh.execute(action, &mut self.core) {
+                        self.send(message);
+                    }
+                }
                 Output::Deposit(part) => {
                     let Place { host, group, .. } = &self.place;
                     let ticket = host.deposit(group, part.to, &part.content);
@@ -288,7 +306,7 @@ impl<M: Machine> Driver<M> {
                     {
                         warn!(group, "cannot open the transfer port, using the ring: {why}");
                     }
-                    self.send(ticket.map(|it| part.announcement(it)).unwrap_or(part.content));
+                    self.core.route(ticket.map(|it| part.announcement(it)).unwrap_or(part.content));
                 }
                 Output::Collect(donor, ticket) => {
                     let part = self.place.host.collect(ticket);
@@ -344,7 +362,8 @@ impl<M: Machine> Driver<M> {
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
         let ahead = self.core.peer().filter(|_| waiting == Some(Wait::Outdated));
-        let new = Status { waiting, unresponsive, differing, risk, ahead, stopped: None };
+        let (sequencer, stopped) = (self.core.sequencer(), None);
+        let new = Status { waiting, unresponsive, differing, risk, ahead, sequencer, stopped };
         self.sample(&new);
         self.summarize(is_ready);
         let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());

@@ -340,6 +340,7 @@ impl<S: State> Core<S> {
         let reads = self.unconfirmed_since().filter(|_| commit != u64::MAX);
         let mut waits = self.witness.lag.map(|(_, since)| since).into_iter().chain(reads);
         waits.any(|since| since + self.peer_timeout() <= self.now)
+            || (commit != u64::MAX && self.is_stalled_for(self.peer_timeout()))
     }
 
     /// Forgets the acknowledgements of an epoch that has ended.

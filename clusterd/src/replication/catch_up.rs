@@ -162,11 +162,11 @@ impl<S: State> Core<S> {
     fn send_part(&mut self, to: u32, body: Body, is_direct: bool) {
         let epoch = self.meta.promised;
         let content = encode(epoch, body);
-        self.outputs.push_back(if is_direct && !planted(Bug::TransferOnRing) {
-            Output::Deposit(Part { to, content, epoch })
+        if is_direct && !planted(Bug::TransferOnRing) {
+            self.outputs.push_back(Output::Deposit(Part { to, content, epoch }));
         } else {
-            Output::Send(content)
-        });
+            self.route(content);
+        }
     }
 
     /// Replies to a request, as the donor.

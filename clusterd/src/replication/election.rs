@@ -6,8 +6,8 @@ use super::catch_up::{CatchUp, Download};
 use super::epoch::{Epoch, Promises, is_majority};
 use super::reads::Barriers;
 use super::reports::Reports;
-use super::wire::{Alone, Ballot, Body, Entry, Force, Promise, Report};
-use super::{Core, Role, State};
+use super::wire::{Alone, Ballot, Body, Entry, Force, Prepare, Promise, Report};
+use super::{Core, Output, Role, State, encode};
 use crate::Wait;
 use crate::planted::{Bug, planted};
 
@@ -36,14 +36,15 @@ pub(super) struct Election {
 
 impl<S: State> Core<S> {
     /// Leaves the epoch. Messages after this point may not have reached all of its replicas.
-    pub(crate) fn interrupt(&mut self) {
+    pub(super) fn interrupt(&mut self) {
         if planted(Bug::TransferRestarts) {
             self.download = Download::new(self.limits);
         } else if matches!(self.role, Role::Behind(_)) {
             self.download.on_interruption();
         }
         (self.role, self.epoch) = (Role::Idle, None);
-        let is_first = self.listed_members().first() == Some(&self.node);
+        // After a direct ballot, the next one on the connections has precedence.
+        let is_first = !self.leave_sequencer() && self.listed_members().first() == Some(&self.node);
         self.prepare_at = self.now + if is_first { Duration::ZERO } else { PREPARE_DELAY };
     }
 
@@ -59,13 +60,21 @@ impl<S: State> Core<S> {
         u64::try_from(self.wall.as_micros()).unwrap_or(0)
     }
 
-    /// Proposes a new epoch.
+    /// Proposes a new epoch on the ring.
     pub(super) fn prepare(&mut self) {
+        self.prepare_on_ring(self.is_tentative());
+    }
+
+    pub(super) fn prepare_on_ring(&mut self, is_tentative: bool) {
+        let message = encode(self.next_ballot(), Body::Prepare(Prepare { is_tentative }));
+        self.outputs.push_back(Output::Send(message));
+    }
+
+    pub(super) fn next_ballot(&mut self) -> Ballot {
         let highest = self.meta.promised.number.max(self.last_prepared);
         self.last_prepared = highest.saturating_add(1).max(self.wall_micros());
         self.prepare_at = self.now + RETRY_INTERVAL;
-        let ballot = Ballot { number: self.last_prepared, nonce: self.nonce() };
-        self.send_in(ballot, Body::Prepare(()));
+        Ballot { number: self.last_prepared, nonce: self.nonce() }
     }
 
     pub(super) fn on_prepare(&mut self, ballot: Ballot) {
@@ -142,12 +151,13 @@ impl<S: State> Core<S> {
             self.prepare();
         }
         let Role::Electing(Election { since, .. }) = self.role else { return };
-        if self.elect_alone(since) {
+        let is_on_ring = self.sequencer().is_none();
+        if is_on_ring && self.elect_alone(since) {
             return;
         }
         let Role::Electing(election) = &self.role else { return };
         let message = if election.has_promised {
-            self.force(election).filter(|_| !election.has_forced).map(Body::Force)
+            self.force(election).filter(|_| is_on_ring && !election.has_forced).map(Body::Force)
         } else {
             self.may_promise(election).then(|| Body::Promise(self.promise()))
         };
@@ -173,6 +183,10 @@ impl<S: State> Core<S> {
         let lineage = own.log.voters.lineage;
         let is_undisputed = self.have_strangers_replied()
             && self.reports.is_majority(&own.voters, |it| it.log.voters.lineage == lineage);
+        // The ring decides all other cases, because it reaches every member.
+        if self.sequencer().is_some() && (!is_undisputed || self.was_disconnected) {
+            return false;
+        }
         // A newer lineage promises first. Otherwise this one could start without seeing it.
         let goes_first = |(node, other): (u32, &Report)| {
             other.log.voters.lineage != lineage
@@ -287,6 +301,7 @@ impl<S: State> Core<S> {
         let is_foreign = self.is_foreign(&epoch);
         self.watchdog.restart(self.now, epoch.head);
         self.reset_lag();
+        self.on_epoch();
         self.barriers = Barriers::default();
         (self.epoch, self.acknowledged, self.requested_seat) = (Some(epoch), 0, false);
         let consents = self.accepts_loss || self.is_volatile();

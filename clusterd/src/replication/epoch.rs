@@ -2,7 +2,7 @@
 //!
 //! In Raft, a leader makes these decisions. Here they depend only on the messages since the
 //! `Prepare`, which all replicas receive in the same order. So each replica computes them itself,
-//! and no replica is a leader whose failure would stop the others.
+//! whether the ring or a sequencer has made that order.
 
 use std::collections::BTreeMap;
 
@@ -250,6 +250,16 @@ impl Epoch {
             return own.index;
         }
         own.index.min(majority_index(&self.voters.next, reached))
+    }
+
+    /// The commit index with an acknowledgement that is not ordered yet. That counts only while the
+    /// rule for a commit cannot change with it.
+    pub(super) fn commit_with(&self, own: u32, ack: Ack) -> u64 {
+        if self.alone.is_some() || !self.has_stable_voters() {
+            return self.commit;
+        }
+        let reached = |node| if node == own { Some(ack) } else { self.acks.get(&node).copied() };
+        self.voters.majority_index(&reached).min(self.head)
     }
 
     /// Counts a read barrier, and returns its number.

@@ -75,6 +75,10 @@ impl Queue {
         self.reads.insert(id);
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.pending.is_empty()
+    }
+
     pub(super) const fn reads(&self) -> &BTreeSet<u64> {
         &self.reads
     }

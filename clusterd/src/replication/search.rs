@@ -3,8 +3,10 @@
 //! The search is breadth-first, so a failure prints a shortest history. [`model`] has the steps and
 //! the properties, and [`fingerprint`] decides which states are equivalent.
 
+mod connections;
 mod fingerprint;
 mod model;
+mod properties;
 mod reads;
 mod register;
 mod traffic;
@@ -13,7 +15,7 @@ use std::collections::BTreeSet;
 
 use self::model::{Fault, Model, Step};
 use self::register::Service;
-use self::traffic::Tear;
+use self::traffic::{Network, Tear};
 use crate::planted::{Bug, PLANTED};
 
 /// The bounds of a search.
@@ -36,6 +38,8 @@ struct Scope {
     witness: Option<u8>,
     /// Whether each node reads after each step. A loss would make a read outdated.
     reads: bool,
+    /// Whether the replicas have direct connections.
+    is_direct: bool,
     /// The kinds of message at which a ring can tear.
     tear_at: &'static [Tear],
     /// Maximum number of steps.
@@ -53,6 +57,7 @@ const THREE: Scope = Scope {
     tears: 0,
     witness: None,
     reads: false,
+    is_direct: false,
     tear_at: &[Tear::Promise, Tear::Force, Tear::Seat, Tear::Request, Tear::Ack],
     depth: 0,
 };
@@ -105,6 +110,12 @@ impl Scope {
                 let reached = BTreeSet::from([1, ring.len() - 1]).into_iter();
                 let reached = reached.filter(|count| (1..ring.len()).contains(count));
                 steps.extend(reached.map(|count| Step::Torn(ring.clone(), at, count)));
+            }
+            if self.is_direct {
+                let resets = self.tear_at.iter().map(|at| Network::Reset(*at));
+                let faults = resets.chain([Network::Firewall]).filter(|_| ring.len() > 1);
+                let faults = faults.chain([Network::Stalled]);
+                steps.extend(faults.map(|fault| Step::Network(ring.clone(), fault)));
             }
             if ring.is_sorted() {
                 let absent = (1..=self.nodes).filter(|node| !ring.contains(node));
@@ -212,6 +223,19 @@ fn no_read_returns_an_old_token() {
     }
 }
 
+/// The replicas are connected.
+const DIRECT: Scope = Scope { is_direct: true, reads: true, tears: 1, ..THREE };
+
+#[test]
+fn direct_ballots_and_the_ring_take_turns() {
+    let scope = Scope { tear_at: &[Tear::Request], depth: 2, ..DIRECT };
+    Scope { reads: false, ..scope }.expect_violation(Bug::BallotOutlastsConnection, "logs differ");
+    scope.expect_violation(Bug::NoFallback, "does not work");
+    scope.expect_violation(Bug::PromisesBeforeWrite, "has not stored");
+    scope.expect_violation(Bug::ReadsWithoutMajority, "reads the old token");
+    Scope { depth: 1, ..DIRECT }.expect_safety();
+}
+
 const ALL_FAULTS: Scope = Scope { changes: 2, disks: 2, tears: 1, ..THREE };
 
 #[test]
@@ -221,9 +245,21 @@ fn all_faults_together() {
 
 /// The scopes that `docs/tests.md` lists.
 mod long {
-    use super::{ALL_FAULTS, PAIR, Scope};
+    use super::{ALL_FAULTS, DIRECT, PAIR, Scope};
 
     const IN_MEMORY: Scope = Scope { is_durable: false, is_join_only: false, ..ALL_FAULTS };
+
+    #[test]
+    fn three_connected_nodes_change_their_path() {
+        Scope { depth: 3, ..DIRECT }.expect_safety();
+    }
+
+    #[test]
+    fn connected_nodes_lose_disks_and_change_the_voters() {
+        Scope { nodes: 4, changes: 1, disks: 1, depth: 2, ..DIRECT }.expect_safety();
+        Scope { is_direct: true, depth: 2, ..IN_MEMORY }.expect_safety();
+        Scope { is_direct: true, reads: true, depth: 3, ..PAIR }.expect_safety();
+    }
 
     #[test]
     fn two_voters_have_a_witness() {

@@ -125,7 +125,7 @@ impl<const HAS_HASH: bool> Core<Text<HAS_HASH>> {
     /// Delivers a `Prepare` with the next ballot, and these reports.
     pub(super) fn begin_election(&mut self, reports: &[(u32, Report)]) {
         let next = ballot(self.meta.promised.number + 1);
-        self.on_message(1, encode(next, Body::Prepare(()))).unwrap();
+        self.on_message(1, encode(next, Body::Prepare(wire::Prepare::default()))).unwrap();
         for (node, report) in reports {
             self.receive(*node, Body::Report(report.clone()));
         }

@@ -1,12 +1,13 @@
 //! Messages between replicas, and the records on their disks, as Protocol Buffers.
 //!
-//! All replicas must draw the same conclusions from a message. A change of that kind needs a new
-//! protocol number in the group name. Field numbers are never used again.
+//! All replicas must draw the same conclusions from a message. So a new kind of message is used
+//! only while all replicas support it. The protocol number in the group name must not change,
+//! because that name is also the key on the disk. Field numbers are never used again.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use prost::{Message, Oneof};
+use prost::{Enumeration, Message, Oneof};
 
 /// Identifies an epoch, like a term of Raft or a ballot of Paxos. Later epochs compare as greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
@@ -123,14 +124,17 @@ pub(crate) struct Meta {
 pub(super) struct Envelope {
     #[prost(message, required, tag = "1")]
     pub(super) epoch: Ballot,
-    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, 21, 22, 23, 32, 33")]
+    #[prost(
+        oneof = "Body",
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, 21, 22, 23, 32, 33, 34, 35"
+    )]
     pub(super) body: Option<Body>,
 }
 
 #[derive(Clone, PartialEq, Oneof)]
 pub(super) enum Body {
     #[prost(message, tag = "2")]
-    Prepare(()),
+    Prepare(Prepare),
     #[prost(message, tag = "3")]
     Promise(Promise),
     #[prost(message, tag = "4")]
@@ -165,6 +169,77 @@ pub(super) enum Body {
     /// The sender still followed the epoch after this number of barriers.
     #[prost(message, tag = "33")]
     Confirm(Ack),
+    /// The port and the key of the sender for direct connections. It belongs to no ballot.
+    #[prost(message, tag = "34")]
+    Announce(Ticket),
+    /// The sender has proposed this ballot on its connections.
+    #[prost(message, tag = "35")]
+    Moved(()),
+}
+
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(super) struct Prepare {
+    /// Whether the replicas of a direct ballot ignore it. Release 0.4 sends an empty message.
+    #[prost(bool, tag = "30")]
+    pub(super) is_tentative: bool,
+}
+
+/// A message on a direct connection.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Frame {
+    /// The ballot that the sender has promised.
+    #[prost(message, required, tag = "1")]
+    pub(super) epoch: Ballot,
+    #[prost(oneof = "Content", tags = "2, 3, 4, 5")]
+    pub(super) content: Option<Content>,
+}
+
+#[derive(Clone, PartialEq, Oneof)]
+pub(super) enum Content {
+    /// The sender is the sequencer of the ballot.
+    #[prost(message, tag = "2")]
+    Prepare(()),
+    /// An [`Envelope`] for the sequencer.
+    #[prost(bytes, tag = "3")]
+    Submit(Bytes),
+    #[prost(message, tag = "4")]
+    Ordered(Ordered),
+    #[prost(message, tag = "5")]
+    Probe(Probe),
+}
+
+/// The next [`Envelope`] of the ballot.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Ordered {
+    #[prost(uint32, tag = "1")]
+    pub(super) from: u32,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(super) message: Bytes,
+}
+
+/// The condition of the sender, for failure detection.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(super) struct Probe {
+    #[prost(enumeration = "Purpose", tag = "1")]
+    pub(super) purpose: i32,
+    #[prost(uint32, optional, tag = "2")]
+    pub(super) sequencer: Option<u32>,
+    /// Whether the sender agrees to another sequencer (a pre-vote).
+    #[prost(bool, tag = "3")]
+    pub(super) votes: bool,
+    /// Round-trip time to the nearest majority in microseconds; 0 if it is unknown.
+    #[prost(uint64, tag = "4")]
+    pub(super) distance: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Enumeration)]
+#[repr(i32)]
+pub(super) enum Purpose {
+    Notice = 0,
+    Ping = 1,
+    Pong = 2,
+    /// The sequencer is late or lost. The reply is a notice.
+    Doubt = 3,
 }
 
 /// Starts an epoch in which the sender commits alone. It has the grant of the witness.
@@ -292,7 +367,7 @@ pub(super) struct Parcel {
     pub(super) ticket: Ticket,
 }
 
-/// Everything that a host needs to fetch one part from another host.
+/// Everything that a host needs to fetch one part from another host, or to connect to a replica.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Ticket {
     /// IP address and TCP port.

@@ -9,9 +9,10 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::process::Process;
-use super::world::Shared;
+use super::world::{Shared, connections};
 use crate::Error;
 use crate::configuration::Proposal;
+use crate::host::pipe::{Ends, Pipe};
 use crate::host::{Host, LINK_QUEUE, Link, Storage, Task};
 use crate::precedence::Claim;
 use crate::replication::wire::Ticket;
@@ -100,6 +101,15 @@ impl Host for SimulatedHost {
             sleep_until(arrival).await;
             Ok(part)
         })
+    }
+
+    fn ticket(&self) -> io::Result<Ticket> {
+        let id = self.shared.peek().random.u64(..).to_be_bytes().to_vec();
+        Ok(Ticket { address: self.id.to_string(), id, ..Ticket::default() })
+    }
+
+    fn open_pipe<'a>(&'a self, ends: &'a Ends) -> Task<'a, io::Result<Pipe>> {
+        Box::pin(connections::open(Arc::clone(&self.shared), self.id, ends))
     }
 
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {

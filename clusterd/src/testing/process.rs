@@ -88,6 +88,10 @@ impl Process {
         lock(&self.paused).get_or_insert_default();
     }
 
+    pub(super) fn is_paused(&self) -> bool {
+        lock(&self.paused).is_some()
+    }
+
     pub(super) fn resume(&self) {
         lock(&self.paused).take().into_iter().flatten().for_each(Waker::wake);
     }

@@ -1,5 +1,6 @@
 //! The simulated network and clocks, and the loop that delivers packets and timeouts to the nodes.
 
+pub(super) mod connections;
 mod member;
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use totem::{Input, NodeId, RingSeq};
 
+use self::connections::Connections;
 pub(super) use self::member::Running;
 use super::Simulation;
 use super::process::Process;
@@ -117,8 +119,9 @@ pub(super) struct World {
     pub(super) byte_time: Duration,
     /// The last part of a state transfer with its id, by donor, group and receiver.
     pub(super) parts: BTreeMap<(u32, String, u32), (Vec<u8>, Bytes)>,
-    /// Whether a firewall drops the direct connections for these parts.
+    /// Whether a firewall drops all packets of TCP.
     pub(super) has_firewall: bool,
+    pub(super) connections: Connections,
     pub(super) witness: Store,
     start: Instant,
     machines: BTreeMap<u32, Machine>,
@@ -137,6 +140,7 @@ impl World {
             byte_time: Duration::ZERO,
             parts: BTreeMap::new(),
             has_firewall: false,
+            connections: Connections::default(),
             witness: Store::new(),
             start: Instant::now(),
             machines: BTreeMap::new(),
@@ -272,6 +276,7 @@ impl World {
 
     pub(super) fn heal(&mut self) {
         self.machines.values_mut().for_each(|machine| machine.partition = 0);
+        self.connections.heal();
     }
 
     pub(super) fn pause(&mut self, id: u32, with_stack: bool) {

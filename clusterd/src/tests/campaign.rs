@@ -25,7 +25,7 @@ use crate::{Change, Error, Node, Safety, lock};
 const KEYS: u32 = 4;
 const LEASE_MILLIS: [u64; 4] = [600, 600, 2000, 4000];
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Observations {
     clock: u64,
     records: Vec<Option<Record>>,
@@ -35,6 +35,8 @@ struct Observations {
     /// Nodes whose replica is empty, or has not been ready since it was.
     empty: BTreeSet<u32>,
     batches: batches::Log,
+    /// The sequencers of two successive writes of a client that have succeeded.
+    paths: BTreeSet<[Option<u32>; 2]>,
 }
 
 type Shared = Arc<Mutex<Observations>>;
@@ -91,7 +93,7 @@ async fn impatient<T>(random: &mut Rng, call: impl Future<Output = T>) -> Option
 }
 
 async fn client(map: Numbers, seen: Shared, mut random: Rng) {
-    let mut last_read = BTreeMap::new();
+    let (mut last_read, mut last_path) = (BTreeMap::new(), None);
     loop {
         pause(&mut random, 200).await;
         let (key, now) = (random.u32(..KEYS), lock(&seen).tick());
@@ -118,6 +120,8 @@ async fn client(map: Numbers, seen: Shared, mut random: Rng) {
             (Ok(revision), _) => {
                 seen.revisions.insert((revision, now));
                 seen.end(index, operation);
+                let path = map.status().sequencer;
+                seen.paths.extend(last_path.replace(path).map(|last| [last, path]));
             }
             (Err(Error::Conflict), Some((old, _))) => seen.end(index, Operation::Conflict(old)),
             (Err(Error::OutcomeUnknown), _) => {}
@@ -173,8 +177,8 @@ async fn candidate(node: Node, lease: Safety, seen: Shared, mut random: Rng) {
     }
 }
 
-/// Runs one history, and returns its records. A violation of safety is reported before a stall.
-fn run(seed: u64, has_witness: bool) -> Result<Vec<Record>, String> {
+/// Runs one history. A violation of safety is reported before a stall.
+fn run(seed: u64, has_witness: bool) -> Result<Observations, String> {
     let (mut random, seen) = (Rng::with_seed(!seed), Shared::default());
     let (voters, is_durable) = (if seed % 5 == 4 { 5 } else { 3 }, seed.is_multiple_of(2));
     let (voters, is_durable) = if has_witness { (2, true) } else { (voters, is_durable) };
@@ -205,9 +209,8 @@ fn run(seed: u64, has_witness: bool) -> Result<Vec<Record>, String> {
         };
         run.run().await
     });
-    let seen = lock(&seen);
-    seen.check().and(progress)?;
-    Ok(seen.records.iter().flatten().copied().collect())
+    let seen = std::mem::take(&mut *lock(&seen));
+    seen.check().and(progress).map(|()| seen)
 }
 
 #[test]
@@ -216,12 +219,16 @@ fn histories_are_linearizable() {
 }
 
 fn check_histories(has_witness: bool) {
-    let (seeds, mut operations) = (kit::seeds(0..6), 0);
+    let (seeds, mut operations, mut paths) = (kit::seeds(0..6), 0, BTreeSet::new());
     for seed in seeds.clone() {
-        operations +=
-            run(seed, has_witness).unwrap_or_else(|why| panic!("seed {seed}: {why}")).len();
+        let seen = run(seed, has_witness).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
+        operations += seen.records.iter().flatten().count();
+        paths.extend(seen.paths.iter().filter(|[a, b]| a != b).map(|it| it.map(|it| it.is_some())));
     }
     println!("seeds {seeds:?}: {operations} operations");
+    // A single seed need not move to the ring, and back.
+    let has_both = paths.contains(&[true, false]) && paths.contains(&[false, true]);
+    assert!(has_both || seeds.clone().count() < 6, "the path has not changed: {paths:?}");
     assert!(operations > 50 * seeds.count(), "only {operations} operations");
 }
 

@@ -36,8 +36,9 @@ fn the_first_token_follows_the_wall_clock() {
 }
 
 #[test]
-fn a_distant_node_delays_a_write() {
+fn a_distant_node_delays_a_write_on_the_ring() {
     Simulation::new(3).failure_timeout(2 * SECOND).run(async |cluster| {
+        cluster.set_firewall(true);
         let [a, _b, _c] = open_all(cluster).await;
         cluster.set_latency(3, SECOND / 4);
         let start = Instant::now();

@@ -106,6 +106,8 @@ pub(super) fn a_grant_that_arrives_late_is_not_used() {
 #[test]
 pub(super) fn a_renewal_counts_from_its_request() {
     Simulation::new(3).durable().run(async |cluster| {
+        // The ring delivers the reply to a program that hangs.
+        cluster.set_firewall(true);
         let first = lead(cluster, 1).await;
         (1..=3).for_each(|id| cluster.set_disk_delay(id, Duration::from_millis(200)));
         sleep(LEASE / 5 + Duration::from_millis(100)).await;

@@ -2,7 +2,7 @@
 
 use std::panic::catch_unwind;
 
-use super::{campaign, consent, leaders, reads, replicas, returns};
+use super::{campaign, consent, direct, leaders, reads, replicas, returns};
 use crate::host::database::tests as database;
 use crate::planted::{Bug, PLANTED};
 
@@ -35,9 +35,29 @@ fn planted_bugs_are_found() {
         (Bug::RefusedNodesTakePart, returns::a_node_that_was_never_added_takes_no_part),
         (Bug::TokensRestart, leaders::tokens_rise_after_all_nodes_have_restarted),
     ];
+    expect_failures(&cases);
+}
+
+#[test]
+fn planted_bugs_of_direct_ordering_are_found() {
+    let cut = direct::one_cut_connection_deposes_nobody_and_then_keeps_all_on_the_ring;
+    let resets = direct::no_write_is_lost_or_repeated_when_connections_are_reset;
+    let distant = direct::a_distant_follower_delays_no_write_and_returns_without_the_ring;
+    expect_failures(&[
+        (Bug::BallotOutlastsConnection, resets),
+        (Bug::CountsOwnWriteEarly, direct::a_follower_counts_its_own_write_when_it_is_stored),
+        (Bug::JoinsOnTheRing, distant),
+        (Bug::LeavesMembersOnTheRing, cut),
+        (Bug::NoBackoff, direct::a_connection_that_breaks_again_and_again_causes_few_elections),
+        (Bug::NoFallback, cut),
+        (Bug::NoPreVote, cut),
+    ]);
+}
+
+fn expect_failures(cases: &[(Bug, fn())]) {
     let is_missed = |(bug, test): (Bug, fn())| {
         PLANTED.set(Some(bug));
         catch_unwind(test).is_ok().then_some(bug)
     };
-    assert_eq!(cases.into_iter().filter_map(is_missed).collect::<Vec<_>>(), []);
+    assert_eq!(cases.iter().copied().filter_map(is_missed).collect::<Vec<_>>(), []);
 }

@@ -35,6 +35,8 @@ fn a_watch_gets_every_change_and_starts_again_after_a_snapshot() {
         assert_eq!(watch.next().await, Ok(Change::Put { key: 1, value: 10, revision: 1 }));
         assert_eq!(watch.next().await, Ok(Change::Removed { key: 1, revision: 2 }));
         cluster.partition(&[3]);
+        // The writes do not wait until the ring has removed node 3.
+        sleep(Duration::from_secs(1)).await;
         for key in 0..50 {
             a.put(key, 7).await.unwrap();
         }
@@ -151,7 +153,7 @@ fn a_large_state_reaches_an_empty_replica_during_writes() {
 }
 
 /// Restarts node 3 without its state of 1 MB. Returns the bytes that nodes 1 and 2 have received
-/// from the ring until it is ready.
+/// from the ring and the sequencer until it is ready.
 fn ring_traffic_of_a_transfer(log_limit: usize, has_firewall: bool) -> usize {
     let mut simulation = Simulation::new(3);
     simulation.limits.log = log_limit;
@@ -161,6 +163,7 @@ fn ring_traffic_of_a_transfer(log_limit: usize, has_firewall: bool) -> usize {
         for key in 0..10 {
             a.put(key, "x".repeat(100_000)).await.unwrap();
         }
+        sleep(Duration::from_millis(100)).await;
         cluster.set_firewall(has_firewall);
         let before = cluster.received(1) + cluster.received(2);
         cluster.start(3).await;
@@ -365,6 +368,8 @@ pub(super) fn a_command_in_a_snapshot_is_not_sent_again() {
             sleep(Duration::from_millis(100)).await;
             cluster.partition(&[3]);
             (1..=3).for_each(|id| cluster.set_disk_delay(id, Duration::ZERO));
+            // The writes do not wait until the ring has removed node 3.
+            sleep(Duration::from_secs(1)).await;
             for expected in 101..=105 {
                 assert_eq!(a.submit(1).await, Ok(expected));
             }
@@ -380,6 +385,8 @@ pub(super) fn a_command_in_a_snapshot_is_not_sent_again() {
 #[test]
 pub(super) fn a_message_after_a_gap_gets_no_index() {
     Simulation::new(3).run(async |cluster| {
+        // Only the ring has transitional configurations.
+        cluster.set_firewall(true);
         let open = async |id| -> Map<u32, String> { cluster.node(id).map("text").await.unwrap() };
         let [a, _b, c] = [open(1).await, open(2).await, open(3).await];
         a.put(0, String::new()).await.unwrap();

@@ -40,6 +40,7 @@ pub(super) async fn grow(cluster: &Cluster) -> Vec<Numbers> {
 pub(super) fn a_request_from_before_a_loss_is_no_grant() {
     for seed in 0..3 {
         Simulation::new(3).seed(seed).run(async |cluster| {
+            cluster.set_firewall(true);
             // Node 2 sends the last message, so the token of the idle ring rests there.
             lead(cluster, 1).await.resign().await;
             cluster.hang(2);

@@ -134,7 +134,7 @@ fn reply(donor: &mut Replica, fetch: Fetch) -> Option<(Body, bool)> {
     let (content, is_direct) = match donor.next_output()? {
         Output::Send(content) => (content, false),
         Output::Deposit(part) => (part.content, true),
-        Output::Collect(..) | Output::Done(..) => panic!("no reply"),
+        Output::Direct(_) | Output::Collect(..) | Output::Done(..) => panic!("no reply"),
     };
     Some((Envelope::decode(content).unwrap().body.unwrap(), is_direct))
 }

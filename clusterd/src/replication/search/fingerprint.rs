@@ -5,7 +5,10 @@
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::mem::discriminant;
+use std::rc::Rc;
 
+use super::connections::pair;
 use super::model::{Host, LEASE, Model, NAME, Replica};
 use super::register::TOPIC;
 use crate::replication::alone::copy;
@@ -56,6 +59,17 @@ impl Digest {
         self.add_seats(&voters.next);
     }
 
+    /// A direct epoch outlasts a step, so its ballot and its connections count.
+    fn add_path(&mut self, Replica { core, .. }: &Replica, model: &Model) {
+        let is_lower = |host: &&Rc<Host>| host.running.core.meta.promised < core.meta.promised;
+        self.add((model.hosts.iter().filter(is_lower).count(), discriminant(&core.role)));
+        self.add_nodes(core.sequencer().as_slice());
+        self.add_nodes(&core.members);
+        for node in self.nodes.clone() {
+            self.add((model.connections.get(&pair(node, core.node)), core.wants(node)));
+        }
+    }
+
     /// The first seat has its own role, so node ids count here.
     fn add_witness(&mut self, Replica { core, arbiter, .. }: &Replica, generation: u64) {
         let (voters, memory) = (core.log.voters_at(u64::MAX), arbiter.memory());
@@ -65,7 +79,7 @@ impl Digest {
         self.add(own.is_some());
         if let Some((_, claim, standing)) = own {
             let is_superseded = arbiter.topics().get(TOPIC).map(|it| it.term.cmp(&claim.term));
-            self.add((std::mem::discriminant(standing), is_superseded));
+            self.add((discriminant(standing), is_superseded));
             self.add_seats(&claim.copies);
         }
     }
@@ -105,6 +119,9 @@ impl Model {
             }
             let generation = self.register.record.as_ref().map_or(0, |it| it.generation);
             replicas().for_each(|it| digest.add_witness(it, generation));
+        }
+        if self.scope.is_direct {
+            hosts.iter().for_each(|host| digest.add_path(&host.running, self));
         }
         for host in hosts {
             let observed = host.running.core.state.0.observe(NAME, LEASE);

@@ -14,8 +14,9 @@
 //! - A majority of the voters that has kept its state is ready, with that state.
 //! - Nodes that must not found a cluster do not begin a second history.
 //! - Two voters that reach the witness are both current, and a current one works alone.
+//! - Logs agree within an epoch, and a connected majority needs no ring to replace its sequencer.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -23,10 +24,10 @@ use bytes::Bytes;
 use witness::internal::rule::{Arbiter, Memory};
 
 use super::Scope;
+use super::connections::Connection;
 use super::register::{Register, Service, TOPIC};
-use super::traffic::{Tear, Traffic, is_stored};
+use super::traffic::{Network, Tear, Traffic, is_stored};
 use crate::leader::table::{Command, Table};
-use crate::planted::{Bug, PLANTED};
 use crate::replication::epoch::is_majority;
 use crate::replication::wire::Ballot;
 use crate::replication::{Core, Limits, Outcome, Output, Roster, State, Stored};
@@ -48,6 +49,8 @@ pub(super) enum Step {
     LateViews(Vec<u32>),
     /// From the first message of a kind on, only this many nodes receive messages.
     Torn(Vec<u32>, Tear, usize),
+    /// A fault of the direct connections, or of the ring beside them.
+    Network(Vec<u32>, Network),
     /// The ring adds or removes a voter, without waiting for the previous change.
     Change(Vec<u32>, u32),
     Disk(u32, Fault),
@@ -124,12 +127,13 @@ pub(super) struct Model {
     /// Number of changes, disk faults, tears and faults of the witness so far.
     pub(super) used: [u8; 4],
     pub(super) register: Register,
-    service: Service,
+    pub(super) service: Service,
+    pub(super) connections: BTreeMap<(u32, u32), Connection>,
     /// Nodes that must be able to continue alone.
     pub(super) current: Vec<u32>,
     pub(super) latest: Config,
     /// Nodes that have ever been voters.
-    added: u32,
+    pub(super) added: u32,
     /// Nodes that have kept their disks since all of the latest voters were ready together.
     pub(super) intact: Vec<u32>,
     /// The history of the first lease, and the token and the end of the last one.
@@ -152,6 +156,7 @@ impl Model {
             used: [0; 4],
             register: Register::default(),
             service: Service::Working,
+            connections: BTreeMap::new(),
             current: Vec::new(),
             latest: Config { version: 1, voters: up_to(scope.founders) },
             added: scope.founders,
@@ -181,6 +186,10 @@ impl Model {
         let (disk, memory) = earlier.map_or(new, |it| (it.disk, it.arbiter.memory()));
         let mut core = Core::new(node, Leases::default(), self.boots, Limits::default());
         core.tolerate_loss();
+        if self.scope.is_direct {
+            core.enable_direct();
+        }
+        (1..=self.scope.nodes).for_each(|peer| self.break_connection(node, peer));
         core.set_witness(self.scope.witness.map_or(0, |_| 1));
         let is_join_only = self.scope.is_join_only && self.origin.is_some();
         core.set_first_start((!is_join_only).then_some(Duration::ZERO));
@@ -212,13 +221,13 @@ impl Model {
     pub(super) fn allows(&self, step: &Step) -> bool {
         let [changes, disks, tears, outages] = self.used;
         match step {
-            Step::Ring(_) | Step::Probe(_) => true,
+            Step::Torn(..) | Step::Network(_, Network::Reset(_)) => tears < self.scope.tears,
+            Step::Ring(_) | Step::Network(..) | Step::Probe(_) => true,
             Step::Faulty(..) | Step::Empty => self.scope.witness.is_some_and(|max| outages < max),
             Step::Arrive => self.register.late.is_some(),
             Step::LateViews(ring) => {
                 ring.iter().any(|node| self.host(*node).running.config != *self.config_of(ring))
             }
-            Step::Torn(..) => tears < self.scope.tears,
             Step::Disk(..) => disks < self.scope.disks,
             Step::Change(ring, node) => {
                 let has_quorum = |voters: &[u32]| is_majority(voters, |it| ring.contains(it));
@@ -245,7 +254,7 @@ impl Model {
             Step::Faulty(ring, service) => {
                 self.used[3] += 1;
                 self.service = *service;
-                self.form(ring, None, false)
+                self.form(Traffic::new(ring, Network::Working), false)
             }
             Step::Probe(node) => {
                 self.host_mut(*node).running.arbiter.probe();
@@ -261,16 +270,21 @@ impl Model {
                 (self.register, self.current) = (Register::default(), Vec::new());
                 Ok(())
             }
-            Step::Ring(ring) => self.form(ring, None, false),
-            Step::LateViews(ring) => self.form(ring, None, true),
-            Step::Torn(ring, at, reached) => self.form(ring, Some((*at, *reached)), false),
+            Step::Ring(ring) => self.form(Traffic::new(ring, Network::Working), false),
+            Step::LateViews(ring) => self.form(Traffic::new(ring, Network::Working), true),
+            Step::Torn(ring, at, reached) => self.form(Traffic::torn(ring, *at, *reached), false),
+            Step::Network(nodes, Network::Stalled) => self.stall(nodes),
+            Step::Network(ring, network) => {
+                self.used[2] += u8::from(matches!(network, Network::Reset(_)));
+                self.form(Traffic::new(ring, *network), false)
+            }
             Step::Change(ring, node) => {
                 self.used[0] += 1;
                 (self.latest, self.added) = (self.changed(*node), self.added.max(*node));
                 self.intact.clear();
                 self.current.clear();
                 self.host_mut(ring[0]).running.config = self.latest.clone();
-                self.form(ring, None, false)
+                self.form(Traffic::new(ring, Network::Working), false)
             }
             Step::Disk(node, fault) => {
                 self.used[1] += 1;
@@ -299,14 +313,9 @@ impl Model {
         (host.running, host.spare) = (running, spare);
     }
 
-    fn form(
-        &mut self,
-        ring: &[u32],
-        tear: Option<(Tear, usize)>,
-        is_late: bool,
-    ) -> Result<(), String> {
+    fn form(&mut self, mut traffic: Traffic, is_late: bool) -> Result<(), String> {
+        let ring = traffic.ring;
         let (config, mut members) = (self.config_of(ring).clone(), ring.to_vec());
-        let mut traffic = Traffic { ring, tear, reached: ring.len(), queue: VecDeque::new() };
         members.sort_unstable();
         for &node in ring {
             let (now, replica) = (self.now, &mut self.host_mut(node).running);
@@ -334,6 +343,11 @@ impl Model {
         if self.last_token != token && !config.voters.contains(&ring[0]) {
             return Err(format!("node {} leads, and is not a voter", ring[0]));
         }
+        if self.scope.is_direct {
+            // The request may have met a fault, after which the replicas need time.
+            self.settle(&mut traffic)?;
+            self.check_logs()?;
+        }
         self.check_reads(&ring[..traffic.reached])?;
         if traffic.reached < ring.len() {
             self.used[2] += 1;
@@ -342,35 +356,6 @@ impl Model {
         }
         self.check_progress(ring, &config)?;
         self.check_witness(ring, &config)
-    }
-
-    fn check_witness(&mut self, ring: &[u32], config: &Config) -> Result<(), String> {
-        // These planted bugs must be found by the loss that they cause.
-        let may_lose = PLANTED.get().is_some_and(|bug| bug != Bug::GrantOutlastsReturn);
-        if self.scope.witness.is_none() || self.latest.voters.len() != 2 || may_lose {
-            return Ok(());
-        }
-        let core = |node: &u32| &self.host(*node).running.core;
-        let present: Vec<u32> =
-            self.current.iter().copied().filter(|it| ring.contains(it)).collect();
-        let is_served = self.service == Service::Working;
-        if is_served && present.iter().any(|node| core(node).wait().is_some()) {
-            return Err(format!("{present:?} is current, and does not work"));
-        }
-        let works = |node: &u32| ring.contains(node) && core(node).wait().is_none();
-        if is_served && *config == self.latest && config.voters.iter().all(works) {
-            if config.voters.iter().any(|node| core(node).risk().is_some()) {
-                return Err("both voters work, and are at risk".into());
-            }
-            self.current.clone_from(&config.voters);
-        } else if !is_served {
-            self.current.clear();
-        } else if let Some(node) = ring.iter().find(|node| core(node).is_alone()) {
-            self.current = vec![*node];
-        } else if !present.is_empty() {
-            self.current = present;
-        }
-        Ok(())
     }
 
     /// Returns whether the node had a request.
@@ -383,11 +368,13 @@ impl Model {
     /// Runs the ring until all its replicas are ready, or no timer of the election is left.
     fn settle(&mut self, traffic: &mut Traffic) -> Result<(), String> {
         let has_witness = self.scope.witness.is_some();
-        for delay in DELAYS.into_iter().chain(has_witness.then_some(DELAYS[2])) {
+        let more = [has_witness, self.scope.is_direct].into_iter().filter(|it| *it);
+        for delay in DELAYS.into_iter().chain(more.map(|_| DELAYS[2])) {
             self.now += Duration::from_millis(delay);
             self.run(traffic)?;
             let is_ready = |core: &Core<Leases>| {
-                core.wait().is_none() && !(has_witness && core.risk() == Some(Risk::Unconfirmed))
+                core.wait().or(core.obstacle_to_readiness()).is_none()
+                    && !(has_witness && core.risk() == Some(Risk::Unconfirmed))
             };
             if traffic.ring.iter().all(|node| is_ready(&self.host(*node).running.core)) {
                 break;
@@ -397,7 +384,7 @@ impl Model {
     }
 
     /// The first node waits until its table allows the lease, and requests it.
-    fn lead(&mut self, traffic: &mut Traffic) -> Result<(), String> {
+    pub(super) fn lead(&mut self, traffic: &mut Traffic) -> Result<(), String> {
         let node = traffic.ring[0];
         let Replica { core, request, .. } = &self.host(node).running;
         let observed = core.state.0.observe(NAME, LEASE);
@@ -412,7 +399,7 @@ impl Model {
         self.run(traffic)
     }
 
-    fn run(&mut self, traffic: &mut Traffic) -> Result<(), String> {
+    pub(super) fn run(&mut self, traffic: &mut Traffic) -> Result<(), String> {
         let (ring, mut is_idle) = (traffic.ring, false);
         for _ in 0..MAX_ROUNDS {
             let mut has_written = false;
@@ -420,14 +407,16 @@ impl Model {
                 has_written |= self.flush(node, is_idle || ring.last() != Some(&node), traffic)?;
                 has_written |= self.access_witness(node);
             }
-            if is_idle && !has_written && traffic.queue.is_empty() {
+            if traffic.network == Network::Stalled {
+                traffic.queue.clear();
+            }
+            let is_quiet = !has_written && traffic.is_empty();
+            let is_quiet = !self.exchange_frames(traffic) && is_quiet;
+            if std::mem::replace(&mut is_idle, is_quiet) && is_quiet {
                 return Ok(());
             }
-            is_idle = !has_written && traffic.queue.is_empty();
             while let Some((from, message)) = traffic.queue.pop_front() {
-                if let Some((_, reached)) = traffic.tear.filter(|(at, _)| at.matches(&message)) {
-                    traffic.reached = reached;
-                }
+                traffic.on_message(&message);
                 for &node in &ring[..traffic.reached] {
                     self.host_mut(node).running.core.on_message(from, message.clone()).unwrap();
                 }
@@ -447,16 +436,15 @@ impl Model {
             core.write_witness(TOPIC, arbiter);
         }
         core.state.0.stamp(now);
-        let mut grant = None;
+        let (mut grant, mut actions) = (None, Vec::new());
         while let Some(output) = core.next_output() {
             match output {
-                Output::Send(message) => {
-                    if core.is_durable && !is_stored(&message, disk) {
-                        return Err(format!("node {node} has not stored what it states"));
-                    }
-                    traffic.queue.push_back((node, message));
+                _ if core.is_durable && !is_stored(&output, node, disk) => {
+                    return Err(format!("node {node} has not stored what it states"));
                 }
-                Output::Deposit(part) => traffic.queue.push_back((node, part.content)),
+                Output::Send(message) => traffic.queue.push_back((node, message)),
+                Output::Direct(action) => actions.push(action),
+                Output::Deposit(part) => core.route(part.content),
                 Output::Collect(..) => unreachable!("all parts travel on the ring"),
                 Output::Done(_, Outcome::Applied(Some(Some(token)))) => {
                     grant = request.take().map(|start| (token, start));
@@ -471,52 +459,10 @@ impl Model {
         let origin = voters.origin;
         let write = if writes { core.next_write() } else { None };
         let has_written = write.map(|write| (disk.apply(write), core.on_written())).is_some();
+        actions.into_iter().for_each(|action| self.execute(node, action, traffic));
         if let Some((token, start)) = grant {
             self.check_grant(node, origin, token, start)?;
         }
         Ok(has_written)
-    }
-
-    fn check_grant(
-        &mut self,
-        node: u32,
-        origin: u64,
-        token: u64,
-        start: Duration,
-    ) -> Result<(), String> {
-        let is_second = *self.origin.get_or_insert(origin) != origin && origin != 0;
-        if is_second && self.scope.is_durable {
-            // Nodes that may found a cluster cannot know of one that they do not reach.
-            let is_allowed = !self.scope.is_join_only;
-            return if is_allowed { Ok(()) } else { Err("a second cluster has begun".into()) };
-        }
-        if node > self.added {
-            return Err(format!("node {node} leads, and is not a voter"));
-        }
-        if token <= self.last_token || self.now < self.led_until {
-            let what = if self.now < self.led_until { "two leaders" } else { "one leader" };
-            return Err(format!("{what}, with token {token} after {}", self.last_token));
-        }
-        (self.last_token, self.led_until) = (token, start + LEASE);
-        Ok(())
-    }
-
-    fn check_progress(&mut self, ring: &[u32], config: &Config) -> Result<(), String> {
-        let works = |node: &u32| {
-            let core = &self.host(*node).running.core;
-            let origin = core.log.voters_at(u64::MAX).origin;
-            let is_first = !self.scope.is_durable || origin == 0 || self.origin == Some(origin);
-            ring.contains(node) && core.wait().is_none() && is_first
-        };
-        let present: Vec<u32> =
-            self.intact.iter().copied().filter(|it| ring.contains(it)).collect();
-        if is_majority(&self.latest.voters, |it| present.contains(it)) && !present.iter().all(works)
-        {
-            return Err(format!("the majority {present:?} has its state, and does not work"));
-        }
-        if *config == self.latest && config.voters.iter().all(works) {
-            self.intact.clone_from(&config.voters);
-        }
-        Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::model::{Leases, Model, NAME};
-use crate::replication::{Core, Outcome, Output};
+use crate::replication::{Action, Core, Outcome, Output};
 
 /// Number of rounds of messages that a read may take.
 const ROUNDS: usize = 6;
@@ -16,7 +16,7 @@ impl Model {
         for reader in cores().filter(|it| self.scope.reads && it.followed().is_some()) {
             let side = |core: &Core<Leases>| (ring.contains(&core.node), core.meta.promised);
             let others = cores().filter(|it| it.node != reader.node && side(it) == side(reader));
-            let token = read([reader].into_iter().chain(others).cloned().collect());
+            let token = read([reader].into_iter().chain(others).cloned().collect(), self);
             if token.is_some_and(|token| token < self.last_token) {
                 return Err(format!("node {} reads the old token {token:?}", reader.node));
             }
@@ -26,20 +26,28 @@ impl Model {
 }
 
 /// Returns the token that the first replica reads, if the read returns.
-fn read(mut cores: Vec<Core<Leases>>) -> Option<u64> {
+fn read(mut cores: Vec<Core<Leases>>, model: &Model) -> Option<u64> {
     let (reader, id) = (cores[0].node, cores[0].read());
-    let mut queue = VecDeque::new();
+    let (mut queue, mut frames) = (VecDeque::new(), Vec::new());
     for _ in 0..ROUNDS {
         for core in &mut cores {
             core.flush(|_| false).unwrap();
             while let Some(output) = core.next_output() {
                 if let Output::Send(message) = output {
                     queue.push_back((core.node, message));
+                } else if let Output::Direct(Action::Send(to, frame)) = output {
+                    frames.push((core.node, to, frame));
                 } else if core.node == reader
                     && matches!(output, Output::Done(done, Outcome::Applied(_)) if done == id)
                 {
                     return Some(core.state.0.holder(NAME).map_or(0, |it| it.token));
                 }
+            }
+        }
+        for (from, to, frame) in frames.drain(..).filter(|(from, to, _)| model.is_open(*from, *to))
+        {
+            if let Some(core) = cores.iter_mut().find(|core| core.node == to) {
+                core.on_frame(from, frame).unwrap();
             }
         }
         while let Some((from, message)) = queue.pop_front() {

@@ -258,15 +258,18 @@ impl Running {
             self.command(OWN, Command::Nodes);
         }
         let Some(mut event) = socket::event(daemon::internal::notice(notice)) else { return };
-        if let Event::Message { payload, .. } = &mut event
-            && payload.len() > 500
-            && std::mem::take(&mut self.garbles)
-        {
-            *payload = [&payload[..500], &[payload[500] ^ 1], &payload[501..]].concat().into();
+        if let Event::Message { payload, .. } = &mut event {
+            self.garble(payload);
         }
         // The daemon disconnects a program that does not read, too.
         if self.sessions.get(&session).is_some_and(|it| it.events.try_send(event).is_err()) {
             self.close(session);
+        }
+    }
+
+    pub(super) fn garble(&mut self, payload: &mut Bytes) {
+        if payload.len() > 500 && std::mem::take(&mut self.garbles) {
+            *payload = [&payload[..500], &[payload[500] ^ 1], &payload[501..]].concat().into();
         }
     }
 

@@ -111,7 +111,7 @@ impl Run<'_> {
     async fn fault(&mut self) -> Result<(), String> {
         let (cluster, id, other) = (self.cluster, self.any_voter(), self.any_voter());
         let is_running = self.maps.contains_key(&id);
-        match self.random.u8(..29) {
+        match self.random.u8(..35) {
             0 | 1 => cluster.partition(&[id]),
             2 => cluster.partition(&[id, other]),
             3 if is_running => cluster.pause(id),
@@ -155,9 +155,20 @@ impl Run<'_> {
                 let id = *self.random.choice(&self.removed).unwrap();
                 self.repair(id).await;
             }
+            25..=29 => self.connection_fault(id, other),
             _ => self.repair_all().await?,
         }
         Ok(())
+    }
+
+    /// A fault that moves the order to another node, or between the connections and the ring.
+    pub(super) fn connection_fault(&mut self, id: u32, other: u32) {
+        match self.random.u8(..6) {
+            0 | 1 => self.cluster.reset_connections(id),
+            2 | 3 => self.cluster.set_connection_cut(id, other, true),
+            4 => self.cluster.set_firewall(self.random.bool()),
+            _ => self.cluster.set_latency(id, Duration::from_millis(self.random.u64(..20))),
+        }
     }
 
     /// One node appends entries that the others never see. Then the others continue without it.
@@ -240,6 +251,7 @@ impl Run<'_> {
         self.cluster.set_packet_loss(0.0);
         for id in self.voters.clone() {
             self.cluster.set_reply_loss(id, 0.0);
+            self.cluster.set_latency(id, Duration::ZERO);
             self.repair(id).await;
         }
         self.complete_change().await

@@ -12,7 +12,7 @@ impl Run<'_> {
     pub(super) async fn pair_fault(&mut self) -> Result<(), String> {
         let (cluster, id) = (self.cluster, self.random.u32(1..=2));
         let is_running = self.maps.contains_key(&id);
-        match self.random.u8(..24) {
+        match self.random.u8(..28) {
             0..=2 => cluster.partition(&[id]),
             3 if is_running => cluster.pause(id),
             4 | 5 if is_running => cluster.hang(id),
@@ -41,6 +41,7 @@ impl Run<'_> {
                 pause(&mut self.random, 600).await;
                 cluster.partition(&[id]);
             }
+            21..=24 => self.connection_fault(id, 3 - id),
             _ => self.repair_all().await?,
         }
         Ok(())

@@ -1,0 +1,139 @@
+//! Encrypts and authenticates a direct connection between two replicas.
+//!
+//! Both ends have the keys of both tickets, from the ring. Each sends 32 random bytes, and HKDF
+//! derives an AES-256-GCM key for each direction from all four. So a recorded connection cannot be
+//! replayed. An empty first frame proves that an end has the keys.
+//!
+//! A frame is its length (32 bits, big endian) and the ciphertext. The nonce counts the frames of a
+//! direction, so a repeated, missing or reordered frame ends the connection.
+
+use std::convert::Infallible;
+use std::io;
+
+use bytes::Bytes;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce};
+use ring::error::Unspecified;
+use ring::hkdf::{HKDF_SHA256, Salt};
+use ring::rand::{SecureRandom, SystemRandom};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::net::tcp::OwnedWriteHalf;
+
+use super::pipe::{Ends, Incoming, Outgoing, Pipe, Signal};
+
+/// Maximum size of a frame, bytes. A message has at most 64 KiB and one command of 512 KiB.
+const MAX_FRAME: usize = 4 << 20;
+
+/// Size of a read, and the size at which a write takes no further frame, bytes.
+const BATCH: usize = 64 << 10;
+
+const SALT_SIZE: usize = 32;
+
+struct Direction {
+    key: LessSafeKey,
+    count: u64,
+}
+
+fn invalid(what: &'static str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, what)
+}
+
+fn failed(_: Unspecified) -> io::Error {
+    io::Error::other("the encryption has failed")
+}
+
+impl Direction {
+    /// The arguments name the sender first.
+    fn new(keys: [&[u8]; 2], salts: [[u8; SALT_SIZE]; 2]) -> io::Result<Self> {
+        let secret = Salt::new(HKDF_SHA256, &salts.concat()).extract(&keys.concat());
+        let label: [&[u8]; 1] = [b"clusterd direct 1"];
+        let key = secret.expand(&label, &AES_256_GCM).map_err(failed)?;
+        Ok(Self { key: LessSafeKey::new(key.into()), count: 0 })
+    }
+
+    fn next_nonce(&mut self) -> Nonce {
+        let mut nonce = [0; NONCE_LEN];
+        nonce[..size_of::<u64>()].copy_from_slice(&self.count.to_le_bytes());
+        self.count += 1;
+        Nonce::assume_unique_for_key(nonce)
+    }
+
+    /// Appends a frame to the buffer.
+    fn seal(&mut self, frame: &[u8], buffer: &mut Vec<u8>) -> io::Result<()> {
+        buffer.extend(u32::try_from(frame.len()).map_err(io::Error::other)?.to_be_bytes());
+        let (start, nonce) = (buffer.len(), self.next_nonce());
+        buffer.extend_from_slice(frame);
+        let tag = self.key.seal_in_place_separate_tag(nonce, Aad::empty(), &mut buffer[start..]);
+        buffer.extend_from_slice(tag.map_err(failed)?.as_ref());
+        Ok(())
+    }
+
+    /// Reads a frame of at most `max` bytes. It has its own memory, because the log may keep it.
+    async fn read(&mut self, from: &mut (impl AsyncRead + Unpin), max: usize) -> io::Result<Bytes> {
+        let size = usize::try_from(from.read_u32().await?).ok().filter(|size| *size <= max);
+        let size = size.ok_or_else(|| invalid("a frame is too large"))?;
+        let mut frame = vec![0; size + MAX_TAG_LEN];
+        from.read_exact(&mut frame).await?;
+        let nonce = self.next_nonce();
+        let opened = self.key.open_in_place(nonce, Aad::empty(), &mut frame);
+        opened.map_err(|_| invalid("a frame is damaged or forged"))?;
+        frame.truncate(size);
+        Ok(frame.into())
+    }
+}
+
+/// Agrees on the keys, and checks that the other end has them.
+pub(super) async fn open(stream: TcpStream, ends: &Ends) -> io::Result<Pipe> {
+    stream.set_nodelay(true)?;
+    let (reader, mut writer) = stream.into_split();
+    let mut reader = BufReader::with_capacity(BATCH, reader);
+    let (mut own, mut peer) = ([0; SALT_SIZE], [0; SALT_SIZE]);
+    SystemRandom::new().fill(&mut own).map_err(failed)?;
+    writer.write_all(&own).await?;
+    reader.read_exact(&mut peer).await?;
+    let mut sending = Direction::new([&ends.own.key, &ends.peer.key], [own, peer])?;
+    let mut receiving = Direction::new([&ends.peer.key, &ends.own.key], [peer, own])?;
+    let mut proof = Vec::new();
+    sending.seal(&[], &mut proof)?;
+    writer.write_all(&proof).await?;
+    receiving.read(&mut reader, 0).await?;
+    Ok(Box::new(move |outgoing, incoming| {
+        Box::pin(async move {
+            let Err(why) = tokio::select! {
+                biased;
+                result = send(writer, sending, outgoing) => result,
+                result = receive(reader, receiving, incoming) => result,
+            };
+            why
+        })
+    }))
+}
+
+async fn send(
+    mut writer: OwnedWriteHalf,
+    mut direction: Direction,
+    mut outgoing: Outgoing,
+) -> io::Result<Infallible> {
+    let mut buffer = Vec::new();
+    loop {
+        direction.seal(&outgoing.next().await?, &mut buffer)?;
+        if outgoing.is_empty() || buffer.len() >= BATCH {
+            writer.write_all(&buffer).await?;
+            buffer.clear();
+            buffer.shrink_to(2 * BATCH);
+        }
+    }
+}
+
+async fn receive(
+    mut reader: impl AsyncRead + Unpin,
+    mut direction: Direction,
+    incoming: Incoming,
+) -> io::Result<Infallible> {
+    loop {
+        incoming.pass(Signal::Frame(direction.read(&mut reader, MAX_FRAME).await?)).await;
+    }
+}
+
+#[cfg(test)]
+mod tests;

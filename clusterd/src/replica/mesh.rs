@@ -1,0 +1,205 @@
+//! The direct connections of one replica: a task for each peer, which connects again with a
+//! backoff. The protocol decides which peers there are.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::sleep_until;
+use tracing::{debug, info, warn};
+
+use super::Place;
+use crate::Error;
+use crate::host::Host;
+use crate::host::pipe::{Ends, Incoming, Outbox, Signal, queue};
+use crate::replication::wire::Ticket;
+use crate::replication::{Action, Core, State, announcement};
+
+/// Number of frames that wait for the replica. Further ones wait in the sockets.
+const QUEUE: usize = 256;
+
+/// The time between two attempts to connect doubles from the first value to the second.
+const MIN_DELAY: Duration = Duration::from_millis(10);
+const MAX_DELAY: Duration = Duration::from_secs(1);
+
+/// A connection that cannot be opened is logged after this time.
+const LOG_DELAY: Duration = Duration::from_secs(4);
+
+struct Peer {
+    /// Identifies the signals of the task.
+    number: u64,
+    /// `None` without an open connection.
+    outbox: Option<Outbox>,
+    /// The task ends when this is dropped.
+    _task: oneshot::Sender<()>,
+}
+
+pub(super) struct Mesh {
+    host: Arc<dyn Host>,
+    node: u32,
+    group: String,
+    /// The last announcement, and whether the last attempt to open the port has failed.
+    ticket: Option<Ticket>,
+    is_port_closed: bool,
+    peers: BTreeMap<u32, Peer>,
+    /// The number of the last task, and a sender for the next one.
+    incoming: Incoming,
+    signals: mpsc::Receiver<(u64, Signal)>,
+    /// A signal that [`Mesh::ready`] has taken from the queue.
+    first: Option<(u64, Signal)>,
+}
+
+impl Mesh {
+    pub(super) fn new(place: &Place) -> Self {
+        let (sender, signals) = mpsc::channel(QUEUE);
+        Self {
+            host: Arc::clone(&place.host),
+            node: place.node,
+            group: place.group.clone(),
+            ticket: None,
+            is_port_closed: false,
+            peers: BTreeMap::new(),
+            incoming: Incoming { number: 0, signals: sender },
+            signals,
+            first: None,
+        }
+    }
+
+    /// Waits until [`Mesh::receive`] has work. Cancel safe.
+    pub(super) async fn ready(&mut self) {
+        if self.first.is_none() {
+            self.first = self.signals.recv().await;
+        }
+    }
+
+    /// Passes the signals that have arrived to the replica.
+    pub(super) fn receive<S: State>(&mut self, core: &mut Core<S>) -> Result<(), Error> {
+        for _ in 0..=QUEUE {
+            let next = self.first.take().or_else(|| self.signals.try_recv().ok());
+            let Some((number, signal)) = next else { break };
+            let Some((&node, peer)) = self.peers.iter_mut().find(|(_, it)| it.number == number)
+            else {
+                continue;
+            };
+            match signal {
+                Signal::Opened(outbox) => {
+                    peer.outbox = Some(outbox);
+                    core.on_connected(node);
+                }
+                Signal::Frame(frame) => core.on_frame(node, frame)?,
+                Signal::Closed => {
+                    peer.outbox = None;
+                    core.on_disconnected(node);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Executes a request of the replica. Returns a message for the ring.
+    pub(super) fn execute<S: State>(
+        &mut self,
+        action: Action,
+        core: &mut Core<S>,
+    ) -> Option<Bytes> {
+        match action {
+            Action::Announce => return self.ticket().map(announcement),
+            Action::Connect(node, tickets) => self.connect(node, *tickets),
+            Action::Disconnect(node) => drop(self.peers.remove(&node)),
+            Action::Send(node, frame) => {
+                let outbox = &mut self.peers.get_mut(&node)?.outbox;
+                if outbox.take_if(|outbox| !outbox.push(frame)).is_some() {
+                    let group = &self.group;
+                    warn!(group, node, "node {node} reads too slowly: it will have to catch up");
+                    core.reset_connection(node);
+                }
+            }
+        }
+        None
+    }
+
+    /// Closes all connections.
+    pub(super) fn close(&mut self) {
+        self.peers.clear();
+    }
+
+    /// The ticket stays while the address does, so that the connections stay, too.
+    fn ticket(&mut self) -> Option<Ticket> {
+        let new = self.host.ticket();
+        if !std::mem::replace(&mut self.is_port_closed, new.is_err())
+            && let Err(why) = &new
+        {
+            warn!(group = self.group, "cannot open the transfer port, using the ring: {why}");
+        }
+        let new = new.ok()?;
+        self.ticket.take_if(|old| old.address != new.address);
+        Some(self.ticket.get_or_insert(new).clone())
+    }
+
+    fn connect(&mut self, node: u32, tickets: [Ticket; 2]) {
+        let ([own, peer], (task, ended)) = (tickets, oneshot::channel());
+        self.incoming.number += 1;
+        self.peers.insert(node, Peer { number: self.incoming.number, outbox: None, _task: task });
+        let connector = Connector {
+            host: Arc::clone(&self.host),
+            group: self.group.clone(),
+            node,
+            ends: Ends { own, peer, dials: self.node < node },
+            incoming: self.incoming.clone(),
+        };
+        self.host.spawn(Box::pin(async move {
+            tokio::select! {
+                biased;
+                _ = ended => {}
+                () = connector.run() => {}
+            }
+        }));
+    }
+}
+
+/// The task for one peer.
+struct Connector {
+    host: Arc<dyn Host>,
+    group: String,
+    node: u32,
+    ends: Ends,
+    incoming: Incoming,
+}
+
+impl Connector {
+    async fn run(self) {
+        let Self { host, group, node, ends, incoming } = self;
+        let (mut delay, mut since, mut has_warned) = (MIN_DELAY, host.now(), false);
+        loop {
+            let start = host.now();
+            match host.open_pipe(&ends).await {
+                Ok(pipe) => {
+                    if std::mem::take(&mut has_warned) {
+                        info!(group, node, "connected with node {node} over TCP");
+                    }
+                    let (outbox, outgoing) = queue();
+                    incoming.pass(Signal::Opened(outbox)).await;
+                    let why = pipe(outgoing, incoming.clone()).await;
+                    debug!(group, node, "the TCP connection with node {node} has ended: {why}");
+                    incoming.pass(Signal::Closed).await;
+                    (delay, since) = (MIN_DELAY, host.now());
+                }
+                Err(why) if !has_warned && host.now() >= since + LOG_DELAY => {
+                    has_warned = true;
+                    let address = if ends.dials { &ends.peer.address } else { &ends.own.address };
+                    warn!(
+                        group,
+                        node,
+                        "no TCP connection with node {node} on {address}: {why}. If that node is \
+                         running, writes use the ring, which is slower: open the transfer_port"
+                    );
+                }
+                Err(_) => {}
+            }
+            sleep_until(host.instant(start + delay)).await;
+            delay = MAX_DELAY.min(2 * delay);
+        }
+    }
+}

@@ -1,0 +1,357 @@
+//! Direct ballots: the proposer of an epoch orders its messages over TCP, in place of the ring.
+//!
+//! The replicas of a group keep connections to each other ([`peers`]). The sender of a `Prepare` on
+//! these connections is the *sequencer* of that ballot. All messages with the ballot go to it, and
+//! it forwards them to everybody in one order. It never waits for a reader, and a change of the
+//! ring does not end its epoch. So a lost or distant follower delays nobody.
+//!
+//! | a replica proposes a direct ballot | if |
+//! |---|---|
+//! | the lowest voter of an epoch on the ring | it is connected with all members |
+//! | the sequencer | a connected member is not in its ballot |
+//! | a follower | a majority has lost the sequencer ([`failover`]), or that is far away |
+//!
+//! # The ring as the fallback
+//!
+//! A direct election only continues a history that a majority of the voters has. First starts,
+//! losses, rival histories, strangers and the grant of a witness are decided on the ring. Only
+//! members of the group are connected, so the ring also decides which nodes take part.
+//!
+//! A replica without an epoch prepares on the ring, as in release 0.4. It marks its first `Prepare`
+//! as tentative. Replicas in a direct ballot ignore that one, because their sequencer is about to
+//! admit the sender. If that does not happen in time, the sender repeats it without the mark, and
+//! all return to the ring. So does each `Prepare` of release 0.4, whose replicas never connect.
+//!
+//! # Safety
+//!
+//! Both kinds of ballot are one series, and each ballot has one path. The replicas of a direct
+//! ballot receive prefixes of the sequence of the sequencer: a connection has no gaps, and **a
+//! ballot never continues on another connection**. To ignore a `Prepare` is safe, because the
+//! replica then ignores all messages of that ballot, like one that hangs.
+
+mod failover;
+mod peers;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message;
+
+use self::failover::Backoff;
+use self::peers::Peers;
+pub(crate) use self::peers::{Action, announcement};
+use super::epoch::is_majority;
+use super::wire::{Ack, Ballot, Body, Content, Frame, Ordered};
+use super::{Core, Output, Role, State, encode};
+use crate::planted::{Bug, planted};
+use crate::{Error, Wait};
+
+/// Time after which a direct or tentative election moves to the ring. It ends before an election
+/// stops waiting for the reports of the members that ignore it.
+const ELECTION_TIMEOUT: Duration = Duration::from_millis(800);
+
+/// Time after a change of the ring at which all members must be in the ballot of a sequencer. A
+/// node that the cluster refuses neither connects nor prepares, and needs the reports on the ring.
+const ADMISSION_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Time for which a change to a direct ballot does not show in the readiness of a replica.
+const HANDOVER_TIME: Duration = Duration::from_millis(200);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Direct {
+    is_enabled: bool,
+    peers: Peers,
+    /// The node that orders the promised ballot; `None` on the ring, and after an interruption.
+    sequencer: Option<u32>,
+    /// Messages that this replica has ordered, and not yet delivered to itself.
+    ordered: VecDeque<(u32, Bytes)>,
+    /// The last ballot was direct, and this replica has left it.
+    is_lost: bool,
+    /// When this replica has last sent a `Doubt`, and until when it follows up that of a peer.
+    doubted_at: Duration,
+    asked_until: Duration,
+    backoff: Backoff,
+    /// The ends of [`ELECTION_TIMEOUT`] and [`ADMISSION_TIMEOUT`].
+    election_until: Option<Duration>,
+    admission_until: Option<Duration>,
+    /// A `Prepare` of this replica is on its way that returns all to the ring.
+    is_falling_back: bool,
+    /// The end of [`HANDOVER_TIME`], since the last direct ballot or the last epoch on the ring.
+    handover_until: Duration,
+}
+
+impl<S: State> Core<S> {
+    /// Lets this replica use direct connections. The caller must execute each [`Action`].
+    pub(crate) const fn enable_direct(&mut self) {
+        self.direct.is_enabled = true;
+    }
+
+    /// The node that orders the messages of this replica; `None` if the ring does.
+    pub(crate) const fn sequencer(&self) -> Option<u32> {
+        self.direct.sequencer
+    }
+
+    /// The ring or the group has changed, or a message was delivered in a transitional
+    /// configuration.
+    pub(crate) fn on_ring_change(&mut self) {
+        // Messages on the ring may be lost.
+        self.direct.is_falling_back = false;
+        self.direct.admission_until = Some(self.now + ADMISSION_TIMEOUT);
+        self.announce_again();
+        self.drop_peers();
+        let lacks_donor = matches!(self.role, Role::Behind(_))
+            && self.epoch.as_ref().is_some_and(|epoch| !self.members.contains(&epoch.donor));
+        if self.sequencer().is_some() && !lacks_donor {
+            self.reports.retain(&self.members);
+        } else {
+            self.interrupt();
+        }
+    }
+
+    /// Another process has joined or left, which explains the next ballot.
+    pub(super) fn reset_backoff(&mut self) {
+        self.direct.backoff.reset();
+    }
+
+    /// Leaves a direct ballot. Returns whether this replica looks for another sequencer.
+    pub(super) fn leave_sequencer(&mut self) -> bool {
+        let it = &mut self.direct;
+        it.is_lost |= it.sequencer.take().is_some();
+        (it.election_until, it.handover_until) = (None, Duration::ZERO);
+        it.ordered.clear();
+        it.is_lost
+    }
+
+    /// Whether the next `Prepare` on the ring should spare a direct epoch. One of two voters is
+    /// needed in each epoch.
+    pub(super) fn is_tentative(&self) -> bool {
+        self.may_connect() && self.roster.voters.len() > 2 && !planted(Bug::JoinsOnTheRing)
+    }
+
+    pub(super) fn on_ring_prepare(&mut self, from: u32, ballot: Ballot, is_tentative: bool) {
+        self.direct.is_falling_back &= from != self.node || is_tentative;
+        let is_new = ballot > self.meta.promised;
+        if self.sequencer().is_some() && (is_tentative || !is_new) {
+            self.last_prepared = self.last_prepared.max(ballot.number);
+            if !is_tentative {
+                self.fall_back();
+            }
+            return;
+        }
+        self.on_prepare(ballot);
+        if is_new {
+            self.direct.is_lost = false;
+            self.direct.election_until = is_tentative.then_some(self.now + ELECTION_TIMEOUT);
+        }
+    }
+
+    /// Draws the conclusions from a message on the ring that is not part of the own ballot there.
+    pub(super) fn on_foreign_message(&mut self, from: u32, ballot: Ballot, body: &Body) {
+        // A follower gets the next direct ballot on a connection, perhaps after this message.
+        let is_proof = matches!(body, Body::Promise(_))
+            || (matches!(body, Body::Moved(())) && self.followed_sequencer().is_none());
+        let is_refusal = matches!(body, Body::Report(report) if !report.lists(from));
+        if ballot > self.meta.promised && is_proof && !matches!(self.role, Role::Idle) {
+            self.interrupt();
+        } else if ballot == self.meta.promised && is_refusal {
+            self.fall_back();
+        }
+    }
+
+    /// Returns all replicas to the ring. A direct epoch continues until the ring has delivered
+    /// that request, so a ring that has stopped does not stop it.
+    fn fall_back(&mut self) {
+        if !std::mem::replace(&mut self.direct.is_falling_back, true) && !planted(Bug::NoFallback) {
+            self.prepare_on_ring(false);
+        }
+    }
+
+    /// Sends a message with the promised ballot on the path of that ballot.
+    pub(crate) fn route(&mut self, message: Bytes) {
+        match self.sequencer() {
+            None => self.outputs.push_back(Output::Send(message)),
+            Some(node) if node == self.node => self.order(node, message),
+            Some(node) => self.send_frame(node, Content::Submit(message)),
+        }
+    }
+
+    fn order(&mut self, from: u32, message: Bytes) {
+        let frame = self.frame(Content::Ordered(Ordered { from, message: message.clone() }));
+        let send = |node| Output::Direct(Action::Send(node, frame.clone()));
+        self.outputs.extend(self.direct.peers.receivers().map(send));
+        self.direct.ordered.push_back((from, message));
+    }
+
+    /// Delivers the messages that this replica has ordered. Returns whether there were any.
+    pub(super) fn deliver_ordered(&mut self) -> Result<bool, Error> {
+        let has_any = !self.direct.ordered.is_empty();
+        while let Some((from, message)) = self.direct.ordered.pop_front() {
+            self.deliver(from, message, false)?;
+        }
+        Ok(has_any)
+    }
+
+    fn frame(&self, content: Content) -> Bytes {
+        Frame { epoch: self.meta.promised, content: Some(content) }.encode_to_vec().into()
+    }
+
+    fn send_frame(&mut self, to: u32, content: Content) {
+        self.outputs.push_back(Output::Direct(Action::Send(to, self.frame(content))));
+    }
+
+    /// Handles the next frame of the connection with a node.
+    pub(crate) fn on_frame(&mut self, from: u32, frame: Bytes) -> Result<(), Error> {
+        let Some(connection) = self.direct.peers.connections.get_mut(&from) else { return Ok(()) };
+        connection.on_frame(self.now);
+        let is_receiver = connection.is_receiver;
+        let Ok(Frame { epoch, content }) = Frame::decode(frame) else {
+            // The frame may have been a message of the ballot.
+            self.reset_connection(from);
+            return Ok(());
+        };
+        let sequencer = self.sequencer().filter(|_| epoch == self.meta.promised);
+        match content {
+            Some(Content::Prepare(())) => self.on_direct_prepare(from, epoch),
+            Some(Content::Submit(message)) if sequencer == Some(self.node) && is_receiver => {
+                self.order(from, message);
+                self.deliver_ordered()?;
+            }
+            Some(Content::Ordered(it)) if sequencer == Some(from) => {
+                self.deliver(it.from, it.message, false)?;
+            }
+            Some(Content::Probe(probe)) => self.on_probe(from, epoch, &probe),
+            Some(Content::Submit(_) | Content::Ordered(_)) | None => {}
+        }
+        Ok(())
+    }
+
+    fn on_direct_prepare(&mut self, from: u32, ballot: Ballot) {
+        if ballot <= self.meta.promised {
+            return self.send_notice(from);
+        }
+        let until = match (self.wait(), self.obstacle_to_readiness()) {
+            (None, None) => self.now + HANDOVER_TIME,
+            (None, Some(_)) => self.direct.handover_until,
+            (Some(_), _) => Duration::ZERO,
+        };
+        self.on_prepare(ballot);
+        let it = &mut self.direct;
+        (it.sequencer, it.is_lost, it.handover_until) = (Some(from), false, until);
+        it.election_until = Some(self.now + ELECTION_TIMEOUT);
+        it.backoff.on_ballot(self.now);
+        it.peers.on_ballot(from == self.node);
+    }
+
+    /// Proposes a ballot that this replica orders.
+    fn prepare_direct(&mut self) {
+        let ballot = self.next_ballot();
+        self.on_direct_prepare(self.node, ballot);
+        for node in self.direct.peers.receivers().collect::<Vec<_>>() {
+            self.send_frame(node, Content::Prepare(()));
+        }
+        // A replica whose connection breaks now would otherwise stay in its last epoch.
+        self.outputs.push_back(Output::Send(encode(ballot, Body::Moved(()))));
+    }
+
+    /// Keeps the connections, and changes the path when that is due.
+    pub(super) fn choose_path(&mut self) {
+        if !self.direct.is_enabled {
+            return;
+        }
+        self.drop_peers();
+        self.connect_peers();
+        self.probe_peers();
+        if self.has_election_timed_out() || self.has_admission_timed_out() {
+            self.fall_back();
+        }
+        let may_order = self.direct.backoff.has_passed(self.now)
+            && self.roster.voters.contains(&self.node)
+            && !self.direct.peers.connections.is_empty();
+        if may_order && self.should_order() {
+            self.prepare_direct();
+        }
+        self.send_doubt();
+    }
+
+    fn has_election_timed_out(&mut self) -> bool {
+        // The others may have disks that are as slow as this one.
+        if self.sequencer().is_some() && self.durable().promised != self.meta.promised {
+            self.direct.election_until.iter_mut().for_each(|it| *it = self.now + ELECTION_TIMEOUT);
+        }
+        let is_ignoring = |node: &u32| !self.reports.has_replied(*node);
+        self.direct.election_until.take_if(|until| *until <= self.now).is_some()
+            && matches!(self.role, Role::Electing(_))
+            && (self.direct.sequencer.is_some()
+                || self.direct.peers.tickets.keys().any(is_ignoring))
+    }
+
+    fn has_admission_timed_out(&mut self) -> bool {
+        self.direct.admission_until.take_if(|until| *until <= self.now).is_some()
+            && self.sequencer() == Some(self.node)
+            && self.direct.peers.receivers().count() + 1 < self.members.len()
+    }
+
+    fn should_order(&self) -> bool {
+        if self.is_candidate() {
+            return self.has_votes();
+        }
+        !self.direct.is_falling_back
+            && match self.sequencer() {
+                None => self.should_leave_ring(),
+                Some(node) if node == self.node => self.direct.peers.has_outsider(),
+                Some(node) => self.is_nearer_than(node),
+            }
+    }
+
+    fn should_leave_ring(&self) -> bool {
+        let Some(epoch) = self.followed().filter(|it| it.alone.is_none()) else { return false };
+        let follows = |node: &u32| epoch.acknowledged(*node) > 0;
+        (self.reaches_all() || planted(Bug::LeavesMembersOnTheRing))
+            && self.roster.voters.iter().find(|node| follows(node)) == Some(&self.node)
+            && is_majority(&self.roster.voters, follows)
+            && self.obstacle_to_readiness().is_none()
+    }
+
+    pub(super) fn on_epoch(&mut self) {
+        if self.sequencer().is_none() {
+            self.direct.handover_until = self.now + HANDOVER_TIME;
+        }
+    }
+
+    /// Why this replica is not ready; `None` if it is up to date and has the vote of its node.
+    ///
+    /// A planned ballot is no outage. An epoch on the ring that is about to end does not count,
+    /// so that a node is ready only when the loss of another one no longer stops it.
+    pub(crate) fn wait(&self) -> Option<Wait> {
+        let obstacle = self.obstacle_to_readiness();
+        if self.now >= self.direct.handover_until {
+            obstacle
+        } else if self.sequencer().is_some() {
+            let has_started = self.epoch.as_ref().is_some_and(|epoch| epoch.commit > 0);
+            obstacle.filter(|_| has_started)
+        } else {
+            let is_shared = self.epoch.as_ref().is_some_and(|epoch| epoch.alone.is_none());
+            let is_announced = self.direct.peers.tickets.len() == self.members.len();
+            obstacle.or((is_shared && is_announced && self.may_connect()).then_some(Wait::CatchUp))
+        }
+    }
+
+    /// Applies the entries that are committed together with the own acknowledgement, before that
+    /// has returned from the sequencer. With three voters, a write then takes two hops on each
+    /// node. The epoch does not see it, because its decisions must depend only on the order.
+    pub(super) fn apply_early(&mut self) -> Result<(), Error> {
+        let epoch = self.followed().filter(|_| self.followed_sequencer().is_some());
+        let Some(epoch) = epoch else { return Ok(()) };
+        let index = if planted(Bug::CountsOwnWriteEarly) { epoch.head } else { self.acknowledged };
+        self.apply(epoch.commit_with(self.node, Ack { id: self.meta.id, index }))
+    }
+
+    /// The sequencer, if that is another node.
+    fn followed_sequencer(&self) -> Option<u32> {
+        self.sequencer().filter(|node| *node != self.node)
+    }
+}
+
+#[cfg(test)]
+mod tests;

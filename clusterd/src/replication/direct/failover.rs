@@ -1,0 +1,212 @@
+//! Failure detection for the sequencer, the pre-vote for the next one, and the backoff.
+//!
+//! A follower that waits for a result pings its sequencer after a short silence. Without a reply it
+//! sends a `Doubt` to the other replicas, which then ping, too. It proposes a ballot only when a
+//! majority of the voters lacks a sequencer (the pre-vote of Raft). So one bad connection deposes
+//! nobody, and a false suspicion costs one election: no view changes, and no lease ends.
+
+use std::time::Duration;
+
+use super::super::epoch::is_majority;
+use super::super::wire::{Ballot, Content, Probe, Purpose};
+use super::super::{Core, Role, State};
+use super::peers::Connection;
+use crate::planted::{Bug, planted};
+
+/// Silence of the sequencer before a ping, and again before a `Doubt`. Doubts are repeated at this
+/// interval.
+const PROBE_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Time that the sequencer has for its reply, in addition to two round trips.
+const SEQUENCER_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// Interval between the pings of each connection, and the silence after which it is closed.
+const PING_INTERVAL: Duration = Duration::from_secs(1);
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The longest step of the clock that counts as silence of another follower. In a longer one, this
+/// replica has not run.
+const MAX_STEP: Duration = Duration::from_millis(200);
+
+/// A follower takes over from a sequencer whose round trip to a majority is twice as long as the
+/// own one, and this much more. The ballot must have lasted for [`SETTLE_TIME`].
+const DISTANCE_MARGIN: Duration = Duration::from_millis(10);
+const SETTLE_TIME: Duration = Duration::from_secs(2);
+
+/// The time between two direct ballots doubles from the first value to the second, until one has
+/// lasted for [`STABLE_TIME`] more. That is longer than the life of a connection that stalls.
+const MIN_BACKOFF: Duration = Duration::from_millis(10);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
+const STABLE_TIME: Duration = Duration::from_millis(3500);
+
+/// Keeps a bad connection or an overloaded machine from causing one election after the other.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Backoff {
+    /// Start of the last direct ballot.
+    since: Duration,
+    delay: Duration,
+}
+
+impl Backoff {
+    pub(super) fn on_ballot(&mut self, now: Duration) {
+        let is_stable = now >= self.since + self.delay + STABLE_TIME || planted(Bug::NoBackoff);
+        let delay = if is_stable { Duration::ZERO } else { 2 * self.delay };
+        *self = Self { since: now, delay: delay.clamp(MIN_BACKOFF, MAX_BACKOFF) };
+    }
+
+    pub(super) const fn reset(&mut self) {
+        self.delay = Duration::ZERO;
+    }
+
+    pub(super) fn has_passed(&self, now: Duration) -> bool {
+        now >= self.since + self.delay
+    }
+}
+
+impl<S: State> Core<S> {
+    /// The time of the next [`Core::flush`], if the regular tick is not enough.
+    pub(crate) fn deadline(&self) -> Option<Duration> {
+        let Backoff { since, delay } = self.direct.backoff;
+        let probe = match self.sequencer_connection() {
+            Some(it) if it.awaits_pong => Some(self.now),
+            Some(it) => self.is_waiting().then_some(it.heard_at),
+            None => self.direct.is_lost.then_some(self.now),
+        };
+        let deadlines = probe.map(|at| at + PROBE_INTERVAL).into_iter().chain([since + delay]);
+        deadlines.filter(|at| *at > self.now).min()
+    }
+
+    fn sequencer_connection(&self) -> Option<&Connection> {
+        self.direct.peers.connections.get(&self.sequencer()?)
+    }
+
+    /// Whether this replica or a peer needs the sequencer now.
+    fn is_waiting(&self) -> bool {
+        !self.requests.is_empty()
+            || matches!(self.role, Role::Electing(_) | Role::Behind(_))
+            || self.now < self.direct.asked_until
+    }
+
+    /// Whether the sequencer is another node, whose reply is late by this time.
+    fn is_sequencer_late(&self, time: Duration) -> bool {
+        let is_late = |it: &Connection| it.round_trip().is_some_and(|t| it.silence >= time + 2 * t);
+        self.sequencer_connection().is_some_and(is_late)
+    }
+
+    /// Whether a request has waited for a silent sequencer for this time.
+    pub(in crate::replication) fn is_stalled_for(&self, time: Duration) -> bool {
+        !self.requests.is_empty() && self.is_sequencer_late(time)
+    }
+
+    /// Sends the pings that are due, and closes the connections that are silent.
+    pub(super) fn probe_peers(&mut self) {
+        let (now, sequencer, is_waiting) = (self.now, self.sequencer(), self.is_waiting());
+        let (mut due, mut dead) = (Vec::new(), Vec::new());
+        for (&node, it) in &mut self.direct.peers.connections {
+            let is_sequencer = sequencer == Some(node);
+            let step = now.saturating_sub(std::mem::replace(&mut it.counted_at, now));
+            if it.awaits_pong {
+                it.silence += step.min(if is_sequencer { 2 * PROBE_INTERVAL } else { MAX_STEP });
+                dead.extend((it.silence >= CONNECTION_TIMEOUT).then_some(node));
+            } else if it.pinged_at.is_none_or(|at| now >= at + PING_INTERVAL)
+                || (is_sequencer && is_waiting && now >= it.heard_at + PROBE_INTERVAL)
+            {
+                (it.pinged_at, it.awaits_pong) = (Some(now), true);
+                due.push(node);
+            }
+        }
+        due.into_iter().for_each(|node| self.send_probe(node, Purpose::Ping));
+        dead.into_iter().for_each(|node| self.reset_connection(node));
+    }
+
+    pub(super) fn send_doubt(&mut self) {
+        let has_doubt = self.direct.is_lost || self.is_sequencer_late(PROBE_INTERVAL);
+        if !has_doubt || self.now < self.direct.doubted_at + PROBE_INTERVAL {
+            return;
+        }
+        self.direct.doubted_at = self.now;
+        let peers = self.direct.peers.connections.keys().copied();
+        for node in peers.filter(|node| self.sequencer() != Some(*node)).collect::<Vec<_>>() {
+            self.send_probe(node, Purpose::Doubt);
+        }
+    }
+
+    pub(super) fn send_notice(&mut self, to: u32) {
+        self.send_probe(to, Purpose::Notice);
+    }
+
+    fn send_probe(&mut self, to: u32, purpose: Purpose) {
+        let sequencer = self.sequencer();
+        // An empty replica cannot promise in a direct election.
+        let is_free = sequencer.is_none() && self.epoch.is_none() && !self.is_empty();
+        let probe = Probe {
+            purpose: purpose.into(),
+            sequencer,
+            votes: self.is_candidate() || is_free,
+            distance: self.distance().and_then(|it| it.as_micros().try_into().ok()).unwrap_or(0),
+        };
+        self.send_frame(to, Content::Probe(probe));
+    }
+
+    /// Handles the condition of a peer, which has promised `ballot`.
+    pub(super) fn on_probe(&mut self, from: u32, ballot: Ballot, probe: &Probe) {
+        self.last_prepared = self.last_prepared.max(ballot.number);
+        let (sequencer, promised) = (self.sequencer(), self.meta.promised);
+        // A peer with a lower ballot is about to receive this one.
+        let has_left = ballot > promised || (ballot == promised && probe.sequencer != sequencer);
+        let Some(it) = self.direct.peers.connections.get_mut(&from) else { return };
+        it.is_receiver &= !has_left;
+        it.votes_until = if probe.votes { self.now + SEQUENCER_TIMEOUT } else { Duration::ZERO };
+        it.distance = Duration::from_micros(probe.distance);
+        if probe.purpose() == Purpose::Pong {
+            it.on_pong(self.now);
+        }
+        let is_deposed = sequencer == Some(self.node) && probe.sequencer.is_some();
+        if has_left && (sequencer == Some(from) || is_deposed) {
+            self.interrupt();
+        }
+        match probe.purpose() {
+            Purpose::Ping => self.send_probe(from, Purpose::Pong),
+            Purpose::Doubt => {
+                self.direct.asked_until = self.now + SEQUENCER_TIMEOUT;
+                self.send_notice(from);
+            }
+            Purpose::Pong | Purpose::Notice => {}
+        }
+    }
+
+    /// Whether this replica has lost its sequencer, or suspects it.
+    pub(super) fn is_candidate(&self) -> bool {
+        self.direct.is_lost || self.is_sequencer_late(SEQUENCER_TIMEOUT)
+    }
+
+    pub(super) fn has_votes(&self) -> bool {
+        let votes = |node: &u32| {
+            let connection = self.direct.peers.connections.get(node);
+            *node == self.node || connection.is_some_and(|it| self.now < it.votes_until)
+        };
+        is_majority(&self.roster.voters, votes) || planted(Bug::NoPreVote)
+    }
+
+    /// The round-trip time to the nearest majority of the voters.
+    fn distance(&self) -> Option<Duration> {
+        let round_trip = |node: &u32| {
+            let own = (*node == self.node).then_some(Duration::ZERO);
+            own.or_else(|| self.direct.peers.connections.get(node)?.round_trip())
+        };
+        let mut times: Vec<Duration> = self.roster.voters.iter().filter_map(round_trip).collect();
+        times.sort_unstable();
+        times.get(self.roster.voters.len() / 2).copied()
+    }
+
+    /// Whether this replica would be a much faster sequencer than that node.
+    pub(super) fn is_nearer_than(&self, node: u32) -> bool {
+        let other =
+            self.direct.peers.connections.get(&node).map_or(Duration::ZERO, |it| it.distance);
+        other > DISTANCE_MARGIN
+            && self.now >= self.direct.backoff.since + SETTLE_TIME
+            && self.distance().is_some_and(|own| other > 2 * own + DISTANCE_MARGIN)
+            && self.reaches_all()
+            && self.obstacle_to_readiness().is_none()
+    }
+}

@@ -1,0 +1,207 @@
+//! Which replicas are connected, and the round-trip time and the silence of each connection.
+//!
+//! After each change of the ring, a replica multicasts its address and a random key. Two replicas
+//! are connected while both are members of the group, and have received both announcements.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::super::epoch::is_majority;
+use super::super::wire::{Ballot, Body, Ticket};
+use super::super::{Core, Output, State, encode};
+use crate::planted::{Bug, planted};
+
+/// A larger group stays on the ring, because the frames of a write grow with its square.
+const MAX_MEMBERS: usize = 16;
+
+/// Interval between attempts to announce a port that cannot be opened.
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The round-trip time is the shortest of this many samples, so that queues do not count.
+const SAMPLES: usize = 8;
+
+/// A peer whose reply is later than this is no reason for a direct ballot.
+const MAX_SILENCE: Duration = Duration::from_millis(500);
+
+/// A request to the caller of the replica.
+#[derive(Clone, Debug)]
+pub(crate) enum Action {
+    /// Open the port, and multicast the [`announcement`] of its ticket.
+    Announce,
+    /// Keep a connection with this node. The tickets are the own one and that of the node.
+    Connect(u32, Box<[Ticket; 2]>),
+    /// Close it, and report no further event of it.
+    Disconnect(u32),
+    /// Send a frame. If that is not possible, no later frame may use the same connection.
+    Send(u32, Bytes),
+}
+
+pub(crate) fn announcement(ticket: Ticket) -> Bytes {
+    encode(Ballot::default(), Body::Announce(ticket))
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Connection {
+    /// Whether this replica is the sequencer, and has sent the whole ballot on this connection.
+    pub(super) is_receiver: bool,
+    pub(super) heard_at: Duration,
+    pub(super) pinged_at: Option<Duration>,
+    pub(super) awaits_pong: bool,
+    /// Time without a frame while a ping was open and this replica was running.
+    pub(super) silence: Duration,
+    pub(super) counted_at: Duration,
+    round_trips: VecDeque<Duration>,
+    /// Until this time, the peer agrees to another sequencer.
+    pub(super) votes_until: Duration,
+    /// The round-trip time from the peer to its nearest majority.
+    pub(super) distance: Duration,
+}
+
+impl Connection {
+    pub(super) const fn on_frame(&mut self, now: Duration) {
+        (self.heard_at, self.counted_at, self.silence) = (now, now, Duration::ZERO);
+    }
+
+    pub(super) fn on_pong(&mut self, now: Duration) {
+        let Some(at) = self.pinged_at.filter(|_| self.awaits_pong) else { return };
+        self.awaits_pong = false;
+        self.round_trips.truncate(SAMPLES - 1);
+        self.round_trips.push_front(now.saturating_sub(at));
+    }
+
+    fn responds(&self) -> bool {
+        !self.round_trips.is_empty() && self.silence < MAX_SILENCE
+    }
+
+    /// `None` until the peer has replied once.
+    pub(super) fn round_trip(&self) -> Option<Duration> {
+        self.round_trips.iter().min().copied()
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Peers {
+    /// The last announcement of each member, this one included.
+    pub(super) tickets: BTreeMap<u32, Ticket>,
+    announce_at: Option<Duration>,
+    /// The nodes for which the caller has an [`Action::Connect`].
+    wanted: BTreeSet<u32>,
+    pub(super) connections: BTreeMap<u32, Connection>,
+}
+
+impl Peers {
+    pub(super) fn receivers(&self) -> impl Iterator<Item = u32> {
+        self.connections.iter().filter(|(_, it)| it.is_receiver).map(|(node, _)| *node)
+    }
+
+    /// Whether a peer responds, and is not in the ballot of this sequencer.
+    pub(super) fn has_outsider(&self) -> bool {
+        self.connections.values().any(|it| !it.is_receiver && it.responds())
+    }
+
+    pub(super) fn on_ballot(&mut self, is_own: bool) {
+        for connection in self.connections.values_mut() {
+            (connection.is_receiver, connection.votes_until) = (is_own, Duration::ZERO);
+        }
+    }
+}
+
+impl<S: State> Core<S> {
+    /// Whether the members are a majority of the voters, and nothing that the ring must judge.
+    pub(super) fn may_connect(&self) -> bool {
+        self.direct.is_enabled
+            && self.roster.is_admitted
+            && (2..=MAX_MEMBERS).contains(&self.members.len())
+            && self.members.iter().all(|node| self.roster.lists(*node))
+            && is_majority(&self.roster.voters, |node| self.members.contains(node))
+    }
+
+    /// Whether all other members respond on their connections.
+    pub(super) fn reaches_all(&self) -> bool {
+        let all = &self.direct.peers.connections;
+        !all.is_empty()
+            && all.len() + 1 == self.members.len()
+            && all.values().all(Connection::responds)
+    }
+
+    pub(super) const fn announce_again(&mut self) {
+        self.direct.peers.announce_at = Some(self.now);
+    }
+
+    pub(in crate::replication) fn on_announce(&mut self, from: u32, ticket: &Ticket) {
+        let peers = &mut self.direct.peers;
+        peers.announce_at.take_if(|_| from == self.node);
+        if peers.tickets.insert(from, ticket.clone()).is_some_and(|old| old != *ticket) {
+            let outdated = peers.wanted.iter().filter(|node| from == **node || from == self.node);
+            for node in outdated.copied().collect::<Vec<_>>() {
+                self.reset_connection(node);
+            }
+        }
+    }
+
+    /// Closes the connections that are no longer allowed.
+    pub(super) fn drop_peers(&mut self) {
+        let (may_connect, peers) = (self.may_connect(), &mut self.direct.peers);
+        peers.tickets.retain(|node, _| self.members.contains(node));
+        let gone =
+            peers.wanted.iter().filter(|it| !may_connect || !peers.tickets.contains_key(*it));
+        for node in gone.copied().collect::<Vec<_>>() {
+            self.reset_connection(node);
+        }
+        if !may_connect && (self.sequencer().is_some() || self.direct.is_lost) {
+            (self.direct.sequencer, self.direct.is_lost) = (None, false);
+            self.interrupt();
+        }
+    }
+
+    pub(super) fn connect_peers(&mut self) {
+        if !self.may_connect() {
+            return;
+        }
+        let Peers { tickets, announce_at, wanted, .. } = &mut self.direct.peers;
+        if announce_at.is_some_and(|at| at <= self.now) {
+            *announce_at = Some(self.now + ANNOUNCE_INTERVAL);
+            self.outputs.push_back(Output::Direct(Action::Announce));
+        }
+        let Some(own) = tickets.get(&self.node) else { return };
+        for (&node, ticket) in &*tickets {
+            if node != self.node && wanted.insert(node) {
+                let tickets = Box::new([own.clone(), ticket.clone()]);
+                self.outputs.push_back(Output::Direct(Action::Connect(node, tickets)));
+            }
+        }
+    }
+
+    /// Closes a connection. The next [`Core::flush`] requests a new one.
+    pub(crate) fn reset_connection(&mut self, node: u32) {
+        if self.direct.peers.wanted.remove(&node) {
+            self.outputs.push_back(Output::Direct(Action::Disconnect(node)));
+        }
+        self.on_disconnected(node);
+    }
+
+    /// A new connection with a node has replaced any earlier one.
+    pub(crate) fn on_connected(&mut self, node: u32) {
+        self.on_disconnected(node);
+        if self.wants(node) {
+            self.direct.peers.connections.entry(node).or_default().on_frame(self.now);
+        }
+    }
+
+    /// The connection with a node has ended. Its last frames may be lost, in both directions.
+    pub(crate) fn on_disconnected(&mut self, node: u32) {
+        if planted(Bug::BallotOutlastsConnection) && self.wants(node) {
+            return;
+        }
+        self.direct.peers.connections.remove(&node);
+        if self.sequencer() == Some(node) {
+            self.interrupt();
+        }
+    }
+
+    pub(in crate::replication) fn wants(&self, node: u32) -> bool {
+        self.direct.peers.wanted.contains(&node)
+    }
+}

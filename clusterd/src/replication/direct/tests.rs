@@ -1,0 +1,139 @@
+//! One replica between scripted peers: which path it takes, and which messages it ignores.
+
+use super::super::tests::{MILLISECOND, Replica, ballot, history, report};
+use super::super::wire::{Prepare, Probe, Purpose, Requests, Ticket};
+use super::*;
+
+fn receive(replica: &mut Replica, from: u32, epoch: Ballot, content: Content) {
+    let frame = Frame { epoch, content: Some(content) };
+    replica.on_frame(from, frame.encode_to_vec().into()).unwrap();
+}
+
+fn probe(replica: &mut Replica, from: u32, probe: Probe) {
+    receive(replica, from, replica.meta.promised, Content::Probe(probe));
+}
+
+/// A ready replica on the ring that is connected with these nodes.
+fn connected(peers: &[u32]) -> Replica {
+    let mut replica = Replica::ready(1);
+    replica.enable_direct();
+    for node in peers.iter().chain(&[2]) {
+        replica.on_message(*node, announcement(Ticket::default())).unwrap();
+    }
+    replica.sent();
+    peers.iter().for_each(|node| replica.on_connected(*node));
+    replica.sent();
+    for node in peers {
+        probe(&mut replica, *node, Probe { purpose: Purpose::Pong.into(), ..Probe::default() });
+    }
+    replica
+}
+
+fn forward(replica: &mut Replica, from: u32, body: Body) {
+    let (epoch, message) = (replica.meta.promised, encode(replica.meta.promised, body));
+    receive(replica, 1, epoch, Content::Ordered(Ordered { from, message }));
+}
+
+/// A replica that follows an epoch with the ballot 20, which node 1 orders.
+fn follower() -> Replica {
+    let mut replica = connected(&[1, 3]);
+    receive(&mut replica, 1, ballot(20), Content::Prepare(()));
+    for node in [1, 3] {
+        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        forward(&mut replica, node, Body::Promise(log));
+    }
+    for node in [1, 3] {
+        forward(&mut replica, node, Body::Ack(Ack { id: node.into(), index: 3 }));
+    }
+    assert_eq!((replica.sent_kinds().as_str(), replica.wait()), ("", None));
+    replica
+}
+
+fn command() -> Body {
+    Body::Requests(Requests { requests: vec![Default::default()] })
+}
+
+#[test]
+fn only_the_lowest_voter_leaves_the_ring_and_only_with_all_members() {
+    for (peers, first, leaves) in [(&[1, 3][..], 2, true), (&[1, 3], 1, false), (&[3], 2, false)] {
+        let mut replica = connected(peers);
+        (replica.roster.voters, replica.roster.observers) = ((first..=3).collect(), vec![1]);
+        assert_eq!(replica.sent_kinds(), if leaves { "Moved" } else { "" });
+        assert_eq!(replica.sequencer(), leaves.then_some(2));
+    }
+}
+
+#[test]
+fn a_ballot_has_one_path_and_one_connection() {
+    let mut replica = follower();
+    replica.receive(1, command());
+    let message = encode(ballot(20), command());
+    receive(&mut replica, 3, ballot(20), Content::Ordered(Ordered { from: 3, message }));
+    assert_eq!(replica.log.last().index, 3);
+    forward(&mut replica, 3, command());
+    assert_eq!(replica.log.last().index, 4);
+    replica.on_connected(1);
+    forward(&mut replica, 3, command());
+    assert_eq!((replica.log.last().index, replica.sequencer()), (4, None));
+}
+
+#[test]
+fn each_prepare_of_release_0_4_returns_to_the_ring_and_a_tentative_one_does_not() {
+    for (number, is_tentative, sent) in
+        [(30, true, ""), (15, true, ""), (30, false, "Report"), (15, false, "Prepare Report")]
+    {
+        let mut replica = follower();
+        let prepare = encode(ballot(number), Body::Prepare(Prepare { is_tentative }));
+        replica.on_message(3, prepare).unwrap();
+        assert_eq!(replica.sent_kinds(), sent);
+        assert_eq!(replica.sequencer(), is_tentative.then_some(1));
+    }
+}
+
+#[test]
+fn a_change_of_the_members_ends_the_epoch_only_for_a_reason() {
+    for (members, continues) in
+        [(vec![1, 2], true), (vec![2, 3], false), (vec![2], false), (vec![1, 2, 3, 4], false)]
+    {
+        let mut replica = follower();
+        replica.set_members(members);
+        assert_eq!(replica.epoch.is_some(), continues);
+    }
+}
+
+#[test]
+fn a_replica_on_the_ring_notices_a_ballot_that_it_has_missed() {
+    for (mut replica, notices) in [(connected(&[]), true), (follower(), false)] {
+        replica.on_message(3, encode(ballot(30), Body::Moved(()))).unwrap();
+        assert_eq!(replica.epoch.is_none(), notices);
+    }
+}
+
+#[test]
+fn a_direct_election_that_is_disputed_moves_to_the_ring() {
+    let mut replica = connected(&[1, 3]);
+    receive(&mut replica, 1, ballot(20), Content::Prepare(()));
+    for (node, first) in [(1, 8), (2, 7), (3, 9)] {
+        forward(&mut replica, node, Body::Report(report(node, 1, history(first))));
+    }
+    replica.advance(ELECTION_TIMEOUT - MILLISECOND);
+    assert_eq!(replica.sent_kinds(), "");
+    replica.advance(MILLISECOND);
+    assert_eq!((replica.sent_kinds().as_str(), replica.sequencer()), ("Prepare Report", None));
+}
+
+#[test]
+fn a_follower_takes_over_after_its_own_timeout_and_with_the_vote_of_a_peer() {
+    for (step, steps, votes, takes_over) in
+        [(20, 6, true, true), (20, 5, true, false), (20, 9, false, false), (900, 2, true, false)]
+    {
+        let mut replica = follower();
+        replica.read();
+        for _ in 0..steps {
+            replica.advance(step * MILLISECOND);
+            probe(&mut replica, 3, Probe { sequencer: Some(1), votes, ..Probe::default() });
+            replica.sent();
+        }
+        assert_eq!(replica.sequencer() == Some(2), takes_over, "{steps} steps of {step} ms");
+    }
+}

@@ -1,0 +1,234 @@
+//! Direct ordering: lost and distant nodes, and the changes between the connections and the ring.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Numbers, open_all, restart, value};
+use crate::Safety;
+use crate::testing::{Cluster, Simulation};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MILLISECOND: Duration = Duration::from_millis(1);
+
+/// The token timeout of a daemon.
+const DAEMON_TIMEOUT: Duration = Duration::from_secs(8);
+
+type Fault = fn(&Cluster, u32);
+
+const LOSSES: [Fault; 5] =
+    [Cluster::crash, Cluster::pause, Cluster::hang, Cluster::disconnect, |cluster, id| {
+        cluster.partition(&[id]);
+    }];
+
+fn sequencers(maps: &[Numbers; 3]) -> [Option<u32>; 3] {
+    maps.each_ref().map(|map| map.status().sequencer)
+}
+
+/// Opens the map. Node 1 orders it as soon as it is ready.
+async fn open_direct(cluster: &Cluster) -> [Numbers; 3] {
+    let maps = open_all(cluster).await;
+    assert_eq!(sequencers(&maps), [Some(1); 3]);
+    maps
+}
+
+/// Writes again and again for this time, and returns the duration of the longest write.
+async fn longest_write(map: &Numbers, time: Duration) -> Duration {
+    let (end, mut longest) = (Instant::now() + time, Duration::ZERO);
+    while Instant::now() < end {
+        let start = Instant::now();
+        map.put(1, 10).await.unwrap();
+        longest = longest.max(start.elapsed());
+        sleep(10 * MILLISECOND).await;
+    }
+    longest
+}
+
+#[test]
+fn a_lost_follower_delays_no_write() {
+    for (case, fault) in LOSSES.into_iter().enumerate() {
+        Simulation::new(3).run(async |cluster| {
+            let maps = open_direct(cluster).await;
+            fault(cluster, 3);
+            // The restart of a daemon is a loss and a return, which costs an election.
+            let limit = if case == 3 { 40 } else { 20 } * MILLISECOND;
+            let longest = longest_write(&maps[case % 2], SECOND).await;
+            assert!(longest < limit, "case {case}: {longest:?}");
+        });
+    }
+}
+
+#[test]
+fn a_lost_sequencer_costs_200_ms_whatever_the_token_timeout() {
+    for (case, fault) in LOSSES.into_iter().enumerate() {
+        for simulation in [Simulation::new(3), Simulation::new(3).failure_timeout(DAEMON_TIMEOUT)] {
+            simulation.run(async |cluster| {
+                let maps = open_direct(cluster).await;
+                let map = &maps[1 + case % 2];
+                map.put(2, 20).await.unwrap();
+                fault(cluster, 1);
+                let longest = longest_write(map, SECOND).await;
+                assert!(longest < 200 * MILLISECOND, "case {case}: {longest:?}");
+                assert_eq!(value(map, 2).await, Some(20));
+            });
+        }
+    }
+}
+
+#[test]
+fn a_lease_outlasts_the_loss_of_the_sequencer_behind_a_daemon() {
+    Simulation::new(3).durable().failure_timeout(DAEMON_TIMEOUT).run(async |cluster| {
+        let node = cluster.node(2);
+        let leader = node.lead("job", Safety::Lease(DAEMON_TIMEOUT + MILLISECOND)).await.unwrap();
+        assert_eq!(node.status().sequencer, Some(1));
+        cluster.crash(1);
+        assert_eq!(leader.run(sleep(2 * DAEMON_TIMEOUT)).await, Ok(()));
+    });
+}
+
+#[test]
+pub(super) fn a_distant_follower_delays_no_write_and_returns_without_the_ring() {
+    Simulation::new(3).failure_timeout(2 * SECOND).run(async |cluster| {
+        let [_a, b, c] = open_direct(cluster).await;
+        cluster.set_latency(3, 50 * MILLISECOND);
+        let longest = tokio::join!(longest_write(&b, SECOND), c.put(3, 30)).0;
+        assert!(longest < 20 * MILLISECOND, "{longest:?}");
+        cluster.disconnect(3);
+        let longest = longest_write(&b, 3 * SECOND).await;
+        assert!(longest < 40 * MILLISECOND, "{longest:?}");
+        assert_eq!((c.status().sequencer, value(&c, 3).await), (Some(1), Some(30)));
+    });
+}
+
+#[test]
+fn a_distant_sequencer_hands_over_and_distant_voters_keep_theirs() {
+    for distant in [&[1][..], &[1, 2, 3]] {
+        Simulation::new(3).durable().failure_timeout(2 * SECOND).run(async |cluster| {
+            distant.iter().for_each(|id| cluster.set_latency(*id, 50 * MILLISECOND));
+            let maps = open_all(cluster).await;
+            sleep(5 * SECOND).await;
+            let (sequencer, epochs) = (maps[1].status().sequencer.unwrap(), cluster.epochs(2));
+            assert_eq!(sequencer == 1, distant.len() == 3);
+            longest_write(&maps[1], 3 * SECOND).await;
+            assert_eq!(cluster.epochs(2), epochs);
+        });
+    }
+}
+
+#[test]
+fn writes_move_to_the_ring_behind_a_firewall_and_back() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let maps = open_direct(cluster).await;
+        let paths = async |is_closed, expected: u64| {
+            cluster.set_firewall(is_closed);
+            assert_eq!(maps[1].put(1, expected).await, Ok(expected));
+            sleep(3 * SECOND).await;
+            assert_eq!(value(&maps[2], 1).await, Some(expected));
+            sequencers(&maps)
+        };
+        assert_eq!(paths(true, 1).await, [None; 3]);
+        assert_eq!(paths(false, 2).await, [Some(1); 3]);
+    });
+}
+
+#[test]
+fn the_log_names_a_connection_that_cannot_be_opened() {
+    let log = crate::captured::warnings(|| {
+        Simulation::new(3).run(async |cluster| {
+            cluster.set_connection_cut(1, 3, true);
+            sleep(7 * SECOND).await;
+        });
+    });
+    let count = |node| log.matches(&format!("no TCP connection with node {node}")).count();
+    assert_eq!([1, 2, 3].map(count), [1, 0, 1], "{log}");
+}
+
+#[test]
+pub(super) fn one_cut_connection_deposes_nobody_and_then_keeps_all_on_the_ring() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let maps = open_direct(cluster).await;
+        sleep(SECOND / 4).await;
+        cluster.set_connection_cut(1, 3, true);
+        let before = cluster.epochs(2);
+        let others = async {
+            sleep(SECOND).await;
+            assert_eq!((sequencers(&maps), cluster.epochs(2)), ([Some(1); 3], before));
+        };
+        tokio::join!(maps[2].put(1, 10), others).0.unwrap();
+        sleep(4 * SECOND).await;
+        assert_eq!((sequencers(&maps), cluster.epochs(2)), ([None; 3], before + 1));
+    });
+}
+
+#[test]
+fn the_watch_of_an_idle_follower_that_is_cut_off_continues_on_the_ring() {
+    Simulation::new(3).run(async |cluster| {
+        let [a, _b, c] = open_direct(cluster).await;
+        let mut watch = c.watch();
+        watch.next().await.unwrap();
+        cluster.set_connection_cut(1, 3, true);
+        a.put(1, 10).await.unwrap();
+        timeout(5 * SECOND, watch.next()).await.unwrap().unwrap();
+    });
+}
+
+#[test]
+pub(super) fn a_connection_that_breaks_again_and_again_causes_few_elections() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let maps = open_direct(cluster).await;
+        for _ in 0..50 {
+            cluster.reset_connections(3);
+            sleep(SECOND / 10).await;
+        }
+        assert!(cluster.epochs(1) < 20, "{} epochs", cluster.epochs(1));
+        maps[2].put(1, 10).await.unwrap();
+    });
+}
+
+#[test]
+pub(super) fn no_write_is_lost_or_repeated_when_connections_are_reset() {
+    for id in 1..=3 {
+        Simulation::new(3).run(async |cluster| {
+            let maps = open_direct(cluster).await;
+            let writes = async {
+                for expected in 1..=40 {
+                    assert_eq!(maps[1].put(expected, 1).await, Ok(expected.into()));
+                }
+            };
+            let resets = async {
+                for _ in 0..3 {
+                    sleep(37 * MILLISECOND).await;
+                    cluster.reset_connections(id);
+                }
+            };
+            tokio::join!(writes, resets);
+            for map in &maps {
+                assert_eq!(map.entries().await.unwrap().len(), 40);
+            }
+        });
+    }
+}
+
+#[test]
+pub(super) fn a_follower_counts_its_own_write_when_it_is_stored() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [_a, b, _c] = open_direct(cluster).await;
+        sleep(SECOND).await;
+        (2..=3).for_each(|id| cluster.set_disk_delay(id, 300 * MILLISECOND));
+        b.put(1, 10).await.unwrap();
+        (1..=3).for_each(|id| cluster.crash(id));
+        let [_b, c] = [restart(cluster, 2).await, restart(cluster, 3).await];
+        assert_eq!(value(&c, 1).await, Some(10));
+    });
+}
+
+#[test]
+fn a_write_takes_two_hops_on_each_of_three_nodes() {
+    Simulation::new(3).failure_timeout(2 * SECOND).run(async |cluster| {
+        (1..=3).for_each(|id| cluster.set_latency(id, 10 * MILLISECOND));
+        for map in &open_direct(cluster).await {
+            let longest = longest_write(map, SECOND / 4).await;
+            assert!(longest < 60 * MILLISECOND, "{longest:?}");
+        }
+    });
+}
