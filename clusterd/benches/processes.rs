@@ -1,7 +1,7 @@
 //! Long runs with three processes, each on a loopback address of this machine. `docs/tests.md` has
 //! the commands.
 //!
-//! - `etcd [SECONDS]` measures durable writes and their pause after a failure, beside etcd.
+//! - `etcd [SECONDS]` measures writes, reads and the pause after a failure, beside etcd.
 //! - `faults [SECONDS]` kills and stops processes, and checks the history for linearizability.
 //! - `steady [SECONDS]` checks that the leader stays on a loaded machine.
 
@@ -9,6 +9,8 @@
 mod etcd;
 #[path = "processes/faults.rs"]
 mod faults;
+#[path = "processes/floor.rs"]
+mod floor;
 #[path = "../src/tests/history.rs"]
 mod history;
 #[path = "processes/load.rs"]
@@ -27,7 +29,12 @@ use clusterd::Node;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
+use self::speed::Client;
+
 const IDS: [u32; 3] = [1, 2, 3];
+
+/// A token timeout like that of a daemon.
+const DAEMON_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
@@ -43,18 +50,36 @@ async fn main() {
         ["node", role, id, parent, dir] => {
             tracing_subscriber::fmt().with_writer(std::io::stderr).init();
             let (id, parent) = (id.parse().expect("an id"), parent.parse().expect("a process id"));
-            let builder = Node::builder("bench", "the key of the benchmark");
-            let builder =
-                if role == "memory" { builder.port(5415) } else { builder.state_dir(dir) };
-            let node = builder.voters(IDS.map(|id| (id, host(parent, id)))).start(id).await;
-            let node = node.expect("the node starts");
-            match role {
-                "speed" => speed::serve(node).await,
-                "faults" => faults::serve(node).await,
-                _ => steady::serve(node).await,
-            }
+            serve(role, id, parent, Path::new(dir)).await;
         }
         _ => panic!("usage: processes etcd|faults|steady [SECONDS]"),
+    }
+}
+
+async fn serve(role: &str, id: u32, parent: u32, dir: &Path) {
+    if role == "floor" {
+        let floor = floor::Floor::start(parent, id, dir).expect("the socket and the file open");
+        return Client::Floor(floor.into()).serve().await;
+    }
+    let builder = Node::builder("bench", "the key of the benchmark");
+    let builder = match role {
+        "memory" => builder.port(5415),
+        "daemon" => builder.port(5425).failure_timeout(DAEMON_TIMEOUT).run_dir(dir),
+        _ => builder.state_dir(dir),
+    };
+    std::fs::create_dir_all(dir).expect("the directory is writable");
+    let node = builder.voters(IDS.map(|id| (id, host(parent, id)))).start(id).await;
+    let node = node.expect("the node starts");
+    match role {
+        "speed" => Client::library(&node).await.serve().await,
+        "daemon" => {
+            // The embedded node is the code of the daemon, and needs no root.
+            let program = Node::connect("program").run_dir(dir).state_dir(dir.join("program"));
+            let program = program.start().await.expect("the daemon runs");
+            Client::library(&program).await.serve().await;
+        }
+        "faults" => faults::serve(node).await,
+        _ => steady::serve(node).await,
     }
 }
 

@@ -1,10 +1,12 @@
-//! Starts etcd with its defaults, and calls `KV.Put` over gRPC. The client has only as much HTTP/2
-//! as one request at a time needs, so it takes almost no processor time from the servers.
+//! Starts etcd with its defaults and TLS between the nodes, and calls it over gRPC without TLS. The
+//! client has only as much HTTP/2 as one request at a time needs, so it takes almost no processor
+//! time from the servers.
 
 use std::io;
 use std::path::Path;
 use std::process::Stdio;
 
+use prost::Message;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
@@ -25,15 +27,38 @@ const ACK: u8 = 1;
 const END_HEADERS: u8 = 4;
 
 pub(crate) fn start(id: u32, dir: &Path) -> Child {
-    let url = |id, port| format!("http://{}:{port}", host(std::process::id(), id));
+    let url = |id, port| {
+        let scheme = if port == PEER_PORT { "https" } else { "http" };
+        format!("{scheme}://{}:{port}", host(std::process::id(), id))
+    };
     let cluster = IDS.map(|id| format!("{id}={}", url(id, PEER_PORT))).join(",");
     let (clients, peers) = (url(id, CLIENT_PORT), url(id, PEER_PORT));
     let mut command = Command::new("etcd");
-    command.args(["--name", &id.to_string(), "--initial-cluster", &cluster]);
+    command.args(["--name", &id.to_string(), "--initial-cluster", &cluster, "--peer-auto-tls"]);
     command.args(["--listen-client-urls", &clients, "--advertise-client-urls", &clients]);
     command.args(["--listen-peer-urls", &peers, "--initial-advertise-peer-urls", &peers]);
     command.arg("--data-dir").arg(dir.join(format!("etcd{id}"))).stderr(Stdio::null());
     command.kill_on_drop(true).spawn().expect("etcd is missing: apt-get install etcd-server")
+}
+
+/// The parts of a `StatusResponse` that name the leader.
+#[derive(Message)]
+struct Status {
+    #[prost(message, required, tag = "1")]
+    header: Header,
+    #[prost(uint64, tag = "4")]
+    leader: u64,
+}
+
+#[derive(Message)]
+struct Header {
+    #[prost(uint64, tag = "2")]
+    member_id: u64,
+}
+
+/// Puts the length in front of less than 128 bytes.
+fn short(bytes: &[u8]) -> Vec<u8> {
+    [&[u8::try_from(bytes.len()).expect("short")], bytes].concat()
 }
 
 pub(crate) struct Client {
@@ -59,21 +84,33 @@ impl Client {
         self.output.extend([&head, payload].concat());
     }
 
-    /// Returns whether the write has succeeded. Key and value have less than 128 bytes together.
-    pub(crate) async fn put(&mut self, key: &str, value: &str) -> io::Result<bool> {
-        let short = |bytes: &[u8]| [&[u8::try_from(bytes.len()).expect("short")], bytes].concat();
+    /// Writes a value, or makes a linearizable read. Returns whether that has succeeded. Key and
+    /// value have less than 128 bytes together.
+    pub(crate) async fn put_or_get(&mut self, key: &str, value: Option<&str>) -> io::Result<bool> {
+        let mut request = [&[0x0a][..], &short(key.as_bytes())].concat();
+        request.extend(value.iter().flat_map(|it| [&[0x12][..], &short(it.as_bytes())].concat()));
+        let path = if value.is_some() { "/etcdserverpb.KV/Put" } else { "/etcdserverpb.KV/Range" };
+        Ok(!self.call(path, &request).await?.is_empty())
+    }
+
+    pub(crate) async fn is_leader(&mut self) -> io::Result<bool> {
+        let reply = self.call("/etcdserverpb.Maintenance/Status", &[]).await?;
+        // A flag and the length come before the message.
+        let status = Status::decode(reply.get(5..).unwrap_or_default())?;
+        Ok(status.leader != 0 && status.leader == status.header.member_id)
+    }
+
+    /// Returns the data of the reply, which is empty after an error.
+    async fn call(&mut self, path: &str, request: &[u8]) -> io::Result<Vec<u8>> {
         let (stream, mut headers) = (self.next_stream, vec![0x83, 0x86]);
         self.next_stream += 2;
         // HPACK: method POST and scheme http, then literals with the index of their name.
-        for (name, value) in
-            [(&[4][..], "/etcdserverpb.KV/Put"), (&[1], "etcd"), (&[15, 16], "application/grpc")]
-        {
+        for (name, value) in [(&[4][..], path), (&[1], "etcd"), (&[15, 16], "application/grpc")] {
             headers.extend([name, &short(value.as_bytes())].concat());
         }
         self.frame(HEADERS, END_HEADERS, stream, &headers);
-        let put = [&[0x0a][..], &short(key.as_bytes()), &[0x12], &short(value.as_bytes())].concat();
-        self.frame(DATA, END_STREAM, stream, &[&[0; 4][..], &short(&put)].concat());
-        let mut has_reply = false;
+        self.frame(DATA, END_STREAM, stream, &[&[0; 4][..], &short(request)].concat());
+        let mut reply = Vec::new();
         loop {
             self.socket.write_all(&std::mem::take(&mut self.output)).await?;
             let mut head = [0; 9];
@@ -85,8 +122,8 @@ impl Client {
             match kind {
                 SETTINGS if flags & ACK == 0 => self.frame(SETTINGS, ACK, 0, &[]),
                 PING if flags & ACK == 0 => self.frame(PING, ACK, 0, &payload),
-                DATA if is_ours => has_reply = true,
-                HEADERS if is_ours && flags & END_STREAM != 0 => return Ok(has_reply),
+                DATA if is_ours => reply.extend(payload),
+                HEADERS if is_ours && flags & END_STREAM != 0 => return Ok(reply),
                 _ => {}
             }
         }
