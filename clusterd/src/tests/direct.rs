@@ -80,7 +80,7 @@ fn a_lease_outlasts_the_loss_of_the_sequencer_behind_a_daemon() {
     Simulation::new(3).durable().failure_timeout(DAEMON_TIMEOUT).run(async |cluster| {
         let node = cluster.node(2);
         let leader = node.lead("job", Safety::Lease(DAEMON_TIMEOUT + MILLISECOND)).await.unwrap();
-        assert_eq!(node.status().sequencer, Some(1));
+        assert_eq!(node.status().replicas["leases"].status.sequencer, Some(1));
         cluster.crash(1);
         assert_eq!(leader.run(sleep(2 * DAEMON_TIMEOUT)).await, Ok(()));
     });

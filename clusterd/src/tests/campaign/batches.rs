@@ -68,7 +68,7 @@ impl Specification for Model {
     }
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct Log {
     /// Each operation, with the times of its call and its reply.
     records: Vec<(u64, u64, Operation)>,
