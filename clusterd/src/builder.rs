@@ -1,5 +1,7 @@
 //! Settings for the start of an embedded node, and for the connection to a daemon.
 
+mod guests;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +25,7 @@ pub struct Builder {
     configuration: Configuration,
     key: KeySource,
     duplicate: Option<u32>,
+    admits_guests: bool,
     local: Local,
     options: Options,
     #[cfg(feature = "witness")]
@@ -35,6 +38,7 @@ impl Builder {
             configuration: Configuration::new(cluster),
             key: KeySource::Configured(key.to_vec()),
             duplicate: None,
+            admits_guests: false,
             local: Local::default(),
             options: Options::default(),
             #[cfg(feature = "witness")]
@@ -127,16 +131,9 @@ impl Builder {
     /// # Errors
     /// [`Error::Invalid`] for a setting, and [`Error::Io`] if a port or directory cannot be used.
     pub async fn start(self, id: u32) -> Result<Node, Error> {
-        let Self { configuration, key, duplicate, local, options, .. } = self;
-        if let KeySource::Configured(key) = &key
-            && !(MIN_KEY..=MAX_KEY).contains(&key.len())
-        {
-            let text = format!("the key has {} bytes, and needs {MIN_KEY} to {MAX_KEY}", key.len());
-            return Err(Error::Invalid(text));
-        }
-        if let Some(id) = duplicate {
-            return Err(Error::Invalid(format!("two voters have the id {id}")));
-        }
+        self.check()?;
+        let gate = self.gate().filter(|_| self.admits_guests);
+        let Self { configuration, key, local, options, .. } = self;
         let application = configuration.cluster.clone();
         #[cfg(feature = "witness")]
         let client = match (self.witness, &key) {
@@ -146,13 +143,32 @@ impl Builder {
             }
             (_, _) => None,
         };
-        let system = System::embed(id, configuration, key, local).await?;
+        let system = System::embed(id, configuration, key, local).await?.with_gate(gate);
         #[cfg(feature = "witness")]
         let options = match client {
             Some(client) => Options { witness: Some(client.start(id, &system).await?), ..options },
             None => options,
         };
         Node::new(Arc::new(system), id, &application, options).await
+    }
+
+    fn check(&self) -> Result<(), Error> {
+        if let KeySource::Configured(key) = &self.key
+            && !(MIN_KEY..=MAX_KEY).contains(&key.len())
+        {
+            let text = format!("the key has {} bytes, and needs {MIN_KEY} to {MAX_KEY}", key.len());
+            return Err(Error::Invalid(text));
+        }
+        if let Some(id) = self.duplicate {
+            return Err(Error::Invalid(format!("two voters have the id {id}")));
+        }
+        let port = self.local.transfer_port;
+        if self.admits_guests && port == self.configuration.port {
+            return Err(Error::Invalid(format!(
+                "guests use port {port}: set another transfer_port"
+            )));
+        }
+        Ok(())
     }
 }
 

@@ -6,6 +6,7 @@
 mod courier;
 pub(crate) mod database;
 mod files;
+pub(crate) mod gate;
 mod journal;
 mod opening;
 pub(crate) mod pipe;
@@ -30,7 +31,7 @@ use crate::precedence::Claim;
 use crate::replication::wire::Ticket;
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
-use crate::{Error, Wait};
+use crate::{Error, Member, Wait};
 
 pub(crate) type Task<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
@@ -60,6 +61,10 @@ pub(crate) trait Host: Send + Sync {
     fn ticket(&self) -> io::Result<Ticket>;
     /// Connects to another replica, or waits for its connection. Fails after a few seconds.
     fn open_pipe<'a>(&'a self, ends: &'a Ends) -> Task<'a, io::Result<Pipe>>;
+    /// Connects this guest to a voter. The caller has the timeout.
+    fn dial_voter<'a>(&'a self, voter: &'a Member) -> Task<'a, io::Result<Pipe>>;
+    /// Accepts guests until the result is dropped; `None` if this voter admits none.
+    fn listen_for_guests(&self) -> Option<mpsc::Receiver<Pipe>>;
     /// Stable storage for a replica; `None` if the node keeps its state in memory.
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>>;
     /// The text of the configuration in use.

@@ -12,6 +12,7 @@
 //! | [`Node::replicate`] | a [`Replica`] of your own state [`Machine`] |
 //! | [`Node::status`] | readiness, lag, sizes, and the problems of the replicas on all nodes |
 //!
+//! A guest ([`Builder::start_guest`]) has the same calls without a vote, so a service can scale.
 //! With the feature `witness`, two voters and a bucket or a small server tolerate one failure.
 //! The module `testing` runs an application on a simulated cluster.
 //!
@@ -28,6 +29,7 @@ mod checksum;
 mod configuration;
 mod error;
 mod founding;
+mod guest;
 mod host;
 mod leader;
 mod map;

@@ -23,7 +23,7 @@ use crate::replication::{REQUEST_TIMEOUT, Seating};
 use crate::witness::Access;
 use crate::{
     Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, View, Views,
-    Wait, configuration, leader, lock,
+    Wait, configuration, guest, leader, lock,
 };
 
 /// Maximum length of the name of an application, a map or a state machine, bytes.
@@ -41,6 +41,7 @@ pub(crate) struct Options {
     /// The value that the program has set.
     pub(crate) failure_timeout: Option<Duration>,
     pub(crate) is_join_only: bool,
+    pub(crate) is_guest: bool,
     pub(crate) witness: Option<Access>,
 }
 
@@ -70,6 +71,7 @@ struct Registry {
     application: String,
     overview: Arc<Overview>,
     witness: Option<Access>,
+    guest_timeout: Option<Duration>,
     /// Each replica holds the lock of its group until its last write has completed.
     groups: Mutex<BTreeMap<String, Weak<tokio::sync::Mutex<()>>>>,
 }
@@ -98,6 +100,7 @@ impl Registry {
             node: self.id,
             overview: Arc::clone(&self.overview),
             witness: self.witness.clone(),
+            guest_timeout: self.guest_timeout,
             group,
             guard: guard.map_err(is_open)?,
         })
@@ -130,12 +133,16 @@ impl Node {
         let listens_until = host.now() + 2 * failure_timeout + DISCOVERY_MARGIN;
         let overview = Arc::new(Overview::new(Founding::new(listens_until, options.is_join_only)));
         let (witness, groups) = (options.witness.clone(), Mutex::default());
-        let registry = Registry { host, id, application, overview, witness, groups };
+        let guest_timeout = options.is_guest.then_some(failure_timeout);
+        let registry = Registry { host, id, application, overview, witness, guest_timeout, groups };
         let place = registry.reserve("leases", "all").await?;
         let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
         let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
-        leases.spawn(founding::record(leases.table().clone(), lease_group.clone(), overview));
+        if !options.is_guest {
+            leases.spawn(guest::admit(Arc::clone(&registry.host), Arc::clone(&overview)));
+            leases.spawn(founding::record(leases.table().clone(), lease_group.clone(), overview));
+        }
         if let Some(witness) = options.witness.clone() {
             let (table, overview) = (leases.table().clone(), Arc::clone(&registry.overview));
             leases.spawn(witness.evict_removed(table, lease_group.clone(), overview));
@@ -337,6 +344,9 @@ impl Node {
     }
 
     async fn set_voter(&self, id: u32, name: Option<&str>) -> Result<(), Error> {
+        if self.0.options.is_guest {
+            return Err(Error::Invalid("a guest cannot change the voters: use a voter".to_owned()));
+        }
         let host = Arc::clone(&self.0.registry.host);
         let changing = Arc::clone(&self.0.changing).lock_owned().await;
         let (mut text, is_removal) = (host.configuration().await?, name.is_none());

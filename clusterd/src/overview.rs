@@ -7,12 +7,13 @@ use std::sync::{Mutex, Weak};
 use tokio::sync::watch;
 
 use crate::founding::Founding;
+use crate::guest::Relays;
 use crate::replication::Seating;
 use crate::status::listing::Rows;
 use crate::{Error, Status, lock};
 
 /// The condition of one replica.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Summary {
     pub(crate) is_ready: bool,
     pub(crate) has_had_loss: bool,
@@ -31,6 +32,7 @@ pub(crate) struct Overview {
     pub(crate) founding: Founding,
     /// The open replicas, for the status of the node.
     pub(crate) rows: watch::Sender<Rows>,
+    pub(crate) relays: Relays,
     /// The running replicas, by group.
     replicas: watch::Sender<BTreeMap<String, Summary>>,
     /// The status of each replica that has stopped. It exists while the program has a handle.
@@ -39,8 +41,8 @@ pub(crate) struct Overview {
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        let (rows, replicas, stopped) = Default::default();
-        Self { founding, rows, replicas, stopped }
+        let (rows, relays, replicas, stopped) = Default::default();
+        Self { founding, rows, relays, replicas, stopped }
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {

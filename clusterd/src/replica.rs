@@ -1,8 +1,10 @@
 //! Replicated state machines: the trait that applications implement, and the handle of a replica.
 
 mod driver;
+mod follower;
 pub(crate) mod hash;
 mod mesh;
+mod relay;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -15,6 +17,7 @@ use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, OwnedMutexGuard, mpsc, oneshot};
 
 use self::driver::{Caller, Driver, Request};
+use self::follower::Follower;
 use crate::host::Host;
 use crate::overview::Overview;
 use crate::replication::State;
@@ -88,6 +91,8 @@ pub(crate) struct Place {
     pub(crate) group: String,
     pub(crate) overview: Arc<Overview>,
     pub(crate) witness: Option<Access>,
+    /// The failure timeout of a guest; `None` on a voter.
+    pub(crate) guest_timeout: Option<Duration>,
     #[expect(dead_code, reason = "a lock is there to be held")]
     pub(crate) guard: OwnedMutexGuard<()>,
 }
@@ -138,8 +143,10 @@ impl<M: Machine> Replica<M> {
             Arc::new(Shared { machine, status, changed, hooks, hash, group, listing, count_keys });
         let (requests, queue) = mpsc::channel(QUEUE);
         let (host, node) = (Arc::clone(&place.host), place.node);
-        let driver = Driver::load(place, Arc::clone(&shared), queue).await?;
-        host.spawn(Box::pin(driver.run()));
+        host.spawn(match place.guest_timeout {
+            Some(it) => Box::pin(Follower::new(place, Arc::clone(&shared), queue, it).run()),
+            None => Box::pin(Driver::load(place, Arc::clone(&shared), queue).await?.run()),
+        });
         Ok(Self { shared, requests, host, node })
     }
 
@@ -270,6 +277,18 @@ impl<M: Machine> Replica<M> {
         let (result, time) = (result.await, self.host.now().saturating_sub(start));
         self.shared.listing.instruments.on_result(is_read, result.as_ref().err(), time);
         result
+    }
+}
+
+impl<M> Shared<M> {
+    /// Reports that the task of the replica has ended. `is_closed` means that it has no handle.
+    fn on_end(&self, place: &Place, is_closed: bool) {
+        let why = lock(&self.status).stopped.get_or_insert(Error::Stopped).clone();
+        if !is_closed {
+            self.listing.stop(why);
+        }
+        place.overview.remove(&place.group, (!is_closed).then(|| Arc::downgrade(&self.status)));
+        self.changed.notify_waiters();
     }
 }
 

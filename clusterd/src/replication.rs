@@ -59,6 +59,7 @@ mod direct;
 mod durability;
 mod election;
 mod epoch;
+mod feed;
 mod log;
 mod progress;
 mod reads;

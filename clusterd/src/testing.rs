@@ -404,13 +404,32 @@ impl Cluster {
         self.start_with(id, true).await
     }
 
+    /// Starts a guest, like [`Builder::start_guest`](crate::Builder::start_guest). All simulated
+    /// voters admit guests. The id must be above theirs, and names the guest in all other calls. It
+    /// expects the other nodes of [`Cluster::set_voters`].
+    pub async fn start_guest(&self, id: u32) -> Node {
+        self.crash(id);
+        let host = SimulatedHost::boot_guest(&self.shared, id);
+        self.run_node(id, host, Options { is_guest: true, ..Options::default() }).await
+    }
+
+    /// Lets the TCP connections of a host reach all sides of each partition.
+    #[cfg(test)]
+    pub(crate) fn set_ignores_partitions(&self, id: u32, ignores: bool) {
+        self.shared.world().faults(id).ignores_partitions = ignores;
+    }
+
     async fn start_with(&self, id: u32, is_join_only: bool) -> Node {
         self.crash(id);
         let host = SimulatedHost::boot(&self.shared, id);
+        let witness = register::start(&self.shared, id, &host);
+        self.run_node(id, host, Options { is_join_only, witness, ..Options::default() }).await
+    }
+
+    async fn run_node(&self, id: u32, host: SimulatedHost, options: Options) -> Node {
         let timeout = Some(self.shared.peek().settings.failure_timeout);
         let failure_timeout = timeout.filter(|it| *it != DEFAULT_FAILURE_TIMEOUT);
-        let witness = register::start(&self.shared, id, &host);
-        let options = Options { run_dir: None, failure_timeout, is_join_only, witness };
+        let options = Options { failure_timeout, ..options };
         let node_id = self.shared.peek().node_of(id);
         let node = Node::new(Arc::new(host), node_id, world::CLUSTER, options).await;
         let node = node.expect("a simulated disk does not fail");

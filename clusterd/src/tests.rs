@@ -8,6 +8,7 @@ mod damage;
 mod direct;
 mod discovery;
 mod founding;
+mod guests;
 mod history;
 mod kit;
 mod leaders;

@@ -1,6 +1,6 @@
 //! Views: the members of the cluster and its quorum state, for any number of subscribers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use tokio::sync::broadcast::{self, error::RecvError};
@@ -18,7 +18,8 @@ const BACKLOG: usize = 1024;
 #[non_exhaustive]
 pub struct View {
     /// The nodes that are in contact, by ascending id. Empty while the daemon is not running,
-    /// and while the cluster refuses this node.
+    /// and while the cluster refuses this node. Guests are not listed: they have the view of their
+    /// voter, and no members without one.
     pub members: Vec<Member>,
     /// The configured nodes that have a vote, present or not, by ascending id.
     pub voters: Vec<Member>,
@@ -33,6 +34,12 @@ pub struct Member {
     pub id: u32,
     /// Host name or address, as configured.
     pub name: String,
+}
+
+impl Member {
+    pub(crate) fn list(names: &BTreeMap<u32, String>) -> Vec<Self> {
+        names.iter().map(|(id, name)| Self { id: *id, name: name.clone() }).collect()
+    }
 }
 
 impl View {
@@ -116,6 +123,15 @@ impl Publisher {
             // Fails without subscribers.
             let _ = changes.send(view);
         }
+    }
+
+    /// Publishes the first view of a guest, with the voters of its program.
+    pub(crate) fn expect_voters(&self, voters: &BTreeMap<u32, String>) {
+        self.publish(View { voters: Member::list(voters), ..View::default() });
+    }
+
+    pub(crate) fn current(&self) -> View {
+        lock(&self.0).current.clone()
     }
 
     /// The ids of the voters in the current view.

@@ -78,6 +78,10 @@ impl Courier {
         courier
     }
 
+    pub(super) fn address(&self) -> Option<IpAddr> {
+        *lock(&self.address)
+    }
+
     pub(super) fn set_address(&self, address: Option<IpAddr>) {
         *lock(&self.address) = address;
     }

@@ -74,6 +74,11 @@ impl Outbox {
         let _ = self.frames.send(frame);
         true
     }
+
+    /// Whether the connection has ended.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.frames.is_closed()
+    }
 }
 
 #[derive(Debug)]

@@ -1,6 +1,7 @@
 //! The host of a real node: the clocks of the kernel, the runtime of the program, a database file,
 //! and connections to the embedded shell or to the daemon.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
@@ -24,6 +25,7 @@ use tracing::{info, warn};
 
 use super::courier::Courier;
 use super::database::Database;
+use super::gate::Gate;
 use super::opening::{Unopened, when_free};
 use super::pipe::{Ends, Pipe};
 use super::socket::{Connection, Failure};
@@ -34,7 +36,7 @@ use crate::precedence::Claim;
 use crate::replication::wire::Ticket;
 use crate::replication::{Stored, Write};
 use crate::view::Publisher;
-use crate::{Error, Wait, lock};
+use crate::{Error, Member, Wait, lock};
 
 /// Delay before the next attempt to connect to the daemon.
 const RECONNECT_DELAY: Duration = Duration::from_millis(200);
@@ -58,6 +60,8 @@ pub(crate) struct Local {
 enum Endpoint {
     Embedded(embedded::Handle),
     Daemon(PathBuf),
+    /// A guest has no protocol stack.
+    Guest,
 }
 
 impl Endpoint {
@@ -65,6 +69,7 @@ impl Endpoint {
         let socket = match self {
             Self::Embedded(node) => node.connect().await?,
             Self::Daemon(path) => UnixStream::connect(path).await?,
+            Self::Guest => return Err(Failure::Closed),
         };
         Connection::open(socket).await
     }
@@ -90,6 +95,8 @@ pub(crate) struct System {
     views: Arc<Publisher>,
     follower: JoinHandle<()>,
     courier: Arc<Courier>,
+    /// For a guest, and for a voter that admits guests.
+    gate: Option<Arc<Gate>>,
     voters: Option<Arc<VotersWriter>>,
     /// Has a value after the lease table is loaded.
     arbiter: watch::Sender<Option<Arbiter>>,
@@ -171,6 +178,19 @@ impl System {
         Ok((Self::new(endpoint, me.id, database, local.transfer_port), me.id))
     }
 
+    /// The host of a guest that expects these voters.
+    pub(crate) fn guest(voters: &BTreeMap<u32, String>) -> Self {
+        let system = Self::new(Endpoint::Guest, 0, None, 0);
+        system.follower.abort();
+        system.views.expect_voters(voters);
+        system
+    }
+
+    pub(crate) fn with_gate(mut self, gate: Option<Gate>) -> Self {
+        self.gate = gate.map(Arc::new);
+        self
+    }
+
     fn new(endpoint: Endpoint, id: u32, database: Option<Arc<Database>>, port: u16) -> Self {
         let courier = Arc::new(Courier::new(port));
         let (endpoint, views) = (Arc::new(endpoint), Arc::new(Publisher::new()));
@@ -179,6 +199,7 @@ impl System {
             runtime: Handle::current(),
             follower: tokio::spawn(follower),
             courier,
+            gate: None,
             voters: None,
             arbiter: watch::Sender::default(),
             endpoint,
@@ -337,6 +358,16 @@ impl Host for System {
 
     fn open_pipe<'a>(&'a self, ends: &'a Ends) -> Task<'a, io::Result<Pipe>> {
         Box::pin(self.courier.open_pipe(ends))
+    }
+
+    fn dial_voter<'a>(&'a self, voter: &'a Member) -> Task<'a, io::Result<Pipe>> {
+        Box::pin(async { self.gate.as_ref().ok_or(io::ErrorKind::Unsupported)?.dial(voter).await })
+    }
+
+    fn listen_for_guests(&self) -> Option<mpsc::Receiver<Pipe>> {
+        let ((sender, pipes), courier) = (mpsc::channel(1), Arc::clone(&self.courier));
+        self.runtime.spawn(self.gate.clone()?.listen(move || courier.address(), sender));
+        Some(pipes)
     }
 
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {

@@ -17,6 +17,7 @@ use tracing::{error, info, warn};
 
 use self::monitor::Monitor;
 use super::mesh::Mesh;
+use super::relay::{self, Relay};
 use super::{Machine, Place, Shared, Status};
 use crate::founding::Founder;
 use crate::host::{Event, Link, Storage, Task};
@@ -34,10 +35,10 @@ const TICK: Duration = Duration::from_millis(100);
 const BATCH: usize = 512;
 
 /// Maximum number of requests without a result. Further callers wait.
-const MAX_PENDING: usize = 16 << 10;
+pub(super) const MAX_PENDING: usize = 16 << 10;
 
 /// A reason to wait is logged after this time.
-const LOG_DELAY: Duration = Duration::from_secs(3);
+pub(super) const LOG_DELAY: Duration = Duration::from_secs(3);
 
 /// Time that a replica is not ready while the witness records both voters.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -66,6 +67,7 @@ pub(super) struct Driver<M: Machine> {
     members: Vec<u32>,
     link: Option<Link>,
     mesh: Mesh,
+    relay: Relay,
     /// Why this replica is not in its group, and the details for the log.
     outside: Option<(Wait, String)>,
     storage: Option<Arc<dyn Storage>>,
@@ -121,6 +123,7 @@ impl<M: Machine> Driver<M> {
             members: Vec::new(),
             link: Some(host.join(&place.group)),
             mesh: Mesh::new(&place),
+            relay: Relay::new(&place),
             outside: None,
             storage,
             is_damaged,
@@ -188,6 +191,7 @@ impl<M: Machine> Driver<M> {
                 next = self.requests.recv(), if self.callers.len() < MAX_PENDING => {
                     request = Some(next.ok_or(Error::Stopped)?);
                 }
+                () = self.relay.ready() => {}
             }
             self.core.set_time(host.now(), host.wall());
             if self.core.is_empty() {
@@ -207,6 +211,7 @@ impl<M: Machine> Driver<M> {
                 let Some(request) = request.take().or_else(ready) else { break };
                 self.on_request(request);
             }
+            self.relay.receive(&mut self.core);
             self.flush()?;
             if let Some(deadline) = self.core.deadline().filter(|at| *at < tick_at) {
                 tick_at = deadline;
@@ -281,7 +286,8 @@ impl<M: Machine> Driver<M> {
         if let Some(witness) = witness {
             self.witness_risks = witness.read(group, &voters, &mut self.core);
         }
-        self.core.flush(|id| self.callers.get(&id).is_none_or(Caller::is_closed))?;
+        let is_closed = |id| self.callers.get(&id).is_none_or(Caller::is_closed);
+        self.core.flush(|id| is_closed(id) && !self.relay.awaits(id))?;
         if let Some(witness) = witness {
             witness.write(group, &voters, &mut self.core);
         }
@@ -316,7 +322,8 @@ impl<M: Machine> Driver<M> {
             }
         }
         self.publish();
-        Ok(())
+        let health = || relay::health(self.view.as_ref()?, &self.shared.listing);
+        self.relay.flush(&mut self.core, self.place.host.now(), health)
     }
 
     fn send(&mut self, message: Bytes) {
@@ -328,6 +335,7 @@ impl<M: Machine> Driver<M> {
     }
 
     fn reply(&mut self, id: u64, outcome: Outcome<M::Reply>) {
+        self.relay.on_done(id, &outcome, self.core.applied());
         let result = match outcome {
             Outcome::Applied(Some(_)) if self.place.host.loses_reply() => {
                 Err(Error::OutcomeUnknown)
@@ -484,16 +492,10 @@ fn missing(view: &View, replicas: &[u32]) -> Option<String> {
 /// Also runs after a panic of the state machine, and when the runtime shuts down.
 impl<M: Machine> Drop for Driver<M> {
     fn drop(&mut self) {
-        let why = lock(&self.shared.status).stopped.get_or_insert(Error::Stopped).clone();
-        if !self.requests.is_closed() {
-            self.shared.listing.stop(why);
-        }
         if let Some(witness) = &self.place.witness {
             witness.session.change(|arbiter| arbiter.release(&self.place.group));
         }
-        let status = (!self.requests.is_closed()).then(|| Arc::downgrade(&self.shared.status));
-        self.place.overview.remove(&self.place.group, status);
-        self.shared.changed.notify_waiters();
+        self.shared.on_end(&self.place, self.requests.is_closed());
     }
 }
 

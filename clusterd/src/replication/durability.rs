@@ -13,7 +13,7 @@ use crate::planted::{Bug, planted};
 /// A donor keeps its log for this time after the last request, unless it grows above
 /// [`MAX_KEPT_LOG`] bytes. Otherwise a slow receiver would need one snapshot after the other.
 pub(super) const KEEP_LOG: Duration = Duration::from_secs(70);
-const MAX_KEPT_LOG: usize = 256 << 20;
+pub(super) const MAX_KEPT_LOG: usize = 256 << 20;
 
 /// Everything that a replica has stored.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

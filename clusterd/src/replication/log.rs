@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use super::durability::MAX_KEPT_LOG;
 use super::wire::{Entry, Position, Voters};
 
 /// Approximate size of an entry without its command, bytes.
@@ -23,6 +24,8 @@ pub(super) struct Log {
     bytes: usize,
     /// The lowest index that has changed since the last write.
     changed_from: Option<u64>,
+    /// Whether a guest that catches up needs the old entries.
+    pub(super) is_pinned: bool,
 }
 
 impl Log {
@@ -86,9 +89,10 @@ impl Log {
         }
     }
 
-    /// Forgets the entries up to `index`.
+    /// Forgets the entries up to `index`, unless they are pinned.
     pub(super) fn trim(&mut self, index: u64) {
-        let Some(base) = self.position(index) else { return };
+        let may_trim = !self.is_pinned || self.bytes > MAX_KEPT_LOG;
+        let Some(base) = self.position(index).filter(|_| may_trim) else { return };
         self.base_voters = self.voters_at(index).clone();
         let removed = self.entries.drain(..self.count(index));
         self.bytes -= removed.map(|entry| entry.size()).sum::<usize>();

@@ -32,9 +32,10 @@ impl Roster {
 }
 
 /// The seats of a replica, for the decision whether the voters may change.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) enum Seating {
-    /// The replica has had no first start.
+    /// The replica has had no first start, or is that of a guest.
+    #[default]
     Empty,
     Changing,
     /// The nodes with a seat, ascending.

@@ -55,10 +55,14 @@ impl Listing {
         });
     }
 
+    pub(crate) fn row(&self) -> Option<(ReplicaStatus, Vec<Problem>)> {
+        let rows = self.overview.rows.borrow();
+        rows.get(&self.name).map(|row| (row.replica.clone(), row.problems.clone()))
+    }
+
     /// Shows that the replica has stopped. It no longer sees the other nodes.
     pub(crate) fn stop(&self, why: Error) {
-        let last = self.overview.rows.borrow().get(&self.name).map(|row| row.replica.clone());
-        let Some(last) = last else { return };
+        let Some((last, _)) = self.row() else { return };
         let status = Status { stopped: Some(why.clone()), ..last.status };
         let replica = ReplicaStatus { status, lag: BTreeMap::new(), pending: 0, ..last };
         self.publish(replica, [(self.node, Condition::Stopped(why))].into());

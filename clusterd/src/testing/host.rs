@@ -10,7 +10,6 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::process::Process;
 use super::world::{Shared, connections};
-use crate::Error;
 use crate::configuration::Proposal;
 use crate::host::pipe::{Ends, Pipe};
 use crate::host::{Host, LINK_QUEUE, Link, Storage, Task};
@@ -18,6 +17,7 @@ use crate::precedence::Claim;
 use crate::replication::wire::Ticket;
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
+use crate::{Error, Member};
 
 /// Time until a direct connection to an unreachable node fails.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,17 +28,25 @@ pub(super) struct SimulatedHost {
     id: u32,
     process: Arc<Process>,
     views: Arc<Publisher>,
+    is_guest: bool,
 }
 
 impl SimulatedHost {
     pub(super) fn boot(shared: &Arc<Shared>, id: u32) -> Self {
         let (process, views) = (Process::new(&shared.panicked), Arc::new(Publisher::new()));
         shared.world().boot(id, Arc::clone(&process), Arc::clone(&views));
-        Self { shared: Arc::clone(shared), id, process, views }
+        Self { shared: Arc::clone(shared), id, process, views, is_guest: false }
     }
 
+    pub(super) fn boot_guest(shared: &Arc<Shared>, id: u32) -> Self {
+        let process = Process::new(&shared.panicked);
+        let views = shared.world().boot_guest(id, Arc::clone(&process));
+        Self { shared: Arc::clone(shared), id, process, views, is_guest: true }
+    }
+
+    /// Fails unless the protocol stack of this node runs.
     fn check(&self) -> Result<(), Error> {
-        if self.process.is_dead() { Err(Error::Stopped) } else { Ok(()) }
+        if self.process.is_dead() || self.is_guest { Err(Error::Stopped) } else { Ok(()) }
     }
 }
 
@@ -110,6 +118,14 @@ impl Host for SimulatedHost {
 
     fn open_pipe<'a>(&'a self, ends: &'a Ends) -> Task<'a, io::Result<Pipe>> {
         Box::pin(connections::open(Arc::clone(&self.shared), self.id, ends))
+    }
+
+    fn dial_voter<'a>(&'a self, voter: &'a Member) -> Task<'a, io::Result<Pipe>> {
+        Box::pin(connections::guests::dial(Arc::clone(&self.shared), self.id, voter.id))
+    }
+
+    fn listen_for_guests(&self) -> Option<mpsc::Receiver<Pipe>> {
+        Some(self.shared.peek().listen_for_guests(self.id))
     }
 
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {

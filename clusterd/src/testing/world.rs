@@ -83,6 +83,8 @@ pub(super) struct Faults {
     pub(super) is_disk_full: bool,
     /// Larger packets of this host are dropped (an MTU black hole), bytes.
     pub(super) max_packet: Option<usize>,
+    /// The TCP connections of this host reach all sides of a partition.
+    pub(super) ignores_partitions: bool,
 }
 
 /// A host, with everything that survives a crash.
@@ -90,6 +92,8 @@ struct Machine {
     /// The id under which the node runs. Only a twin has another one than its host.
     node: u32,
     running: Option<Running>,
+    /// A running guest, which has no protocol stack.
+    guest: Option<(Arc<Process>, Arc<Publisher>)>,
     /// Packets that wait while the node is paused; `None` while it runs.
     paused: Option<Vec<Input>>,
     partition: u32,
@@ -159,6 +163,7 @@ impl World {
         self.machines.entry(id).or_insert_with(|| Machine {
             node: id,
             running: None,
+            guest: None,
             paused: None,
             partition: 0,
             clock: (Duration::ZERO, Duration::from_secs(1), 1.0),
@@ -266,7 +271,8 @@ impl World {
     }
 
     pub(super) fn process(&mut self, id: u32) -> Arc<Process> {
-        Arc::clone(&self.running(id).process)
+        let guest = self.machine(id).guest.as_ref().map(|(process, _)| Arc::clone(process));
+        guest.unwrap_or_else(|| Arc::clone(&self.running(id).process))
     }
 
     pub(super) fn partition(&mut self, ids: &[u32]) {
@@ -280,14 +286,14 @@ impl World {
     }
 
     pub(super) fn pause(&mut self, id: u32, with_stack: bool) {
-        self.running(id).process.pause();
+        self.process(id).pause();
         if with_stack {
             self.machine(id).paused.get_or_insert_default();
         }
     }
 
     pub(super) fn resume(&mut self, id: u32) {
-        self.running(id).process.resume();
+        self.process(id).resume();
         for input in self.machine(id).paused.take().unwrap_or_default() {
             self.on_node(id, |node| node.handle(input));
         }
@@ -295,6 +301,10 @@ impl World {
 
     pub(super) fn crash(&mut self, id: u32) {
         self.machine(id).paused = None;
+        if let Some((process, views)) = self.machine(id).guest.take() {
+            process.kill();
+            views.close();
+        }
         if let Some(running) = self.machine(id).running.take() {
             running.process.kill();
             running.views.close();
@@ -350,6 +360,7 @@ impl World {
             let fits = max_packet.is_none_or(|max| packet.len() <= max);
             let is_receiver = |(to, it): &(&u32, &Machine)| {
                 destination.node().map_or(**to != id, |node| node.get() == it.node)
+                    && it.guest.is_none()
             };
             for (&to, receiver) in self.machines.iter().filter(is_receiver) {
                 let latency = latency + receiver.faults.latency;

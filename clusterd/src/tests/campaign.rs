@@ -6,6 +6,7 @@
 
 mod batches;
 mod faults;
+mod guests;
 mod pair;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -179,6 +180,14 @@ async fn candidate(node: Node, lease: Safety, seen: Shared, mut random: Rng) {
 
 /// Runs one history. A violation of safety is reported before a stall.
 fn run(seed: u64, has_witness: bool) -> Result<Observations, String> {
+    run_with(seed, has_witness, async |run| run.run().await)
+}
+
+fn run_with(
+    seed: u64,
+    has_witness: bool,
+    script: impl AsyncFnOnce(&mut Run<'_>) -> Result<(), String>,
+) -> Result<Observations, String> {
     let (mut random, seen) = (Rng::with_seed(!seed), Shared::default());
     let (voters, is_durable) = (if seed % 5 == 4 { 5 } else { 3 }, seed.is_multiple_of(2));
     let (voters, is_durable) = if has_witness { (2, true) } else { (voters, is_durable) };
@@ -207,7 +216,7 @@ fn run(seed: u64, has_witness: bool) -> Result<Observations, String> {
             has_witness,
             is_reckless: seed.is_multiple_of(3),
         };
-        run.run().await
+        script(&mut run).await
     });
     let seen = std::mem::take(&mut *lock(&seen));
     seen.check().and(progress).map(|()| seen)

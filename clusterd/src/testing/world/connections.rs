@@ -1,6 +1,8 @@
 //! Simulated TCP for the direct connections: frames arrive in order, late after a lost packet, and
 //! not at all while the path is cut. A host without power sends no reset until it runs again.
 
+pub(in crate::testing) mod guests;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::io;
@@ -32,6 +34,8 @@ pub(in crate::testing) struct Connections {
     /// The pairs of hosts between which TCP does not pass, with the lower id first.
     cuts: BTreeSet<(u32, u32)>,
     waiters: BTreeMap<Vec<u8>, oneshot::Sender<Socket>>,
+    /// The voters that accept guests.
+    gates: BTreeMap<u32, mpsc::Sender<Pipe>>,
     /// The host of each socket, and the signal that resets it.
     resets: Vec<(u32, Weak<Notify>)>,
 }
@@ -74,10 +78,11 @@ struct Socket {
 
 impl World {
     fn passes(&mut self, from: u32, to: u32, size: usize) -> bool {
+        let is_bridge = self.faults(from).ignores_partitions || self.faults(to).ignores_partitions;
         !self.has_firewall
             && !self.connections.cuts.contains(&(from.min(to), from.max(to)))
-            && self.machine(from).partition == self.machine(to).partition
-            && self.machine(from).running.is_some()
+            && (is_bridge || self.machine(from).partition == self.machine(to).partition)
+            && (self.machine(from).running.is_some() || self.machine(from).guest.is_some())
             && self.faults(from).max_packet.is_none_or(|max| size <= max)
     }
 
@@ -109,18 +114,7 @@ pub(in crate::testing) async fn open(
     let peer = ends.peer.address.parse().map_err(io::Error::other)?;
     let path = Path { shared, host, peer };
     let socket = if ends.dials { path.dial(ends).await? } else { path.accept(ends).await? };
-    Ok(Box::new(move |outgoing, incoming| {
-        Box::pin(async move {
-            let Socket { sender, receiver, reset } = socket;
-            let Err(why) = tokio::select! {
-                biased;
-                () = reset.notified() => Err(io::ErrorKind::ConnectionReset.into()),
-                result = path.send(sender, outgoing) => result,
-                result = path.receive(receiver, incoming) => result,
-            };
-            why
-        })
-    }))
+    Ok(path.pipe(socket))
 }
 
 struct Path {
@@ -130,7 +124,22 @@ struct Path {
 }
 
 impl Path {
-    async fn dial(&self, ends: &Ends) -> io::Result<Socket> {
+    fn pipe(self, socket: Socket) -> Pipe {
+        Box::new(move |outgoing, incoming| {
+            Box::pin(async move {
+                let Socket { sender, receiver, reset } = socket;
+                let Err(why) = tokio::select! {
+                    biased;
+                    () = reset.notified() => Err(io::ErrorKind::ConnectionReset.into()),
+                    result = self.send(sender, outgoing) => result,
+                    result = self.receive(receiver, incoming) => result,
+                };
+                why
+            })
+        })
+    }
+
+    async fn shake_hands(&self) -> io::Result<()> {
         // The handshakes of TCP and of the encryption take two round trips.
         let delay = self.shared.peek().delay(self.host, self.peer);
         sleep(4 * delay).await;
@@ -142,6 +151,11 @@ impl Path {
             sleep(CONNECT_TIMEOUT).await;
             return Err(io::ErrorKind::TimedOut.into());
         }
+        Ok(())
+    }
+
+    async fn dial(&self, ends: &Ends) -> io::Result<Socket> {
+        self.shake_hands().await?;
         let connections = &mut self.shared.peek().connections;
         let [own, other] = connections.sockets(self.host, self.peer);
         let accepted = connections.waiters.remove(&ends.id()).and_then(|it| it.send(other).ok());
@@ -191,7 +205,9 @@ impl Path {
             }
             let (_, mut frame) = next.ok_or(io::ErrorKind::ConnectionReset)?;
             self.shared.peek().machine(self.host).received += size;
-            self.shared.peek().running(self.host).garble(&mut frame);
+            if let Some(running) = &mut self.shared.peek().machine(self.host).running {
+                running.garble(&mut frame);
+            }
             incoming.pass(Signal::Frame(frame)).await;
         }
     }

@@ -1,0 +1,116 @@
+//! Guests: members without a vote (learners, or remote clients), which are in no list and on no
+//! ring. This file passes their connections to the replicas of a voter.
+//!
+//! # Protocol
+//!
+//! Each replica of a guest has a copy of the state, and one TCP connection to a voter of its
+//! choice. The voter sends a snapshot or continues where the guest has stopped, and then sends each
+//! entry that it applies. It submits the reads and commands of the guest as its own. Each result
+//! follows the entries that the voter had applied by then.
+//!
+//! The other voters and the log never learn of a guest, so no majority depends on it and it leaves
+//! nothing behind. A guest that hangs gets no further updates (credit-based flow control).
+//!
+//! # Safety
+//!
+//! **Requests** have the guarantees of the voter. A command is sent once: its outcome is unknown if
+//! the connection ends first. A read is sent again.
+//!
+//! **Leases** belong to tokens, and not to node ids. A guest sees each version later than its
+//! voter, which only makes it wait longer (`leader::table`).
+//!
+//! **The voter** makes a linearizable read before it sends any state. A removed voter, a stranger
+//! and a minority cannot, and a guest never returns to an earlier state of its history. A second
+//! cluster can, so the voter also compares its history with that of the guest
+//! (`replication::feed`).
+
+pub(crate) mod wire;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::timeout;
+use tracing::warn;
+
+use self::wire::{Calls, Hello};
+use crate::host::Host;
+use crate::host::pipe::{Incoming, Outbox, Pipe, Signal, queue};
+use crate::overview::Overview;
+use crate::{checksum, lock};
+
+/// Maximum number of connections of guests to one voter: half of the usual limit of descriptors.
+const MAX_CONNECTIONS: usize = 512;
+
+/// A voter closes the connection of a guest that is silent for this time.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Number of events that wait for a replica. Further ones wait in the sockets.
+pub(crate) const QUEUE: usize = 256;
+
+/// An event of the connection with this number.
+pub(crate) enum Event {
+    Opened(u64, Box<Hello>, Outbox),
+    Calls(u64, Calls),
+}
+
+/// The replicas of a voter, by group.
+#[derive(Debug, Default)]
+pub(crate) struct Relays(Mutex<BTreeMap<String, mpsc::Sender<Event>>>);
+
+impl Relays {
+    pub(crate) fn register(&self, group: &str) -> mpsc::Receiver<Event> {
+        let ((sender, events), mut all) = (mpsc::channel(QUEUE), lock(&self.0));
+        all.retain(|_, it| !it.is_closed());
+        all.insert(group.to_owned(), sender);
+        events
+    }
+}
+
+/// Accepts the connections of guests, if this voter admits any.
+pub(crate) async fn admit(host: Arc<dyn Host>, overview: Arc<Overview>) {
+    let Some(mut pipes) = host.listen_for_guests() else { return };
+    let (places, mut number, mut was_full) = (Arc::new(Semaphore::new(MAX_CONNECTIONS)), 0, false);
+    while let Some(pipe) = pipes.recv().await {
+        let place = Arc::clone(&places).try_acquire_owned();
+        if !std::mem::replace(&mut was_full, place.is_err()) && place.is_err() {
+            warn!("guests have {MAX_CONNECTIONS} connections to this voter: refusing further ones");
+        }
+        let Ok(place) = place else { continue };
+        number += 1;
+        let overview = Arc::clone(&overview);
+        host.spawn(Box::pin(async move {
+            serve(pipe, number, &overview.relays).await;
+            drop(place);
+        }));
+    }
+}
+
+/// Passes the frames of a guest to the replica that it names, until either side ends.
+async fn serve(pipe: Pipe, number: u64, relays: &Relays) {
+    let ((outbox, outgoing), (signals, mut frames)) = (queue(), mpsc::channel(1));
+    let forward = async {
+        let hello: Hello = receive(&mut frames).await?;
+        let replica = lock(&relays.0).get(&hello.group)?.clone();
+        let mut event = Event::Opened(number, Box::new(hello), outbox);
+        while replica.send(event).await.is_ok() {
+            event = Event::Calls(number, receive(&mut frames).await?);
+        }
+        Some(())
+    };
+    tokio::select! {
+        biased;
+        _ = pipe(outgoing, Incoming { number, signals }) => {}
+        _ = forward => {}
+    }
+}
+
+/// Returns `None` after a timeout, and for a damaged frame.
+async fn receive<T: prost::Message + Default>(
+    frames: &mut mpsc::Receiver<(u64, Signal)>,
+) -> Option<T> {
+    let next = timeout(IDLE_TIMEOUT, frames.recv()).await.ok()??;
+    let (_, Signal::Frame(frame)) = next else { return None };
+    checksum::decode(frame)
+}

@@ -1,0 +1,131 @@
+//! The reads and commands of a guest, from submission to result.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tracing::warn;
+
+use crate::guest::wire::{Call, Done, MAX_CALLS, WAITS};
+use crate::host::Host;
+use crate::planted::{Bug, planted};
+use crate::replica::driver::{Caller, MAX_PENDING, Request};
+use crate::replication::REQUEST_TIMEOUT;
+use crate::{Error, Wait};
+
+/// No further command is sent while those without a result have this size, bytes.
+const MAX_IN_FLIGHT: usize = 1 << 20;
+
+struct Pending<R> {
+    call: Call,
+    caller: Caller<R>,
+    deadline: Duration,
+    /// The reply of the local state machine. It counts only after the result of the voter.
+    reply: Option<R>,
+}
+
+impl<R> Pending<R> {
+    fn size(&self) -> usize {
+        self.call.command.as_ref().map_or(0, Bytes::len)
+    }
+
+    fn finish(self, result: Result<Option<R>, Error>) {
+        // Fails if the caller no longer waits.
+        let _ = self.caller.send(result);
+    }
+}
+
+pub(super) struct Queue<R> {
+    host: Arc<dyn Host>,
+    last_id: u64,
+    unsent: BTreeMap<u64, Pending<R>>,
+    sent: BTreeMap<u64, Pending<R>>,
+}
+
+impl<R> Queue<R> {
+    pub(super) fn new(host: Arc<dyn Host>) -> Self {
+        Self { host, last_id: 0, unsent: BTreeMap::new(), sent: BTreeMap::new() }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.unsent.len() + self.sent.len()
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        self.len() < MAX_PENDING
+    }
+
+    pub(super) fn push(&mut self, request: Request<R>) {
+        let (command, is_new, caller) = match request {
+            Request::Submit(command, caller) => (command, false, caller),
+            Request::SubmitNew(command, caller) => (Some(command), true, caller),
+            // Only a change of the voters makes this request, and a guest refuses that earlier.
+            Request::Store(_) => return,
+            Request::AcceptLoss => return warn!("accept_loss has no effect on a guest"),
+        };
+        self.last_id += 1;
+        let call = Call { id: self.last_id, command, is_new };
+        let deadline = self.host.now() + REQUEST_TIMEOUT;
+        self.unsent.insert(self.last_id, Pending { call, caller, deadline, reply: None });
+    }
+
+    /// Returns the calls for the next message, and withdraws those that are cancelled.
+    pub(super) fn take_unsent(&mut self) -> Vec<Call> {
+        let (mut calls, mut size) = (Vec::new(), self.sent.values().map(Pending::size).sum());
+        while MAX_IN_FLIGHT > size
+            && self.sent.len() < MAX_CALLS
+            && let Some((id, pending)) = self.unsent.pop_first()
+        {
+            if !pending.caller.is_closed() {
+                size += pending.size();
+                calls.push(pending.call.clone());
+                self.sent.insert(id, pending);
+            }
+        }
+        calls
+    }
+
+    pub(super) fn on_applied(&mut self, id: u64, reply: R) {
+        self.sent.entry(id).and_modify(|pending| pending.reply = Some(reply));
+    }
+
+    pub(super) fn on_done(&mut self, done: Done) {
+        let Some(mut pending) = self.sent.remove(&done.id) else { return };
+        let result = match done.refusal {
+            Some(wait) => Err(Error::Unavailable(WAITS.decode(wait))),
+            None if !done.is_applied => Err(Error::OutcomeUnknown),
+            None if pending.call.command.is_none() => Ok(None),
+            // There is no reply if a snapshot has replaced the entry.
+            None => {
+                let reply = pending.reply.take().filter(|_| !self.host.loses_reply());
+                reply.map(Some).ok_or(Error::OutcomeUnknown)
+            }
+        };
+        pending.finish(result);
+    }
+
+    /// Ends the calls whose deadline has passed.
+    pub(super) fn expire(&mut self, reason: Wait) {
+        let now = self.host.now();
+        for (is_sent, all) in [(false, &mut self.unsent), (true, &mut self.sent)] {
+            while let Some(first) = all.first_entry().filter(|it| it.get().deadline <= now) {
+                let is_unknown = is_sent && first.get().call.command.is_some();
+                let why =
+                    if is_unknown { Error::OutcomeUnknown } else { Error::Unavailable(reason) };
+                first.remove().finish(Err(why));
+            }
+        }
+    }
+
+    /// The voter may still submit a command that it has received, so only reads are sent again.
+    pub(super) fn on_disconnect(&mut self) {
+        for (id, pending) in std::mem::take(&mut self.sent) {
+            if pending.call.command.is_none() || planted(Bug::GuestResendsCommands) {
+                self.unsent.insert(id, pending);
+            } else {
+                pending.finish(Err(Error::OutcomeUnknown));
+            }
+        }
+    }
+}
