@@ -9,9 +9,10 @@ use std::process::Stdio;
 use prost::Message;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
-use crate::{IDS, host};
+use crate::distance::Site;
+use crate::{IDS, command, network};
 
 const CLIENT_PORT: u16 = 23790;
 const PEER_PORT: u16 = 23800;
@@ -26,14 +27,14 @@ const END_STREAM: u8 = 1;
 const ACK: u8 = 1;
 const END_HEADERS: u8 = 4;
 
-pub(crate) fn start(id: u32, dir: &Path) -> Child {
-    let url = |id, port| {
+pub(crate) fn start(id: u32, dir: &Path, site: Option<&Site>) -> Child {
+    let url = |id: u32, port| {
         let scheme = if port == PEER_PORT { "https" } else { "http" };
-        format!("{scheme}://{}:{port}", host(std::process::id(), id))
+        format!("{scheme}://{}.{id}:{port}", network(site))
     };
     let cluster = IDS.map(|id| format!("{id}={}", url(id, PEER_PORT))).join(",");
     let (clients, peers) = (url(id, CLIENT_PORT), url(id, PEER_PORT));
-    let mut command = Command::new("etcd");
+    let mut command = command("etcd", id, site);
     command.args(["--name", &id.to_string(), "--initial-cluster", &cluster, "--peer-auto-tls"]);
     command.args(["--listen-client-urls", &clients, "--advertise-client-urls", &clients]);
     command.args(["--listen-peer-urls", &peers, "--initial-advertise-peer-urls", &peers]);
@@ -68,8 +69,8 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) async fn connect(id: u32) -> io::Result<Self> {
-        let socket = TcpStream::connect((host(std::process::id(), id), CLIENT_PORT)).await?;
+    pub(crate) async fn connect(host: &str) -> io::Result<Self> {
+        let socket = TcpStream::connect((host, CLIENT_PORT)).await?;
         socket.set_nodelay(true)?;
         let output = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
         let mut client = Self { socket: BufReader::new(socket), output, next_stream: 1 };

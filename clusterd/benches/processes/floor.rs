@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::{IDS, host};
+use crate::IDS;
 
 const PORT: u16 = 5435;
 const BLOCK: [u8; 4096] = [1; 4096];
@@ -38,15 +38,15 @@ fn follow(socket: &UdpSocket, file: &File) -> std::io::Result<()> {
 }
 
 impl Floor {
-    pub(crate) fn start(parent: u32, id: u32, path: &Path) -> std::io::Result<Self> {
-        let file = File::create(path)?;
+    pub(crate) fn start(network: &str, id: u32, path: &Path) -> std::io::Result<Self> {
+        let (file, host) = (File::create(path)?, |id: u32| format!("{network}.{id}"));
         (0..BLOCKS).try_for_each(|block| file.write_all_at(&BLOCK, block * 4096))?;
         file.sync_all()?;
-        let (server, copy) = (UdpSocket::bind((host(parent, id), PORT))?, file.try_clone()?);
+        let (server, copy) = (UdpSocket::bind((host(id), PORT))?, file.try_clone()?);
         std::thread::spawn(move || follow(&server, &copy).expect("the socket works"));
-        let socket = UdpSocket::bind((host(parent, id), 0))?;
+        let socket = UdpSocket::bind((host(id), 0))?;
         socket.set_read_timeout(Some(Duration::from_secs(1)))?;
-        let address = |peer| format!("{}:{PORT}", host(parent, peer)).parse().expect("an address");
+        let address = |peer| format!("{}:{PORT}", host(peer)).parse().expect("an address");
         let peers = IDS.into_iter().filter(|peer| *peer != id).map(address).collect();
         Ok(Self { socket, peers, file })
     }

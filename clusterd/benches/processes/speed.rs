@@ -15,15 +15,16 @@ use tokio::process::Child;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use crate::distance::{self, Site};
 use crate::floor::Floor;
 use crate::load::Probe;
-use crate::{IDS, etcd, scratch, signal, start_node};
+use crate::{IDS, etcd, network, scratch, signal, snapshot, start_node_with};
 
 /// After a failure, a write to etcd is repeated after this time, because a lost one would wait 7 s.
 const ETCD_RETRY: Duration = Duration::from_millis(100);
 
 /// Time for a stopped process to return to its cluster.
-const RECOVERY: Duration = Duration::from_secs(5);
+const RECOVERY: Duration = Duration::from_secs(2);
 
 /// A process is stopped this long after the writes have begun. They end after the second time.
 const STOP_AFTER: Duration = Duration::from_millis(200);
@@ -36,7 +37,20 @@ enum Row {
     Writers,
     LostFollower,
     LostSequencer,
+    Distance,
+    Snapshot,
 }
+
+/// Each row with its argument and its title.
+const ROWS: [(Row, &str, &str); 7] = [
+    (Row::Write, "write", "one durable write, ms"),
+    (Row::Read, "read", "one linearizable read, ms"),
+    (Row::Writers, "writers", "64 writers, writes per second"),
+    (Row::LostFollower, "follower", "a follower is lost: longest write, ms"),
+    (Row::LostSequencer, "sequencer", "the ordering node is lost: longest write, ms"),
+    (Row::Distance, "distance", "a follower is 50 ms away: longest write, ms"),
+    (Row::Snapshot, "snapshot", "a snapshot of 1 GB: longest write on another node, ms"),
+];
 
 #[derive(Serialize, Deserialize)]
 enum Request {
@@ -48,7 +62,7 @@ enum Request {
 
 pub(crate) enum Client {
     Library(u32, Map<String, String>),
-    Etcd(u32, Option<etcd::Client>),
+    Etcd(String, Option<etcd::Client>),
     Floor(Arc<Floor>),
 }
 
@@ -67,8 +81,8 @@ impl Client {
                 (Self::Library(_, map), Some(it)) => map.put(key.clone(), it.clone()).await.is_ok(),
                 (Self::Library(_, map), None) => map.get(&key).await.is_ok(),
                 (Self::Floor(floor), _) => floor.write().is_ok(),
-                (Self::Etcd(id, client @ None), _) => {
-                    *client = etcd::Client::connect(*id).await.ok();
+                (Self::Etcd(host, client @ None), _) => {
+                    *client = etcd::Client::connect(host).await.ok();
                     continue;
                 }
                 (Self::Etcd(_, Some(client)), _) => {
@@ -86,7 +100,7 @@ impl Client {
     fn another(&self) -> Self {
         match self {
             Self::Library(id, map) => Self::Library(*id, map.clone()),
-            Self::Etcd(id, _) => Self::Etcd(*id, None),
+            Self::Etcd(host, _) => Self::Etcd(host.clone(), None),
             Self::Floor(floor) => Self::Floor(Arc::clone(floor)),
         }
     }
@@ -113,7 +127,7 @@ impl Client {
         match row {
             Row::Write | Row::Read => median,
             Row::Writers => rate,
-            Row::LostFollower | Row::LostSequencer => longest,
+            Row::LostFollower | Row::LostSequencer | Row::Distance | Row::Snapshot => longest,
         }
     }
 
@@ -123,9 +137,9 @@ impl Client {
             (Request::Orders, Self::Library(id, map)) => {
                 (map.status().sequencer == Some(*id)).into()
             }
-            (Request::Orders, Self::Etcd(id, _)) => {
-                let mut client = etcd::Client::connect(*id).await.expect("etcd runs");
-                client.is_leader().await.expect("etcd runs").into()
+            (Request::Orders, Self::Etcd(host, _)) => {
+                let is_leader = async { etcd::Client::connect(host).await?.is_leader().await };
+                is_leader.await.unwrap_or(false).into()
             }
             (Request::Orders, Self::Floor(_)) => 0.0,
         }
@@ -146,32 +160,76 @@ fn spread(mut values: Vec<f64>) -> [f64; 3] {
     [0, values.len() / 2, values.len() - 1].map(|index| values[index])
 }
 
-async fn request(process: &mut Child, index: usize, request: Request) -> f64 {
-    let Child { stdin: Some(input), stdout: Some(output), .. } = process else {
-        return Client::Etcd(IDS[index], None).reply(request).await;
-    };
-    let request = serde_json::to_string(&request).expect("numbers") + "\n";
-    input.write_all(request.as_bytes()).await.expect("the node runs");
-    let line = BufReader::new(output).lines().next_line().await.expect("the node runs");
-    line.expect("the node runs").parse().expect("a number")
+/// A node of the library or of the floor, which is its own client, or a server of etcd.
+struct Process {
+    child: Child,
+    host: String,
+}
+
+impl Process {
+    async fn request(&mut self, request: Request) -> f64 {
+        let Child { stdin: Some(input), stdout: Some(output), .. } = &mut self.child else {
+            return Client::Etcd(self.host.clone(), None).reply(request).await;
+        };
+        let request = serde_json::to_string(&request).expect("numbers") + "\n";
+        input.write_all(request.as_bytes()).await.expect("the node runs");
+        let line = BufReader::new(output).lines().next_line().await.expect("the node runs");
+        line.expect("the node runs").parse().expect("a number")
+    }
+}
+
+/// The columns of the table.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Floor,
+    Library,
+    Daemon,
+    Etcd,
+}
+
+const KINDS: [Kind; 4] = [Kind::Floor, Kind::Library, Kind::Daemon, Kind::Etcd];
+
+impl Kind {
+    const fn role(self) -> &'static str {
+        match self {
+            Self::Floor => "floor",
+            Self::Library => "speed",
+            Self::Daemon => "daemon",
+            Self::Etcd => "etcd",
+        }
+    }
+
+    fn has(self, row: Row) -> bool {
+        match self {
+            Self::Floor => row == Row::Write,
+            Self::Daemon => row != Row::Distance,
+            Self::Library | Self::Etcd => true,
+        }
+    }
 }
 
 struct System {
-    processes: [Child; 3],
-    /// The results so far, for the rows that this system has.
-    results: BTreeMap<Row, Vec<f64>>,
+    kind: Kind,
+    processes: [Process; 3],
 }
 
 impl System {
-    async fn start(role: &str, rows: &[Row], dir: &Path) -> Self {
-        let dir = dir.join(role);
+    async fn start(kind: Kind, dir: &Path, site: Option<&Site>) -> Self {
+        let dir = dir.join(kind.role());
         std::fs::create_dir(&dir).expect("the directory is writable");
-        let start =
-            |id| if role == "etcd" { etcd::start(id, &dir) } else { start_node(role, id, &dir) };
-        let mut processes = IDS.map(start);
-        let first = request(&mut processes[0], 0, Request::Measure(Row::Write, RECOVERY / 5));
-        timeout(Duration::from_secs(60), first).await.expect("the cluster forms");
-        Self { processes, results: rows.iter().map(|row| (*row, Vec::new())).collect() }
+        let mut processes = IDS.map(|id| {
+            let child = if kind == Kind::Etcd {
+                etcd::start(id, &dir, site)
+            } else {
+                start_node_with(kind.role(), id, &dir, site)
+            };
+            Process { child, host: format!("{}.{id}", network(site)) }
+        });
+        for time in [Duration::ZERO, STOP_WINDOW] {
+            let first = processes[0].request(Request::Measure(Row::Write, time));
+            timeout(Duration::from_secs(60), first).await.expect("the cluster forms");
+        }
+        Self { kind, processes }
     }
 
     /// The index of the process that orders the writes.
@@ -179,7 +237,7 @@ impl System {
         let search = async {
             loop {
                 for (index, process) in self.processes.iter_mut().enumerate() {
-                    if request(process, index, Request::Orders).await > 0.0 {
+                    if process.request(Request::Orders).await > 0.0 {
                         return index;
                     }
                 }
@@ -190,83 +248,115 @@ impl System {
     }
 
     /// Stops a process during the writes of another one. It is silent, like a host without power.
-    async fn lose(&mut self, row: Row, round: usize) -> f64 {
-        let first = self.sequencer().await;
-        let (lost, writer) = match row {
-            Row::LostSequencer => (first, (first + 1 + round % 2) % 3),
-            Row::LostFollower | Row::Write | Row::Read | Row::Writers => {
-                ((first + 1) % 3, (first + round % 2 * 2) % 3)
-            }
-        };
-        let [lost, process] = self.processes.get_disjoint_mut([lost, writer]).expect("they differ");
+    async fn lose(&mut self, row: Row, indexes: [usize; 2]) -> f64 {
+        let [lost, writer] = self.processes.get_disjoint_mut(indexes).expect("they differ");
         let stop = async {
             sleep(STOP_AFTER).await;
-            signal(lost, Signal::STOP);
+            signal(&lost.child, Signal::STOP);
         };
-        let writes = request(process, writer, Request::Measure(row, STOP_WINDOW));
-        let (longest, ()) = tokio::join!(writes, stop);
-        signal(lost, Signal::CONT);
+        let (longest, ()) = tokio::join!(writer.request(Request::Measure(row, STOP_WINDOW)), stop);
+        signal(&lost.child, Signal::CONT);
         sleep(RECOVERY).await;
         longest
     }
 
-    async fn measure(&mut self, row: Row, round: usize, time: Duration) {
-        let result = match row {
-            _ if !self.results.contains_key(&row) => return,
-            Row::LostFollower | Row::LostSequencer => self.lose(row, round).await,
-            Row::Write | Row::Read | Row::Writers => {
-                request(&mut self.processes[round], round, Request::Measure(row, time)).await
+    async fn measure(&mut self, row: Row, round: usize, time: Duration) -> f64 {
+        let writer = match row {
+            Row::LostFollower => {
+                let first = self.sequencer().await;
+                return self.lose(row, [(first + 1) % 3, (first + round % 2 * 2) % 3]).await;
             }
+            Row::LostSequencer => {
+                let first = self.sequencer().await;
+                return self.lose(row, [first, (first + 1 + round % 2) % 3]).await;
+            }
+            Row::Distance => {
+                while self.sequencer().await == 2 {
+                    self.lose(Row::LostSequencer, [2, 0]).await;
+                }
+                round % 2
+            }
+            Row::Write | Row::Read | Row::Writers | Row::Snapshot => round,
         };
-        self.results.entry(row).or_default().push(result);
-    }
-
-    fn spread(&self, row: Row) -> Option<[f64; 3]> {
-        self.results.get(&row).cloned().map(spread)
+        self.processes[writer].request(Request::Measure(row, time)).await
     }
 }
 
-fn print(systems: &[System; 4]) {
-    let [floor, library, _, etcd] = systems;
-    let median = |system: &System, row| system.spread(row).map_or(f64::NAN, |it| it[1]);
-    let ratio = |row, other, of| median(library, row) / median(other, of);
-    let write = [floor, etcd].map(|other| ratio(Row::Write, other, Row::Write));
-    let write = format!("{:.2} times the floor; {:.2} of etcd's time", write[0], write[1]);
-    let read = format!("{:.2} of a write", ratio(Row::Read, library, Row::Write));
-    let writers = format!("{:.1} times etcd", ratio(Row::Writers, etcd, Row::Writers));
-    println!("| median (span) | floor | library | behind a daemon | etcd | ratio of the library |");
-    println!("|---|---|---|---|---|---|");
-    for (row, name, digits, ratio) in [
-        (Row::Write, "one durable write, ms", 2, write.as_str()),
-        (Row::Read, "one linearizable read, ms", 2, &read),
-        (Row::Writers, "64 writers, writes per second", 0, &writers),
-        (Row::LostFollower, "a follower is lost: longest write, ms", 0, ""),
-        (Row::LostSequencer, "the ordering node is lost: longest write, ms", 0, ""),
-    ] {
-        let cell =
-            |it: [f64; 3]| format!("{:.digits$} ({:.digits$}–{:.digits$})", it[1], it[0], it[2]);
-        let cells = systems.each_ref().map(|it| it.spread(row).map(cell).unwrap_or_default());
-        println!("| {name} | {} | {ratio} |", cells.join(" | "));
-    }
-}
+/// The result of each round.
+#[derive(Default)]
+struct Table(BTreeMap<(Row, Kind), Vec<f64>>);
 
-pub(crate) async fn compare(time: Duration) {
-    let rows = [Row::Write, Row::Read, Row::Writers, Row::LostFollower, Row::LostSequencer];
-    let dir = scratch();
-    let mut systems = [
-        System::start("floor", &[Row::Write], dir.path()).await,
-        System::start("speed", &rows, dir.path()).await,
-        System::start("daemon", &rows, dir.path()).await,
-        System::start("etcd", &rows, dir.path()).await,
-    ];
-    let probe = Probe::start(dir.path());
-    for row in rows {
-        for round in 0..IDS.len() {
-            for system in &mut systems {
-                system.measure(row, round, time).await;
+impl Table {
+    /// Starts the systems that have these rows, and lets them take turns.
+    async fn measure(&mut self, rows: &[Row], time: Duration, site: Option<&Site>) {
+        let (dir, mut systems) = (scratch(), Vec::new());
+        for kind in KINDS.into_iter().filter(|kind| rows.iter().any(|row| kind.has(*row))) {
+            systems.push(System::start(kind, dir.path(), site).await);
+        }
+        for &row in rows {
+            for round in 0..IDS.len() {
+                for system in systems.iter_mut().filter(|it| it.kind.has(row)) {
+                    let result = system.measure(row, round, time).await;
+                    self.0.entry((row, system.kind)).or_default().push(result);
+                }
             }
+            self.print(row);
+        }
+        for process in systems.iter_mut().flat_map(|it| &mut it.processes) {
+            process.child.kill().await.expect("the process is ours");
         }
     }
-    print(&systems);
+
+    fn print(&self, row: Row) {
+        let spread = |row, kind| self.0.get(&(row, kind)).cloned().map(spread);
+        let median = |row, kind| spread(row, kind).map_or(f64::NAN, |it| it[1]);
+        let ratio = |of, kind| median(row, Kind::Library) / median(of, kind);
+        let (digits, ratio) = match row {
+            Row::Write => {
+                let [floor, etcd] = [Kind::Floor, Kind::Etcd].map(|kind| ratio(row, kind));
+                (2, format!("{floor:.2} times the floor; {etcd:.2} of etcd's time"))
+            }
+            Row::Read => (3, format!("{:.2} of a write", ratio(Row::Write, Kind::Library))),
+            Row::Writers => (0, format!("{:.1} times etcd", ratio(row, Kind::Etcd))),
+            Row::LostFollower | Row::LostSequencer | Row::Distance | Row::Snapshot => {
+                (0, String::new())
+            }
+        };
+        let cell =
+            |it: [f64; 3]| format!("{:.digits$} ({:.digits$}–{:.digits$})", it[1], it[0], it[2]);
+        let cells = KINDS.map(|kind| spread(row, kind).map(cell).unwrap_or_default());
+        println!("| {} | {} | {ratio} |", title(row), cells.join(" | "));
+    }
+}
+
+fn title(row: Row) -> &'static str {
+    ROWS.iter().find(|it| it.0 == row).map_or("", |it| it.2)
+}
+
+/// Prints the rows with these names, or all rows.
+pub(crate) async fn compare(time: Duration, names: &[&str]) {
+    let all = ROWS.map(|it| it.1);
+    assert!(names.iter().all(|name| all.contains(name)), "the rows are {all:?}");
+    // A read is compared with a write.
+    let is_wanted = |name: &str| {
+        names.is_empty() || names.contains(&name) || (name == "write" && names.contains(&"read"))
+    };
+    let mut rows: Vec<Row> = ROWS.iter().filter(|it| is_wanted(it.1)).map(|it| it.0).collect();
+    let has_snapshot = rows.pop_if(|row| *row == Row::Snapshot).is_some();
+    let has_distance = rows.pop_if(|row| *row == Row::Distance).is_some();
+    if has_distance {
+        distance::isolate();
+    }
+    let (dir, mut table) = (scratch(), Table::default());
+    let probe = Probe::start(dir.path());
+    println!("| median (span) | floor | library | behind a daemon | etcd | ratio of the library |");
+    println!("|---|---|---|---|---|---|");
+    table.measure(&rows, time, None).await;
+    if has_distance {
+        table.measure(&[Row::Distance], time, Some(&Site::create().await)).await;
+    }
+    if has_snapshot {
+        println!("| {} | | {} | | | |", title(Row::Snapshot), snapshot::measure(dir.path()).await);
+    }
     println!("{}", probe.report());
 }
