@@ -360,6 +360,9 @@ impl Node {
             // Otherwise two unconfirmed versions on one disk could outrank a later confirmed one.
             self.confirm_voters(is_removal).await?;
             self.wait_for_seats(&proposal.before, id).await?;
+            if is_removal {
+                self.wait_until_gone(id, &text).await;
+            }
         }
         self.warn_of_closed_groups();
         let needs_quorum = !proposal.force;
@@ -448,6 +451,14 @@ impl Node {
 
     async fn view(&self) -> View {
         self.views().next().await.unwrap_or_default()
+    }
+
+    /// Gives the ring the time to notice that a node has just stopped. Writes do not wait for that.
+    async fn wait_until_gone(&self, id: u32, text: &[u8]) {
+        let limit = 2 * configuration::failure_timeout(text).unwrap_or(DEFAULT_FAILURE_TIMEOUT);
+        let (mut views, has_node) =
+            (self.views(), |it: View| it.members.iter().any(|it| it.id == id));
+        let _ = timeout(limit, async { while views.next().await.is_some_and(has_node) {} }).await;
     }
 
     async fn check_stopped(&self, id: u32) -> Result<(), Error> {

@@ -2,7 +2,7 @@
 //! last change at run time. It replaces the list of the program at the next start.
 //!
 //! A replica stores a new list before its next write, and so before its next promise or
-//! acknowledgement. When a read that follows a change has returned, a majority has stored the list.
+//! acknowledgement. When an entry that follows a change is committed, a majority has the list.
 //!
 //! A damaged file is set aside. The node then starts with the list of the program, founds no
 //! cluster, and takes over the current list from the others.

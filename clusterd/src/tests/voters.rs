@@ -105,9 +105,15 @@ async fn until_voters(cluster: &Cluster, count: usize) {
     while views.next().await.unwrap().voters.len() != count {}
 }
 
-/// Stalls the disks of these nodes as soon as node 1 uses a list with `count` voters.
+/// Stalls the disks of these nodes as soon as one of them or node 1 uses a list with `count` voters.
 async fn stall_at(cluster: &Cluster, count: usize, ids: &[u32]) {
-    until_voters(cluster, count).await;
+    // A majority then needs all of these nodes, so the change finds none of them in a write.
+    cluster.set_disk_delay(1, SECOND / 4);
+    let mut changes = tokio::task::JoinSet::new();
+    for mut views in ids.iter().chain(&[1]).map(|id| cluster.node(*id).views()) {
+        changes.spawn(async move { while views.next().await.unwrap().voters.len() != count {} });
+    }
+    changes.join_next().await;
     ids.iter().for_each(|id| cluster.set_disk_delay(*id, 60 * SECOND));
 }
 

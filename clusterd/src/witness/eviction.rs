@@ -90,9 +90,10 @@ impl Access {
         while table.check().is_ok() {
             let (listed, evicted) =
                 self.session.read(|it| (listed(&it.arbiter), it.arbiter.evicted().clone()));
-            // A removed node has an old list of voters, but cannot read the lease table.
+            // A removed node has an old list of voters, but cannot write to the lease table. The
+            // write also stores the list that the eviction relies on.
             let has_new = !removed_among(&listed).is_subset(&evicted);
-            if has_new && table.read(|_| ()).await.is_err() {
+            if has_new && table.store().await.is_err() {
                 continue;
             }
             let confirmed = if has_new { listed } else { &listed & &evicted };
