@@ -298,6 +298,8 @@ impl<S: State> Core<S> {
         self.members = members;
         self.reset_backoff();
         self.on_ring_change();
+        // The next process of a node that has left may have another release.
+        self.learn_releases();
     }
 
     /// This replica is no longer in the group.
@@ -400,6 +402,7 @@ impl<S: State> Core<S> {
             self.offer = None;
         }
         self.watchdog.check(self.now, self.epoch.as_ref(), &self.listed_members());
+        self.name_silent_members();
         self.learn_releases();
         self.choose_path();
         self.report();
@@ -416,9 +419,7 @@ impl<S: State> Core<S> {
             Role::Following => {
                 self.acknowledge();
                 self.apply_early()?;
-                if self.reports.has_former() {
-                    self.requests.log_reads();
-                }
+                self.log_unconfirmed_reads();
                 self.send_requests(is_cancelled);
                 self.serve_reads();
             }

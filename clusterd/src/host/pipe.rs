@@ -40,6 +40,8 @@ impl Ends {
 pub(crate) enum Signal {
     Opened(Outbox),
     Frame(Bytes),
+    /// A part of the next frame has arrived.
+    Progress,
     Closed,
 }
 

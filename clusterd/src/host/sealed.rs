@@ -69,11 +69,24 @@ impl Direction {
     }
 
     /// Reads a frame of at most `max` bytes. It has its own memory, because the log may keep it.
-    async fn read(&mut self, from: &mut (impl AsyncRead + Unpin), max: usize) -> io::Result<Bytes> {
+    async fn read(
+        &mut self,
+        from: &mut (impl AsyncRead + Unpin),
+        max: usize,
+        progress: Option<&Incoming>,
+    ) -> io::Result<Bytes> {
         let size = usize::try_from(from.read_u32().await?).ok().filter(|size| *size <= max);
         let size = size.ok_or_else(|| invalid("a frame is too large"))?;
-        let mut frame = vec![0; size + MAX_TAG_LEN];
-        from.read_exact(&mut frame).await?;
+        let (mut frame, mut filled) = (vec![0; size + MAX_TAG_LEN], 0);
+        while filled < frame.len() {
+            if let Some(incoming) = progress.filter(|_| filled > 0) {
+                incoming.pass(Signal::Progress).await;
+            }
+            match from.read(&mut frame[filled..]).await? {
+                0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+                count => filled += count,
+            }
+        }
         let nonce = self.next_nonce();
         let opened = self.key.open_in_place(nonce, Aad::empty(), &mut frame);
         opened.map_err(|_| invalid("a frame is damaged or forged"))?;
@@ -96,7 +109,7 @@ pub(super) async fn open(stream: TcpStream, ends: &Ends) -> io::Result<Pipe> {
     let mut proof = Vec::new();
     sending.seal(&[], &mut proof)?;
     writer.write_all(&proof).await?;
-    receiving.read(&mut reader, 0).await?;
+    receiving.read(&mut reader, 0, None).await?;
     Ok(Box::new(move |outgoing, incoming| {
         Box::pin(async move {
             let Err(why) = tokio::select! {
@@ -131,7 +144,8 @@ async fn receive(
     incoming: Incoming,
 ) -> io::Result<Infallible> {
     loop {
-        incoming.pass(Signal::Frame(direction.read(&mut reader, MAX_FRAME).await?)).await;
+        let frame = direction.read(&mut reader, MAX_FRAME, Some(&incoming)).await?;
+        incoming.pass(Signal::Frame(frame)).await;
     }
 }
 

@@ -2,12 +2,13 @@
 //! backoff. The protocol decides which peers there are.
 
 use std::collections::BTreeMap;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::sleep_until;
+use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tracing::{debug, info, warn};
 
 use super::Place;
@@ -27,11 +28,15 @@ const MAX_DELAY: Duration = Duration::from_secs(1);
 /// A connection that cannot be opened is logged after this time.
 const LOG_DELAY: Duration = Duration::from_secs(4);
 
+/// Time that a deferred frame waits for the next one. Watches on idle nodes are this much later.
+const DEFER_DELAY: Duration = Duration::from_millis(2);
+
 struct Peer {
     /// Identifies the signals of the task.
     number: u64,
     /// `None` without an open connection.
     outbox: Option<Outbox>,
+    deferred: Vec<Bytes>,
     /// The task ends when this is dropped.
     _task: oneshot::Sender<()>,
 }
@@ -49,6 +54,8 @@ pub(super) struct Mesh {
     signals: mpsc::Receiver<(u64, Signal)>,
     /// A signal that [`Mesh::ready`] has taken from the queue.
     first: Option<(u64, Signal)>,
+    /// Expires when the deferred frames are due.
+    timer: Option<Pin<Box<Sleep>>>,
 }
 
 impl Mesh {
@@ -64,17 +71,25 @@ impl Mesh {
             incoming: Incoming { number: 0, signals: sender },
             signals,
             first: None,
+            timer: None,
         }
     }
 
     /// Waits until [`Mesh::receive`] has work. Cancel safe.
     pub(super) async fn ready(&mut self) {
-        if self.first.is_none() {
-            self.first = self.signals.recv().await;
+        if self.first.is_some() {
+            return;
+        }
+        let is_deferring = self.timer.is_some();
+        tokio::select! {
+            biased;
+            signal = self.signals.recv() => self.first = signal,
+            () = async { if let Some(timer) = &mut self.timer { timer.await } },
+                if is_deferring => {}
         }
     }
 
-    /// Passes the signals that have arrived to the replica.
+    /// Passes the signals that have arrived to the replica, and sends the frames that are due.
     pub(super) fn receive<S: State>(&mut self, core: &mut Core<S>) -> Result<(), Error> {
         for _ in 0..=QUEUE {
             let next = self.first.take().or_else(|| self.signals.try_recv().ok());
@@ -85,14 +100,20 @@ impl Mesh {
             };
             match signal {
                 Signal::Opened(outbox) => {
-                    peer.outbox = Some(outbox);
+                    (peer.outbox, peer.deferred) = (Some(outbox), Vec::new());
                     core.on_connected(node);
                 }
                 Signal::Frame(frame) => core.on_frame(node, frame)?,
+                Signal::Progress => core.on_progress(node),
                 Signal::Closed => {
                     peer.outbox = None;
                     core.on_disconnected(node);
                 }
+            }
+        }
+        if self.timer.take_if(|timer| timer.deadline() <= Instant::now()).is_some() {
+            for node in self.peers.keys().copied().collect::<Vec<_>>() {
+                self.send(node, None, core);
             }
         }
         Ok(())
@@ -108,16 +129,26 @@ impl Mesh {
             Action::Announce => return self.ticket().map(announcement),
             Action::Connect(node, tickets) => self.connect(node, *tickets),
             Action::Disconnect(node) => drop(self.peers.remove(&node)),
-            Action::Send(node, frame) => {
-                let outbox = &mut self.peers.get_mut(&node)?.outbox;
-                if outbox.take_if(|outbox| !outbox.push(frame)).is_some() {
-                    let group = &self.group;
-                    warn!(group, node, "node {node} reads too slowly: it will have to catch up");
-                    core.reset_connection(node);
-                }
+            Action::Send(node, frame) => self.send(node, Some(frame), core),
+            Action::Defer(node, frame) => {
+                self.peers.get_mut(&node)?.deferred.push(frame);
+                self.timer.get_or_insert_with(|| Box::pin(sleep(DEFER_DELAY)));
             }
         }
         None
+    }
+
+    /// Sends the deferred frames for a node, and then this one.
+    fn send<S: State>(&mut self, node: u32, frame: Option<Bytes>, core: &mut Core<S>) {
+        let Some(Peer { outbox, deferred, .. }) = self.peers.get_mut(&node) else { return };
+        let mut frames = deferred.drain(..).chain(frame);
+        if outbox.take_if(|outbox| !frames.all(|frame| outbox.push(frame))).is_some() {
+            warn!(
+                group = self.group,
+                node, "node {node} reads too slowly: it will have to catch up"
+            );
+            core.reset_connection(node);
+        }
     }
 
     /// Closes all connections.
@@ -141,7 +172,8 @@ impl Mesh {
     fn connect(&mut self, node: u32, tickets: [Ticket; 2]) {
         let ([own, peer], (task, ended)) = (tickets, oneshot::channel());
         self.incoming.number += 1;
-        self.peers.insert(node, Peer { number: self.incoming.number, outbox: None, _task: task });
+        let (number, deferred) = (self.incoming.number, Vec::new());
+        self.peers.insert(node, Peer { number, outbox: None, deferred, _task: task });
         let connector = Connector {
             host: Arc::clone(&self.host),
             group: self.group.clone(),

@@ -31,6 +31,7 @@
 
 mod failover;
 mod peers;
+mod urgency;
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -41,6 +42,7 @@ use prost::Message;
 use self::failover::Backoff;
 use self::peers::Peers;
 pub(crate) use self::peers::{Action, announcement};
+use self::urgency::Kind;
 use super::epoch::is_majority;
 use super::wire::{Ack, Ballot, Body, Content, Frame, Ordered};
 use super::{Core, Output, Role, State, encode};
@@ -171,15 +173,17 @@ impl<S: State> Core<S> {
     pub(crate) fn route(&mut self, message: Bytes) {
         match self.sequencer() {
             None => self.outputs.push_back(Output::Send(message)),
-            Some(node) if node == self.node => self.order(node, message),
+            Some(node) if node == self.node => self.order(node, Kind::of(&message), message),
             Some(node) => self.send_frame(node, Content::Submit(message)),
         }
     }
 
-    fn order(&mut self, from: u32, message: Bytes) {
+    fn order(&mut self, from: u32, kind: Kind, message: Bytes) {
         let frame = self.frame(Content::Ordered(Ordered { from, message: message.clone() }));
-        let send = |node| Output::Direct(Action::Send(node, frame.clone()));
-        self.outputs.extend(self.direct.peers.receivers().map(send));
+        for to in self.direct.peers.receivers() {
+            let action = if self.is_urgent(kind, from, to) { Action::Send } else { Action::Defer };
+            self.outputs.push_back(Output::Direct(action(to, frame.clone())));
+        }
         self.direct.ordered.push_back((from, message));
     }
 
@@ -214,8 +218,10 @@ impl<S: State> Core<S> {
         match content {
             Some(Content::Prepare(())) => self.on_direct_prepare(from, epoch),
             Some(Content::Submit(message)) if sequencer == Some(self.node) && is_receiver => {
-                self.order(from, message);
+                let kind = Kind::of(&message);
+                self.order(from, kind, message);
                 self.deliver_ordered()?;
+                self.note_awaited(from, kind);
             }
             Some(Content::Ordered(it)) if sequencer == Some(from) => {
                 self.deliver(it.from, it.message, false)?;
@@ -258,6 +264,10 @@ impl<S: State> Core<S> {
     pub(super) fn choose_path(&mut self) {
         if !self.direct.is_enabled {
             return;
+        }
+        // The handover must not prolong a consent that this epoch has used.
+        if self.now < self.direct.handover_until && self.obstacle_to_readiness().is_none() {
+            self.accepts_loss = false;
         }
         self.drop_peers();
         self.connect_peers();
@@ -307,8 +317,11 @@ impl<S: State> Core<S> {
     fn should_leave_ring(&self) -> bool {
         let Some(epoch) = self.followed().filter(|it| it.alone.is_none()) else { return false };
         let follows = |node: &u32| epoch.acknowledged(*node) > 0;
+        // The acknowledgement of a lower voter may be on its way. Both would propose a ballot.
+        let is_early = self.now < self.direct.handover_until;
+        let may_order = |node: &&u32| follows(node) || (is_early && self.members.contains(node));
         (self.reaches_all() || planted(Bug::LeavesMembersOnTheRing))
-            && self.roster.voters.iter().find(|node| follows(node)) == Some(&self.node)
+            && self.roster.voters.iter().find(may_order) == Some(&self.node)
             && is_majority(&self.roster.voters, follows)
             && self.obstacle_to_readiness().is_none()
     }

@@ -94,6 +94,16 @@ impl<S: State> Core<S> {
         }
     }
 
+    /// Names the members that hang, if the loss of a sequencer has left no epoch that shows them.
+    pub(super) fn name_silent_members(&mut self) {
+        let Role::Electing(Election { since, .. }) = self.role else { return };
+        if self.sequencer().is_none() && self.now >= since + REPORT_TIMEOUT {
+            let mut silent = self.listed_members();
+            silent.retain(|node| *node != self.node && !self.reports.has_replied(*node));
+            self.watchdog.set_unresponsive(silent);
+        }
+    }
+
     /// Sends a report, if one is due.
     pub(super) fn report(&mut self) {
         if !std::mem::take(&mut self.must_report) || self.members.is_empty() {

@@ -110,7 +110,7 @@ pub(super) struct Epoch {
     pub(super) presences: BTreeMap<u32, Presence>,
     acks: BTreeMap<u32, Ack>,
     /// Number of read barriers, and the last one that each replica has confirmed.
-    barriers: u64,
+    pub(super) barriers: u64,
     confirms: BTreeMap<u32, Ack>,
 }
 

@@ -9,7 +9,7 @@
 //! it. A barrier counts only in its epoch, and is sent again in the next one.
 //!
 //! Release 0.4 confirms nothing. While such a replica takes part, a read is an entry without a
-//! command.
+//! command. So is a read that is not confirmed in time, because the watchdog only sees entries.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,6 +17,9 @@ use std::time::Duration;
 use super::wire::{Ack, Body};
 use super::{Core, Outcome, Output, State};
 use crate::planted::{Bug, planted};
+
+/// Time after which the reads behind an unconfirmed barrier become entries.
+const CONFIRM_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// A barrier of this replica that has been delivered.
 #[derive(Clone, Copy, Debug)]
@@ -60,6 +63,14 @@ impl<S: State> Core<S> {
             self.barriers.own.push_back(Barrier { last_read, number, index, since: self.now });
         } else {
             self.barriers.owed = Some(number);
+        }
+    }
+
+    /// Queues the open reads as entries, if barriers do not work.
+    pub(super) fn log_unconfirmed_reads(&mut self) {
+        let is_late = self.unconfirmed_since().is_some_and(|at| at + CONFIRM_TIMEOUT <= self.now);
+        if is_late || self.reports.has_former() {
+            self.requests.log_reads();
         }
     }
 

@@ -65,6 +65,7 @@ impl Reports {
     /// Forgets the nodes that have left the group during the epoch.
     pub(super) fn retain(&mut self, members: &[u32]) {
         self.admitted.retain(|node, _| members.contains(node));
+        self.refused.retain(|node| members.contains(node));
     }
 
     pub(super) fn get(&self, node: u32) -> Option<&Report> {

@@ -79,6 +79,11 @@ impl Queue {
         self.pending.is_empty()
     }
 
+    /// When the oldest request expires.
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.pending.values().next().map(|pending| pending.deadline)
+    }
+
     pub(super) const fn reads(&self) -> &BTreeSet<u64> {
         &self.reads
     }

@@ -229,7 +229,7 @@ const DIRECT: Scope = Scope { is_direct: true, reads: true, tears: 1, ..THREE };
 #[test]
 fn direct_ballots_and_the_ring_take_turns() {
     let scope = Scope { tear_at: &[Tear::Request], depth: 2, ..DIRECT };
-    Scope { reads: false, ..scope }.expect_violation(Bug::BallotOutlastsConnection, "logs differ");
+    Scope { reads: false, ..scope }.expect_violation(Bug::BallotOutlastsConnection, "two leaders");
     scope.expect_violation(Bug::NoFallback, "does not work");
     scope.expect_violation(Bug::PromisesBeforeWrite, "has not stored");
     scope.expect_violation(Bug::ReadsWithoutMajority, "reads the old token");

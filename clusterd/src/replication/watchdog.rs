@@ -59,6 +59,10 @@ impl Watchdog {
         if self.has_progress { Wait::Overloaded } else { Wait::Majority }
     }
 
+    pub(super) fn set_unresponsive(&mut self, nodes: Vec<u32>) {
+        self.unresponsive = nodes;
+    }
+
     pub(super) fn unresponsive(&self) -> &[u32] {
         &self.unresponsive
     }

@@ -232,3 +232,27 @@ fn a_write_takes_two_hops_on_each_of_three_nodes() {
         }
     });
 }
+
+#[test]
+fn a_frame_that_takes_longer_than_the_timeout_deposes_nobody() {
+    Simulation::new(3).durable().failure_timeout(2 * SECOND).run(async |cluster| {
+        let open = async |id| cluster.node(id).map::<u32, String>("large").await.unwrap();
+        let maps = [open(1).await, open(2).await, open(3).await];
+        maps[1].put(0, String::new()).await.unwrap();
+        sleep(SECOND).await;
+        cluster.set_link_speed(10_000_000);
+        let before = cluster.epochs(2);
+        maps[1].put(1, "x".repeat(400_000)).await.unwrap();
+        assert_eq!((maps[1].status().sequencer, cluster.epochs(2)), (Some(1), before));
+    });
+}
+
+#[test]
+fn a_follower_names_a_majority_that_hangs_together_with_the_sequencer() {
+    Simulation::new(3).run(async |cluster| {
+        let [_a, _b, c] = open_direct(cluster).await;
+        (1..=2).for_each(|id| cluster.hang(id));
+        c.put(1, 10).await.unwrap_err();
+        assert_eq!(c.status().unresponsive, [1, 2]);
+    });
+}

@@ -44,7 +44,12 @@ async fn only_a_dialer_with_both_keys_is_connected() {
     let frames = [3, 0, 600_000, 1].map(|size| Bytes::from(vec![7; size]));
     assert!(frames.iter().all(|frame| outbox.push(frame.clone())));
     for frame in frames {
-        assert!(matches!(received.recv().await, Some((_, Signal::Frame(it))) if it == frame));
+        let (mut next, mut parts) = (received.recv().await, 1);
+        while matches!(next, Some((_, Signal::Progress))) {
+            (next, parts) = (received.recv().await, parts + 1);
+        }
+        assert!(matches!(next, Some((_, Signal::Frame(it))) if it == frame));
+        assert!(parts > 1 || frame.len() < BATCH, "a large frame shows its progress");
     }
     drop(outbox);
     assert!(received.recv().await.is_none());
@@ -56,7 +61,8 @@ async fn a_frame_is_secret_and_is_accepted_only_in_its_place() {
     let (mut sending, mut sealed) = (direction(1), [Vec::new(), Vec::new()]);
     sealed.iter_mut().for_each(|buffer| sending.seal(b"secret", buffer).unwrap());
     assert!(!sealed[0].windows(6).any(|it| it == b"secret"));
-    let read = async |salt, mut bytes: &[u8], max| direction(salt).read(&mut bytes, max).await.ok();
+    let read =
+        async |salt, mut bytes: &[u8], max| direction(salt).read(&mut bytes, max, None).await.ok();
     assert_eq!(read(1, &sealed[0], 6).await.unwrap(), "secret");
     assert_eq!(read(1, &sealed[0], 5).await, None, "it is too large");
     assert_eq!(read(1, &sealed[1], 6).await, None, "a frame is missing");

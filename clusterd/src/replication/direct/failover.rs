@@ -15,7 +15,7 @@ use crate::planted::{Bug, planted};
 
 /// Silence of the sequencer before a ping, and again before a `Doubt`. Doubts are repeated at this
 /// interval.
-const PROBE_INTERVAL: Duration = Duration::from_millis(20);
+const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Time that the sequencer has for its reply, in addition to two round trips.
 const SEQUENCER_TIMEOUT: Duration = Duration::from_millis(100);
@@ -73,7 +73,7 @@ impl<S: State> Core<S> {
             None => self.direct.is_lost.then_some(self.now),
         };
         let deadlines = probe.map(|at| at + PROBE_INTERVAL).into_iter().chain([since + delay]);
-        deadlines.filter(|at| *at > self.now).min()
+        deadlines.chain(self.requests.deadline()).filter(|at| *at > self.now).min()
     }
 
     fn sequencer_connection(&self) -> Option<&Connection> {
@@ -106,7 +106,7 @@ impl<S: State> Core<S> {
             let is_sequencer = sequencer == Some(node);
             let step = now.saturating_sub(std::mem::replace(&mut it.counted_at, now));
             if it.awaits_pong {
-                it.silence += step.min(if is_sequencer { 2 * PROBE_INTERVAL } else { MAX_STEP });
+                it.silence += step.min(if is_sequencer { 4 * PROBE_INTERVAL } else { MAX_STEP });
                 dead.extend((it.silence >= CONNECTION_TIMEOUT).then_some(node));
             } else if it.pinged_at.is_none_or(|at| now >= at + PING_INTERVAL)
                 || (is_sequencer && is_waiting && now >= it.heard_at + PROBE_INTERVAL)
@@ -208,5 +208,22 @@ impl<S: State> Core<S> {
             && self.distance().is_some_and(|own| other > 2 * own + DISTANCE_MARGIN)
             && self.reaches_all()
             && self.obstacle_to_readiness().is_none()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_backoff_between_ballots_grows_to_a_minute_and_ends_with_a_stable_one() {
+        let (mut backoff, mut now) = (Backoff::default(), Duration::ZERO);
+        for _ in 0..20 {
+            now += backoff.delay;
+            backoff.on_ballot(now);
+        }
+        assert_eq!(backoff.delay, Duration::from_secs(60));
+        backoff.on_ballot(now + backoff.delay + STABLE_TIME);
+        assert_eq!(backoff.delay, MIN_BACKOFF);
     }
 }

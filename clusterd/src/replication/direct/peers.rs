@@ -11,6 +11,7 @@ use bytes::Bytes;
 use super::super::epoch::is_majority;
 use super::super::wire::{Ballot, Body, Ticket};
 use super::super::{Core, Output, State, encode};
+use super::urgency::Awaited;
 use crate::planted::{Bug, planted};
 
 /// A larger group stays on the ring, because the frames of a write grow with its square.
@@ -36,6 +37,8 @@ pub(crate) enum Action {
     Disconnect(u32),
     /// Send a frame. If that is not possible, no later frame may use the same connection.
     Send(u32, Bytes),
+    /// Like [`Action::Send`], but the frame may wait a few milliseconds for the next one.
+    Defer(u32, Bytes),
 }
 
 pub(crate) fn announcement(ticket: Ticket) -> Bytes {
@@ -46,6 +49,7 @@ pub(crate) fn announcement(ticket: Ticket) -> Bytes {
 pub(super) struct Connection {
     /// Whether this replica is the sequencer, and has sent the whole ballot on this connection.
     pub(super) is_receiver: bool,
+    pub(super) awaited: Awaited,
     pub(super) heard_at: Duration,
     pub(super) pinged_at: Option<Duration>,
     pub(super) awaits_pong: bool,
@@ -104,6 +108,7 @@ impl Peers {
     pub(super) fn on_ballot(&mut self, is_own: bool) {
         for connection in self.connections.values_mut() {
             (connection.is_receiver, connection.votes_until) = (is_own, Duration::ZERO);
+            connection.awaited = Awaited::default();
         }
     }
 }
@@ -187,6 +192,13 @@ impl<S: State> Core<S> {
         self.on_disconnected(node);
         if self.wants(node) {
             self.direct.peers.connections.entry(node).or_default().on_frame(self.now);
+        }
+    }
+
+    /// A part of a frame has arrived. On a slow link, a whole one takes longer than a timeout.
+    pub(crate) fn on_progress(&mut self, node: u32) {
+        if let Some(connection) = self.direct.peers.connections.get_mut(&node) {
+            connection.on_frame(self.now);
         }
     }
 

@@ -137,3 +137,67 @@ fn a_follower_takes_over_after_its_own_timeout_and_with_the_vote_of_a_peer() {
         assert_eq!(replica.sequencer() == Some(2), takes_over, "{steps} steps of {step} ms");
     }
 }
+
+#[test]
+fn a_group_of_more_than_16_replicas_stays_on_the_ring() {
+    for (count, connects) in [(16, true), (17, false)] {
+        let mut replica = connected(&[]);
+        replica.roster.observers = (4..=count).collect();
+        replica.set_members((1..=count).collect());
+        assert_eq!(replica.may_connect(), connects);
+    }
+}
+
+#[test]
+fn a_new_command_waits_for_a_process_that_has_joined_during_a_direct_epoch() {
+    let mut replica = follower();
+    // Its scripted peers have promised without a report, like release 0.4.
+    replica.reports = Default::default();
+    for node in [1, 2, 3] {
+        forward(&mut replica, node, Body::Report(report(node, 1, history(7))));
+    }
+    replica.sent();
+    replica.set_members(vec![1, 2]);
+    replica.set_members(vec![1, 2, 3]);
+    replica.submit_new("new".into());
+    replica.sent();
+    assert!(replica.sequencer().is_some() && replica.requests.can_send());
+}
+
+/// Passes a message to the sequencer, and returns the nodes that get any frame at once.
+fn woken_by(replica: &mut Replica, from: u32, body: Body) -> Vec<u32> {
+    let epoch = replica.meta.promised;
+    replica.outputs.clear();
+    receive(replica, from, epoch, Content::Submit(encode(epoch, body)));
+    replica.sent();
+    let is_woken = |node: &u32| {
+        replica
+            .outputs
+            .iter()
+            .any(|it| matches!(it, Output::Direct(Action::Send(to, _)) if to == node))
+    };
+    [1, 3].into_iter().filter(is_woken).collect()
+}
+
+#[test]
+fn the_sequencer_wakes_only_the_followers_that_wait() {
+    let mut replica = connected(&[1, 3]);
+    replica.is_durable = true;
+    replica.prepare_direct();
+    for node in [1, 3] {
+        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        woken_by(&mut replica, node, Body::Promise(log));
+    }
+    let ack = |id, index| Body::Ack(Ack { id, index });
+    for (from, body, woken) in [
+        (1, ack(1, 3), &[1, 3][..]),
+        (3, ack(3, 3), &[1, 3]),
+        (1, command(), &[1, 3]),
+        (1, ack(1, 4), &[]),
+        (3, ack(3, 4), &[1]),
+        (3, Body::Barrier(1), &[3]),
+        (1, Body::Confirm(Ack { id: 1, index: 1 }), &[]),
+    ] {
+        assert_eq!(woken_by(&mut replica, from, body.clone()), woken, "{body:?}");
+    }
+}

@@ -45,7 +45,9 @@ impl Model {
             Action::Announce => traffic.queue.push_back((node, announcement(Ticket::default()))),
             Action::Connect(..) => {}
             Action::Disconnect(peer) => self.break_connection(node, peer),
-            Action::Send(to, frame) => traffic.frames.push_back((node, to, frame)),
+            Action::Send(to, frame) | Action::Defer(to, frame) => {
+                traffic.frames.push_back((node, to, frame));
+            }
         }
     }
 

@@ -35,7 +35,9 @@ fn read(mut cores: Vec<Core<Leases>>, model: &Model) -> Option<u64> {
             while let Some(output) = core.next_output() {
                 if let Output::Send(message) = output {
                     queue.push_back((core.node, message));
-                } else if let Output::Direct(Action::Send(to, frame)) = output {
+                } else if let Output::Direct(Action::Send(to, frame) | Action::Defer(to, frame)) =
+                    output
+                {
                     frames.push((core.node, to, frame));
                 } else if core.node == reader
                     && matches!(output, Output::Done(done, Outcome::Applied(_)) if done == id)

@@ -80,7 +80,9 @@ fn own_message<R>(output: &Output<R>, node: u32) -> Option<Bytes> {
     if let Output::Send(message) = output {
         return Some(message.clone());
     }
-    let Output::Direct(Action::Send(_, frame)) = output else { return None };
+    let Output::Direct(Action::Send(_, frame) | Action::Defer(_, frame)) = output else {
+        return None;
+    };
     match Frame::decode(frame.clone()).unwrap().content? {
         Content::Submit(message) => Some(message),
         Content::Ordered(it) => (it.from == node).then_some(it.message),

@@ -65,10 +65,13 @@ impl Connections {
     }
 }
 
-/// One end of a connection. Each frame has its time of arrival.
+/// A time of arrival, and the frame if it is complete by then.
+type Part = (Instant, Option<Bytes>);
+
+/// One end of a connection.
 struct Socket {
-    sender: mpsc::Sender<(Instant, Bytes)>,
-    receiver: mpsc::Receiver<(Instant, Bytes)>,
+    sender: mpsc::Sender<Part>,
+    receiver: mpsc::Receiver<Part>,
     reset: Arc<Notify>,
 }
 
@@ -157,7 +160,7 @@ impl Path {
 
     async fn send(
         &self,
-        sender: mpsc::Sender<(Instant, Bytes)>,
+        sender: mpsc::Sender<Part>,
         mut outgoing: Outgoing,
     ) -> io::Result<Infallible> {
         loop {
@@ -167,17 +170,19 @@ impl Path {
                 // The timers of tokio have a resolution of one millisecond.
                 if sent_at > Instant::now() + Duration::from_millis(2) {
                     sleep_until(sent_at - Duration::from_millis(1)).await;
+                    let arrival = sent_at + self.shared.peek().delay(self.host, self.peer);
+                    let _ = sender.send((arrival, None)).await;
                 }
             }
             let arrival = sent_at + self.shared.peek().delay(self.host, self.peer);
             // Fails if the other end is closed, which the other direction reports.
-            let _ = sender.send((arrival, frame)).await;
+            let _ = sender.send((arrival, Some(frame))).await;
         }
     }
 
     async fn receive(
         &self,
-        mut receiver: mpsc::Receiver<(Instant, Bytes)>,
+        mut receiver: mpsc::Receiver<Part>,
         incoming: Incoming,
     ) -> io::Result<Infallible> {
         loop {
@@ -185,11 +190,14 @@ impl Path {
             if let Some((arrival, _)) = next.as_ref().filter(|(at, _)| *at > Instant::now()) {
                 sleep_until(*arrival).await;
             }
-            let size = next.as_ref().map_or(0, |(_, frame)| frame.len());
+            let size = next.as_ref().and_then(|(_, frame)| frame.as_ref()).map_or(0, Bytes::len);
             while !self.shared.peek().passes(self.peer, self.host, size) {
                 sleep(2 * RETRANSMIT_DELAY).await;
             }
-            let (_, mut frame) = next.ok_or(io::ErrorKind::ConnectionReset)?;
+            let (_, Some(mut frame)) = next.ok_or(io::ErrorKind::ConnectionReset)? else {
+                incoming.pass(Signal::Progress).await;
+                continue;
+            };
             self.shared.peek().machine(self.host).received += size;
             self.shared.peek().running(self.host).garble(&mut frame);
             incoming.pass(Signal::Frame(frame)).await;
