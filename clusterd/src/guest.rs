@@ -110,7 +110,9 @@ async fn serve(pipe: Pipe, number: u64, relays: &Relays) {
 async fn receive<T: prost::Message + Default>(
     frames: &mut mpsc::Receiver<(u64, Signal)>,
 ) -> Option<T> {
-    let next = timeout(IDLE_TIMEOUT, frames.recv()).await.ok()??;
-    let (_, Signal::Frame(frame)) = next else { return None };
-    checksum::decode(frame)
+    loop {
+        if let (_, Signal::Frame(frame)) = timeout(IDLE_TIMEOUT, frames.recv()).await.ok()?? {
+            return checksum::decode(frame);
+        }
+    }
 }

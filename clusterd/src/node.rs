@@ -317,6 +317,7 @@ impl Node {
     /// [`Error::Io`] if the change is in force, and this node cannot store it. The error that has
     /// stopped an open map or machine.
     pub async fn add_voter(&self, id: u32, host: &str) -> Result<(), Error> {
+        self.check_is_voter()?;
         self.set_voter(id, Some(host)).await
     }
 
@@ -335,6 +336,7 @@ impl Node {
     /// # Errors
     /// As [`Node::add_voter`].
     pub async fn remove_voter(&self, id: u32) -> Result<(), Error> {
+        self.check_is_voter()?;
         self.set_voter(id, None).await?;
         if let Registry { witness: Some(witness), host, .. } = &self.0.registry {
             // The removal is in force without the witness. The status reports the risk.
@@ -343,10 +345,12 @@ impl Node {
         Ok(())
     }
 
+    fn check_is_voter(&self) -> Result<(), Error> {
+        let refusal = || Error::Invalid("a guest cannot change the voters: use a voter".to_owned());
+        if self.0.options.is_guest { Err(refusal()) } else { Ok(()) }
+    }
+
     async fn set_voter(&self, id: u32, name: Option<&str>) -> Result<(), Error> {
-        if self.0.options.is_guest {
-            return Err(Error::Invalid("a guest cannot change the voters: use a voter".to_owned()));
-        }
         let host = Arc::clone(&self.0.registry.host);
         let changing = Arc::clone(&self.0.changing).lock_owned().await;
         let (mut text, is_removal) = (host.configuration().await?, name.is_none());

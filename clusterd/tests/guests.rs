@@ -53,6 +53,7 @@ mod long {
         let guest = builder(KEY, 1, 3).start_guest(100).await.unwrap();
         let map = open(&guest).await;
         assert_eq!(repeated(async || map.get(&0).await).await.unwrap().value, large);
+        repeated(async || map.put(9, large.clone()).await).await;
         for id in 1..=3 {
             for (node, _) in &voters {
                 limited(node.ready()).await.unwrap();

@@ -9,7 +9,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use tokio::sync::mpsc;
 use tokio::time::sleep_until;
 use tracing::{debug, error};
@@ -152,10 +152,8 @@ impl<M: Machine> Follower<M> {
             {
                 self.calls.push(request);
             }
-            while let Some((_, Signal::Frame(frame))) =
-                frame.take().or_else(|| frames.try_recv().ok())
-            {
-                if !self.on_frame(frame, &mut connection)? {
+            while let Some((_, signal)) = frame.take().or_else(|| frames.try_recv().ok()) {
+                if !self.on_signal(signal, &mut connection)? {
                     return Ok(io::Error::other("a message is damaged"));
                 }
             }
@@ -178,7 +176,12 @@ impl<M: Machine> Follower<M> {
     }
 
     /// Returns `false` for a damaged frame.
-    fn on_frame(&mut self, frame: Bytes, connection: &mut Connection) -> Result<bool, Error> {
+    fn on_signal(&mut self, signal: Signal, connection: &mut Connection) -> Result<bool, Error> {
+        let Signal::Frame(frame) = signal else {
+            // A large frame is arriving over a slow link.
+            connection.deadline = self.place.host.now() + self.timeout();
+            return Ok(true);
+        };
         let Some(update) = checksum::decode::<Update>(frame) else { return Ok(false) };
         connection.chunks.extend_from_slice(&update.chunk);
         if update.is_last_chunk {

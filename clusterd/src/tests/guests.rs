@@ -211,6 +211,18 @@ fn a_guest_that_hangs_continues_with_a_snapshot() {
 }
 
 #[test]
+fn a_guest_writes_a_large_value_over_a_slow_link() {
+    Simulation::new(1).run(async |cluster| {
+        let _map = cluster.node(1).map::<u32, String>("words").await.unwrap();
+        let map = cluster.start_guest(GUEST).await.map::<u32, String>("words").await.unwrap();
+        map.ready().await.unwrap();
+        // The value needs one second in each direction.
+        cluster.set_link_speed(4_000_000);
+        assert_eq!(map.put(1, "a".repeat(500_000)).await, Ok(1));
+    });
+}
+
+#[test]
 fn a_removed_voter_and_a_stranger_serve_no_guest() {
     Simulation::new(4).durable().run(async |cluster| {
         let fourth = open(cluster, 4).await;

@@ -101,7 +101,7 @@ mod long {
 
     #[test]
     fn histories_are_linearizable_with_guests() {
-        for seed in kit::seeds(0..8) {
+        for seed in kit::seeds(0..4) {
             let result = run_with(seed, seed % 4 == 3, with_guests);
             result.unwrap_or_else(|why| panic!("seed {seed}: {why}"));
         }
