@@ -105,7 +105,7 @@ async fn until_voters(cluster: &Cluster, count: usize) {
     while views.next().await.unwrap().voters.len() != count {}
 }
 
-/// Stalls the disks of these nodes as soon as one of them or node 1 uses a list with `count` voters.
+/// Stalls the disks of these nodes when the first of them, or node 1, has `count` voters.
 async fn stall_at(cluster: &Cluster, count: usize, ids: &[u32]) {
     // A majority then needs all of these nodes, so the change finds none of them in a write.
     cluster.set_disk_delay(1, SECOND / 4);
