@@ -1,7 +1,7 @@
 //! `cluster witness accept-loss`: an operator's consent that a node continues although it is not
 //! current. It needs no quorum.
 
-use api::internal::vote::{Health, Request, Standing, VOTE};
+use api::internal::vote::{Health, Request, Standing, VOTE, View};
 use clap::Args;
 use confdb::Configuration;
 
@@ -74,14 +74,16 @@ fn hosts_ahead(here: &Host, conf: &Configuration) -> Result<Option<Vec<String>>,
         let what = "the cluster has no witness that remembers who is current";
         return Err(refuse(what.to_owned(), "nothing to do"));
     }
-    let is_present = |id| {
-        let mut nodes = conf.cluster.nodes.iter();
-        nodes.any(|it| it.id.get() == id && here.members().contains(&it.name))
-    };
+    let members: Option<Vec<u32>> = here.report.daemon.as_ref().map(|daemon| {
+        let nodes = conf.cluster.nodes.iter().filter(|it| daemon.members.contains(&it.name));
+        nodes.map(|it| it.id.get()).collect()
+    });
     let view = record::probe().map_err(Lack::NoReply).and_then(|view| {
-        // A member still reaches the other store, even if its cluster-witness does not run now.
-        let is_off = matches!(view.health, Health::Split(id) if !is_present(id));
-        if is_off { Ok(view) } else { record::working(view) }
+        if is_split_from_absent(&view, members.as_deref()) {
+            Ok(view)
+        } else {
+            record::working(view)
+        }
     });
     let view = view.map_err(|lack| refuse(lack.to_string(), "no consent helps: correct that"))?;
     let Some(own) = view.claims.get(VOTE) else {
@@ -112,6 +114,13 @@ fn hosts_ahead(here: &Host, conf: &Configuration) -> Result<Option<Vec<String>>,
     })
 }
 
+/// Whether the peer that uses another store is known to be absent. A member still reaches that
+/// store, even if its cluster-witness does not run now. `members` is `None` without a daemon.
+fn is_split_from_absent(view: &View, members: Option<&[u32]>) -> bool {
+    let Health::Split(peer) = &view.health else { return false };
+    members.is_some_and(|it| !it.contains(peer)) && !view.identities.contains_key(peer)
+}
+
 /// States the loss. Without `force`, that refuses the command.
 fn consequence(here: &str, ahead: &[String], force: bool) -> Finding {
     let ahead = list(ahead);
@@ -127,4 +136,19 @@ fn consequence(here: &str, ahead: &[String], force: bool) -> Finding {
     let remedy =
         format!("start {ahead}; or make sure that it is off: cluster witness accept-loss --force");
     Finding::problem([here], what, remedy)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_split_is_overridden_only_if_the_other_side_is_known_to_be_absent() {
+        let split = View { health: Health::Split(2), ..View::default() };
+        assert!(is_split_from_absent(&split, Some(&[1])));
+        assert!(!is_split_from_absent(&split, Some(&[1, 2])));
+        assert!(!is_split_from_absent(&split, None));
+        let connected = View { identities: [(2, 20)].into(), ..split };
+        assert!(!is_split_from_absent(&connected, Some(&[1])));
+    }
 }
