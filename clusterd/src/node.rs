@@ -345,11 +345,8 @@ impl Node {
             text = host.configuration().await?;
         }
         let Some(mut proposal) = configuration::with_voter(&text, id, name)? else {
-            if is_removal && self.keeps_unlisted_vote(id) {
-                return Err(Error::Invalid(format!(
-                    "node {id} has a vote, but this node has lost its list of voters: first start \
-                     that node, or call add_voter for it"
-                )));
+            if is_removal {
+                self.check_has_no_vote(id)?;
             }
             return host.store_voters().await;
         };
@@ -395,13 +392,20 @@ impl Node {
         }
     }
 
-    /// Whether a node keeps its vote, because only the list of the program lacks it.
-    fn keeps_unlisted_vote(&self, id: u32) -> bool {
+    /// Fails if a node may keep its vote, because only the list of the program lacks it.
+    fn check_has_no_vote(&self, id: u32) -> Result<(), Error> {
         let Registry { host, overview, witness, .. } = &self.0.registry;
-        let seating = overview.get(&self.0.lease_group).map(|it| it.seating);
-        witness.is_some()
-            && !host.views().proves_removals(&host.views().voters())
-            && matches!(seating, Some(Seating::Stable(seats)) if seats.contains(&id))
+        if witness.is_none() || host.views().proves_removals(&host.views().voters()) {
+            return Ok(());
+        }
+        match overview.get(&self.0.lease_group).map(|it| it.seating) {
+            Some(Seating::Changing) => Err(Error::Unavailable(Wait::Change)),
+            Some(Seating::Stable(seats)) if seats.contains(&id) => Err(Error::Invalid(format!(
+                "node {id} has a vote, but this node has lost its list of voters: first start \
+                 that node, or call add_voter for it"
+            ))),
+            Some(Seating::Stable(_) | Seating::Empty) | None => Ok(()),
+        }
     }
 
     /// Waits until a majority has stored the voters in use. Each replica stores them before it
