@@ -5,9 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::settings::KeySource;
+use daemon::shell::clock;
+use tokio::io::AsyncRead;
 
+use crate::backup::Backup;
+use crate::backup::seed::Seeds;
 use crate::configuration::Configuration;
-use crate::host::system::{Local, System};
+use crate::host::system::{Local, System, blocking, random};
 use crate::node::Options;
 use crate::{Error, Node};
 
@@ -125,6 +129,27 @@ impl Builder {
     /// # Errors
     /// [`Error::Invalid`] for a setting, and [`Error::Io`] if a port or directory cannot be used.
     pub async fn start(self, id: u32) -> Result<Node, Error> {
+        self.start_with(id, None).await
+    }
+
+    /// Starts the first voter of a new cluster, with the maps and machines from [`Node::backup`].
+    /// Start all other voters with [`Builder::start`]. Each needs an empty [`Builder::state_dir`].
+    /// The name of the cluster, its key and its voters may differ from the old ones.
+    ///
+    /// No lease is held in the new cluster. Its tokens and revisions are higher than all of the old
+    /// one, also those after the backup, if the wall clocks are right. Stop the old cluster first.
+    ///
+    /// Cancel safe: the directory gets the whole backup or none of it.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if the backup is truncated or damaged, the directory has a state, or the
+    /// clock is behind the time of the backup. Otherwise as [`Builder::start`].
+    pub async fn restore(self, id: u32, backup: impl AsyncRead + Unpin) -> Result<Node, Error> {
+        let seeds = read_backup(backup, self.configuration.cluster.clone()).await?;
+        self.start_with(id, Some(seeds)).await
+    }
+
+    async fn start_with(self, id: u32, seeds: Option<Seeds>) -> Result<Node, Error> {
         let Self { configuration, key, duplicate, local, options, .. } = self;
         if let KeySource::Configured(key) = &key
             && !(MIN_KEY..=MAX_KEY).contains(&key.len())
@@ -145,6 +170,7 @@ impl Builder {
             (_, _) => None,
         };
         let system = System::embed(id, configuration, key, local).await?;
+        system.restore(seeds).await?;
         #[cfg(feature = "witness")]
         let options = match client {
             Some(client) => Options { witness: Some(client.start(id, &system).await?), ..options },
@@ -200,14 +226,33 @@ impl Connector {
     /// # Errors
     /// [`Error::Io`] if the daemon is not running or the directory cannot be used.
     pub async fn start(self) -> Result<Node, Error> {
+        self.start_with(None).await
+    }
+
+    /// Like [`Builder::restore`].
+    ///
+    /// # Errors
+    /// As [`Builder::restore`] and [`Connector::start`].
+    pub async fn restore(self, backup: impl AsyncRead + Unpin) -> Result<Node, Error> {
+        let seeds = read_backup(backup, self.application.clone()).await?;
+        self.start_with(Some(seeds)).await
+    }
+
+    async fn start_with(self, seeds: Option<Seeds>) -> Result<Node, Error> {
         let variable = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
         let socket = variable("CLUSTER_SOCKET").filter(|_| self.local.run_dir.is_none());
         let run_dir = self.local.run_dir.clone().or_else(|| variable("CLUSTER_RUN_DIR"));
         let run_dir = run_dir.unwrap_or_else(|| "/run/cluster".into());
         let socket = socket.unwrap_or_else(|| run_dir.join("clusterd.sock"));
         let (system, id) = System::connect(socket, self.local).await?;
+        system.restore(seeds).await?;
         let (run_dir, is_join_only) = (Some(run_dir), self.is_join_only);
         let options = Options { run_dir, is_join_only, ..Options::default() };
         Node::new(Arc::new(system), id, &self.application, options).await
     }
+}
+
+async fn read_backup(input: impl AsyncRead + Unpin, application: String) -> Result<Seeds, Error> {
+    let (backup, random) = (Backup::read(input).await?, fastrand::Rng::with_seed(random()?));
+    blocking(move || backup.into_seeds(&application, clock::wall(), random)).await
 }

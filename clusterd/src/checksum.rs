@@ -3,7 +3,7 @@
 //! The checksum is field 31 of the message, so release 0.4 skips it. The messages of that release
 //! have none, and begin with one of the fields 1 to 3.
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use prost::Message;
 
 /// The key of field 31 with the type `fixed32`.
@@ -24,8 +24,12 @@ pub(crate) fn encode(message: &impl Message) -> Vec<u8> {
 
 /// Whether the bytes are as [`encode`] has returned them, or a message of release 0.4.
 pub(crate) fn is_intact(bytes: &[u8]) -> bool {
+    verify(bytes, crc32fast::hash)
+}
+
+fn verify(bytes: &[u8], hash: impl FnOnce(&[u8]) -> u32) -> bool {
     match bytes.strip_prefix(&KEY).and_then(<[u8]>::split_first_chunk) {
-        Some((sum, rest)) => crc32fast::hash(rest).to_le_bytes() == *sum,
+        Some((sum, rest)) => hash(rest).to_le_bytes() == *sum,
         None => bytes.first().is_some_and(|key| (1..FIELD_4).contains(key)),
     }
 }
@@ -33,6 +37,31 @@ pub(crate) fn is_intact(bytes: &[u8]) -> bool {
 /// Returns `None` for a damaged message.
 pub(crate) fn decode<M: Message + Default>(bytes: Bytes) -> Option<M> {
     is_intact(&bytes).then(|| M::decode(bytes).ok())?
+}
+
+/// A large message that arrives in parts. Each one is hashed at once, so that no step takes long.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Parts {
+    bytes: BytesMut,
+    hasher: crc32fast::Hasher,
+}
+
+impl Parts {
+    pub(crate) fn len(&self) -> usize {
+        self.bytes.len()
+    }
+
+    pub(crate) fn push(&mut self, part: &[u8]) {
+        let hashed = self.bytes.len().max(PREFIX);
+        self.bytes.extend_from_slice(part);
+        self.hasher.update(self.bytes.get(hashed..).unwrap_or_default());
+    }
+
+    /// Like [`decode`].
+    pub(crate) fn decode<M: Message + Default>(self) -> Option<M> {
+        let Self { bytes, hasher } = self;
+        verify(&bytes, |_| hasher.finalize()).then(|| M::decode(bytes.freeze()).ok())?
+    }
 }
 
 #[cfg(test)]
@@ -49,6 +78,20 @@ mod tests {
             let mut changed = bytes.clone();
             changed[bit / 8] ^= 1 << (bit % 8);
             assert!(!is_intact(&changed) && !is_intact(&bytes[..bit / 8]), "bit {bit}");
+        }
+    }
+
+    #[test]
+    fn a_message_in_parts_of_any_size_is_verified() {
+        let snapshot = Snapshot { state: "the state".into(), ..Snapshot::default() };
+        let mut bytes = encode(&snapshot);
+        for expected in [Some(snapshot), None] {
+            for size in 1..=bytes.len() {
+                let mut parts = Parts::default();
+                bytes.chunks(size).for_each(|part| parts.push(part));
+                assert_eq!(parts.decode(), expected, "parts of {size} bytes");
+            }
+            *bytes.last_mut().unwrap() ^= 1;
         }
     }
 

@@ -27,7 +27,8 @@ pub enum Error {
     /// stops, because its state would differ from the others.
     #[error("{0}")]
     Encoding(String),
-    /// A socket or a file cannot be used. A replica that cannot write its state stops.
+    /// A socket or a file cannot be used. A replica that cannot write its state waits with
+    /// [`Wait::Disk`].
     #[error("{0}")]
     Io(String),
     /// The node has left the cluster, or the state machine has panicked.
@@ -113,4 +114,8 @@ pub enum Wait {
     /// which [`Node::try_lead`](crate::Node::try_lead) must let expire.
     #[error("a lease from before the first start or a loss may still run: wait for its duration")]
     Expiry,
+    /// A write to the state directory has failed. The replica has left its group, and repeats the
+    /// write at least every 8 seconds. The log has the error.
+    #[error("this node cannot write to its state_dir: free some space, or repair the disk")]
+    Disk,
 }

@@ -18,13 +18,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 #[cfg(feature = "witness")]
 pub(crate) use self::files::PRIVATE;
 use crate::configuration::Proposal;
 use crate::precedence::Claim;
-use crate::replication::wire::Ticket;
+use crate::replication::wire::{Snapshot, Ticket};
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
 use crate::{Error, Wait};
@@ -46,6 +46,8 @@ pub(crate) trait Host: Send + Sync {
     fn instant(&self, at: Duration) -> tokio::time::Instant;
     fn random(&self) -> Result<u64, Error>;
     fn spawn(&self, task: Task<'static, ()>);
+    /// Runs work that blocks outside of the runtime. [`compute`] adds a result.
+    fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Task<'static, ()>;
     fn views(&self) -> &Publisher;
     /// Joins a process group. A node has at most one member in each.
     fn join(&self, group: &str) -> Link;
@@ -74,8 +76,22 @@ pub(crate) trait Host: Send + Sync {
     }
 }
 
+/// Returns the result of work that blocks, or [`Error::Stopped`] after its panic.
+pub(crate) async fn compute<T: Send + 'static>(
+    host: &dyn Host,
+    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
+) -> Result<T, Error> {
+    let (sender, result) = oneshot::channel();
+    host.run_blocking(Box::new(|| drop(sender.send(work())))).await;
+    result.await.unwrap_or(Err(Error::Stopped))
+}
+
+/// After [`Error::Io`], each call can be repeated.
 pub(crate) trait Storage: Send + Sync {
     fn load(&self) -> Task<'static, Result<Stored, Error>>;
+    /// Writes a large state ahead, beside other writes, and returns the snapshot for a [`Write`].
+    /// The write of any other snapshot makes the result invalid.
+    fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>>;
     /// Completes when the changes, and the voters in use, would survive a power failure.
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>>;
 }

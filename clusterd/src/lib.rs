@@ -11,6 +11,7 @@
 //! | [`Node::map`] | a linearizable [`Map`] with compare-and-set, atomic batches and watch |
 //! | [`Node::replicate`] | a [`Replica`] of your own state [`Machine`] |
 //! | [`Node::status`] | readiness, lag, sizes, and the problems of the replicas on all nodes |
+//! | [`Node::backup`] | all maps and machines as a stream, for [`Builder::restore`] |
 //!
 //! With the feature `witness`, two voters and a bucket or a small server tolerate one failure.
 //! The module `testing` runs an application on a simulated cluster.
@@ -21,6 +22,7 @@
 //!
 //! `docs/programs.md` in the repository is the guide, and lists the assumptions of each guarantee.
 
+mod backup;
 mod builder;
 #[cfg(test)]
 mod captured;

@@ -3,6 +3,7 @@
 mod batch;
 mod kept;
 mod prefix;
+mod slices;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -186,7 +187,7 @@ pub struct Map<K: Data + Clone + Ord, V: Data + Clone>(Replica<Entries<K, V>>);
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     pub(crate) async fn open(place: Place) -> Result<Self, Error> {
-        let replica = Replica::open_with_hash(place, None, Entries::hash).await?;
+        let replica = Replica::open_with(place, None, Entries::hash, slices::save).await?;
         replica.count_keys_with(|map| map.entries.len());
         Ok(Self(replica))
     }

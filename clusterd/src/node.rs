@@ -1,5 +1,6 @@
 //! The handle of a node, and the names of its replicas.
 
+mod backup;
 mod subscriptions;
 
 use std::collections::BTreeMap;
@@ -32,6 +33,22 @@ const MAX_NAME: usize = 48;
 /// A node makes no first start until twice the failure timeout and this time have passed. By then a
 /// running cluster has given up the previous process of the node, and has found the new one.
 const DISCOVERY_MARGIN: Duration = Duration::from_millis(500);
+
+/// The kinds of group that a backup treats specially.
+pub(crate) const LEASES: &str = "leases";
+pub(crate) const MAP: &str = "map";
+
+/// The name of a process group, which is also the key of its state on the disk.
+pub(crate) fn group(application: &str, kind: &str, name: &str) -> Result<String, Error> {
+    for name in [application, kind, name] {
+        if !(1..=MAX_NAME).contains(&name.len()) || name.contains('/') {
+            let text = format!("the name {name:?} must have 1 to {MAX_NAME} bytes, and no /");
+            return Err(Error::Invalid(text));
+        }
+    }
+    // The number is the version of the protocol.
+    Ok(format!("clusterd/1/{application}/{kind}/{name}"))
+}
 
 /// The settings of a node that its host does not need.
 #[derive(Clone, Debug, Default)]
@@ -76,14 +93,7 @@ struct Registry {
 
 impl Registry {
     async fn reserve(&self, kind: &str, name: &str) -> Result<Place, Error> {
-        for name in [&self.application, name] {
-            if !(1..=MAX_NAME).contains(&name.len()) || name.contains('/') {
-                let text = format!("the name {name:?} must have 1 to {MAX_NAME} bytes, and no /");
-                return Err(Error::Invalid(text));
-            }
-        }
-        // The number is the version of the protocol.
-        let group = format!("clusterd/1/{}/{kind}/{name}", self.application);
+        let group = group(&self.application, kind, name)?;
         let mutex = {
             let mut groups = lock(&self.groups);
             groups.retain(|_, mutex| mutex.strong_count() > 0);
@@ -131,7 +141,7 @@ impl Node {
         let overview = Arc::new(Overview::new(Founding::new(listens_until, options.is_join_only)));
         let (witness, groups) = (options.witness.clone(), Mutex::default());
         let registry = Registry { host, id, application, overview, witness, groups };
-        let place = registry.reserve("leases", "all").await?;
+        let place = registry.reserve(LEASES, "all").await?;
         let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
         let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
@@ -280,7 +290,7 @@ impl Node {
         K: Data + Clone + Ord,
         V: Data + Clone,
     {
-        let place = self.0.registry.reserve("map", name).await?;
+        let place = self.0.registry.reserve(MAP, name).await?;
         Map::open(place).await
     }
 
@@ -291,6 +301,7 @@ impl Node {
     /// # Errors
     /// [`Error::Invalid`] if the name is open in this process, has more than 48 bytes or contains a
     /// `/`. [`Error::Io`] or [`Error::Encoding`] if the stored state cannot be read.
+    /// [`Error::Stopped`] if the machine panics on it.
     pub async fn replicate<M: Machine>(&self, name: &str) -> Result<Replica<M>, Error> {
         Replica::open(self.0.registry.reserve("machine", name).await?, None).await
     }

@@ -6,6 +6,7 @@ use std::sync::{Mutex, Weak};
 
 use tokio::sync::watch;
 
+use crate::backup::capture::Sources;
 use crate::founding::Founding;
 use crate::replication::Seating;
 use crate::status::listing::Rows;
@@ -31,6 +32,7 @@ pub(crate) struct Overview {
     pub(crate) founding: Founding,
     /// The open replicas, for the status of the node.
     pub(crate) rows: watch::Sender<Rows>,
+    pub(crate) sources: Sources,
     /// The running replicas, by group.
     replicas: watch::Sender<BTreeMap<String, Summary>>,
     /// The status of each replica that has stopped. It exists while the program has a handle.
@@ -39,8 +41,8 @@ pub(crate) struct Overview {
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        let (rows, replicas, stopped) = Default::default();
-        Self { founding, rows, replicas, stopped }
+        let (rows, sources, replicas, stopped) = Default::default();
+        Self { founding, rows, sources, replicas, stopped }
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {

@@ -8,6 +8,7 @@ pub(crate) enum Bug {
     JournalIsNotSynced,
     KeepsConflictingEntries,
     LongestLogWins,
+    MarkerDoesNotPause,
     OneAckCommits,
     ReadsLocally,
     ResendsAfterSnapshot,

@@ -1,7 +1,9 @@
 //! Replicated state machines: the trait that applications implement, and the handle of a replica.
 
+mod background;
 mod driver;
 pub(crate) mod hash;
+mod retry;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -11,7 +13,8 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::futures::Notified;
-use tokio::sync::{Notify, OwnedMutexGuard, mpsc, oneshot};
+use tokio::sync::{Notify, OwnedMutexGuard, RwLock, mpsc, oneshot};
+use tracing::error;
 
 use self::driver::{Caller, Driver, Request};
 use crate::host::Host;
@@ -43,6 +46,9 @@ pub trait Machine: Data + Default {
     /// Applies a committed command. All replicas apply the same commands in the same order, and a
     /// replica applies them again after a restart. So the result must depend only on the state and
     /// the command, and the function must have no other effect. It must not block or panic.
+    ///
+    /// A panic stops this machine on all nodes, and again after a restart. The command stays in the
+    /// log: restart all nodes with a program that handles or ignores it.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
 }
 
@@ -99,8 +105,13 @@ pub(crate) struct LeaseHooks<M> {
 /// Returns the hash of a machine and its cost, like [`hash::of`].
 pub(crate) type HashFunction<M> = fn(&M) -> Option<(StateHash, usize)>;
 
+/// Encodes a machine, which does not change in the meantime.
+pub(crate) type SaveFunction<M> = fn(&Mutex<M>) -> Result<Bytes, Error>;
+
 struct Shared<M> {
     machine: Mutex<M>,
+    /// Held for writing while another thread may lock the machine for a long time.
+    access: RwLock<()>,
     status: Arc<Mutex<Status>>,
     /// Notified after a change of the machine or the status.
     changed: Notify,
@@ -110,17 +121,19 @@ struct Shared<M> {
     listing: Listing,
     /// Only a map has this function.
     count_keys: OnceLock<fn(&M) -> usize>,
+    save: SaveFunction<M>,
 }
 
 impl<M: Machine> Replica<M> {
     pub(crate) async fn open(place: Place, hooks: Option<LeaseHooks<M>>) -> Result<Self, Error> {
-        Self::open_with_hash(place, hooks, hash::of).await
+        Self::open_with(place, hooks, hash::of, |machine| encode(&*lock(machine))).await
     }
 
-    pub(crate) async fn open_with_hash(
+    pub(crate) async fn open_with(
         place: Place,
         hooks: Option<LeaseHooks<M>>,
         hash: HashFunction<M>,
+        save: SaveFunction<M>,
     ) -> Result<Self, Error> {
         let (unresponsive, differing) = (Vec::new(), Vec::new());
         let risk = place.witness.as_ref().map(|_| Risk::Unconfirmed);
@@ -128,9 +141,18 @@ impl<M: Machine> Replica<M> {
         let status = Status { waiting, unresponsive, differing, risk, ahead: None, stopped: None };
         let (machine, status) = (Mutex::default(), Arc::new(Mutex::new(status)));
         let listing = Listing::new(Arc::clone(&place.overview), place.node, &place.group);
-        let (changed, count_keys, group) = (Notify::new(), OnceLock::new(), place.group.clone());
-        let shared =
-            Arc::new(Shared { machine, status, changed, hooks, hash, group, listing, count_keys });
+        let shared = Arc::new(Shared {
+            machine,
+            access: RwLock::default(),
+            status,
+            changed: Notify::new(),
+            hooks,
+            hash,
+            group: place.group.clone(),
+            listing,
+            count_keys: OnceLock::new(),
+            save,
+        });
         let (requests, queue) = mpsc::channel(QUEUE);
         let (host, node) = (Arc::clone(&place.host), place.node);
         let driver = Driver::load(place, Arc::clone(&shared), queue).await?;
@@ -180,11 +202,15 @@ impl<M: Machine> Replica<M> {
     /// [`Error::Unavailable`] after 5 seconds, or the error that has stopped the replica.
     pub async fn read<T>(&self, read: impl FnOnce(&M) -> T) -> Result<T, Error> {
         self.request(true, |reply| Request::Submit(None, reply)).await?;
+        let _access = self.shared.access.read().await;
         Ok(self.read_local(read))
     }
 
     /// Reads the state of this replica at once. It contains only committed commands, but may be of
     /// any age, or still empty. The replica waits while `read` runs, so `read` must not call it.
+    ///
+    /// This call blocks its thread while the state is encoded for a snapshot or a backup. With a
+    /// large state, use [`Replica::read`] or `spawn_blocking`, or the node can lose its leases.
     pub fn read_local<T>(&self, read: impl FnOnce(&M) -> T) -> T {
         read(&lock(&self.shared.machine))
     }
@@ -279,6 +305,7 @@ impl<M: Machine> State for Arc<Shared<M>> {
 
     fn apply(&mut self, command: &[u8]) -> Result<M::Reply, Error> {
         let command = decode("a command", command)?;
+        let _hint = PanicHint(std::any::type_name::<M>());
         Ok(lock(&self.machine).apply(command))
     }
 
@@ -289,7 +316,7 @@ impl<M: Machine> State for Arc<Shared<M>> {
     }
 
     fn save(&self) -> Result<Bytes, Error> {
-        encode(&*lock(&self.machine))
+        (self.save)(&self.machine)
     }
 
     fn hash(&self) -> Option<(StateHash, usize)> {
@@ -297,12 +324,29 @@ impl<M: Machine> State for Arc<Shared<M>> {
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), Error> {
-        *lock(&self.machine) = decode("a snapshot", snapshot)?;
+        let new = decode("a snapshot", snapshot)?;
+        // The old state is freed without the lock.
+        let _old = std::mem::replace(&mut *lock(&self.machine), new);
         Ok(())
     }
 }
 
-fn encode<T: Serialize>(value: &T) -> Result<Bytes, Error> {
+/// Logs the remedy if `apply` of the machine with this name panics.
+struct PanicHint(&'static str);
+
+impl Drop for PanicHint {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            error!(
+                "apply of {} has panicked, and the command stays in the log: keep state_dir, and \
+                 restart all nodes with a program that handles or ignores this command",
+                self.0
+            );
+        }
+    }
+}
+
+pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, Error> {
     let failed =
         |why| Error::Encoding(format!("cannot encode {}: {why}", std::any::type_name::<T>()));
     rmp_serde::to_vec_named(value).map(Bytes::from).map_err(failed)

@@ -50,6 +50,9 @@
 //! unless an application has consented after the history of that replica began.
 //!
 //! **Two voters.** With a witness, one of two seats can continue without the other ([`alone`]).
+//!
+//! **Snapshots.** A replica applies nothing while it encodes or decodes its state ([`jobs`]), so
+//! the applied position can be behind the committed one. The replicas take [`turns`].
 
 mod alone;
 mod catch_up;
@@ -57,6 +60,7 @@ mod comparison;
 mod durability;
 mod election;
 mod epoch;
+mod jobs;
 mod log;
 mod progress;
 mod releases;
@@ -68,6 +72,7 @@ mod search;
 mod seats;
 #[cfg(test)]
 mod tests;
+mod turns;
 mod watchdog;
 pub(crate) mod wire;
 
@@ -79,19 +84,22 @@ use prost::Message;
 
 pub(crate) use self::alone::PEER_TIMEOUT;
 use self::alone::Witnessed;
-use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part};
+use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part, Waiting};
 use self::comparison::Comparison;
 use self::durability::{Compaction, KEEP_LOG, Receipt};
 pub(crate) use self::durability::{Stored, Write};
 use self::election::Election;
 use self::epoch::Epoch;
 pub(crate) use self::epoch::is_majority;
+use self::jobs::Jobs;
+pub(crate) use self::jobs::{Job, MAX_HOLD_MILLIS, Product};
 use self::log::Log;
 pub(crate) use self::progress::Progress;
 use self::releases::Release;
 use self::reports::Reports;
 use self::requests::Queue;
 pub(crate) use self::seats::{Roster, Seating};
+use self::turns::Turns;
 use self::watchdog::Watchdog;
 use self::wire::{
     Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Snapshot, StateHash, Ticket,
@@ -214,12 +222,15 @@ pub(crate) struct Core<S: State> {
     download: Download,
     offer: Option<Offer>,
     served_at: Option<Duration>,
+    waiting: Waiting,
 
     is_durable: bool,
     unsaved: Option<Snapshot>,
     writing: Option<Receipt>,
     written: Receipt,
     compaction: Compaction,
+    jobs: Jobs,
+    turns: Turns,
 }
 
 impl<S: State> Core<S> {
@@ -259,11 +270,14 @@ impl<S: State> Core<S> {
             download: Download::new(limits),
             offer: None,
             served_at: None,
+            waiting: Waiting::new(),
             is_durable: false,
             unsaved: None,
             writing: None,
             written: Receipt::default(),
             compaction: Compaction::default(),
+            jobs: Jobs::default(),
+            turns: Turns::default(),
             random,
         }
     }
@@ -348,6 +362,7 @@ impl<S: State> Core<S> {
             }
             Body::Compare(()) => self.on_compare(),
             Body::Digest(digest) => self.on_digest(from, digest),
+            Body::Turn(is_requested) => self.on_turn(from, is_requested),
             Body::Fetch(fetch) => {
                 self.watchdog.on_fetch(from);
                 if self.followed().is_some_and(|epoch| epoch.donor == self.node) {
@@ -365,6 +380,7 @@ impl<S: State> Core<S> {
     /// Handles timeouts, and sends the messages that the events since the last call require.
     /// A request that `is_cancelled` is refused instead of being sent.
     pub(crate) fn flush(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Result<(), Error> {
+        self.resume()?;
         while let Some((id, is_unknown)) = self.requests.next_expired(self.now) {
             let refused = Outcome::Refused(self.wait().unwrap_or(self.watchdog.timeout_reason()));
             let outcome = if is_unknown { Outcome::Unknown } else { refused };
@@ -423,7 +439,7 @@ impl<S: State> Core<S> {
             (Role::Excluded, _) => Some(Wait::OtherHistory),
             (Role::Following, Some(epoch)) if epoch.commit > 0 => {
                 let is_seated = epoch.has_stable_voters() && self.own_seat(epoch).is_none();
-                (!is_seated).then_some(Wait::CatchUp)
+                (!is_seated || self.is_delayed()).then_some(Wait::CatchUp)
             }
             (Role::Idle | Role::Following | Role::Unlisted, _) => Some(Wait::Majority),
         }
@@ -471,6 +487,7 @@ impl<S: State> Core<S> {
     /// Applies the entries up to index `commit`.
     fn apply(&mut self, commit: u64) -> Result<(), Error> {
         while self.applied.index < commit
+            && self.may_apply()
             && let Some(entry) = self.log.get(self.applied.index + 1)
         {
             if entry.epoch != self.applied.epoch {
@@ -493,6 +510,7 @@ impl<S: State> Core<S> {
             self.applied = Position { epoch: entry.epoch, index: self.applied.index + 1 };
             self.compaction.applied_bytes += entry.size();
             self.send_digest();
+            self.on_applied();
         }
         Ok(())
     }

@@ -294,7 +294,35 @@ impl Cluster {
         self.shared.world().faults(id).disk_delay = delay;
     }
 
-    /// Makes all writes of a node to its disk fail, or succeed again.
+    /// Sets the time that a node needs to encode or decode the state of a map or machine.
+    #[cfg(test)]
+    pub(crate) fn set_snapshot_time(&self, id: u32, time: Duration) {
+        self.shared.world().faults(id).snapshot_time = time;
+    }
+
+    /// Length of the log on the disk of a node.
+    #[cfg(test)]
+    pub(crate) fn stored_entries(&self, id: u32, group: &str) -> usize {
+        self.shared.peek().disk(id).replicas[group].entries.len()
+    }
+
+    /// Like [`Builder::restore`](crate::Builder::restore), on an empty disk.
+    #[cfg(test)]
+    pub(crate) async fn restore(&self, id: u32, backup: &[u8]) -> Result<Node, crate::Error> {
+        self.wipe(id);
+        let (wall, random) = {
+            let mut world = self.shared.peek();
+            (world.wall(id), world.random.fork())
+        };
+        let backup = crate::backup::Backup::read(backup).await?;
+        for (group, write) in backup.into_seeds(world::CLUSTER, wall, random)? {
+            self.shared.world().disk(id).replicas.entry(group).or_default().apply(write);
+        }
+        Ok(self.start(id).await)
+    }
+
+    /// Makes all writes of a node to its disk fail, or succeed again. Its replicas wait with
+    /// [`Wait::Disk`](crate::Wait::Disk) in the meantime.
     pub fn set_disk_full(&self, id: u32, is_full: bool) {
         self.shared.world().faults(id).is_disk_full = is_full;
     }

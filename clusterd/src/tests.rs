@@ -1,5 +1,6 @@
 //! Tests on the simulated cluster: scenarios for each promise, and random histories.
 
+mod backups;
 mod batches;
 mod campaign;
 mod cancellation;
@@ -15,6 +16,7 @@ mod planted;
 mod replicas;
 mod returns;
 mod rivals;
+mod snapshots;
 mod status;
 mod voters;
 mod watches;

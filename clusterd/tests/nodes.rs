@@ -146,7 +146,7 @@ async fn add_voter(node: &Node, id: u32, host: &str) -> Result<(), Error> {
 }
 
 #[tokio::test]
-async fn a_node_that_cannot_store_the_voters_confirms_no_change_and_stops() {
+async fn a_node_that_cannot_store_the_voters_confirms_no_change_until_it_can() {
     let dir = tempfile::tempdir().unwrap();
     let state = |id: u32| dir.path().join(id.to_string());
     let start = async |id| builder(13, 2).state_dir(state(id)).start(id).await.unwrap();
@@ -154,8 +154,10 @@ async fn a_node_that_cannot_store_the_voters_confirms_no_change_and_stops() {
     limited(second.ready()).await.unwrap();
     block_voters(&state(2));
     assert_eq!(add_voter(&first, 3, &host(13, 3)).await, Err(Error::OutcomeUnknown));
-    let read = limited(second.leader("any")).await;
-    assert!(is_unstored(&read), "{read:?}");
+    assert_eq!(second.status().waiting, Some(Wait::Disk));
+    std::fs::remove_dir(state(2).join("voters.new")).unwrap();
+    limited(second.ready()).await.unwrap();
+    assert!(state(2).join("voters.json").exists());
 }
 
 #[tokio::test]

@@ -31,6 +31,7 @@ pub(super) trait Directory {
     /// Opens a file for reading and writing, and creates it if it is missing.
     fn open(&self, name: &str) -> io::Result<Self::File>;
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
+    fn remove(&self, name: &str) -> io::Result<()>;
     fn sync(&self) -> io::Result<()>;
 
     fn contains(&self, name: &str) -> io::Result<bool> {
@@ -78,6 +79,12 @@ impl StateDir {
         }
         Ok(())
     }
+
+    pub(super) fn open_file(&self, name: &str) -> io::Result<File> {
+        let mut options = OpenOptions::new();
+        options.read(true).write(true).create(true).truncate(false).mode(PRIVATE);
+        options.open(self.0.join(name))
+    }
 }
 
 impl Directory for StateDir {
@@ -92,13 +99,15 @@ impl Directory for StateDir {
     }
 
     fn open(&self, name: &str) -> io::Result<FileBackend> {
-        let mut options = OpenOptions::new();
-        options.read(true).write(true).create(true).truncate(false).mode(PRIVATE);
-        Ok(FileBackend::new(options.open(self.0.join(name))?))
+        self.open_file(name).map(FileBackend::new)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         std::fs::rename(self.0.join(from), self.0.join(to))
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        std::fs::remove_file(self.0.join(name))
     }
 
     fn sync(&self) -> io::Result<()> {

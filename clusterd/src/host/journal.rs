@@ -50,6 +50,8 @@ pub(super) struct Journal {
     file: Box<dyn StorageBackend>,
     capacity: usize,
     generation: u64,
+    /// The generation of the last checkpoint that has begun.
+    announced: u64,
     /// Offset of the next record.
     end: usize,
 }
@@ -62,7 +64,7 @@ impl Journal {
         capacity: usize,
         generation: u64,
     ) -> io::Result<Self> {
-        let journal = Self { file, capacity, generation, end: capacity };
+        let journal = Self { file, capacity, generation, announced: generation, end: capacity };
         if generation == NO_GENERATION {
             journal.file.set_len(0)?;
             journal.write(0, &[], capacity)?;
@@ -72,8 +74,18 @@ impl Journal {
 
     /// Records that the database is about to change to `next`. Leaves no room until the restart.
     pub(super) fn announce(&mut self, next: u64) -> io::Result<()> {
-        self.end = self.capacity;
+        (self.announced, self.end) = (next, self.capacity);
         self.write(0, &next.to_le_bytes(), SECTOR)
+    }
+
+    /// Takes the generation of the database after a checkpoint that has failed, and may still have
+    /// taken effect. Returns whether that checkpoint explains it.
+    pub(super) fn resume(&mut self, generation: u64) -> bool {
+        let is_known = [self.generation, self.announced].contains(&generation);
+        if is_known {
+            (self.generation, self.end) = (generation, self.capacity);
+        }
+        is_known
     }
 
     /// Forgets all records. The database has stored their content and the new generation.

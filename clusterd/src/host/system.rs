@@ -28,9 +28,10 @@ use super::opening::{Unopened, when_free};
 use super::socket::{Connection, Failure};
 use super::voters::{VotersFile, VotersWriter};
 use super::{Event, Host, LINK_QUEUE, Link, Storage, Task};
+use crate::backup::seed::Seeds;
 use crate::configuration::{Configuration, NOT_EMBEDDED, Proposal};
 use crate::precedence::Claim;
-use crate::replication::wire::Ticket;
+use crate::replication::wire::{Snapshot, Ticket};
 use crate::replication::{Stored, Write};
 use crate::view::Publisher;
 use crate::{Error, Wait, lock};
@@ -170,6 +171,14 @@ impl System {
         Ok((Self::new(endpoint, me.id, database, local.transfer_port), me.id))
     }
 
+    /// Stores the state of a backup, before the first replica is opened.
+    pub(crate) async fn restore(&self, seeds: Option<Seeds>) -> Result<(), Error> {
+        let Some(seeds) = seeds else { return Ok(()) };
+        let database = lock(&self.database).clone();
+        let database = database.ok_or_else(|| Error::Invalid("restore needs state_dir".into()))?;
+        blocking(move || database.restore(seeds)).await
+    }
+
     fn new(endpoint: Endpoint, id: u32, database: Option<Arc<Database>>, port: u16) -> Self {
         let courier = Arc::new(Courier::new(port));
         let (endpoint, views) = (Arc::new(endpoint), Arc::new(Publisher::new()));
@@ -296,6 +305,12 @@ impl Host for System {
         self.runtime.spawn(task);
     }
 
+    fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Task<'static, ()> {
+        let task = self.runtime.spawn_blocking(work);
+        // Fails only after a panic, which has been printed.
+        Box::pin(async { drop(task.await) })
+    }
+
     fn views(&self) -> &Publisher {
         &self.views
     }
@@ -395,6 +410,13 @@ impl Storage for Tables {
     fn load(&self) -> Task<'static, Result<Stored, Error>> {
         let Self { database, group, .. } = self.clone();
         Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.load(&group)))
+    }
+
+    fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>> {
+        let Self { database, group, .. } = self.clone();
+        Box::pin(blocking(move || {
+            database.upgrade().ok_or(Error::Stopped)?.stage(&group, snapshot)
+        }))
     }
 
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>> {

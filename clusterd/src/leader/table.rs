@@ -162,6 +162,19 @@ impl Table {
         Command::Acquire { name, node, duration: Duration::ZERO, seen, claim: 0 }
     }
 
+    pub(crate) const fn last_token(&self) -> u64 {
+        self.last_token
+    }
+
+    /// The table of a cluster that starts from a backup with these groups.
+    pub(crate) fn restored(last_token: u64, groups: &[String]) -> Self {
+        let mut table = Self::default();
+        for group in groups {
+            table.apply(table.record_group(group, 0));
+        }
+        Self { last_token, ..table }
+    }
+
     fn version(&self, name: &str) -> Version {
         Version { loss: self.loss, lease: self.leases.get(name).copied() }
     }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
 use crate::Data;
 
+#[derive(Clone)]
 pub(crate) struct Kept<T> {
     pub(super) value: T,
     /// The received MessagePack, if this release would encode the value differently.

@@ -16,9 +16,11 @@ use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 
 use self::monitor::Monitor;
+use super::background::Background;
+use super::retry::Retrying;
 use super::{Machine, Place, Shared, Status};
 use crate::founding::Founder;
-use crate::host::{Event, Link, Storage, Task};
+use crate::host::{Event, Link, Task, compute};
 use crate::overview::Summary;
 use crate::precedence::Claim;
 use crate::replication::wire::Position;
@@ -64,7 +66,8 @@ pub(super) struct Driver<M: Machine> {
     link: Option<Link>,
     /// Why this replica is not in its group, and the details for the log.
     outside: Option<(Wait, String)>,
-    storage: Option<Arc<dyn Storage>>,
+    storage: Option<Arc<Retrying>>,
+    background: Background<M>,
     is_damaged: bool,
     write: Option<Task<'static, Result<(), Error>>>,
     /// The part of a state transfer that is on its way, and its donor.
@@ -100,13 +103,17 @@ impl<M: Machine> Driver<M> {
         if let Some(witness) = &place.witness {
             core.set_witness(witness.address);
         }
-        let (storage, mut is_damaged) = (host.storage(&place.group), false);
+        let (storage, mut is_damaged) = (Retrying::new(host, &place.group), false);
         if let Some(storage) = &storage {
             let stored = storage.load().await?;
             is_damaged = stored.is_damaged;
-            core.load(stored)?;
+            core = compute(&**host, move || core.load(stored).map(|()| core)).await?;
+        }
+        if shared.hooks.is_none() {
+            core.use_external_jobs();
         }
         let mut driver = Self {
+            background: Background::new(&place, &shared, storage.clone()),
             shared,
             core,
             requests,
@@ -145,6 +152,7 @@ impl<M: Machine> Driver<M> {
         }
         lock(&self.shared.status).stopped = Some(why);
         self.link = None;
+        self.background.close().await;
         // The next replica under this name must find the final state on the disk.
         if let Some(write) = self.write.take() {
             let _ = write.await;
@@ -156,6 +164,7 @@ impl<M: Machine> Driver<M> {
         let mut tick = std::pin::pin!(sleep_until(host.instant(host.now() + TICK)));
         loop {
             let (mut event, mut request, mut part) = (None, None, None);
+            let mut step = None;
             tokio::select! {
                 biased;
                 view = self.views.next() => {
@@ -170,8 +179,9 @@ impl<M: Machine> Driver<M> {
                 }
                 () = &mut tick => {
                     tick.as_mut().reset(host.instant(host.now() + TICK));
-                    self.link.get_or_insert_with(|| host.join(&self.place.group));
+                    self.join_or_leave();
                 }
+                next = self.background.next(self.core.has_backlog()) => step = Some(next),
                 () = changed(&mut self.witness_changes) => {}
                 result = finished(&mut self.collection) => part = Some(result),
                 next = next_event(&mut self.link) => event = Some(next),
@@ -182,6 +192,9 @@ impl<M: Machine> Driver<M> {
             self.core.set_time(host.now(), host.wall());
             if self.core.is_empty() {
                 self.core.set_first_start(self.first_start());
+            }
+            if let Some(step) = step {
+                self.background.handle(step, &mut self.core)?;
             }
             if let Some((donor, part)) = part {
                 self.on_collected(donor, part)?;
@@ -198,6 +211,19 @@ impl<M: Machine> Driver<M> {
             }
             self.flush()?;
         }
+    }
+
+    /// Keeps the replica in its group, except while its disk fails.
+    fn join_or_leave(&mut self) {
+        let Place { host, group, .. } = &self.place;
+        let Some(why) = self.storage.as_ref().and_then(|it| it.failure()) else {
+            self.link.get_or_insert_with(|| host.join(group));
+            return;
+        };
+        if self.outside.as_ref().is_none_or(|(_, logged)| *logged != why) {
+            error!(group, "the replica has left its group until its disk works again: {why}");
+        }
+        self.close_link(Wait::Disk, why);
     }
 
     fn first_start(&self) -> Option<Duration> {
@@ -268,6 +294,7 @@ impl<M: Machine> Driver<M> {
         if let Some(witness) = witness {
             witness.write(group, &voters, &mut self.core);
         }
+        self.background.start(&mut self.core);
         if let Some(storage) = &self.storage
             && let Some(write) = self.core.next_write()
         {
@@ -475,7 +502,7 @@ impl<M: Machine> Drop for Driver<M> {
 }
 
 /// Waits for the task, if there is one, and removes it. Cancel safe.
-async fn finished<T>(slot: &mut Option<Task<'static, T>>) -> T {
+pub(super) async fn finished<T>(slot: &mut Option<Task<'static, T>>) -> T {
     let Some(task) = slot else { return pending().await };
     let result = task.await;
     *slot = None;

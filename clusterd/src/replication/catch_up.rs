@@ -13,16 +13,16 @@
 //! On a slow link, a part can delay the token until the ring changes. So a transfer continues in
 //! the next epoch, and with smaller parts.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 
 use super::log::Log;
 use super::wire::{
     Ballot, Body, Chunk, Entries, Entry, Envelope, Fetch, Parcel, Position, Snapshot, Ticket,
 };
-use super::{Core, Limits, Outcome, Output, Role, State, encode};
+use super::{Core, Job, Limits, Outcome, Output, Role, State, encode};
 use crate::planted::{Bug, planted};
 use crate::{Error, checksum};
 
@@ -51,7 +51,7 @@ pub(super) struct CatchUp {
 #[derive(Clone, Debug)]
 pub(super) struct Download {
     transfer: u64,
-    chunks: BytesMut,
+    chunks: checksum::Parts,
     /// Size of the next part, bytes.
     size: usize,
     pub(super) timeout: Duration,
@@ -65,7 +65,7 @@ impl Download {
     pub(super) fn new(limits: Limits) -> Self {
         Self {
             transfer: 0,
-            chunks: BytesMut::new(),
+            chunks: checksum::Parts::default(),
             size: limits.chunk,
             timeout: MIN_FETCH_TIMEOUT,
             collecting: None,
@@ -108,6 +108,9 @@ impl Part {
         encode(self.epoch, Body::Parcel(Parcel { to: self.to, ticket }))
     }
 }
+
+/// The requests that wait for an [`Offer`], by node, with their epoch and their time.
+pub(super) type Waiting = BTreeMap<u32, (Fetch, Ballot, Duration)>;
 
 /// A snapshot that other replicas are fetching.
 #[derive(Clone, Debug)]
@@ -190,13 +193,9 @@ impl<S: State> Core<S> {
             self.log.contains(offer.position)
                 && (fetch.transfer == offer.transfer || checksum::is_intact(&offer.encoded))
         };
-        let offer = match self.offer.take().filter(is_usable) {
-            Some(offer) => offer,
-            None => {
-                let snapshot = self.snapshot()?;
-                let encoded = checksum::encode(&snapshot).into();
-                Offer { position: snapshot.position, transfer: self.nonce(), encoded }
-            }
+        let Some(offer) = self.offer.take().filter(is_usable) else {
+            self.waiting.insert(to, (fetch, self.meta.promised, self.now));
+            return self.serve_waiting();
         };
         let Offer { transfer, ref encoded, .. } = offer;
         let offset = if fetch.transfer == transfer { fetch.offset } else { 0 };
@@ -205,6 +204,38 @@ impl<S: State> Core<S> {
         let (data, is_last) = (encoded.slice(start..end), end == encoded.len());
         self.send_part(to, Body::Chunk(Chunk { to, transfer, data, is_last }), fetch.direct);
         self.offer = Some(offer);
+        Ok(())
+    }
+
+    /// Begins the offer for the waiting requests. While the state is busy, they get empty chunks.
+    /// After a timeout, the receiver would make a second donor encode its state, too.
+    pub(super) fn serve_waiting(&mut self) -> Result<(), Error> {
+        self.forget_old_requests();
+        if !self.waiting.is_empty() && !self.is_busy() {
+            return self.start_job(Job::Offer(self.empty_snapshot()));
+        }
+        for (to, (_, _, since)) in self.waiting.clone() {
+            if self.now >= since + MIN_FETCH_TIMEOUT / 2 {
+                self.waiting.remove(&to);
+                self.send_part(to, Body::Chunk(Chunk { to, ..Chunk::default() }), false);
+            }
+        }
+        Ok(())
+    }
+
+    fn forget_old_requests(&mut self) {
+        let current = self.followed().map(|epoch| epoch.ballot);
+        self.waiting.retain(|_, (_, epoch, _)| Some(*epoch) == current);
+    }
+
+    pub(super) fn on_offer(&mut self, position: Position, encoded: Bytes) -> Result<(), Error> {
+        let transfer = self.nonce();
+        (self.offer, self.served_at) =
+            (Some(Offer { position, transfer, encoded }), Some(self.now));
+        self.forget_old_requests();
+        for (to, (fetch, ..)) in std::mem::take(&mut self.waiting) {
+            self.serve(to, Fetch { transfer, offset: 0, ..fetch })?;
+        }
         Ok(())
     }
 
@@ -229,16 +260,15 @@ impl<S: State> Core<S> {
         let Role::Behind(progress) = &mut self.role else { return Ok(()) };
         let download = &mut self.download;
         if std::mem::replace(&mut download.transfer, chunk.transfer) != chunk.transfer {
-            download.chunks.clear();
+            download.chunks = checksum::Parts::default();
         }
-        download.chunks.extend_from_slice(&chunk.data);
+        download.chunks.push(&chunk.data);
         if !chunk.is_last {
             self.fetch();
             return Ok(());
         }
         download.transfer = 0;
-        let encoded = std::mem::take(&mut download.chunks).freeze();
-        let Some(snapshot) = checksum::decode::<Snapshot>(encoded) else {
+        let Some(snapshot) = std::mem::take(&mut download.chunks).decode::<Snapshot>() else {
             self.fetch();
             return Ok(());
         };
@@ -258,7 +288,7 @@ impl<S: State> Core<S> {
 
     /// Replaces the state and the log.
     pub(super) fn install(&mut self, snapshot: &Snapshot) -> Result<(), Error> {
-        self.state.restore(&snapshot.state)?;
+        self.start_job(Job::Restore(snapshot.state.clone()))?;
         self.log = Log::after(snapshot.position, snapshot.voters.clone());
         self.applied = snapshot.position;
         self.compaction.restart(snapshot.position.index, snapshot.state.len());

@@ -108,8 +108,8 @@ impl<S: State> Core<S> {
 
     /// Sends the hash if the state is at the position of the comparison.
     pub(super) fn send_digest(&mut self) {
-        let it = &mut self.comparison;
-        if self.applied != it.position || !std::mem::take(&mut it.owes_digest) {
+        let (is_busy, it) = (self.is_busy(), &mut self.comparison);
+        if is_busy || self.applied != it.position || !std::mem::take(&mut it.owes_digest) {
             return;
         }
         let Some((hash, cost)) = self.state.hash() else {

@@ -2,11 +2,14 @@
 //!
 //! One write is in progress at a time, and the next one contains all changes since (group commit).
 //! A promise or an acknowledgement is sent only after the write that contains it has completed.
+//!
+//! A snapshot is staged beside these writes, so that it delays no acknowledgement. The write that
+//! contains it afterwards is small.
 
 use std::time::Duration;
 
 use super::wire::{Ballot, Entry, Meta, Position, Snapshot};
-use super::{Core, Role, State};
+use super::{Core, Job, Role, State};
 use crate::Error;
 use crate::planted::{Bug, planted};
 
@@ -14,6 +17,9 @@ use crate::planted::{Bug, planted};
 /// [`MAX_KEPT_LOG`] bytes. Otherwise a slow receiver would need one snapshot after the other.
 pub(super) const KEEP_LOG: Duration = Duration::from_secs(70);
 const MAX_KEPT_LOG: usize = 256 << 20;
+
+/// A replica no longer waits for its turn when its log has grown by this many times the limit.
+const MAX_OVERDUE: usize = 4;
 
 /// Everything that a replica has stored.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -52,11 +58,16 @@ pub(super) struct Compaction {
     /// Size of the last snapshot, and of the entries applied since then, bytes.
     pub(super) snapshot_bytes: usize,
     pub(super) applied_bytes: usize,
+    /// Whether a snapshot is being staged, and whether it is still the latest one.
+    is_staging: bool,
+    needs_staged: bool,
+    /// Whether the write in progress has a snapshot.
+    is_writing: bool,
 }
 
 impl Compaction {
     pub(super) const fn restart(&mut self, index: u64, snapshot_bytes: usize) {
-        *self = Self { index, snapshot_bytes, applied_bytes: 0 };
+        *self = Self { index, snapshot_bytes, applied_bytes: 0, needs_staged: false, ..*self };
     }
 }
 
@@ -89,6 +100,7 @@ impl<S: State> Core<S> {
         }
         self.writing = Some(self.receipt());
         let snapshot = self.unsaved.take();
+        self.compaction.is_writing = snapshot.is_some();
         let covered = snapshot.as_ref().map_or(0, |snapshot| snapshot.position.index);
         let from = self.log.take_changes().max(covered + 1);
         let entries = self.log.entries_after(from - 1).cloned().collect();
@@ -98,6 +110,7 @@ impl<S: State> Core<S> {
 
     pub(crate) fn on_written(&mut self) {
         self.written = self.writing.take().unwrap_or(self.written);
+        self.compaction.is_writing = false;
     }
 
     /// The statements that this replica may send.
@@ -106,28 +119,51 @@ impl<S: State> Core<S> {
         if waits { self.written } else { self.receipt() }
     }
 
-    pub(super) fn snapshot(&self) -> Result<Snapshot, Error> {
-        let voters = self.log.voters_at(self.applied.index).clone();
-        Ok(Snapshot { position: self.applied, voters, state: self.state.save()? })
-    }
-
     /// Shortens the log when it has grown by the size of a snapshot, so that snapshots take a
     /// constant share of the work.
     pub(super) fn compact(&mut self) -> Result<(), Error> {
-        let Compaction { index, snapshot_bytes, applied_bytes } = self.compaction;
+        let Compaction { snapshot_bytes, applied_bytes, .. } = self.compaction;
         let growth = if self.limits.log == 0 { 1 } else { self.limits.log.max(snapshot_bytes) };
-        if applied_bytes < growth {
+        let is_due = applied_bytes >= growth;
+        let needs_turn = is_due
+            && self.is_durable
+            && self.jobs.are_external
+            && applied_bytes / MAX_OVERDUE < growth;
+        let has_turn = self.take_turn(needs_turn);
+        if !is_due || self.is_busy() || (needs_turn && !has_turn) {
             return Ok(());
+        } else if self.is_durable {
+            return self.start_job(Job::Save(self.empty_snapshot()));
         }
-        if self.is_durable {
-            self.unsaved = Some(self.snapshot()?);
-        }
-        if self.served_at.is_none() || self.log.bytes() > MAX_KEPT_LOG {
-            self.log.trim(index);
-        }
-        let size = self.unsaved.as_ref().map_or(0, |snapshot| snapshot.state.len());
-        self.compaction.restart(self.applied.index, size);
+        self.trim(0);
         Ok(())
+    }
+
+    fn trim(&mut self, snapshot_bytes: usize) {
+        if self.served_at.is_none() || self.log.bytes() > MAX_KEPT_LOG {
+            self.log.trim(self.compaction.index);
+        }
+        self.compaction.restart(self.applied.index, snapshot_bytes);
+    }
+
+    /// Returns the snapshot if it is staged first. That needs the previous one on the disk, because
+    /// the log no longer has its entries.
+    pub(super) fn on_saved(&mut self, snapshot: Snapshot) -> Option<Snapshot> {
+        self.trim(snapshot.state.len());
+        let it = &mut self.compaction;
+        if !self.jobs.are_external || it.is_staging || it.is_writing || self.unsaved.is_some() {
+            self.unsaved = Some(snapshot);
+            return None;
+        }
+        (it.is_staging, it.needs_staged) = (true, true);
+        Some(snapshot)
+    }
+
+    pub(crate) fn on_staged(&mut self, snapshot: Snapshot) {
+        self.compaction.is_staging = false;
+        if self.compaction.needs_staged {
+            self.unsaved = Some(snapshot);
+        }
     }
 }
 

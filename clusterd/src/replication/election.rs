@@ -261,7 +261,7 @@ impl<S: State> Core<S> {
         let abstains = |node: u32| self.reports.must_abstain(node);
         if !self.has_all_reports(election) {
             Wait::Majority
-        } else if with_state().next().is_none() {
+        } else if with_state().all(|(node, it)| it.log.voters.is_restored() && !abstains(node)) {
             if self.lacks_cluster() { Wait::NoCluster } else { Wait::FirstStart }
         } else if abstains(self.node) || with_state().all(|(node, _)| abstains(node)) {
             Wait::OtherHistory

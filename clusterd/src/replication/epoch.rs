@@ -45,6 +45,11 @@ impl Voters {
         }
     }
 
+    /// Whether the state is from a backup, and has had no first start.
+    pub(super) fn is_restored(&self) -> bool {
+        self.current.is_empty() && self.origin != 0
+    }
+
     pub(super) fn has_same_history(&self, other: &Self) -> bool {
         let (own, others) = (self.first_epoch().nonce, other.first_epoch().nonce);
         self.origin == other.origin && (own == others || self.lineage == other.lineage)
@@ -169,11 +174,12 @@ impl Epoch {
         };
         let now = if force.wall == 0 { ballot.number } else { force.wall };
         let first = Ballot { number: now, ..ballot };
+        let origin = if best.voters.is_restored() { best.voters.origin } else { ballot.nonce };
         let voters = Voters {
             current: force.nodes.iter().map(|node| (*node, id(node))).collect(),
             next: Seats::new(),
             lineage: ballot.nonce,
-            origin: if force.consented { 0 } else { ballot.nonce },
+            origin: if force.consented { 0 } else { origin },
             founded: if best.last.index == 0 { first } else { best.voters.first_epoch() },
             consented_at: if force.consented { now } else { 0 },
             witness: 0,

@@ -91,7 +91,7 @@ impl Queue {
             pending.sent_in = Some(epoch);
             self.in_flight += pending.size();
             let command = pending.command.clone();
-            batch.push(Request { session: self.session, id, command, witness: None });
+            batch.push(Request { session: self.session, id, command, ..Request::default() });
         }
         (!batch.is_empty()).then_some(batch)
     }

@@ -75,6 +75,9 @@ pub(crate) struct Request {
     /// Changes [`Voters::witness`]. Release 0.4 sees a barrier, so it computes the same indexes.
     #[prost(fixed64, optional, tag = "4")]
     pub(crate) witness: Option<u64>,
+    /// Makes this the marker of a backup, after which the replicas pause for this time.
+    #[prost(uint32, optional, tag = "60")]
+    pub(crate) hold_millis: Option<u32>,
 }
 
 /// An entry of the log: a request, a change of the voters, or the first entry of an epoch.
@@ -100,6 +103,21 @@ pub(crate) struct Snapshot {
     pub(crate) voters: Voters,
     #[prost(bytes = "bytes", tag = "3")]
     pub(crate) state: Bytes,
+    /// Only on the disk: the file that has the state.
+    #[prost(message, optional, tag = "60")]
+    pub(crate) file: Option<SnapshotFile>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub(crate) struct SnapshotFile {
+    /// Random number in the name of the file.
+    #[prost(fixed64, tag = "1")]
+    pub(crate) id: u64,
+    #[prost(uint64, tag = "2")]
+    pub(crate) size: u64,
+    /// CRC-32 of the content.
+    #[prost(fixed32, tag = "3")]
+    pub(crate) checksum: u32,
 }
 
 /// The durable state of a replica, apart from snapshot and log.
@@ -123,7 +141,7 @@ pub(crate) struct Meta {
 pub(super) struct Envelope {
     #[prost(message, required, tag = "1")]
     pub(super) epoch: Ballot,
-    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, 21, 22, 23")]
+    #[prost(oneof = "Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, 21, 22, 23, 60")]
     pub(super) body: Option<Body>,
 }
 
@@ -159,6 +177,9 @@ pub(super) enum Body {
     Alone(Alone),
     #[prost(message, tag = "23")]
     Presence(Presence),
+    /// Requests or releases the turn for a snapshot.
+    #[prost(bool, tag = "60")]
+    Turn(bool),
 }
 
 /// Starts an epoch in which the sender commits alone. It has the grant of the witness.

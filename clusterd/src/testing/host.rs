@@ -14,7 +14,7 @@ use crate::Error;
 use crate::configuration::Proposal;
 use crate::host::{Host, LINK_QUEUE, Link, Storage, Task};
 use crate::precedence::Claim;
-use crate::replication::wire::Ticket;
+use crate::replication::wire::{Snapshot, Ticket};
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
 
@@ -60,6 +60,16 @@ impl Host for SimulatedHost {
 
     fn spawn(&self, task: Task<'static, ()>) {
         self.process.spawn(task);
+    }
+
+    fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Task<'static, ()> {
+        let time = self.shared.peek().faults(self.id).snapshot_time;
+        Box::pin(async move {
+            if !time.is_zero() {
+                sleep(time).await;
+            }
+            work();
+        })
     }
 
     fn views(&self) -> &Publisher {
@@ -174,6 +184,10 @@ impl Storage for Disk {
         let disk = world.disk(self.host.id);
         let stored = disk.replicas.get(&self.group).cloned().unwrap_or_default();
         Box::pin(std::future::ready(Ok(Stored { is_damaged: disk.is_damaged, ..stored })))
+    }
+
+    fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>> {
+        Box::pin(std::future::ready(Ok(snapshot)))
     }
 
     /// The data reaches the disk at some time during the write. One write in twenty is slow.

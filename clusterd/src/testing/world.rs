@@ -79,6 +79,8 @@ pub(super) struct Faults {
     pub(super) reply_loss: f64,
     pub(super) disk_delay: Duration,
     pub(super) is_disk_full: bool,
+    /// Time to encode or decode the state of a map or machine.
+    pub(super) snapshot_time: Duration,
     /// Larger packets of this host are dropped (an MTU black hole), bytes.
     pub(super) max_packet: Option<usize>,
 }

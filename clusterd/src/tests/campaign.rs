@@ -173,6 +173,10 @@ async fn candidate(node: Node, lease: Safety, seen: Shared, mut random: Rng) {
     }
 }
 
+fn snapshot_time(seed: u64) -> Duration {
+    Duration::from_millis(seed / 2 % 4 * 50)
+}
+
 /// Runs one history, and returns its records. A violation of safety is reported before a stall.
 fn run(seed: u64, has_witness: bool) -> Result<Vec<Record>, String> {
     let (mut random, seen) = (Rng::with_seed(!seed), Shared::default());
@@ -190,6 +194,7 @@ fn run(seed: u64, has_witness: bool) -> Result<Vec<Record>, String> {
     }
     let lease = Safety::Lease(Duration::from_millis(*random.choice(&LEASE_MILLIS).unwrap()));
     let progress = simulation.run(async |cluster| {
+        (1..=voters).for_each(|id| cluster.set_snapshot_time(id, snapshot_time(seed)));
         let mut run = Run {
             cluster,
             random,

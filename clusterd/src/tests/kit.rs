@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{open_all, restart, value};
 use crate::testing::{Simulation, spawn};
-use crate::{Error, Machine, Safety};
+use crate::{Error, Machine, Safety, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -48,15 +48,17 @@ fn a_distant_node_delays_a_write() {
 }
 
 #[test]
-fn a_full_disk_stops_its_replica_alone() {
+fn a_full_disk_stops_its_replica_alone_until_it_has_room() {
     Simulation::new(3).durable().run(async |cluster| {
         let [a, _b, c] = open_all(cluster).await;
         cluster.set_disk_full(3, true);
         a.put(1, 10).await.unwrap();
         sleep(SECOND).await;
-        assert!(matches!(c.status().stopped, Some(Error::Io(_))));
+        assert_eq!(c.status().waiting, Some(Wait::Disk));
         cluster.set_disk_full(3, false);
-        assert_eq!(value(&restart(cluster, 3).await, 1).await, Some(10));
+        c.ready().await.unwrap();
+        cluster.crash(1);
+        assert_eq!(value(&c, 1).await, Some(10));
     });
 }
 

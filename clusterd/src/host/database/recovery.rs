@@ -5,6 +5,7 @@
 //! With a damaged database, all replicas start empty. The damaged files are set aside. Each step
 //! can be repeated after a power failure.
 
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 
 use prost::Message;
@@ -12,12 +13,14 @@ use redb::{DatabaseError, ReadableTable, StorageBackend, StorageError, TableDefi
 use redb::{TableError, TableHandle, WriteTransaction};
 use tracing::{error, warn};
 
+use super::snapshots::{self, Snapshots};
 use super::{CACHE, Damaged, FILE, Failure, GENERATION, JOURNAL_FILE, Record, Writes};
 use super::{begin, groups, load, store};
 use crate::host::files::Directory;
 use crate::host::journal::{self, Journal, NO_GENERATION};
 use crate::host::system::random;
 use crate::replication::Write;
+use crate::replication::wire::SnapshotFile;
 
 const GENERATION_0_4: TableDefinition<'_, (), u64> = TableDefinition::new("journal");
 
@@ -26,12 +29,17 @@ pub(super) struct Opened {
     pub(super) file: redb::Database,
     pub(super) journal: Journal,
     pub(super) writes: Writes,
+    pub(super) snapshots: Snapshots,
 }
 
+/// The snapshot of each group that has a file for it.
+type Used = BTreeMap<String, SnapshotFile>;
+
 pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Failure> {
-    let file = match open_database(dir) {
+    let (file, used) = match open_database(dir) {
         Err(why) if why.is::<Damaged>() => {
             report(dir, FILE, &why.to_string());
+            snapshots::set_aside(dir)?;
             dir.set_aside(FILE)?;
             dir.set_aside(JOURNAL_FILE)?;
             open_database(dir)?
@@ -70,7 +78,24 @@ pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Fail
         let (path, names) = (dir.path().display(), damaged.join(", "));
         warn!("{path} keeps damaged files: {names}. Remove them when all replicas are ready");
     }
-    Ok(Opened { file, journal, writes })
+    Ok(Opened { file, journal, writes, snapshots: Snapshots::new(dir, used)? })
+}
+
+/// Opens the database again after a failed write. Damage is an error here, because the replicas
+/// can give up their votes only at a start.
+pub(super) fn reopen(
+    dir: &impl Directory,
+    journal: &mut Journal,
+) -> Result<redb::Database, Failure> {
+    let mut reopen = || -> Result<_, Failure> {
+        let file = open_existing(dir)?;
+        let (generation, _) = stored_generation(&begin(&file)?)?;
+        let is_own = journal.resume(generation);
+        Ok(is_own.then_some(file).ok_or_else(|| Damaged("it was replaced".to_owned()))?)
+    };
+    reopen().map_err(|why| {
+        if why.is::<Damaged>() { format!("{why}. Restart this node").into() } else { why }
+    })
 }
 
 fn report(dir: &impl Directory, name: &str, why: &str) {
@@ -82,35 +107,47 @@ fn report(dir: &impl Directory, name: &str, why: &str) {
 }
 
 /// Opens or creates the database, and verifies all of it.
-fn open_database(dir: &impl Directory) -> Result<redb::Database, Failure> {
-    let mut builder = redb::Database::builder();
-    builder.set_cache_size(CACHE).set_check_integrity_on_open(true);
-    if !dir.contains(FILE)? {
-        if dir.contains(JOURNAL_FILE)? {
-            return Err(Damaged("it is missing".to_owned()).into());
-        }
+fn open_database(dir: &impl Directory) -> Result<(redb::Database, Used), Failure> {
+    if !dir.contains(FILE)? && !dir.contains(JOURNAL_FILE)? {
         // redb never opens a file whose creation was interrupted, so it gets its name afterwards.
         let new = dir.open("replicas.new")?;
         new.set_len(0)?;
-        let file = builder.create_with_backend(new)?;
+        let file = builder().create_with_backend(new)?;
         dir.rename("replicas.new", FILE)?;
         dir.sync()?;
-        return Ok(file);
+        return Ok((file, Used::new()));
+    }
+    let (file, mut used) = (open_existing(dir)?, Used::new());
+    // A checkpoint may have copied a damaged row into a page with a new checksum.
+    let transaction = begin(&file)?;
+    for group in groups(&transaction)? {
+        if let Some(snapshot) = load(&transaction, &group)?.snapshot.and_then(|it| it.file) {
+            snapshots::read(dir, snapshot, |_| ())?;
+            used.insert(group, snapshot);
+        }
+    }
+    transaction.abort()?;
+    Ok((file, used))
+}
+
+fn builder() -> redb::Builder {
+    let mut builder = redb::Database::builder();
+    builder.set_cache_size(CACHE).set_check_integrity_on_open(true);
+    builder
+}
+
+/// Opens the database, and verifies its pages.
+fn open_existing(dir: &impl Directory) -> Result<redb::Database, Failure> {
+    if !dir.contains(FILE)? {
+        return Err(Damaged("it is missing".to_owned()).into());
     }
     let backend = dir.open(FILE)?;
     if backend.len()? == 0 {
         return Err(Damaged("it is empty".to_owned()).into());
     }
-    let file = builder.create_with_backend(backend).map_err(|why| -> Failure {
+    builder().create_with_backend(backend).map_err(|why| -> Failure {
         if is_damage(&why) { Damaged(why.to_string()).into() } else { why.into() }
-    })?;
-    // A checkpoint may have copied a damaged row into a page with a new checksum.
-    let transaction = begin(&file)?;
-    for group in groups(&transaction)? {
-        load(&transaction, &group)?;
-    }
-    transaction.abort()?;
-    Ok(file)
+    })
 }
 
 /// Other errors, such as a full disk or a lock, say nothing about the content.

@@ -1,5 +1,7 @@
 //! The real journal and database, with power failures and damaged files.
 
+mod large;
+
 use std::os::unix::fs::PermissionsExt;
 
 use fastrand::Rng;
@@ -190,7 +192,7 @@ fn a_damaged_row_in_a_valid_page_is_detected() {
     let (files, model) = files_after(7);
     let dir = Volatile::with(files);
     let database = Database::open_in(dir.clone(), SMALL).unwrap();
-    let transaction = begin(&database.file).unwrap();
+    let transaction = begin(lock(&database.recent).file.as_ref().unwrap()).unwrap();
     let mut row = checksum::encode(&model[0].meta.unwrap());
     *row.last_mut().unwrap() ^= 1;
     transaction.open_table(Table::new("a#state")).unwrap().insert(0, row.as_slice()).unwrap();

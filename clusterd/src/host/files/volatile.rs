@@ -30,11 +30,19 @@ struct Disk {
     /// Number of syncs that succeed before the power fails.
     syncs_left: Option<usize>,
     has_failed: bool,
+    /// Number of writes and syncs of files that succeed before the disk is full.
+    changes_left: Option<usize>,
 }
 
 impl Disk {
     fn check(&self) -> io::Result<()> {
         if self.has_failed { Err(io::Error::other("the power has failed")) } else { Ok(()) }
+    }
+
+    fn begin_change(&mut self) -> io::Result<()> {
+        let Some(left) = &mut self.changes_left else { return Ok(()) };
+        *left = left.checked_sub(1).ok_or(io::ErrorKind::StorageFull)?;
+        Ok(())
     }
 
     fn begin_sync(&mut self) -> io::Result<()> {
@@ -61,6 +69,11 @@ impl Volatile {
     /// Lets the power fail during the sync after this many.
     pub(in crate::host) fn fail_after(&self, syncs: usize) {
         lock(&self.0).syncs_left = Some(syncs);
+    }
+
+    /// Lets all writes and syncs of files fail after this many, or none.
+    pub(in crate::host) fn set_room(&self, changes: Option<usize>) {
+        lock(&self.0).changes_left = changes;
     }
 
     /// The files after a power failure. Each unsynced change survives with this probability.
@@ -119,6 +132,12 @@ impl Directory for Volatile {
         Ok(())
     }
 
+    fn remove(&self, name: &str) -> io::Result<()> {
+        let mut disk = lock(&self.0);
+        disk.check()?;
+        Ok(disk.cached_names.remove(name).map(drop).ok_or(io::ErrorKind::NotFound)?)
+    }
+
     fn sync(&self) -> io::Result<()> {
         let mut disk = lock(&self.0);
         disk.begin_sync()?;
@@ -158,11 +177,13 @@ impl StorageBackend for File {
     }
 
     fn sync_data(&self) -> Result<(), BackendError> {
+        lock(&self.disk).begin_change()?;
         lock(&self.disk).begin_sync()?;
         self.with(|inode| inode.stored.clone_from(&inode.cached))
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        lock(&self.disk).begin_change()?;
         let start = usize::try_from(offset).unwrap();
         self.with(|inode| {
             let size = inode.cached.len().max(start + data.len());

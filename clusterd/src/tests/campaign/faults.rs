@@ -148,7 +148,10 @@ impl Run<'_> {
             20 if self.is_durable => {
                 cluster.set_disk_full(id, true);
                 pause(&mut self.random, 400).await;
-                self.crash(id, Disk::Intact);
+                // The other nodes continue without a restart.
+                if id.is_multiple_of(2) {
+                    self.crash(id, Disk::Intact);
+                }
             }
             21..=23 if !self.is_reckless && self.change.is_none() => self.begin_change(id).await,
             24 if !self.removed.is_empty() => {

@@ -1,0 +1,113 @@
+//! Large snapshots, each in a file of its own. The database has only its name, size and checksum.
+//!
+//! Such a file is written, read and removed without the lock of the database, so it delays no other
+//! replica of the node. It is synced before the database refers to it. A file without a reference
+//! is removed after the next snapshot of its group, or at the next start.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+use redb::StorageBackend;
+use tracing::warn;
+
+use super::{Damaged, Failure};
+use crate::host::files::Directory;
+use crate::host::system::random;
+use crate::lock;
+use crate::replication::wire::SnapshotFile;
+
+const PREFIX: &str = "replicas.snapshot-";
+
+/// Size of one access to a file, bytes. Each write is synced, so that the journal never waits for
+/// the disk behind a whole snapshot.
+const STEP: usize = 4 << 20;
+
+fn name(id: u64) -> String {
+    format!("{PREFIX}{id:016x}")
+}
+
+/// The ids of all files in the directory, except those that were set aside.
+fn ids(dir: &impl Directory) -> Result<Vec<u64>, Failure> {
+    let id = |name: &String| u64::from_str_radix(name.strip_prefix(PREFIX)?, 16).ok();
+    Ok(dir.names()?.iter().filter_map(id).collect())
+}
+
+fn remove(dir: &impl Directory, id: u64) {
+    if let Err(why) = dir.remove(&name(id)) {
+        warn!("cannot remove {}: {why}", dir.path().join(name(id)).display());
+    }
+}
+
+/// Keeps all files beside a damaged database.
+pub(super) fn set_aside(dir: &impl Directory) -> Result<(), Failure> {
+    ids(dir)?.into_iter().try_for_each(|id| Ok(dir.set_aside(&name(id))?))
+}
+
+/// Passes the content of a file to `take` in parts, and verifies it.
+pub(super) fn read(
+    dir: &impl Directory,
+    file: SnapshotFile,
+    mut take: impl FnMut(&[u8]),
+) -> Result<(), Failure> {
+    let name = name(file.id);
+    let damaged = |why: &str| Err(Damaged(format!("its snapshot {name} {why}")).into());
+    if !dir.contains(&name)? {
+        return damaged("is missing");
+    }
+    let backend = dir.open(&name)?;
+    if backend.len()? != file.size {
+        return damaged("has the wrong size");
+    }
+    let (mut hasher, mut buffer) = (crc32fast::Hasher::new(), vec![0; STEP]);
+    for offset in (0..file.size).step_by(STEP) {
+        let part = &mut buffer[..usize::try_from(file.size - offset)?.min(STEP)];
+        backend.read(offset, part)?;
+        hasher.update(part);
+        take(part);
+    }
+    if hasher.finalize() == file.checksum { Ok(()) } else { damaged("has the wrong checksum") }
+}
+
+/// The ids of the files of each group.
+#[derive(Debug)]
+pub(super) struct Snapshots(Mutex<BTreeMap<String, Vec<u64>>>);
+
+impl Snapshots {
+    /// Removes all files except those that are `used`.
+    pub(super) fn new(
+        dir: &impl Directory,
+        used: BTreeMap<String, SnapshotFile>,
+    ) -> Result<Self, Failure> {
+        let is_unused = |id: &u64| used.values().all(|file| file.id != *id);
+        ids(dir)?.into_iter().filter(is_unused).for_each(|id| remove(dir, id));
+        Ok(Self(Mutex::new(used.into_iter().map(|(group, it)| (group, vec![it.id])).collect())))
+    }
+
+    /// Returns when the new file would survive a power failure.
+    pub(super) fn write(
+        &self,
+        dir: &impl Directory,
+        group: &str,
+        state: &[u8],
+    ) -> Result<SnapshotFile, Failure> {
+        let (id, size) = (random()?, state.len().try_into()?);
+        let file = dir.open(&name(id))?;
+        let write = || -> Result<(), Failure> {
+            for (part, offset) in state.chunks(STEP).zip((0..).step_by(STEP)) {
+                file.write(offset, part)?;
+                file.sync_data()?;
+            }
+            Ok(dir.sync()?)
+        };
+        write().inspect_err(|_| remove(dir, id))?;
+        lock(&self.0).entry(group.to_owned()).or_default().push(id);
+        Ok(SnapshotFile { id, size, checksum: crc32fast::hash(state) })
+    }
+
+    /// Removes the other files of a group, after the database has stored its snapshot.
+    pub(super) fn keep_only(&self, dir: &impl Directory, group: &str, file: Option<SnapshotFile>) {
+        let kept = file.map(|it| it.id);
+        let all = lock(&self.0).insert(group.to_owned(), kept.into_iter().collect());
+        all.into_iter().flatten().filter(|id| Some(*id) != kept).for_each(|id| remove(dir, id));
+    }
+}

@@ -1,0 +1,70 @@
+//! Encodes the snapshot of a map in slices, so that local reads need not wait for all of it.
+
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Mutex;
+
+use bytes::Bytes;
+use serde::ser::SerializeMap;
+use serde::{Serialize, Serializer};
+
+use super::{Entries, Head};
+use crate::replica::encode;
+use crate::{Data, Error, lock};
+
+/// Number of entries that are copied under the lock.
+const SLICE: usize = 16;
+
+/// The serialized fields of [`Entries`].
+#[derive(Serialize)]
+#[serde(bound = "K: Data + Clone + Ord, V: Data + Clone")]
+struct Snapshot<'a, K, V> {
+    entries: Slices<'a, K, V>,
+    #[serde(rename = "revision")]
+    head: Head,
+}
+
+struct Slices<'a, K, V>(&'a Mutex<Entries<K, V>>);
+
+/// The map must not change during this call.
+pub(super) fn save<K, V>(map: &Mutex<Entries<K, V>>) -> Result<Bytes, Error>
+where
+    K: Data + Clone + Ord,
+    V: Data + Clone,
+{
+    let head = lock(map).head.clone();
+    encode(&Snapshot { entries: Slices(map), head })
+}
+
+impl<K: Data + Clone + Ord, V: Data + Clone> Serialize for Slices<'_, K, V> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let (count, mut start) = (lock(self.0).entries.len(), Unbounded);
+        let mut output = serializer.serialize_map(Some(count))?;
+        loop {
+            let mut slice: Vec<_> = {
+                let map = lock(self.0);
+                let rest = map.entries.range::<K, _>((start, Unbounded));
+                rest.take(SLICE).map(|(key, entry)| (key.clone(), entry.clone())).collect()
+            };
+            slice.iter().try_for_each(|(key, entry)| output.serialize_entry(key, entry))?;
+            let Some((last, _)) = slice.pop() else { return output.end() };
+            start = Excluded(last.value);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Command;
+    use super::*;
+    use crate::Machine;
+
+    #[test]
+    fn slices_give_the_same_bytes_as_the_whole_map() {
+        let map = Mutex::new(Entries::<usize, String>::default());
+        for key in 0..2 * SLICE + 2 {
+            let whole = encode(&*lock(&map));
+            assert_eq!(save(&map), whole, "{key} entries");
+            lock(&map).apply(Command::Put(key.into(), key.to_string().into(), None));
+        }
+    }
+}

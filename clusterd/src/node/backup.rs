@@ -1,0 +1,77 @@
+//! The calls of a node that write a backup, and the choice of its content.
+
+use tokio::io::AsyncWrite;
+
+use super::{Node, Registry};
+use crate::Error;
+use crate::backup::seed::micros;
+use crate::backup::{Backup, Header, Section, capture};
+use crate::leader::table::Table;
+
+impl Node {
+    /// Writes a backup of all maps and machines, for [`Builder::restore`](crate::Builder::restore).
+    /// It has their state at one moment, with every write that had returned before this call. The
+    /// backup is not encrypted. `output` is flushed, but a file must still be synced.
+    ///
+    /// Writes continue. With several maps or machines, they pause once for 50 ms on all nodes, or
+    /// longer if a write takes longer than that. The calls on this node also wait while it encodes
+    /// the state, but not for `output`. Leases are not affected.
+    ///
+    /// Cancel safe: an incomplete backup cannot be restored.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if a map or machine of the cluster is not open on this node, or has
+    /// stopped. [`Error::Unavailable`] if one is not ready within 30 seconds, or without a
+    /// majority. [`Error::Io`] if `output` fails.
+    pub async fn backup(&self, output: impl AsyncWrite + Unpin) -> Result<(), Error> {
+        self.backup_without(&[], output).await
+    }
+
+    /// Like [`Node::backup`], without the maps and machines that have these names. They need not be
+    /// open. In a restored cluster, they wait for `accept_loss` before they start empty.
+    ///
+    /// # Errors
+    /// As [`Node::backup`].
+    pub async fn backup_without(
+        &self,
+        names: &[&str],
+        output: impl AsyncWrite + Unpin,
+    ) -> Result<(), Error> {
+        let (Registry { host, overview, .. }, table) = (&self.0.registry, self.0.leases.table());
+        let mut header = Header { wall: micros(host.wall()), ..Header::default() };
+        let mut groups = table.read(Table::recorded_groups).await?;
+        let (mut running, mut sources) = (overview.sources.running(), Vec::new());
+        groups.extend(running.keys().filter(|it| **it != self.0.lease_group).cloned());
+        for (group, section) in groups.iter().filter_map(|it| Some((it, section(it)?))) {
+            if names.contains(&section.name.as_str()) {
+                header.omitted.push(section);
+                continue;
+            }
+            sources.push(running.remove(group).ok_or_else(|| not_open(&section))?);
+            header.sections.push(section);
+        }
+        let states = capture::states(&**host, &sources).await?;
+        for (section, state) in header.sections.iter_mut().zip(&states) {
+            section.size = state.len().try_into().unwrap_or(u64::MAX);
+        }
+        header.last_token = table.read(Table::last_token).await?;
+        Backup { header, states }.write(output).await
+    }
+}
+
+/// Returns `None` for a record of the lease table that is not a group.
+fn section(group: &str) -> Option<Section> {
+    let mut parts = group.rsplit('/').map(str::to_owned);
+    Some(Section { name: parts.next()?, kind: parts.next()?, size: 0 })
+}
+
+fn not_open(Section { kind, name, .. }: &Section) -> Error {
+    Error::Invalid(format!(
+        "the {kind} {name:?} is not open on this node, or has stopped: open it, or leave it out \
+         with backup_without"
+    ))
+}
+
+#[cfg(test)]
+#[cfg(feature = "testing")]
+mod tests;

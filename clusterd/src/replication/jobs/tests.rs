@@ -1,0 +1,90 @@
+//! A replica whose jobs take time.
+
+use super::super::tests::{Replica, history, position, report};
+use super::super::wire::Chunk;
+use super::*;
+use crate::Wait;
+
+/// A replica that has begun to encode its state.
+fn saving() -> (Replica, Job) {
+    let mut replica = Replica::ready(1);
+    (replica.is_durable, replica.limits.log) = (true, 0);
+    replica.use_external_jobs();
+    replica.sent();
+    let job = replica.next_job().unwrap();
+    (replica, job)
+}
+
+fn finish(replica: &mut Replica, job: Job) -> Option<Snapshot> {
+    let product = job.run(&mut replica.state).unwrap();
+    replica.on_job(product).unwrap()
+}
+
+/// Lets the replica fetch a snapshot of a later epoch.
+fn install(replica: &mut Replica) {
+    let mut peer = report(1, 9, history(7));
+    peer.log.last = position(10, 9);
+    replica.begin_election(&[(1, peer.clone())]);
+    replica.sent();
+    replica.next_write();
+    replica.on_written();
+    replica.sent();
+    replica.receive(1, Body::Promise(peer.log));
+    let (position, voters) = (position(10, 9), history(7));
+    let data = checksum::encode(&Snapshot { position, voters, state: "new".into(), file: None });
+    replica.receive(1, Body::Chunk(Chunk { to: 2, transfer: 5, data: data.into(), is_last: true }));
+}
+
+#[test]
+fn a_busy_replica_acknowledges_and_applies_afterwards_in_steps() {
+    let (mut replica, job) = saving();
+    replica.limits.log = usize::MAX;
+    replica.receive_commands(MAX_APPLIED + 1);
+    replica.next_write().unwrap();
+    replica.on_written();
+    assert_eq!(replica.sent_kinds(), "Ack");
+    replica.commit();
+    assert_eq!((replica.state.0.len(), replica.wait(), replica.has_backlog()), (0, None, false));
+    replica.advance(LAG_TIMEOUT);
+    assert_eq!(replica.wait(), Some(Wait::CatchUp));
+    assert_eq!(finish(&mut replica, job).unwrap().position.index, 2);
+    for applied in [MAX_APPLIED, MAX_APPLIED + 1] {
+        assert!(replica.has_backlog());
+        replica.flush(|_| false).unwrap();
+        assert_eq!(replica.state.0.len(), applied);
+    }
+}
+
+#[test]
+fn a_fetched_snapshot_makes_the_own_one_obsolete_at_each_step() {
+    for is_staging in [false, true] {
+        let (mut replica, job) = saving();
+        if is_staging {
+            let own = finish(&mut replica, job).unwrap();
+            install(&mut replica);
+            replica.on_staged(own);
+        } else {
+            install(&mut replica);
+            assert!(replica.next_job().is_none() && finish(&mut replica, job).is_none());
+        }
+        replica.commit();
+        assert_eq!(replica.wait(), Some(Wait::CatchUp));
+        let restore = replica.next_job().unwrap();
+        finish(&mut replica, restore);
+        assert_eq!(replica.state.0, b"new");
+        assert_eq!(replica.next_write().unwrap().snapshot.unwrap().position, position(10, 9));
+    }
+}
+
+#[test]
+fn a_snapshot_is_written_directly_while_the_previous_one_is_staged() {
+    let (mut replica, job) = saving();
+    let first = finish(&mut replica, job).unwrap();
+    replica.receive_commands(1);
+    replica.commit();
+    replica.sent();
+    let job = replica.next_job().unwrap();
+    assert!(finish(&mut replica, job).is_none());
+    replica.on_staged(first);
+    assert_eq!(replica.next_write().unwrap().snapshot.unwrap().position.index, 3);
+}

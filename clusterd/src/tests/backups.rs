@@ -1,0 +1,186 @@
+//! New clusters from a backup, and the recovery from the loss of a majority.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::replicas::Sum;
+use super::returns::lead;
+use super::{Numbers, open, open_all, restart, value};
+use crate::testing::{Cluster, Simulation};
+use crate::{Error, Wait};
+
+const SECOND: Duration = Duration::from_secs(1);
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+async fn backup(cluster: &Cluster, id: u32) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    cluster.node(id).backup(&mut bytes).await.unwrap();
+    bytes
+}
+
+/// Replaces the cluster by one that starts from the backup on node 2.
+async fn restore(cluster: &Cluster, bytes: &[u8]) {
+    (1..=3).for_each(|id| cluster.wipe(id));
+    cluster.start(1).await;
+    cluster.restore(2, bytes).await.unwrap();
+    cluster.join(3).await;
+}
+
+#[test]
+fn each_restored_cluster_has_the_state_and_higher_tokens_and_revisions() {
+    for seed in 0..3 {
+        Simulation::new(3).seed(seed).durable().run(async |cluster| {
+            // The first tokens are far ahead of the clocks.
+            let set_clocks = |time| (1..=3).for_each(|id| cluster.set_wall_clock(id, time));
+            set_clocks(cluster.wall_clock(1) + DAY);
+            let [a, _b, _c] = open_all(cluster).await;
+            let held = lead(cluster, 1).await;
+            set_clocks(cluster.wall_clock(1) - DAY);
+            let first = a.put(1, 10).await.unwrap();
+            let bytes = backup(cluster, 3).await;
+            let mut revision = a.put(1, 11).await.unwrap();
+            drop(held);
+            let mut token = lead(cluster, 1).await.token();
+            for _ in 0..2 {
+                restore(cluster, &bytes).await;
+                let [a, _b, c] = open_all(cluster).await;
+                assert_eq!(cluster.node(1).leader("job").await, Ok(None));
+                assert_eq!(value(&c, 1).await, Some(10));
+                let new = a.compare_and_set(1, Some(first), 12).await.unwrap();
+                let leader = lead(cluster, 3).await;
+                assert!(new > revision && leader.token() > token);
+                (revision, token) = (new, leader.token());
+                cluster.wipe(2);
+                assert_eq!(value(&c, 1).await, Some(12));
+            }
+        });
+    }
+}
+
+#[test]
+fn a_restored_cluster_needs_all_voters_and_survives_power_failures_at_its_start() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 10).await.unwrap();
+        let bytes = backup(cluster, 1).await;
+        for millis in [0, 4, 8, 12, 16, 24, 40] {
+            restore(cluster, &bytes).await;
+            let [a, _b] = [open(cluster, 1).await, open(cluster, 2).await];
+            sleep(3 * SECOND).await;
+            assert_eq!(a.status().waiting, Some(Wait::FirstStart));
+            let _c = open(cluster, 3).await;
+            sleep(Duration::from_millis(millis)).await;
+            (1..=3).for_each(|id| cluster.crash(id));
+            let _maps = [restart(cluster, 2).await, restart(cluster, 3).await];
+            assert_eq!(value(&restart(cluster, 1).await, 1).await, Some(10), "{millis} ms");
+        }
+    });
+}
+
+#[test]
+fn a_backup_replaces_no_running_cluster_and_no_other_restored_state() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 10).await.unwrap();
+        let bytes = backup(cluster, 1).await;
+        a.put(1, 11).await.unwrap();
+        sleep(SECOND).await;
+        for id in [3, 2] {
+            cluster.restore(id, &bytes).await.unwrap();
+            let map = open(cluster, id).await;
+            assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
+            assert_eq!(a.get_local(&1).unwrap().value, 11);
+        }
+        cluster.wipe(1);
+        let maps = [restart(cluster, 1).await, open(cluster, 2).await, open(cluster, 3).await];
+        assert_eq!(maps[1].get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
+    });
+}
+
+#[test]
+fn a_closed_machine_fails_a_backup_unless_it_is_left_out_and_then_needs_consent() {
+    Simulation::new(1).durable().run(async |cluster| {
+        let (node, _map) = (cluster.node(1), open(cluster, 1).await);
+        let sum = async || cluster.node(1).replicate::<Sum>("sum").await.unwrap();
+        sum().await.submit(5).await.unwrap();
+        sleep(SECOND).await;
+        let mut bytes = Vec::new();
+        let why = node.backup(&mut bytes).await.unwrap_err().to_string();
+        assert!(why.starts_with("the machine \"sum\" is not open") && bytes.is_empty(), "{why}");
+        node.backup_without(&["sum"], &mut bytes).await.unwrap();
+        let (_sum, mut complete) = (sum().await, Vec::new());
+        node.backup(&mut complete).await.unwrap();
+        cluster.restore(1, &bytes).await.unwrap();
+        let omitted = sum().await;
+        assert_eq!(omitted.submit(1).await, Err(Error::Unavailable(Wait::NoCluster)));
+        omitted.accept_loss().await;
+        assert_eq!(omitted.submit(1).await, Ok(1));
+        cluster.restore(1, &complete).await.unwrap();
+        assert_eq!(sum().await.submit(1).await, Ok(6));
+    });
+}
+
+#[test]
+fn a_backup_needs_a_majority_and_a_restore_needs_a_later_clock() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let _maps = open_all(cluster).await;
+        let bytes = backup(cluster, 1).await;
+        cluster.partition(&[1]);
+        let refused = cluster.node(1).backup(Vec::new()).await;
+        assert_eq!(refused, Err(Error::Unavailable(Wait::Majority)));
+        cluster.set_wall_clock(1, cluster.wall_clock(1) - DAY);
+        let why = cluster.restore(1, &bytes).await.unwrap_err().to_string();
+        assert!(why.ends_with("set the clock"), "{why}");
+    });
+}
+
+#[test]
+fn other_nodes_write_while_a_backup_is_encoded() {
+    Simulation::new(3).run(async |cluster| {
+        let ([_a, b, _c], mut others) = (open_all(cluster).await, Vec::<Numbers>::new());
+        for id in 1..=3 {
+            others.push(cluster.node(id).map("other").await.unwrap());
+        }
+        let leader = lead(cluster, 1).await;
+        cluster.set_snapshot_time(1, 5 * SECOND);
+        let write = async {
+            loop {
+                let start = Instant::now();
+                b.put(1, 10).await.unwrap();
+                assert!(start.elapsed() < SECOND / 10, "{:?}", start.elapsed());
+                sleep(SECOND / 25).await;
+            }
+        };
+        tokio::select! { biased; _ = write => {}, _ = backup(cluster, 1) => {} }
+        assert!(leader.is_valid());
+    });
+}
+
+/// The steps of the guide. Node 1 is left of a cluster that had changed its voters.
+#[test]
+fn a_survivor_continues_with_any_new_list_after_the_loss_of_a_majority() {
+    for voters in [&[1][..], &[1, 2, 3], &[1, 4, 5]] {
+        Simulation::new(1).durable().run(async |cluster| {
+            let _old = super::returns::grow(cluster).await;
+            let token = lead(cluster, 2).await.token();
+            [2, 3].into_iter().for_each(|id| cluster.wipe(id));
+            cluster.delete_voters(1);
+            let mut maps = Vec::new();
+            for &id in voters {
+                cluster.set_voters(id, voters);
+                cluster.join(id).await;
+                maps.push(open(cluster, id).await);
+            }
+            assert_eq!(maps[0].get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
+            assert_eq!(cluster.node(1).status().waiting, Some(Wait::StateLost));
+            cluster.node(1).accept_loss().await;
+            maps[0].accept_loss().await;
+            for (&id, map) in voters.iter().zip(&maps) {
+                cluster.node(id).ready().await.unwrap();
+                assert_eq!(value(map, 1).await, Some(10));
+            }
+            assert!(lead(cluster, voters[voters.len() - 1]).await.token() > token);
+        });
+    }
+}
