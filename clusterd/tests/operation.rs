@@ -303,8 +303,8 @@ mod long {
         let start = async || builder(6, "tests", &[1], &disk).start(1).await.unwrap();
         let node = start().await;
         let (map, mut key) = (open(&node).await, 0);
-        // A snapshot fails the first time. The second time, the small ones fit into the database.
-        for name in ["words", "other"] {
+        // A small state fills the database, and a growing one needs a snapshot file.
+        for name in ["other", "words"] {
             let other = if name == "words" { map.clone() } else { node.map(name).await.unwrap() };
             put(&other, 0, "tea").await;
             std::fs::write(disk.join("filler"), vec![0; 32 << 20]).unwrap_err();

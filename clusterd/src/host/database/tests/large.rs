@@ -42,7 +42,7 @@ fn a_snapshot_is_staged_without_the_lock_of_the_other_replicas() {
     let (sender, staged) = std::sync::mpsc::channel();
     std::thread::scope(|scope| {
         let _other_write = lock(&database.recent);
-        scope.spawn(|| sender.send(database.stage("a", large(1).snapshot.unwrap())));
+        scope.spawn(|| sender.send(database.stage("a", large(1).snapshot.unwrap())).is_ok());
         let staged = staged.recv_timeout(std::time::Duration::from_secs(60));
         assert!(staged.unwrap().unwrap().state.is_empty());
     });
@@ -76,12 +76,14 @@ fn a_missing_short_or_changed_snapshot_is_damage() {
     stage_and_write(&database, large(1)).unwrap();
     let (files, model, name) = (stored(&dir), content(&database), &snapshot_files(&dir)[0]);
     let whole = &files[name];
-    for damaged in [None, Some(whole[1..].to_vec()), Some([&whole[1..], &[0]].concat())] {
+    for damaged in [whole[1..].to_vec(), [&whole[1..], &[0]].concat()] {
         let mut files = files.clone();
-        files.remove(name);
-        files.extend(damaged.map(|it| (name.clone(), it)));
+        files.insert(name.clone(), damaged);
         assert!(check_damage("a snapshot", &files, name, &model));
     }
+    let mut files = files.clone();
+    files.remove(name);
+    assert!(recover(files).iter().all(|it| it.is_damaged && it.meta.is_none()));
 }
 
 #[test]
