@@ -12,7 +12,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 pub use self::batch::Batch;
-use self::batch::{Head, Transaction};
+pub(crate) use self::batch::Head;
+use self::batch::Transaction;
 use self::kept::Kept;
 pub use self::watch::Watch;
 use self::watch::Watches;

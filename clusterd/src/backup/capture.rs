@@ -69,7 +69,7 @@ pub(crate) async fn states(host: &dyn Host, sources: &[Source]) -> Result<Vec<By
         }
         millis *= 2;
     }
-    Err(Error::Unavailable(Wait::Majority))
+    Err(Error::Unavailable(Wait::Overloaded))
 }
 
 /// Returns `None` if a marker was late or lost.

@@ -15,6 +15,7 @@ use serde::de::IgnoredAny;
 use super::{Backup, Section, damaged};
 use crate::Error;
 use crate::leader::table::Table;
+use crate::map::Head;
 use crate::node::{LEASES, MAP, group};
 use crate::replica::encode;
 use crate::replication::Write;
@@ -72,7 +73,10 @@ fn seed(state: Bytes, now: u64, random: &mut fastrand::Rng) -> Write {
     Write { meta, snapshot, from: 2, entries: Vec::new() }
 }
 
-/// Raises the field `revision` of an encoded map, whose types are not known here.
+/// Raises the revision of an encoded map, whose types are not known here.
+///
+/// The tokens of its guards are dropped. Their leaders have ended with the old cluster, and a new
+/// `fenced` may count from a lower token, which the map would refuse forever.
 fn skip_revisions(state: Bytes, count: u64) -> Option<Bytes> {
     // The first byte is the number of the fields.
     let mut rest = state.get(1..)?;
@@ -80,9 +84,30 @@ fn skip_revisions(state: Bytes, count: u64) -> Option<Bytes> {
         rmp_serde::from_read::<_, IgnoredAny>(&mut rest).ok()?;
     }
     let start = state.len() - rest.len();
-    let revision = rmp_serde::from_read::<_, u64>(&mut rest).ok()?.checked_add(count)?;
+    let revision = rmp_serde::from_read::<_, Head>(&mut rest).ok()?.revision.checked_add(count)?;
     let end = state.len() - rest.len();
     let mut state = Vec::from(state);
     state.splice(start..end, encode(&revision).ok()?);
     Some(state.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn only_the_revision_of_the_map_rises_and_its_guards_are_dropped() {
+        let map = |revision: Value| {
+            let entries = json!({"revision": {"value": "revision", "revision": 5}});
+            encode(&BTreeMap::from([("entries", entries), ("revision", revision)])).unwrap()
+        };
+        for head in [json!(5), json!([5, {"fenced/job": 9}])] {
+            assert_eq!(skip_revisions(map(head), 1000), Some(map(json!(1005))));
+        }
+        assert_eq!(skip_revisions(map(json!("five")), 1), None);
+    }
 }

@@ -103,8 +103,8 @@ impl<K: Ord, V> Batch<K, V> {
 /// The state of a map apart from its entries.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(from = "StoredHead", into = "StoredHead")]
-pub(super) struct Head {
-    pub(super) revision: u64,
+pub(crate) struct Head {
+    pub(crate) revision: u64,
     /// The highest fencing token under each name of a leader.
     pub(super) tokens: BTreeMap<String, u64>,
 }

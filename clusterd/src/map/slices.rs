@@ -64,7 +64,10 @@ mod tests {
         for key in 0..2 * SLICE + 2 {
             let whole = encode(&*lock(&map));
             assert_eq!(save(&map), whole, "{key} entries");
-            lock(&map).apply(Command::Put(key.into(), key.to_string().into(), None));
+            lock(&map).apply(Command::Put(key.into(), key.to_string().into(), None)).unwrap();
+            if key == SLICE {
+                lock(&map).head.tokens.insert("lease/job".to_owned(), 7);
+            }
         }
     }
 }

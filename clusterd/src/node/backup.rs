@@ -1,5 +1,7 @@
 //! The calls of a node that write a backup, and the choice of its content.
 
+use std::collections::BTreeSet;
+
 use tokio::io::AsyncWrite;
 
 use super::{Node, Registry};
@@ -7,6 +9,9 @@ use crate::Error;
 use crate::backup::seed::micros;
 use crate::backup::{Backup, Header, Section, capture};
 use crate::leader::table::Table;
+
+/// Number of times that a backup begins, if the program opens new names during it.
+const ATTEMPTS: usize = 3;
 
 impl Node {
     /// Writes a backup of all maps and machines, for [`Builder::restore`](crate::Builder::restore).
@@ -21,8 +26,9 @@ impl Node {
     ///
     /// # Errors
     /// [`Error::Invalid`] if a map or machine of the cluster is not open on this node, or has
-    /// stopped. [`Error::Unavailable`] if one is not ready within 30 seconds, or without a
-    /// majority. [`Error::Io`] if `output` fails.
+    /// stopped, or if new ones are opened during three attempts. [`Error::Unavailable`] if one is
+    /// not ready within 30 seconds, without a majority, or if each write takes more than 1.4
+    /// seconds. [`Error::Io`] if `output` fails.
     pub async fn backup(&self, output: impl AsyncWrite + Unpin) -> Result<(), Error> {
         self.backup_without(&[], output).await
     }
@@ -37,11 +43,32 @@ impl Node {
         names: &[&str],
         output: impl AsyncWrite + Unpin,
     ) -> Result<(), Error> {
+        let mut groups = self.groups().await?;
+        for _ in 0..ATTEMPTS {
+            let backup = self.capture(&groups, names).await?;
+            // The states may depend on writes to a map that has begun in the meantime.
+            let before = std::mem::replace(&mut groups, self.groups().await?);
+            let mut new = groups.difference(&before).filter_map(|group| section(group));
+            if new.all(|it| names.contains(&it.name.as_str())) {
+                return backup.write(output).await;
+            }
+        }
+        let text = "new maps or machines were opened during each attempt: repeat the backup later";
+        Err(Error::Invalid(text.to_owned()))
+    }
+
+    /// The maps and machines that have had a first start, or are open on this node.
+    async fn groups(&self) -> Result<BTreeSet<String>, Error> {
+        let mut groups = self.0.leases.table().read(Table::recorded_groups).await?;
+        groups.extend(self.0.registry.overview.sources.running().into_keys());
+        groups.remove(&self.0.lease_group);
+        Ok(groups)
+    }
+
+    async fn capture(&self, groups: &BTreeSet<String>, names: &[&str]) -> Result<Backup, Error> {
         let (Registry { host, overview, .. }, table) = (&self.0.registry, self.0.leases.table());
         let mut header = Header { wall: micros(host.wall()), ..Header::default() };
-        let mut groups = table.read(Table::recorded_groups).await?;
         let (mut running, mut sources) = (overview.sources.running(), Vec::new());
-        groups.extend(running.keys().filter(|it| **it != self.0.lease_group).cloned());
         for (group, section) in groups.iter().filter_map(|it| Some((it, section(it)?))) {
             if names.contains(&section.name.as_str()) {
                 header.omitted.push(section);
@@ -55,7 +82,7 @@ impl Node {
             section.size = state.len().try_into().unwrap_or(u64::MAX);
         }
         header.last_token = table.read(Table::last_token).await?;
-        Backup { header, states }.write(output).await
+        Ok(Backup { header, states })
     }
 }
 

@@ -8,7 +8,7 @@ use super::replicas::Sum;
 use super::returns::lead;
 use super::{Numbers, open, open_all, restart, value};
 use crate::testing::{Cluster, Simulation};
-use crate::{Error, Wait};
+use crate::{Batch, Error, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -56,6 +56,43 @@ fn each_restored_cluster_has_the_state_and_higher_tokens_and_revisions() {
             }
         });
     }
+}
+
+#[test]
+fn guards_and_announced_values_end_with_the_old_cluster() {
+    Simulation::new(3).durable().force_snapshots().run(async |cluster| {
+        let ([a, _b, _c], old) = (open_all(cluster).await, lead(cluster, 1).await);
+        old.announce("here").await.unwrap();
+        let guard = a.guard(&old).await.unwrap();
+        let revision = a.write(Batch::new().if_leading(&guard).put(1, 10)).await.unwrap();
+        restore(cluster, &backup(cluster, 2).await).await;
+        let [a, _b, _c] = open_all(cluster).await;
+        assert_eq!(value(&a, 1).await, Some(10));
+        assert_eq!(cluster.node(1).leaders("job").next().await, Ok(None));
+        let new = lead(cluster, 3).await;
+        let batch = Batch::new().if_leading(&a.guard(&new).await.unwrap());
+        let written = a.write(batch.if_revision(1, Some(revision)).put(1, 11)).await.unwrap();
+        assert!(written > revision + 1 && new.token() > old.token());
+    });
+}
+
+#[test]
+fn a_machine_that_begins_during_a_backup_is_part_of_it() {
+    Simulation::new(1).durable().run(async |cluster| {
+        let (node, map) = (cluster.node(1), open(cluster, 1).await);
+        map.put(1, 10).await.unwrap();
+        cluster.set_snapshot_time(1, 3 * SECOND);
+        let begin = async {
+            sleep(SECOND).await;
+            cluster.set_snapshot_time(1, Duration::ZERO);
+            let sum = node.replicate::<Sum>("sum").await.unwrap();
+            sum.submit(5).await.unwrap();
+            sum
+        };
+        let (bytes, _sum) = tokio::join!(backup(cluster, 1), begin);
+        let node = cluster.restore(1, &bytes).await.unwrap();
+        assert_eq!(node.replicate::<Sum>("sum").await.unwrap().submit(1).await, Ok(6));
+    });
 }
 
 #[test]
