@@ -6,6 +6,8 @@
 use bytes::{Bytes, BytesMut};
 use prost::Message;
 
+use crate::large::freed_in_background;
+
 /// The key of field 31 with the type `fixed32`.
 const KEY: [u8; 2] = [0xfd, 0x01];
 const PREFIX: usize = KEY.len() + 4;
@@ -60,7 +62,8 @@ impl Parts {
     /// Like [`decode`].
     pub(crate) fn decode<M: Message + Default>(self) -> Option<M> {
         let Self { bytes, hasher } = self;
-        verify(&bytes, |_| hasher.finalize()).then(|| M::decode(bytes.freeze()).ok())?
+        let bytes = freed_in_background(bytes.freeze());
+        verify(&bytes, |_| hasher.finalize()).then(|| M::decode(bytes).ok())?
     }
 }
 

@@ -31,6 +31,7 @@ mod configuration;
 mod error;
 mod founding;
 mod host;
+mod large;
 mod leader;
 mod map;
 mod node;

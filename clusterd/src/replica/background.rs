@@ -13,6 +13,7 @@ use super::retry::Retrying;
 use super::{Machine, Place, Shared};
 use crate::backup::capture::{Capture, Order};
 use crate::host::{Host, Task, compute};
+use crate::large::freed_in_background;
 use crate::replication::wire::Snapshot;
 use crate::replication::{Core, Job, Product, State};
 use crate::{Error, Wait, lock};
@@ -107,8 +108,9 @@ impl<M: Machine> Background<M> {
         let (end, capture) = (host.now() + time, self.captures.remove(&id));
         self.job = Some(Box::pin(async move {
             if let Some(Capture { reply, .. }) = capture {
+                let state = lend(&*host, &shared, |state| state.save()).await;
                 // Fails if the backup was cancelled.
-                let _ = reply.send(lend(&*host, &shared, |state| state.save()).await);
+                let _ = reply.send(state.map(freed_in_background));
             }
             sleep_until(host.instant(end)).await;
             Ok(Product::Nothing)

@@ -13,7 +13,7 @@
 //! On a slow link, a part can delay the token until the ring changes. So a transfer continues in
 //! the next epoch, and with smaller parts.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -118,6 +118,8 @@ pub(super) struct Offer {
     position: Position,
     transfer: u64,
     encoded: Bytes,
+    /// The nodes that have received a chunk.
+    receivers: BTreeSet<u32>,
 }
 
 impl<S: State> Core<S> {
@@ -190,13 +192,14 @@ impl<S: State> Core<S> {
         }
         // A receiver starts again if the checksum was wrong, perhaps because of this memory.
         let is_usable = |offer: &Offer| {
-            self.log.contains(offer.position)
-                && (fetch.transfer == offer.transfer || checksum::is_intact(&offer.encoded))
+            let restarts = fetch.transfer != offer.transfer && offer.receivers.contains(&to);
+            self.log.contains(offer.position) && (!restarts || checksum::is_intact(&offer.encoded))
         };
-        let Some(offer) = self.offer.take().filter(is_usable) else {
+        let Some(mut offer) = self.offer.take().filter(is_usable) else {
             self.waiting.insert(to, (fetch, self.meta.promised, self.now));
             return self.serve_waiting();
         };
+        offer.receivers.insert(to);
         let Offer { transfer, ref encoded, .. } = offer;
         let offset = if fetch.transfer == transfer { fetch.offset } else { 0 };
         let start = usize::try_from(offset).unwrap_or(usize::MAX).min(encoded.len());
@@ -230,8 +233,8 @@ impl<S: State> Core<S> {
 
     pub(super) fn on_offer(&mut self, position: Position, encoded: Bytes) -> Result<(), Error> {
         let transfer = self.nonce();
-        (self.offer, self.served_at) =
-            (Some(Offer { position, transfer, encoded }), Some(self.now));
+        self.offer = Some(Offer { position, transfer, encoded, receivers: BTreeSet::new() });
+        self.served_at = Some(self.now);
         self.forget_old_requests();
         for (to, (fetch, ..)) in std::mem::take(&mut self.waiting) {
             self.serve(to, Fetch { transfer, offset: 0, ..fetch })?;

@@ -18,6 +18,10 @@ use crate::planted::{Bug, planted};
 pub(super) const KEEP_LOG: Duration = Duration::from_secs(70);
 const MAX_KEPT_LOG: usize = 256 << 20;
 
+/// Size of the entries that one flush frees, bytes. The log of a large state would block the
+/// runtime.
+const TRIM_STEP: usize = 8 << 20;
+
 /// A replica no longer waits for its turn when its log has grown by this many times the limit.
 const MAX_OVERDUE: usize = 4;
 
@@ -55,6 +59,8 @@ pub(super) struct Receipt {
 pub(super) struct Compaction {
     /// Applied index at the last compaction. The next one removes the entries up to it from memory.
     index: u64,
+    /// The entries up to this index are being removed.
+    obsolete: u64,
     /// Size of the last snapshot, and of the entries applied since then, bytes.
     pub(super) snapshot_bytes: usize,
     pub(super) applied_bytes: usize,
@@ -68,6 +74,7 @@ pub(super) struct Compaction {
 impl Compaction {
     pub(super) const fn restart(&mut self, index: u64, snapshot_bytes: usize) {
         *self = Self { index, snapshot_bytes, applied_bytes: 0, needs_staged: false, ..*self };
+        self.obsolete = 0;
     }
 }
 
@@ -122,7 +129,8 @@ impl<S: State> Core<S> {
     /// Shortens the log when it has grown by the size of a snapshot, so that snapshots take a
     /// constant share of the work.
     pub(super) fn compact(&mut self) -> Result<(), Error> {
-        let Compaction { snapshot_bytes, applied_bytes, .. } = self.compaction;
+        let Compaction { snapshot_bytes, applied_bytes, obsolete, .. } = self.compaction;
+        self.log.trim_part(obsolete, TRIM_STEP);
         let growth = if self.limits.log == 0 { 1 } else { self.limits.log.max(snapshot_bytes) };
         let is_due = applied_bytes >= growth;
         let needs_turn = is_due
@@ -140,10 +148,12 @@ impl<S: State> Core<S> {
     }
 
     fn trim(&mut self, snapshot_bytes: usize) {
-        if self.served_at.is_none() || self.log.bytes() > MAX_KEPT_LOG {
-            self.log.trim(self.compaction.index);
-        }
+        let previous = self.compaction.index;
         self.compaction.restart(self.applied.index, snapshot_bytes);
+        if self.served_at.is_none() || self.log.bytes() > MAX_KEPT_LOG {
+            self.compaction.obsolete = previous;
+            self.log.trim_part(previous, TRIM_STEP);
+        }
     }
 
     /// Returns the snapshot if it is staged first. That needs the previous one on the disk, because

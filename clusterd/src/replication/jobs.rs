@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use super::wire::{Body, Position, Request, Requests, Snapshot};
 use super::{Core, State};
+use crate::large::freed_in_background;
 use crate::planted::{Bug, planted};
 use crate::{Error, checksum};
 
@@ -46,10 +47,13 @@ impl Job {
     /// Does the part of the job that blocks.
     pub(crate) fn run(self, state: &mut impl State) -> Result<Product, Error> {
         match self {
-            Self::Save(empty) => Ok(Product::Saved(Snapshot { state: state.save()?, ..empty })),
+            Self::Save(empty) => {
+                Ok(Product::Saved(Snapshot { state: freed_in_background(state.save()?), ..empty }))
+            }
             Self::Offer(empty) => {
                 let snapshot = Snapshot { state: state.save()?, ..empty };
-                Ok(Product::Offer(snapshot.position, checksum::encode(&snapshot).into()))
+                let encoded = freed_in_background(checksum::encode(&snapshot).into());
+                Ok(Product::Offer(snapshot.position, encoded))
             }
             Self::Restore(snapshot) => state.restore(&snapshot).map(|()| Product::Nothing),
             Self::Hold(..) => Ok(Product::Nothing),
@@ -72,8 +76,10 @@ pub(super) struct Jobs {
 
 impl<S: State> Core<S> {
     /// From now on, the caller takes the jobs from [`Core::next_job`].
-    pub(crate) const fn use_external_jobs(&mut self) {
+    pub(crate) fn use_external_jobs(&mut self) {
         self.jobs.are_external = true;
+        // The previous replica on this node may have ended during the pause for a marker.
+        self.on_applied();
     }
 
     /// Returns the next job, unless one is running. The caller reports its end with

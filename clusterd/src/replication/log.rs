@@ -95,6 +95,20 @@ impl Log {
         self.base = base;
     }
 
+    /// Like [`Log::trim`], for the oldest entries with about this size.
+    pub(super) fn trim_part(&mut self, index: u64, mut bytes: usize) {
+        let mut last = self.base.index;
+        while bytes > 0
+            && last < index
+            && let Some(entry) = self.get(last + 1)
+        {
+            (bytes, last) = (bytes.saturating_sub(entry.size()), last + 1);
+        }
+        if last > self.base.index {
+            self.trim(last);
+        }
+    }
+
     pub(super) const fn has_changed(&self) -> bool {
         self.changed_from.is_some()
     }

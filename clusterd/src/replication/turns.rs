@@ -40,7 +40,7 @@ impl<S: State> Core<S> {
             self.turns.has_requested = is_needed;
             self.send(Body::Turn(is_needed));
         }
-        let hangs = |node: &&u32| **node != self.node && self.unresponsive().contains(node);
-        self.turns.queue.iter().find(|node| !hangs(node)) == Some(&self.node)
+        let works = |node: &u32| self.members.contains(node) && !self.unresponsive().contains(node);
+        self.turns.queue.iter().find(|node| **node == self.node || works(node)) == Some(&self.node)
     }
 }

@@ -172,7 +172,7 @@ fn receivers_share_an_offer_while_it_is_intact_and_the_log_continues_it() {
     let encoded = &mut donor.offer.as_mut().unwrap().encoded;
     let second = encoded.slice(4..8);
     encoded.truncate(20);
-    // The checksum is verified when a transfer begins, and not for each chunk.
+    // The checksum is verified when a transfer begins again, and not for each chunk.
     assert_eq!(chunk(&mut donor, first.transfer, 4), Chunk { data: second, ..first });
     let repaired = chunk(&mut donor, 0, 0).transfer;
     assert_ne!(repaired, first.transfer);

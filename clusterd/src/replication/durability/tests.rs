@@ -43,3 +43,15 @@ fn a_donor_keeps_its_log_up_to_a_bound() {
         donor.log.push(entry(10, 0));
     }
 }
+
+#[test]
+fn a_long_log_is_freed_in_steps() {
+    let (mut replica, large) = (Replica::ready(1), entry(10, super::TRIM_STEP));
+    (0..3).for_each(|_| replica.log.push(large.clone()));
+    replica.compaction.index = replica.log.last().index;
+    replica.trim(0);
+    for left in [2, 1, 0] {
+        assert_eq!(replica.log.bytes(), left * large.size());
+        replica.compact().unwrap();
+    }
+}

@@ -88,3 +88,20 @@ fn a_snapshot_is_written_directly_while_the_previous_one_is_staged() {
     replica.on_staged(first);
     assert_eq!(replica.next_write().unwrap().snapshot.unwrap().position.index, 3);
 }
+
+#[test]
+fn a_marker_pauses_for_a_bounded_time_and_again_after_a_restart() {
+    let mut replica = Replica::ready(1);
+    replica.send_marker(7, MAX_HOLD_MILLIS + 1);
+    replica.sent();
+    replica.commit();
+    // As at a start, the marker is applied before the jobs are external.
+    replica.use_external_jobs();
+    replica.receive_commands(1);
+    replica.commit();
+    let Some(Job::Hold(7, time)) = replica.next_job() else { panic!("no pause") };
+    assert_eq!((time.as_millis(), replica.state.0.len()), (MAX_HOLD_MILLIS.into(), 0));
+    replica.on_job(Product::Nothing).unwrap();
+    replica.sent();
+    assert_eq!(replica.state.0.len(), 1);
+}
