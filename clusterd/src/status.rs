@@ -77,9 +77,9 @@ pub enum Condition {
     /// The other voter is not a member.
     #[error("the node is not a member")]
     Unreachable,
-    /// The other voter is a member, and its replica has stopped or is not open. The status on that
-    /// node has the error.
-    #[error("it has stopped or is not open: see the log of that node")]
+    /// The other voter is a member, and its replica has stopped, is not open, or waits with
+    /// [`Wait::Disk`]. The status on that node has the reason.
+    #[error("it has stopped or is not open, or its disk fails: see the log of that node")]
     Missing,
     /// The other replica is receiving the state or its vote. This is normal for a moment after each
     /// change of the members.

@@ -104,6 +104,30 @@ fn a_replica_that_has_stopped_is_visible_on_all_nodes() {
 }
 
 #[test]
+fn a_replica_that_waits_for_its_disk_is_visible_on_all_nodes() {
+    let log = captured::warnings(|| {
+        Simulation::new(3).durable().run(async |cluster| {
+            let [a, _b, _c] = open_all(cluster).await;
+            a.put(1, 10).await.unwrap();
+            sleep(SECOND).await;
+            cluster.set_disk_full(3, true);
+            a.put(1, 11).await.unwrap();
+            sleep(10 * SECOND).await;
+            assert!(!expect(cluster, 3, &[(3, Condition::Waiting(Wait::Disk))]).await.is_ready);
+            for id in [1, 2] {
+                assert!(expect(cluster, id, &[(3, Condition::Missing)]).await.is_ready);
+            }
+            cluster.set_disk_full(3, false);
+            for id in 1..=3 {
+                until(cluster, id, |it| it.is_ready && it.problems.is_empty()).await;
+            }
+        });
+    });
+    assert_eq!(log.matches("or its disk fails").count(), 2, "{log}");
+    assert_eq!(log.matches("has left its group until its disk works").count(), 1, "{log}");
+}
+
+#[test]
 fn a_replica_that_hangs_is_away_or_catches_up_is_named_with_its_lag() {
     Simulation::new(3).durable().run(async |cluster| {
         let [a, _b, _c] = open_all(cluster).await;

@@ -80,8 +80,8 @@ impl<M: Machine> Driver<M> {
                 warn!(
                     group,
                     node,
-                    "the replica on node {node} has stopped or is not open, so fewer failures are \
-                     tolerated: see the log of that node"
+                    "the replica on node {node} has stopped or is not open, or its disk fails, so \
+                     fewer failures are tolerated: see the log of that node"
                 );
             }
         }
