@@ -155,7 +155,6 @@ impl Machine for Archive {
 }
 
 #[tokio::test]
-#[expect(clippy::await_holding_lock, reason = "only other threads wait for it")]
 async fn local_reads_of_a_map_continue_while_it_is_encoded() {
     let (dir, gate) = (tempfile::tempdir().unwrap(), &GATES[1]);
     IS_RUNTIME.set(true);
@@ -247,7 +246,6 @@ mod long {
     }
 
     #[tokio::test]
-    #[expect(clippy::await_holding_lock, reason = "only other threads wait for it")]
     async fn a_snapshot_that_takes_any_time_stops_one_replica_and_no_lease_table() {
         let (dir, gate) = (tempfile::tempdir().unwrap(), &GATES[0]);
         IS_RUNTIME.set(true);

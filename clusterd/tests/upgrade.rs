@@ -1,13 +1,14 @@
-//! A rolling upgrade: processes of release 0.4.0 and nodes of this release share one lease. Needs
-//! `CLUSTER_LIVE=1`.
+//! A rolling upgrade: processes of release 0.4.0 and nodes of this release share one lease, and
+//! fetch snapshots from each other. Needs `CLUSTER_LIVE=1`.
 
 use std::process::Stdio;
 use std::time::Duration;
 
-use clusterd::{Node, Safety};
+use clusterd::{Node, NodeStatus, Safety};
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 const KEY: &str = "the key of these tests";
@@ -22,6 +23,58 @@ const LEASE: Safety = Safety::Lease(Duration::from_secs(2));
 fn hosts() -> impl Iterator<Item = String> {
     let pid = std::process::id();
     (1..=3).map(move |id| format!("127.{}.{}.{id}", 1 + pid / 256 % 250, pid % 256))
+}
+
+async fn start(id: u32) -> Node {
+    let node = Node::builder("shop", KEY).voters((1..).zip(hosts())).join_only().start(id).await;
+    let node = node.expect("it starts");
+    node.ready().await.expect("it runs");
+    node
+}
+
+/// Writes to the lease table until the replicas have dropped the start of their logs. An empty
+/// replica then needs a snapshot.
+async fn fill_log(node: &Node) {
+    let mut tasks = JoinSet::new();
+    for name in 0..32 {
+        let node = node.clone();
+        tasks.spawn(async move {
+            while let Ok(leader) = node.lead(&format!("{name:255}"), LEASE).await {
+                for value in (0..).map(|number: u32| format!("{number:1024}")) {
+                    if leader.announce(&value).await.is_err() {
+                        break;
+                    }
+                }
+            }
+        });
+    }
+    let (size, mut last) = (|it: &NodeStatus| it.replicas["leases"].log_bytes, 0);
+    until(node, |it| std::mem::replace(&mut last, size(it)) > size(it)).await;
+    // The other replicas may be a little later.
+    until(node, |it| size(it) > last + (256 << 10)).await;
+    tasks.shutdown().await;
+}
+
+async fn until(node: &Node, mut holds: impl FnMut(&NodeStatus) -> bool) {
+    let mut statuses = node.statuses();
+    while !holds(&statuses.next().await.expect("the node runs")) {}
+}
+
+/// Starts node 1 until it has fetched a snapshot from an old node.
+async fn start_from_snapshot(third: &mut Child, start_old: impl Fn(u32) -> Child) -> Node {
+    let mut node = start(1).await;
+    while node.status().replicas["leases"].snapshot_bytes == 0 {
+        // Node 3 is the donor, and keeps its whole log for a while after each transfer.
+        until(&node, |it| it.problems.is_empty()).await;
+        third.kill().await.expect("it runs");
+        until(&node, |it| it.problems.iter().any(|it| it.node == 3)).await;
+        *third = start_old(3);
+        until(&node, |it| it.problems.is_empty()).await;
+        fill_log(&node).await;
+        node.leave().await;
+        node = start(1).await;
+    }
+    node
 }
 
 #[tokio::test]
@@ -44,11 +97,12 @@ async fn the_lease_passes_from_old_nodes_to_new_ones() {
     let upgrade = async {
         let mut processes: Vec<_> = (1..=3).map(start_old).collect();
         let (mut last, mut nodes) = (old_tokens.recv().await.unwrap(), Vec::<Node>::new());
-        for (id, process) in (1..).zip(&mut processes) {
-            process.kill().await.unwrap();
-            let builder = Node::builder("shop", KEY).voters((1..).zip(hosts()));
-            let node = builder.join_only().start(id).await.unwrap();
-            node.ready().await.unwrap();
+        for id in 1..=3 {
+            processes.remove(0).kill().await.unwrap();
+            let node = match id {
+                1 => start_from_snapshot(&mut processes[1], &start_old).await,
+                _ => start(id).await,
+            };
             // An old node holds the lease, as long as there is one.
             while id < 3
                 && !node.leader(NAME).await.is_ok_and(|it| it.is_some_and(|it| it.node > id))
@@ -71,7 +125,7 @@ async fn the_lease_passes_from_old_nodes_to_new_ones() {
         }
         let leader = nodes[0].lead(NAME, LEASE).await.unwrap();
         assert!(leader.token() > last, "{leader:?} after {last}");
-        // The other direction: an empty old node gets its seat and the lease from new ones.
+        // The other direction: an empty old node gets a snapshot, its seat and the lease.
         nodes.pop().unwrap().leave().await;
         let (token, _process) = (leader.token(), start_old(3));
         leader.resign().await;
