@@ -3,6 +3,7 @@
 //!
 //! - `etcd [SECONDS]` measures durable writes and their pause after a failure, beside etcd.
 //! - `faults [SECONDS]` kills and stops processes, and checks the history for linearizability.
+//! - `snapshots [MEGABYTES]` checks that a large snapshot delays no other node, and ends no lease.
 //! - `steady [SECONDS]` checks that the leader stays on a loaded machine.
 
 #[path = "processes/etcd.rs"]
@@ -13,6 +14,8 @@ mod faults;
 mod history;
 #[path = "processes/load.rs"]
 mod load;
+#[path = "processes/snapshots.rs"]
+mod snapshots;
 #[path = "processes/speed.rs"]
 mod speed;
 #[path = "processes/steady.rs"]
@@ -38,6 +41,8 @@ async fn main() {
         ["etcd", time] => speed::compare(seconds(time)).await,
         ["faults"] => faults::run(Duration::from_secs(600)).await,
         ["faults", time] => faults::run(seconds(time)).await,
+        ["snapshots"] => snapshots::run(1000).await,
+        ["snapshots", size] => snapshots::run(size.parse().expect("a number of megabytes")).await,
         ["steady"] => steady::run(Duration::from_secs(3600)).await,
         ["steady", time] => steady::run(seconds(time)).await,
         ["node", role, id, parent, dir] => {
@@ -51,10 +56,11 @@ async fn main() {
             match role {
                 "speed" => speed::serve(node).await,
                 "faults" => faults::serve(node).await,
+                "snapshots" => snapshots::serve(node).await,
                 _ => steady::serve(node).await,
             }
         }
-        _ => panic!("usage: processes etcd|faults|steady [SECONDS]"),
+        _ => panic!("usage: processes etcd|faults|steady [SECONDS], or snapshots [MEGABYTES]"),
     }
 }
 
