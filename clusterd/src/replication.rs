@@ -51,6 +51,9 @@
 //! unless an application has consented after the history of that replica began.
 //!
 //! **Two voters.** With a witness, one of two seats can continue without the other ([`alone`]).
+//!
+//! **Snapshots.** A replica applies nothing while it encodes or decodes its state ([`jobs`]), so
+//! the applied position can be behind the committed one. The replicas take [`turns`].
 
 mod alone;
 mod catch_up;
@@ -59,6 +62,7 @@ mod direct;
 mod durability;
 mod election;
 mod epoch;
+mod jobs;
 mod log;
 mod progress;
 mod reads;
@@ -71,6 +75,7 @@ mod search;
 mod seats;
 #[cfg(test)]
 mod tests;
+mod turns;
 mod watchdog;
 pub(crate) mod wire;
 
@@ -82,7 +87,7 @@ use prost::Message;
 
 pub(crate) use self::alone::PEER_TIMEOUT;
 use self::alone::Witnessed;
-use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part};
+use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part, Waiting};
 use self::comparison::Comparison;
 use self::direct::Direct;
 pub(crate) use self::direct::{Action, announcement};
@@ -91,6 +96,8 @@ pub(crate) use self::durability::{Stored, Write};
 use self::election::Election;
 use self::epoch::Epoch;
 pub(crate) use self::epoch::is_majority;
+use self::jobs::Jobs;
+pub(crate) use self::jobs::{Job, MAX_HOLD_MILLIS, Product};
 use self::log::Log;
 pub(crate) use self::progress::Progress;
 use self::reads::Barriers;
@@ -98,6 +105,7 @@ use self::releases::Release;
 use self::reports::Reports;
 use self::requests::Queue;
 pub(crate) use self::seats::{Roster, Seating};
+use self::turns::Turns;
 use self::watchdog::Watchdog;
 use self::wire::{
     Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Snapshot, StateHash, Ticket,
@@ -223,12 +231,15 @@ pub(crate) struct Core<S: State> {
     download: Download,
     offer: Option<Offer>,
     served_at: Option<Duration>,
+    waiting: Waiting,
 
     is_durable: bool,
     unsaved: Option<Snapshot>,
     writing: Option<Receipt>,
     written: Receipt,
     compaction: Compaction,
+    jobs: Jobs,
+    turns: Turns,
 }
 
 impl<S: State> Core<S> {
@@ -270,11 +281,14 @@ impl<S: State> Core<S> {
             download: Download::new(limits),
             offer: None,
             served_at: None,
+            waiting: Waiting::new(),
             is_durable: false,
             unsaved: None,
             writing: None,
             written: Receipt::default(),
             compaction: Compaction::default(),
+            jobs: Jobs::default(),
+            turns: Turns::default(),
             random,
         }
     }
@@ -367,6 +381,7 @@ impl<S: State> Core<S> {
             Body::Confirm(ack) => self.epoch.iter_mut().for_each(|it| it.on_confirm(from, ack)),
             Body::Compare(()) => self.on_compare(),
             Body::Digest(digest) => self.on_digest(from, digest),
+            Body::Turn(is_requested) => self.on_turn(from, is_requested),
             Body::Fetch(fetch) => {
                 self.watchdog.on_fetch(from);
                 if self.followed().is_some_and(|epoch| epoch.donor == self.node) {
@@ -385,6 +400,8 @@ impl<S: State> Core<S> {
     /// Handles timeouts, and sends the messages that the events since the last call require.
     /// A request that `is_cancelled` is refused instead of being sent.
     pub(crate) fn flush(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Result<(), Error> {
+        // This resets the budget for applying entries, so it is not part of a step.
+        self.resume()?;
         self.step(&is_cancelled)?;
         while self.deliver_ordered()? {
             self.step(&is_cancelled)?;
@@ -437,11 +454,6 @@ impl<S: State> Core<S> {
         self.applied
     }
 
-    /// Nodes whose replicas are in the group and do not respond.
-    pub(crate) fn unresponsive(&self) -> &[u32] {
-        self.watchdog.unresponsive()
-    }
-
     /// Like [`Core::wait`], without regard to a change of the path.
     fn obstacle_to_readiness(&self) -> Option<Wait> {
         if let Some(reason) = self.exclusion() {
@@ -456,27 +468,10 @@ impl<S: State> Core<S> {
             (Role::Excluded, _) => Some(Wait::OtherHistory),
             (Role::Following, Some(epoch)) if epoch.commit > 0 => {
                 let is_seated = epoch.has_stable_voters() && self.own_seat(epoch).is_none();
-                (!is_seated).then_some(Wait::CatchUp)
+                (!is_seated || self.is_delayed()).then_some(Wait::CatchUp)
             }
             (Role::Idle | Role::Following | Role::Unlisted, _) => Some(Wait::Majority),
         }
-    }
-
-    /// Whether the history has continued after a loss at some time.
-    pub(crate) fn has_had_loss(&self) -> bool {
-        let voters = self.epoch.as_ref().map(|epoch| &epoch.voters);
-        voters.is_some_and(|voters| voters.origin == 0)
-    }
-
-    /// Whether the history has the time of a consent. Release 0.4 stores none, and accepts each
-    /// loss of the lease table by itself.
-    pub(crate) fn has_had_consent(&self) -> bool {
-        self.epoch.as_ref().is_some_and(|epoch| epoch.voters.consented_at != 0)
-    }
-
-    /// Whether a consent has been given and not yet used.
-    pub(crate) const fn accepts_loss(&self) -> bool {
-        self.accepts_loss
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -504,6 +499,7 @@ impl<S: State> Core<S> {
     /// Applies the entries up to index `commit`.
     fn apply(&mut self, commit: u64) -> Result<(), Error> {
         while self.applied.index < commit
+            && self.may_apply()
             && let Some(entry) = self.log.get(self.applied.index + 1)
         {
             if entry.epoch != self.applied.epoch {
@@ -526,6 +522,7 @@ impl<S: State> Core<S> {
             self.applied = Position { epoch: entry.epoch, index: self.applied.index + 1 };
             self.compaction.applied_bytes += entry.size();
             self.send_digest();
+            self.on_applied();
         }
         Ok(())
     }

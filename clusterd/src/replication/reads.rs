@@ -81,7 +81,8 @@ impl<S: State> Core<S> {
             self.send(Body::Confirm(Ack { id: self.meta.id, index }));
         }
         while let Some(&barrier) = self.barriers.own.front() {
-            let is_applied = barrier.index <= self.applied.index || planted(Bug::ReadsBeforeApply);
+            let is_applied = (barrier.index <= self.applied.index && !self.is_restoring())
+                || planted(Bug::ReadsBeforeApply);
             let has_expired =
                 self.requests.reads().first().is_none_or(|it| *it > barrier.last_read);
             if !(has_expired || (is_applied && self.is_confirmed(&barrier))) {

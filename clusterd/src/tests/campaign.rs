@@ -177,6 +177,10 @@ async fn candidate(node: Node, lease: Safety, seen: Shared, mut random: Rng) {
     }
 }
 
+fn snapshot_time(seed: u64) -> Duration {
+    Duration::from_millis(seed / 2 % 4 * 50)
+}
+
 /// Runs one history. A violation of safety is reported before a stall.
 fn run(seed: u64, has_witness: bool) -> Result<Observations, String> {
     let (mut random, seen) = (Rng::with_seed(!seed), Shared::default());
@@ -194,6 +198,7 @@ fn run(seed: u64, has_witness: bool) -> Result<Observations, String> {
     }
     let lease = Safety::Lease(Duration::from_millis(*random.choice(&LEASE_MILLIS).unwrap()));
     let progress = simulation.run(async |cluster| {
+        (1..=voters).for_each(|id| cluster.set_snapshot_time(id, snapshot_time(seed)));
         let mut run = Run {
             cluster,
             random,
