@@ -1,5 +1,6 @@
 //! The handle of a node, and the names of its replicas.
 
+mod backup;
 mod subscriptions;
 
 use std::collections::BTreeMap;
@@ -32,6 +33,22 @@ const MAX_NAME: usize = 48;
 /// A node makes no first start until twice the failure timeout and this time have passed. By then a
 /// running cluster has given up the previous process of the node, and has found the new one.
 const DISCOVERY_MARGIN: Duration = Duration::from_millis(500);
+
+/// The kinds of group that a backup treats specially.
+pub(crate) const LEASES: &str = "leases";
+pub(crate) const MAP: &str = "map";
+
+/// The name of a process group, which is also the key of its state on the disk.
+pub(crate) fn group(application: &str, kind: &str, name: &str) -> Result<String, Error> {
+    for name in [application, kind, name] {
+        if !(1..=MAX_NAME).contains(&name.len()) || name.contains('/') {
+            let text = format!("the name {name:?} must have 1 to {MAX_NAME} bytes, and no /");
+            return Err(Error::Invalid(text));
+        }
+    }
+    // The number is the version of the protocol.
+    Ok(format!("clusterd/1/{application}/{kind}/{name}"))
+}
 
 /// The settings of a node that its host does not need.
 #[derive(Clone, Debug, Default)]
@@ -78,14 +95,7 @@ struct Registry {
 
 impl Registry {
     async fn reserve(&self, kind: &str, name: &str) -> Result<Place, Error> {
-        for name in [&self.application, name] {
-            if !(1..=MAX_NAME).contains(&name.len()) || name.contains('/') {
-                let text = format!("the name {name:?} must have 1 to {MAX_NAME} bytes, and no /");
-                return Err(Error::Invalid(text));
-            }
-        }
-        // The number is the version of the protocol.
-        let group = format!("clusterd/1/{}/{kind}/{name}", self.application);
+        let group = group(&self.application, kind, name)?;
         let mutex = {
             let mut groups = lock(&self.groups);
             groups.retain(|_, mutex| mutex.strong_count() > 0);
@@ -135,7 +145,7 @@ impl Node {
         let (witness, groups) = (options.witness.clone(), Mutex::default());
         let guest_timeout = options.is_guest.then_some(failure_timeout);
         let registry = Registry { host, id, application, overview, witness, guest_timeout, groups };
-        let place = registry.reserve("leases", "all").await?;
+        let place = registry.reserve(LEASES, "all").await?;
         let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
         let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
@@ -287,7 +297,7 @@ impl Node {
         K: Data + Clone + Ord,
         V: Data + Clone,
     {
-        let place = self.0.registry.reserve("map", name).await?;
+        let place = self.0.registry.reserve(MAP, name).await?;
         Map::open(place).await
     }
 
@@ -298,6 +308,7 @@ impl Node {
     /// # Errors
     /// [`Error::Invalid`] if the name is open in this process, has more than 48 bytes or contains a
     /// `/`. [`Error::Io`] or [`Error::Encoding`] if the stored state cannot be read.
+    /// [`Error::Stopped`] if the machine panics on it.
     pub async fn replicate<M: Machine>(&self, name: &str) -> Result<Replica<M>, Error> {
         Replica::open(self.0.registry.reserve("machine", name).await?, None).await
     }
@@ -346,7 +357,7 @@ impl Node {
     }
 
     fn check_is_voter(&self) -> Result<(), Error> {
-        let refusal = || Error::Invalid("a guest cannot change the voters: use a voter".to_owned());
+        let refusal = || Error::Invalid("a guest cannot make this call: use a voter".to_owned());
         if self.0.options.is_guest { Err(refusal()) } else { Ok(()) }
     }
 
@@ -359,11 +370,8 @@ impl Node {
             text = host.configuration().await?;
         }
         let Some(mut proposal) = configuration::with_voter(&text, id, name)? else {
-            if is_removal && self.keeps_unlisted_vote(id) {
-                return Err(Error::Invalid(format!(
-                    "node {id} has a vote, but this node has lost its list of voters: first start \
-                     that node, or call add_voter for it"
-                )));
+            if is_removal {
+                self.check_has_no_vote(id)?;
             }
             return host.store_voters().await;
         };
@@ -412,13 +420,20 @@ impl Node {
         }
     }
 
-    /// Whether a node keeps its vote, because only the list of the program lacks it.
-    fn keeps_unlisted_vote(&self, id: u32) -> bool {
+    /// Fails if a node may keep its vote, because only the list of the program lacks it.
+    fn check_has_no_vote(&self, id: u32) -> Result<(), Error> {
         let Registry { host, overview, witness, .. } = &self.0.registry;
-        let seating = overview.get(&self.0.lease_group).map(|it| it.seating);
-        witness.is_some()
-            && !host.views().proves_removals(&host.views().voters())
-            && matches!(seating, Some(Seating::Stable(seats)) if seats.contains(&id))
+        if witness.is_none() || host.views().proves_removals(&host.views().voters()) {
+            return Ok(());
+        }
+        match overview.get(&self.0.lease_group).map(|it| it.seating) {
+            Some(Seating::Changing) => Err(Error::Unavailable(Wait::Change)),
+            Some(Seating::Stable(seats)) if seats.contains(&id) => Err(Error::Invalid(format!(
+                "node {id} has a vote, but this node has lost its list of voters: first start \
+                 that node, or call add_voter for it"
+            ))),
+            Some(Seating::Stable(_) | Seating::Empty) | None => Ok(()),
+        }
     }
 
     /// Waits until a majority has stored the voters in use. Each replica stores them before it

@@ -6,6 +6,7 @@ use std::sync::{Mutex, Weak};
 
 use tokio::sync::watch;
 
+use crate::backup::capture::Sources;
 use crate::founding::Founding;
 use crate::guest::Relays;
 use crate::replication::Seating;
@@ -33,6 +34,7 @@ pub(crate) struct Overview {
     /// The open replicas, for the status of the node.
     pub(crate) rows: watch::Sender<Rows>,
     pub(crate) relays: Relays,
+    pub(crate) sources: Sources,
     /// The running replicas, by group.
     replicas: watch::Sender<BTreeMap<String, Summary>>,
     /// The status of each replica that has stopped. It exists while the program has a handle.
@@ -41,8 +43,8 @@ pub(crate) struct Overview {
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        let (rows, relays, replicas, stopped) = Default::default();
-        Self { founding, rows, relays, replicas, stopped }
+        let (rows, relays, sources, replicas, stopped) = Default::default();
+        Self { founding, rows, relays, sources, replicas, stopped }
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {

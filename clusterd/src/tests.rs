@@ -1,5 +1,6 @@
 //! Tests on the simulated cluster: scenarios for each promise, and random histories.
 
+mod backups;
 mod batches;
 mod campaign;
 mod cancellation;
@@ -18,6 +19,7 @@ mod reads;
 mod replicas;
 mod returns;
 mod rivals;
+mod snapshots;
 mod status;
 mod voters;
 mod watches;

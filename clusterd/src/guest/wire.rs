@@ -76,6 +76,9 @@ pub(crate) struct Calls {
     /// Number of updates that the guest has handled.
     #[prost(uint64, tag = "2")]
     pub(crate) received: u64,
+    /// Whether the guest still decodes a snapshot. The voter keeps the entries after it until then.
+    #[prost(bool, tag = "3")]
+    pub(crate) is_decoding: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -5,20 +5,22 @@ mod calls;
 mod status;
 
 use std::convert::Infallible;
+use std::future::ready;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::BytesMut;
 use tokio::sync::mpsc;
 use tokio::time::sleep_until;
 use tracing::{debug, error};
 
 use self::calls::Queue;
 use self::status::Shown;
-use super::driver::Request;
+use super::background::lend;
+use super::driver::{Request, finished};
 use super::{Machine, Place, Shared};
 use crate::guest::wire::{Calls, Health, Hello, Update, WAITS, WINDOW};
+use crate::host::Task;
 use crate::host::pipe::{Incoming, Outbox, Signal, queue};
 use crate::replication::State;
 use crate::replication::wire::{Position, Snapshot, Voters};
@@ -50,6 +52,8 @@ pub(super) struct Follower<M: Machine> {
     failure_timeout: Duration,
     applied: Position,
     history: Option<Voters>,
+    /// While this task runs, the state is older than `applied`, and the voter sends no entries.
+    decoding: Option<Task<'static, Result<(), Error>>>,
     /// Attempts since this replica was ready, and since a voter has replied.
     failures: u32,
     unanswered: u32,
@@ -66,7 +70,16 @@ struct Connection {
     /// Number of updates.
     received: u64,
     acknowledged: u64,
-    chunks: BytesMut,
+    /// Whether the voter waits for the end of the decoding.
+    must_acknowledge: bool,
+    chunks: checksum::Parts,
+}
+
+impl Connection {
+    fn new(outbox: Outbox, deadline: Duration) -> Self {
+        let (received, acknowledged, must_acknowledge, chunks) = Default::default();
+        Self { outbox, deadline, received, acknowledged, must_acknowledge, chunks }
+    }
 }
 
 impl<M: Machine> Follower<M> {
@@ -84,6 +97,7 @@ impl<M: Machine> Follower<M> {
             failure_timeout,
             applied: Position::default(),
             history: None,
+            decoding: None,
             failures: 0,
             unanswered: 0,
             waiting: Some(Wait::NoVoter),
@@ -114,6 +128,32 @@ impl<M: Machine> Follower<M> {
             let cause = format!("node {} at {}: {why}", voter.id, voter.name);
             debug!(group = self.place.group, "trying the next voter after {cause}");
             self.on_failure(cause);
+            self.finish_decoding().await?;
+        }
+    }
+
+    /// Keeps a snapshot whose connection has ended. The next voter continues after it.
+    async fn finish_decoding(&mut self) -> Result<(), Error> {
+        let host = Arc::clone(&self.place.host);
+        while self.decoding.is_some() {
+            tokio::select! {
+                biased;
+                view = self.views.next() => drop(view.ok_or(Error::Stopped)?),
+                result = finished(&mut self.decoding) => result?,
+                () = sleep_until(host.instant(host.now() + TICK)) => {}
+            }
+            self.take_requests(None);
+            self.calls.expire(Wait::CatchUp);
+            self.publish();
+        }
+        Ok(())
+    }
+
+    fn take_requests(&mut self, mut first: Option<Request<M::Reply>>) {
+        while self.calls.has_room()
+            && let Some(request) = first.take().or_else(|| self.requests.try_recv().ok())
+        {
+            self.calls.push(request);
         }
     }
 
@@ -133,13 +173,16 @@ impl<M: Machine> Follower<M> {
                 Err(why) => why,
             }
         });
-        let (deadline, chunks) = (start + self.timeout(), BytesMut::new());
-        let mut connection = Connection { outbox, deadline, received: 0, acknowledged: 0, chunks };
+        let mut connection = Connection::new(outbox, start + self.timeout());
         loop {
             let (mut frame, mut request, mut end) = (None, None, None);
             tokio::select! {
                 biased;
                 view = self.views.next() => drop(view.ok_or(Error::Stopped)?),
+                result = finished(&mut self.decoding) => {
+                    result?;
+                    connection.must_acknowledge = true;
+                }
                 why = &mut pipe => end = Some(why),
                 Some(next) = frames.recv() => frame = Some(next),
                 next = self.requests.recv(), if self.calls.has_room() => {
@@ -147,11 +190,7 @@ impl<M: Machine> Follower<M> {
                 }
                 () = sleep_until(host.instant(connection.deadline.min(host.now() + TICK))) => {}
             }
-            while self.calls.has_room()
-                && let Some(request) = request.take().or_else(|| self.requests.try_recv().ok())
-            {
-                self.calls.push(request);
-            }
+            self.take_requests(request);
             while let Some((_, signal)) = frame.take().or_else(|| frames.try_recv().ok()) {
                 if !self.on_signal(signal, &mut connection)? {
                     return Ok(io::Error::other("a message is damaged"));
@@ -183,12 +222,12 @@ impl<M: Machine> Follower<M> {
             return Ok(true);
         };
         let Some(update) = checksum::decode::<Update>(frame) else { return Ok(false) };
-        connection.chunks.extend_from_slice(&update.chunk);
+        connection.chunks.push(&update.chunk);
         if update.is_last_chunk {
-            let encoded = std::mem::take(&mut connection.chunks).freeze();
-            let Some(snapshot) = checksum::decode::<Snapshot>(encoded) else { return Ok(false) };
-            self.shared.restore(&snapshot.state)?;
-            (self.applied, self.history) = (snapshot.position, Some(snapshot.voters));
+            let Some(snapshot) = std::mem::take(&mut connection.chunks).decode() else {
+                return Ok(false);
+            };
+            self.start_decoding(snapshot);
         }
         for entry in update.entries {
             if entry.after_loss {
@@ -215,17 +254,36 @@ impl<M: Machine> Follower<M> {
         Ok(true)
     }
 
+    /// Replaces the state on another thread. The lease table is small, and does that at once.
+    fn start_decoding(&mut self, snapshot: Snapshot) {
+        let Snapshot { position, voters, state, .. } = snapshot;
+        (self.applied, self.history) = (position, Some(voters));
+        if self.shared.hooks.is_some() {
+            self.decoding = Some(Box::pin(ready(self.shared.restore(&state))));
+            return;
+        }
+        let (host, shared) = (Arc::clone(&self.place.host), Arc::clone(&self.shared));
+        self.decoding = Some(Box::pin(async move {
+            lend(&*host, &shared, move |it| it.restore(&state)).await?;
+            shared.changed.notify_waiters();
+            Ok(())
+        }));
+    }
+
     /// Sends the calls and the acknowledgement. Fails if the guest must leave this voter.
     fn send(&mut self, connection: &mut Connection) -> io::Result<()> {
-        let Connection { outbox, deadline, received, acknowledged, .. } = connection;
+        let Connection { outbox, deadline, received, acknowledged, must_acknowledge, .. } =
+            connection;
         if self.place.host.now() >= *deadline {
             let why = if *received == 0 { "no reply" } else { "it is silent, or not ready" };
             return Err(io::Error::other(why));
         }
         let calls = if self.waiting.is_none() { self.calls.take_unsent() } else { Vec::new() };
-        if !calls.is_empty() || *received >= *acknowledged + ACK_INTERVAL {
+        let is_due = std::mem::take(must_acknowledge) || *received >= *acknowledged + ACK_INTERVAL;
+        if is_due || !calls.is_empty() {
             *acknowledged = *received;
-            if !outbox.push(checksum::encode(&Calls { calls, received: *received }).into()) {
+            let calls = Calls { calls, received: *received, is_decoding: self.decoding.is_some() };
+            if !outbox.push(checksum::encode(&calls).into()) {
                 return Err(io::Error::other("it does not read"));
             }
         }

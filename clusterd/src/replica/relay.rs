@@ -32,8 +32,21 @@ enum Stage {
     NeedsSnapshot,
     /// The rest of the snapshot.
     Loading(Bytes),
+    /// The update with this number has completed the snapshot.
+    Decoding(u64),
     Behind,
     Current,
+}
+
+impl Stage {
+    /// Whether the guest is catching up, and would need a snapshot after a compaction.
+    const fn needs_log(&self) -> bool {
+        match self {
+            Self::NeedsSnapshot | Self::Loading(_) | Self::Behind => true,
+            Self::Decoding(_) => !planted(Bug::GuestOutlastsLog),
+            Self::New(_) | Self::Reading | Self::Current => false,
+        }
+    }
 }
 
 struct Guest {
@@ -106,6 +119,11 @@ impl Relay {
     fn on_calls<S: State>(&mut self, number: u64, message: Calls, core: &mut Core<S>) {
         let Some(guest) = self.guests.get_mut(&number) else { return };
         guest.received = message.received;
+        if matches!(guest.stage, Stage::Decoding(last) if last <= guest.received)
+            && !message.is_decoding
+        {
+            guest.stage = Stage::Behind;
+        }
         for Call { id: call, command, is_new } in message.calls {
             let id = match command {
                 Some(command) if is_new => core.submit_new(command),
@@ -173,8 +191,11 @@ impl Relay {
             }
         }
         let stages = || self.guests.values().map(|guest| &guest.stage);
+        if !stages().any(|it| matches!(it, Stage::NeedsSnapshot)) {
+            core.cancel_snapshot_for_guests();
+        }
+        core.pin_log(stages().any(Stage::needs_log));
         let is_loading = stages().any(|it| matches!(it, Stage::Loading(_)));
-        core.pin_log(is_loading || stages().any(|it| matches!(it, Stage::Behind)));
         self.snapshot.take_if(|_| !is_loading);
         Ok(())
     }
@@ -223,11 +244,12 @@ impl Guest {
             }
         }
         // If the guest left now, a second voter would encode its state, too.
-        let needs_snapshot = matches!(self.stage, Stage::NeedsSnapshot | Stage::Loading(_));
+        let needs_snapshot = matches!(self.stage, Stage::Loading(_) | Stage::Decoding(_))
+            || (matches!(self.stage, Stage::NeedsSnapshot) && core.is_busy());
         if let Stage::Loading(rest) = &mut self.stage {
             update.chunk = rest.split_to(rest.len().min(core.part_size()));
             if rest.is_empty() {
-                (update.is_last_chunk, self.stage) = (true, Stage::Behind);
+                (update.is_last_chunk, self.stage) = (true, Stage::Decoding(self.sent + 1));
             }
         }
         let is_current = matches!(self.stage, Stage::Current);

@@ -1,12 +1,35 @@
-//! The committed state of a replica, for its [guests](crate::guest). Nothing here sends a message
-//! to another voter.
+//! The committed state of a replica, for its [guests](crate::guest).
+//!
+//! A snapshot for guests is a [job](super::jobs). It waits for the [turn](super::turns) of this
+//! replica, or the guests of a rollout would pause all voters at once.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 
 use super::wire::{Entry, Position, Voters};
-use super::{Core, State, is_majority};
+use super::{Core, Job, State, is_majority};
+use crate::Error;
 use crate::planted::{Bug, planted};
-use crate::{Error, checksum};
+
+/// A snapshot for guests no longer waits for its turn after this time.
+const TURN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The progress of the snapshot for guests.
+#[derive(Clone, Debug, Default)]
+pub(super) enum Share {
+    #[default]
+    Idle,
+    WantedSince(Duration),
+    Encoding,
+    Done(Position, Bytes),
+}
+
+impl Share {
+    pub(super) const fn needs_turn(&self) -> bool {
+        matches!(self, Self::WantedSince(_) | Self::Encoding)
+    }
+}
 
 impl<S: State> Core<S> {
     /// Whether this is the cluster of a guest that has followed `history`, and expects `voters`.
@@ -53,8 +76,30 @@ impl<S: State> Core<S> {
 
     /// Returns an encoded snapshot and its position, or `None` if the caller must ask again later.
     pub(crate) fn snapshot_for_guests(&mut self) -> Result<Option<(Position, Bytes)>, Error> {
-        let snapshot = self.snapshot()?;
-        Ok(Some((snapshot.position, checksum::encode(&snapshot).into())))
+        if matches!(self.jobs.share, Share::Idle) {
+            self.jobs.share = Share::WantedSince(self.now);
+            self.start_share(!self.jobs.are_external)?;
+        }
+        let Share::Done(position, encoded) = self.jobs.share.clone() else { return Ok(None) };
+        self.jobs.share = Share::Idle;
+        Ok(self.can_continue(position).then_some((position, encoded)))
+    }
+
+    /// Notes that no guest waits for a snapshot. A running job keeps its turn.
+    pub(crate) fn cancel_snapshot_for_guests(&mut self) {
+        if !matches!(self.jobs.share, Share::Encoding) {
+            self.jobs.share = Share::Idle;
+        }
+    }
+
+    pub(super) fn start_share(&mut self, has_turn: bool) -> Result<(), Error> {
+        let Share::WantedSince(since) = self.jobs.share else { return Ok(()) };
+        let is_due = has_turn || self.now >= since + TURN_TIMEOUT || planted(Bug::GuestSkipsTurn);
+        if !is_due || self.is_busy() {
+            return Ok(());
+        }
+        self.jobs.share = Share::Encoding;
+        self.start_job(Job::Share(self.empty_snapshot()))
     }
 
     /// Delays the compaction of the log, or a slow guest would need one snapshot after the other.

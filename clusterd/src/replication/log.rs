@@ -89,14 +89,30 @@ impl Log {
         }
     }
 
-    /// Forgets the entries up to `index`, unless they are pinned.
+    /// Forgets the entries up to `index`.
     pub(super) fn trim(&mut self, index: u64) {
-        let may_trim = !self.is_pinned || self.bytes > MAX_KEPT_LOG;
-        let Some(base) = self.position(index).filter(|_| may_trim) else { return };
+        let Some(base) = self.position(index) else { return };
         self.base_voters = self.voters_at(index).clone();
         let removed = self.entries.drain(..self.count(index));
         self.bytes -= removed.map(|entry| entry.size()).sum::<usize>();
         self.base = base;
+    }
+
+    /// Like [`Log::trim`], for the oldest entries with about this size, unless they are pinned.
+    pub(super) fn trim_part(&mut self, index: u64, mut bytes: usize) {
+        if self.is_pinned && self.bytes <= MAX_KEPT_LOG {
+            return;
+        }
+        let mut last = self.base.index;
+        while bytes > 0
+            && last < index
+            && let Some(entry) = self.get(last + 1)
+        {
+            (bytes, last) = (bytes.saturating_sub(entry.size()), last + 1);
+        }
+        if last > self.base.index {
+            self.trim(last);
+        }
     }
 
     pub(super) const fn has_changed(&self) -> bool {

@@ -1,5 +1,7 @@
 //! Guests: members without a vote.
 
+mod faults;
+
 use std::panic::catch_unwind;
 use std::time::Duration;
 
@@ -54,6 +56,7 @@ fn a_guest_reads_writes_watches_and_leads() {
             assert_eq!((shown.node, shown.value.as_deref()), (GUEST, Some("here")));
         }
         assert!(matches!(guest.add_voter(4, "node4").await, Err(Error::Invalid(_))));
+        assert!(matches!(guest.backup(Vec::new()).await, Err(Error::Invalid(_))));
         drop(leader);
         guest.leave().await;
         assert_eq!(map.get(&1).await, Err(Error::Stopped));

@@ -1,0 +1,76 @@
+//! Guests with large states, late commands, wrong types, and voters that have an old list.
+
+use std::panic::catch_unwind;
+
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{GUEST, LEASE, SECOND, small_parts, start, start_at};
+use crate::planted::{Bug, PLANTED};
+use crate::testing::Simulation;
+use crate::tests::{open_all, value};
+use crate::{Error, Wait};
+
+#[test]
+fn voters_encode_for_their_guests_in_turn_and_the_others_keep_writing() {
+    Simulation::new(3).run(async |cluster| {
+        let [_a, _b, c] = open_all(cluster).await;
+        let leader = cluster.node(1).lead("job", LEASE).await.unwrap();
+        // This is longer than a guest waits for a silent voter.
+        (1..=3).for_each(|id| cluster.set_snapshot_time(id, 6 * SECOND));
+        let guests = async {
+            tokio::join!(start_at(cluster, GUEST, 1), start_at(cluster, GUEST + 1, 2))
+        };
+        let writes = async {
+            loop {
+                timeout(SECOND / 4, c.put(1, 10)).await.unwrap().unwrap();
+                sleep(SECOND / 10).await;
+            }
+        };
+        let begin = Instant::now();
+        let ((_first, map), _second) = tokio::select! {
+            biased;
+            guests = timeout(20 * SECOND, guests) => guests.unwrap(),
+            () = writes => unreachable!(),
+        };
+        assert!(begin.elapsed() >= 12 * SECOND, "both voters have paused at once");
+        assert!(leader.is_valid());
+        assert_eq!(value(&map, 1).await, Some(10));
+    });
+}
+
+#[test]
+fn a_guest_that_decodes_for_long_needs_one_snapshot() {
+    for loses_voter in [false, true] {
+        small_parts(if loses_voter { 1 << 20 } else { 2000 }).run(async |cluster| {
+            let [a, _b, _c] = open_all(cluster).await;
+            a.put(1, 10).await.unwrap();
+            // This is longer than a voter waits for a silent guest.
+            cluster.set_snapshot_time(GUEST, 35 * SECOND);
+            let (guest, map) = start(cluster, GUEST).await;
+            sleep(SECOND).await;
+            if loses_voter {
+                cluster.reset_connections(GUEST);
+            }
+            assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::CatchUp)));
+            let leader = guest.lead("job", LEASE).await.unwrap();
+            for key in 2..200 {
+                a.put(key, 1).await.unwrap();
+            }
+            timeout(35 * SECOND, map.ready()).await.unwrap().unwrap();
+            assert_eq!(map.entries().await, a.entries().await);
+            assert!(leader.is_valid());
+        });
+    }
+}
+
+#[test]
+fn planted_bugs_are_found() {
+    let cases: [(Bug, fn()); _] = [
+        (Bug::GuestSkipsTurn, voters_encode_for_their_guests_in_turn_and_the_others_keep_writing),
+        (Bug::GuestOutlastsLog, a_guest_that_decodes_for_long_needs_one_snapshot),
+    ];
+    for (bug, test) in cases {
+        PLANTED.set(Some(bug));
+        assert!(catch_unwind(test).is_err(), "{bug:?}");
+    }
+}
