@@ -41,6 +41,7 @@ pub(crate) enum Bug {
     WatchMissesRemovals,
     GuestSkipsTurn,
     GuestOutlastsLog,
+    GuestCountsEmptySeats,
     GuestJoinsAnyCluster,
     GuestResendsCommands,
     GuestResultOvertakes,

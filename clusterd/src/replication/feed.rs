@@ -41,8 +41,11 @@ impl<S: State> Core<S> {
         let own = self.latest_voters();
         let continues =
             |it: &Voters| own.has_same_history(it) || (own.replaces(it) && !self.is_volatile());
+        // A forced epoch gives each absent node an empty seat, which proves nothing about it.
+        let is_taken = |id: &u64| *id != 0 || planted(Bug::GuestCountsEmptySeats);
+        let has_seat = |node: &u32| own.current.get(node).is_some_and(is_taken);
         history.is_some_and(continues)
-            || is_majority(voters, |it| own.current.contains_key(it) || own.unseated.contains(it))
+            || is_majority(voters, |it| has_seat(it) || own.unseated.contains(it))
             || planted(Bug::GuestJoinsAnyCluster)
     }
 

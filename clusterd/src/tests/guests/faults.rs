@@ -17,9 +17,8 @@ fn voters_encode_for_their_guests_in_turn_and_the_others_keep_writing() {
         let leader = cluster.node(1).lead("job", LEASE).await.unwrap();
         // This is longer than a guest waits for a silent voter.
         (1..=3).for_each(|id| cluster.set_snapshot_time(id, 6 * SECOND));
-        let guests = async {
-            tokio::join!(start_at(cluster, GUEST, 1), start_at(cluster, GUEST + 1, 2))
-        };
+        let guests =
+            async { tokio::join!(start_at(cluster, GUEST, 1), start_at(cluster, GUEST + 1, 2)) };
         let writes = async {
             loop {
                 timeout(SECOND / 4, c.put(1, 10)).await.unwrap().unwrap();
@@ -64,10 +63,34 @@ fn a_guest_that_decodes_for_long_needs_one_snapshot() {
 }
 
 #[test]
+fn a_guest_does_not_count_the_absent_voters_of_a_second_cluster() {
+    Simulation::new(5).run(async |cluster| {
+        let old = cluster.start_guest(GUEST).await;
+        old.ready().await.unwrap();
+        cluster.node(3).ready().await.unwrap();
+        sleep(SECOND).await;
+        cluster.partition(&[1, 2, GUEST, GUEST + 1]);
+        for id in [1, 2] {
+            cluster.crash(id);
+            cluster.set_voters(id, &[1, 2, 3]);
+        }
+        let rivals = [cluster.start(1).await, cluster.start(2).await];
+        rivals[0].ready().await.unwrap();
+        let _leader = cluster.node(3).lead("job", LEASE).await.unwrap();
+        let new = cluster.start_guest(GUEST + 1).await;
+        for guest in [old, new] {
+            assert!(timeout(10 * SECOND, guest.lead("job", LEASE)).await.is_err());
+            assert_eq!(guest.status().waiting, Some(Wait::OtherVoters));
+        }
+    });
+}
+
+#[test]
 fn planted_bugs_are_found() {
     let cases: [(Bug, fn()); _] = [
         (Bug::GuestSkipsTurn, voters_encode_for_their_guests_in_turn_and_the_others_keep_writing),
         (Bug::GuestOutlastsLog, a_guest_that_decodes_for_long_needs_one_snapshot),
+        (Bug::GuestCountsEmptySeats, a_guest_does_not_count_the_absent_voters_of_a_second_cluster),
     ];
     for (bug, test) in cases {
         PLANTED.set(Some(bug));
