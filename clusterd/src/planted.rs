@@ -42,6 +42,7 @@ pub(crate) enum Bug {
     GuestSkipsTurn,
     GuestOutlastsLog,
     GuestCountsEmptySeats,
+    GuestSkipsCheck,
     GuestJoinsAnyCluster,
     GuestResendsCommands,
     GuestResultOvertakes,

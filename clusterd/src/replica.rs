@@ -197,14 +197,19 @@ impl<M: Machine> Replica<M> {
 
     fn encode_command(command: &M::Command) -> Result<Bytes, Error> {
         let encoded = encode(command)?;
+        Self::check_command(&encoded)?;
+        Ok(encoded)
+    }
+
+    /// Each command must pass this check on the voter that submits it.
+    fn check_command(encoded: &[u8]) -> Result<(), Error> {
         if encoded.len() > MAX_COMMAND {
             let size = encoded.len();
             let text = format!("the command has {size} bytes, at most {MAX_COMMAND} are possible");
             return Err(Error::Invalid(text));
         }
         // A command that cannot be decoded would stop all replicas.
-        decode::<M::Command>("the command", &encoded)?;
-        Ok(encoded)
+        decode::<M::Command>("the command", encoded).map(drop)
     }
 
     /// Reads a state that contains every command that had returned on any node before this call (a

@@ -118,7 +118,7 @@ pub(crate) struct Update {
 }
 
 /// The result of a call. The outcome is unknown if it is neither applied nor refused.
-#[derive(Clone, Copy, PartialEq, Message)]
+#[derive(Clone, PartialEq, Message)]
 pub(crate) struct Done {
     #[prost(uint64, tag = "1")]
     pub(crate) id: u64,
@@ -127,6 +127,9 @@ pub(crate) struct Done {
     /// In [`WAITS`].
     #[prost(uint32, optional, tag = "3")]
     pub(crate) refusal: Option<u32>,
+    /// Why the voter cannot decode the command, which it then does not submit.
+    #[prost(string, optional, tag = "4")]
+    pub(crate) error: Option<String>,
 }
 
 /// The view of a voter, and the status of its replica.

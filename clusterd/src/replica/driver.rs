@@ -20,7 +20,7 @@ use super::background::Background;
 use super::mesh::Mesh;
 use super::relay::{self, Relay};
 use super::retry::Retrying;
-use super::{Machine, Place, Shared, Status};
+use super::{Machine, Place, Replica, Shared, Status};
 use crate::founding::Founder;
 use crate::host::{Event, Link, Task, compute};
 use crate::overview::Summary;
@@ -130,7 +130,7 @@ impl<M: Machine> Driver<M> {
             members: Vec::new(),
             link: Some(host.join(&place.group)),
             mesh: Mesh::new(&place),
-            relay: Relay::new(&place),
+            relay: Relay::new(&place, Replica::<M>::check_command),
             outside: None,
             storage,
             is_damaged,

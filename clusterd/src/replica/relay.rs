@@ -25,6 +25,12 @@ const HEARTBEAT: Duration = Duration::from_millis(80);
 /// The id of the read that precedes the first state on a connection.
 const FIRST_READ: u64 = 0;
 
+/// A guest receives this many characters of an error, which may quote its whole command.
+const ERROR_LENGTH: usize = 1000;
+
+/// Fails for a command that would stop the replicas.
+type Check = fn(&[u8]) -> Result<(), Error>;
+
 enum Stage {
     New(Box<Hello>),
     /// The first read has no result yet.
@@ -56,7 +62,7 @@ struct Guest {
     cursor: Position,
     /// The id of each call whose result is not sent, by the id of its request.
     calls: BTreeMap<u64, u64>,
-    /// Each result, with the index that must be sent first and the id of its request.
+    /// Each result, with the index that must be sent first and the id of its request or 0.
     results: VecDeque<(u64, u64, Done)>,
     /// Number of updates.
     sent: u64,
@@ -67,6 +73,7 @@ struct Guest {
 
 pub(super) struct Relay {
     events: mpsc::Receiver<Event>,
+    check: Check,
     /// An event that [`Relay::ready`] has taken from the queue.
     first: Option<Event>,
     guests: BTreeMap<u64, Guest>,
@@ -79,10 +86,10 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    pub(super) fn new(place: &Place) -> Self {
+    pub(super) fn new(place: &Place, check: Check) -> Self {
         let events = place.overview.relays.register(&place.group);
         let (first, guests, owners, snapshot, health, heartbeat_at) = Default::default();
-        Self { events, first, guests, owners, snapshot, health, heartbeat_at }
+        Self { events, check, first, guests, owners, snapshot, health, heartbeat_at }
     }
 
     /// Waits until [`Relay::receive`] has work. Cancel safe.
@@ -105,7 +112,8 @@ impl Relay {
             }
         }
         // The guest has given up older calls, which expire here a little later.
-        self.guests.retain(|_, it| !it.outbox.is_closed() && it.calls.len() <= 4 * MAX_CALLS);
+        let has_room = |it: &Guest| it.calls.len().max(it.results.len()) <= 4 * MAX_CALLS;
+        self.guests.retain(|_, it| !it.outbox.is_closed() && has_room(it));
         for (number, guest) in &mut self.guests {
             if matches!(guest.stage, Stage::New(_)) && core.wait().is_none() && guest.is_own(core) {
                 let id = core.read();
@@ -125,6 +133,13 @@ impl Relay {
             guest.stage = Stage::Behind;
         }
         for Call { id: call, command, is_new } in message.calls {
+            if let Some(Err(why)) = command.as_deref().map(self.check)
+                && !planted(Bug::GuestSkipsCheck)
+            {
+                let error = Some(why.to_string().chars().take(ERROR_LENGTH).collect());
+                guest.results.push_back((0, 0, Done { id: call, error, ..Done::default() }));
+                continue;
+            }
             let id = match command {
                 Some(command) if is_new => core.submit_new(command),
                 Some(command) => core.submit(Some(command)),
@@ -156,7 +171,7 @@ impl Relay {
             }
             Some(FIRST_READ) | None => drop(self.guests.remove(&number)),
             Some(call) => {
-                let done = Done { id: call, is_applied, refusal };
+                let done = Done { id: call, is_applied, refusal, error: None };
                 guest.results.push_back((applied.index, id, done));
             }
         }
@@ -266,10 +281,10 @@ impl Guest {
         if has_all {
             self.stage = Stage::Current;
         }
-        while let Some(&(index, id, done)) = self.results.front()
+        while let Some(&(index, ..)) = self.results.front()
             && (has_all || index <= self.cursor.index || planted(Bug::GuestResultOvertakes))
+            && let Some((_, id, done)) = self.results.pop_front()
         {
-            self.results.pop_front();
             self.calls.remove(&id);
             update.results.push(done);
         }

@@ -92,6 +92,9 @@ impl<R> Queue<R> {
 
     pub(super) fn on_done(&mut self, done: Done) {
         let Some(mut pending) = self.sent.remove(&done.id) else { return };
+        if let Some(why) = done.error {
+            return pending.finish(Err(Error::Encoding(format!("on the voter: {why}"))));
+        }
         let result = match done.refusal {
             Some(wait) => Err(Error::Unavailable(WAITS.decode(wait))),
             None if !done.is_applied => Err(Error::OutcomeUnknown),

@@ -86,11 +86,26 @@ fn a_guest_does_not_count_the_absent_voters_of_a_second_cluster() {
 }
 
 #[test]
+fn a_command_of_a_guest_with_another_type_fails_alone() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, b, _c] = open_all(cluster).await;
+        let map = cluster.start_guest(GUEST).await.map::<u32, String>("numbers").await.unwrap();
+        for word in ["tea".to_owned(), "tea".repeat(100_000)] {
+            let result = map.put(1, word).await;
+            assert!(matches!(&result, Err(Error::Encoding(why)) if why.len() < 2000), "{result:?}");
+        }
+        assert_eq!(map.get(&1).await, Ok(None));
+        assert_eq!((a.put(1, 10).await, value(&b, 1).await), (Ok(1), Some(10)));
+    });
+}
+
+#[test]
 fn planted_bugs_are_found() {
     let cases: [(Bug, fn()); _] = [
         (Bug::GuestSkipsTurn, voters_encode_for_their_guests_in_turn_and_the_others_keep_writing),
         (Bug::GuestOutlastsLog, a_guest_that_decodes_for_long_needs_one_snapshot),
         (Bug::GuestCountsEmptySeats, a_guest_does_not_count_the_absent_voters_of_a_second_cluster),
+        (Bug::GuestSkipsCheck, a_command_of_a_guest_with_another_type_fails_alone),
     ];
     for (bug, test) in cases {
         PLANTED.set(Some(bug));
