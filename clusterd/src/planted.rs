@@ -43,6 +43,7 @@ pub(crate) enum Bug {
     GuestOutlastsLog,
     GuestCountsEmptySeats,
     GuestSkipsCheck,
+    GuestCommandOutlastsEpoch,
     GuestJoinsAnyCluster,
     GuestResendsCommands,
     GuestResultOvertakes,

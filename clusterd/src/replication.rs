@@ -565,6 +565,7 @@ impl<S: State> Core<S> {
         for id in self.requests.withdraw(is_cancelled) {
             self.outputs.push_back(Output::Done(id, Outcome::Refused(Wait::Majority)));
         }
+        self.refuse_outdated_commands(ballot);
         if self.withhold_new_commands() {
             return;
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message;
 
-use crate::replication::wire::{Entry, Position, Voters};
+use crate::replication::wire::{Ballot, Entry, Position, Voters};
 use crate::{Condition, Risk, Wait};
 
 /// Number of updates that a voter sends ahead of [`Calls::received`].
@@ -79,6 +79,9 @@ pub(crate) struct Calls {
     /// Whether the guest still decodes a snapshot. The voter keeps the entries after it until then.
     #[prost(bool, tag = "3")]
     pub(crate) is_decoding: bool,
+    /// The epoch of the last entry that the guest has applied. The commands count only in it.
+    #[prost(message, required, tag = "4")]
+    pub(crate) epoch: Ballot,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -278,11 +278,12 @@ impl<M: Machine> Follower<M> {
             let why = if *received == 0 { "no reply" } else { "it is silent, or not ready" };
             return Err(io::Error::other(why));
         }
-        let calls = if self.waiting.is_none() { self.calls.take_unsent() } else { Vec::new() };
+        let (epoch, is_decoding) = (self.applied.epoch, self.decoding.is_some());
+        let calls = if self.waiting.is_none() { self.calls.take_unsent(epoch) } else { Vec::new() };
         let is_due = std::mem::take(must_acknowledge) || *received >= *acknowledged + ACK_INTERVAL;
         if is_due || !calls.is_empty() {
             *acknowledged = *received;
-            let calls = Calls { calls, received: *received, is_decoding: self.decoding.is_some() };
+            let calls = Calls { calls, received: *received, is_decoding, epoch };
             if !outbox.push(checksum::encode(&calls).into()) {
                 return Err(io::Error::other("it does not read"));
             }

@@ -141,8 +141,7 @@ impl Relay {
                 continue;
             }
             let id = match command {
-                Some(command) if is_new => core.submit_new(command),
-                Some(command) => core.submit(Some(command)),
+                Some(command) => core.submit_in(message.epoch, command, is_new),
                 None => core.read(),
             };
             guest.calls.insert(id, call);

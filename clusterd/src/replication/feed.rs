@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::wire::{Entry, Position, Voters};
-use super::{Core, Job, State, is_majority};
-use crate::Error;
+use super::wire::{Ballot, Entry, Position, Voters};
+use super::{Core, Job, Outcome, Output, State, is_majority};
 use crate::planted::{Bug, planted};
+use crate::{Error, Wait};
 
 /// A snapshot for guests no longer waits for its turn after this time.
 const TURN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -47,6 +47,25 @@ impl<S: State> Core<S> {
         history.is_some_and(continues)
             || is_majority(voters, |it| has_seat(it) || own.unseated.contains(it))
             || planted(Bug::GuestJoinsAnyCluster)
+    }
+
+    /// Submits the command of a guest. It enters the log in this epoch or never, because the guest
+    /// may have continued with another voter by the next one.
+    pub(crate) fn submit_in(&mut self, epoch: Ballot, command: Bytes, is_new: bool) -> u64 {
+        let id = if is_new { self.submit_new(command) } else { self.submit(Some(command)) };
+        if !planted(Bug::GuestCommandOutlastsEpoch) {
+            self.requests.bind(id, epoch);
+        }
+        id
+    }
+
+    /// Refuses the commands for other epochs with [`Wait::CatchUp`]. A guest that still waits for
+    /// one sends it again.
+    pub(super) fn refuse_outdated_commands(&mut self, epoch: Ballot) {
+        let outdated = self.requests.unsent_outside(epoch);
+        for id in self.requests.withdraw(|id| outdated.contains(&id)) {
+            self.outputs.push_back(Output::Done(id, Outcome::Refused(Wait::CatchUp)));
+        }
     }
 
     /// Whether the log has all entries after a position. An empty guest starts with a snapshot.

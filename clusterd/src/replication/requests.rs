@@ -26,6 +26,8 @@ struct Pending {
     deadline: Duration,
     /// Whether release 0.4 cannot decode the command.
     is_new: bool,
+    /// The command of a guest may be sent only in this epoch.
+    only_in: Option<Ballot>,
 }
 
 impl Pending {
@@ -53,14 +55,24 @@ impl Queue {
     /// Adds a request and returns its id. It does not expire before the earlier ones.
     pub(super) fn push(&mut self, command: Option<Bytes>, deadline: Duration) -> u64 {
         self.last_id += 1;
-        self.pending
-            .insert(self.last_id, Pending { command, sent_in: None, deadline, is_new: false });
+        let pending = Pending { command, sent_in: None, deadline, is_new: false, only_in: None };
+        self.pending.insert(self.last_id, pending);
         self.unsent.insert(self.last_id);
         self.last_id
     }
 
     pub(super) fn mark_as_new(&mut self, id: u64) {
         self.pending.entry(id).and_modify(|pending| pending.is_new = true);
+    }
+
+    pub(super) fn bind(&mut self, id: u64, epoch: Ballot) {
+        self.pending.entry(id).and_modify(|pending| pending.only_in = Some(epoch));
+    }
+
+    /// The unsent commands that are bound to another epoch.
+    pub(super) fn unsent_outside(&self, epoch: Ballot) -> BTreeSet<u64> {
+        let only_in = |id: &u64| self.pending.get(id)?.only_in;
+        self.unsent.iter().copied().filter(|id| only_in(id).is_some_and(|it| it != epoch)).collect()
     }
 
     /// The unsent commands that release 0.4 cannot decode.

@@ -12,6 +12,7 @@ use crate::host::Host;
 use crate::planted::{Bug, planted};
 use crate::replica::driver::{Caller, MAX_PENDING, Request};
 use crate::replication::REQUEST_TIMEOUT;
+use crate::replication::wire::Ballot;
 use crate::{Error, Wait};
 
 /// No further command is sent while those without a result have this size, bytes.
@@ -23,6 +24,8 @@ struct Pending<R> {
     deadline: Duration,
     /// The reply of the local state machine. It counts only after the result of the voter.
     reply: Option<R>,
+    /// The epoch for which the call was last sent.
+    epoch: Ballot,
 }
 
 impl<R> Pending<R> {
@@ -41,11 +44,13 @@ pub(super) struct Queue<R> {
     last_id: u64,
     unsent: BTreeMap<u64, Pending<R>>,
     sent: BTreeMap<u64, Pending<R>>,
+    /// The last epoch for which the voter has refused a command, because it has left that epoch.
+    ended: Option<Ballot>,
 }
 
 impl<R> Queue<R> {
     pub(super) fn new(host: Arc<dyn Host>) -> Self {
-        Self { host, last_id: 0, unsent: BTreeMap::new(), sent: BTreeMap::new() }
+        Self { host, last_id: 0, unsent: BTreeMap::new(), sent: BTreeMap::new(), ended: None }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -67,20 +72,22 @@ impl<R> Queue<R> {
         self.last_id += 1;
         let call = Call { id: self.last_id, command, is_new };
         let deadline = self.host.now() + REQUEST_TIMEOUT;
-        self.unsent.insert(self.last_id, Pending { call, caller, deadline, reply: None });
+        let pending = Pending { call, caller, deadline, reply: None, epoch: Ballot::default() };
+        self.unsent.insert(self.last_id, pending);
     }
 
     /// Returns the calls for the next message, and withdraws those that are cancelled.
-    pub(super) fn take_unsent(&mut self) -> Vec<Call> {
+    pub(super) fn take_unsent(&mut self, epoch: Ballot) -> Vec<Call> {
         let (mut calls, mut size) = (Vec::new(), self.sent.values().map(Pending::size).sum());
         while MAX_IN_FLIGHT > size
             && self.sent.len() < MAX_CALLS
+            && self.ended != Some(epoch)
             && let Some((id, pending)) = self.unsent.pop_first()
         {
             if !pending.caller.is_closed() {
                 size += pending.size();
                 calls.push(pending.call.clone());
-                self.sent.insert(id, pending);
+                self.sent.insert(id, Pending { epoch, ..pending });
             }
         }
         calls
@@ -95,8 +102,14 @@ impl<R> Queue<R> {
         if let Some(why) = done.error {
             return pending.finish(Err(Error::Encoding(format!("on the voter: {why}"))));
         }
-        let result = match done.refusal {
-            Some(wait) => Err(Error::Unavailable(WAITS.decode(wait))),
+        let result = match done.refusal.map(|it| WAITS.decode(it)) {
+            // The command has no effect, and is repeated in the next epoch.
+            Some(Wait::CatchUp) if pending.call.command.is_some() => {
+                self.ended = self.ended.max(Some(pending.epoch));
+                self.unsent.insert(done.id, pending);
+                return;
+            }
+            Some(wait) => Err(Error::Unavailable(wait)),
             None if !done.is_applied => Err(Error::OutcomeUnknown),
             None if pending.call.command.is_none() => Ok(None),
             // There is no reply if a snapshot has replaced the entry.
@@ -111,6 +124,10 @@ impl<R> Queue<R> {
     /// Ends the calls whose deadline has passed.
     pub(super) fn expire(&mut self, reason: Wait) {
         let now = self.host.now();
+        // A timeout on the voter looks like the end of an epoch, and must not block later calls.
+        if self.unsent.values().next().is_none_or(|it| it.deadline <= now) {
+            self.ended = None;
+        }
         for (is_sent, all) in [(false, &mut self.unsent), (true, &mut self.sent)] {
             while let Some(first) = all.first_entry().filter(|it| it.get().deadline <= now) {
                 let is_unknown = is_sent && first.get().call.command.is_some();
@@ -123,6 +140,7 @@ impl<R> Queue<R> {
 
     /// The voter may still submit a command that it has received, so only reads are sent again.
     pub(super) fn on_disconnect(&mut self) {
+        self.ended = None;
         for (id, pending) in std::mem::take(&mut self.sent) {
             if pending.call.command.is_none() || planted(Bug::GuestResendsCommands) {
                 self.unsent.insert(id, pending);

@@ -100,12 +100,55 @@ fn a_command_of_a_guest_with_another_type_fails_alone() {
 }
 
 #[test]
+fn a_voter_that_returns_does_not_apply_the_command_of_a_guest_that_has_left() {
+    // The first voter has sent the command in the old epoch, and the second has only received it.
+    for is_paused in [false, true] {
+        Simulation::new(3).run(async |cluster| {
+            let [a, _b, _c] = open_all(cluster).await;
+            let (_guest, map) = start_at(cluster, GUEST, 1).await;
+            cluster.set_ignores_partitions(GUEST, true);
+            cluster.partition(&[1]);
+            if is_paused {
+                cluster.pause(1);
+            }
+            let cut = async {
+                sleep(SECOND / 20).await;
+                cluster.set_connection_cut(GUEST, 1, true);
+            };
+            assert_eq!(tokio::join!(map.put(1, 10), cut).0, Err(Error::OutcomeUnknown));
+            assert_eq!((value(&map, 1).await, map.put(1, 11).await), (None, Ok(1)));
+            cluster.heal();
+            cluster.set_connection_cut(GUEST, 1, true);
+            cluster.resume(1);
+            sleep(6 * SECOND).await;
+            assert_eq!(value(&a, 1).await, Some(11));
+        });
+    }
+}
+
+#[test]
+fn a_guest_that_stays_with_its_voter_repeats_a_command_in_the_next_epoch() {
+    Simulation::new(3).run(async |cluster| {
+        let _maps = open_all(cluster).await;
+        sleep(SECOND).await;
+        let sequencer = cluster.node(1).status().replicas["map/numbers"].status.sequencer.unwrap();
+        let (_guest, map) = start_at(cluster, GUEST, sequencer % 3 + 1).await;
+        cluster.crash(sequencer);
+        assert_eq!(map.put(1, 10).await, Ok(1));
+    });
+}
+
+#[test]
 fn planted_bugs_are_found() {
     let cases: [(Bug, fn()); _] = [
         (Bug::GuestSkipsTurn, voters_encode_for_their_guests_in_turn_and_the_others_keep_writing),
         (Bug::GuestOutlastsLog, a_guest_that_decodes_for_long_needs_one_snapshot),
         (Bug::GuestCountsEmptySeats, a_guest_does_not_count_the_absent_voters_of_a_second_cluster),
         (Bug::GuestSkipsCheck, a_command_of_a_guest_with_another_type_fails_alone),
+        (
+            Bug::GuestCommandOutlastsEpoch,
+            a_voter_that_returns_does_not_apply_the_command_of_a_guest_that_has_left,
+        ),
     ];
     for (bug, test) in cases {
         PLANTED.set(Some(bug));
