@@ -14,6 +14,7 @@ impl Builder {
     /// Lets this voter serve [guests](Builder::start_guest). It then also listens on the TCP port
     /// with the number of [`Builder::port`]. **Any program with the key can be a guest**, and can
     /// read, write and lead. Set this on all voters, so that a guest survives the loss of one.
+    /// The port closes when the [`Node`] is dropped, even if a map is still open.
     pub const fn admit_guests(mut self) -> Self {
         self.admits_guests = true;
         self
@@ -25,7 +26,8 @@ impl Builder {
     ///
     /// The id is only a label, for example in [`LeaderInfo`](crate::LeaderInfo). Guests can share
     /// one, and still exclude each other as leaders. The call does not wait for a voter:
-    /// [`Node::ready`] does. Cancel safe.
+    /// [`Node::ready`] does. Keep the [`Node`]: without it, a map learns no further change of
+    /// the voters. Cancel safe.
     ///
     /// # Errors
     /// [`Error::Invalid`] for a setting, and if the id is 0 or that of a voter.
