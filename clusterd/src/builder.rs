@@ -1,14 +1,19 @@
 //! Settings for the start of an embedded node, and for the connection to a daemon.
 
+mod guests;
+
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use daemon::settings::KeySource;
+use tokio::io::AsyncRead;
 
+use crate::backup::Backup;
+use crate::backup::seed::Seeds;
 use crate::configuration::Configuration;
 use crate::host::local::Local;
-use crate::host::system::System;
+use crate::host::system::{System, blocking, random, wall};
 use crate::node::Options;
 use crate::{Error, Node};
 
@@ -77,10 +82,11 @@ impl Builder {
         self
     }
 
-    /// Sets the time after which a silent node is removed from the view (the token timeout). Writes
-    /// and the renewals of leases pause for up to 1.5 times this when any host fails, so a lease
-    /// should last at least twice as long. [`Node::lead`] refuses a lease that is not longer than
-    /// the value given here. The default is 300 ms.
+    /// Sets the time after which a silent node is removed from the view (the token timeout). While
+    /// the ring orders them ([`Status::sequencer`](crate::Status::sequencer)), writes and the
+    /// renewals of leases pause for up to 1.5 times this when any host fails. So a lease should
+    /// last at least twice as long. [`Node::lead`] refuses a lease that is not longer than the
+    /// value given here. The default is 300 ms.
     pub const fn failure_timeout(mut self, timeout: Duration) -> Self {
         self.configuration.failure_timeout = timeout;
         self.options.failure_timeout = Some(timeout);
@@ -114,8 +120,9 @@ impl Builder {
         self
     }
 
-    /// Sets the TCP port on which other nodes fetch the state from this one, for a firewall. The
-    /// default is any free port. If they cannot connect, the state travels on the ring.
+    /// Sets the TCP port on which the replicas of other nodes connect to this one, for a firewall.
+    /// The default is any free port. If they cannot connect, commands and states travel on the
+    /// ring, which is slower.
     ///
     /// With [`Builder::bind`] or a port in the list of voters, the default is the port of the node.
     /// A port that is set here is announced unchanged, so NAT must keep its number.
@@ -144,16 +151,29 @@ impl Builder {
     /// [`Error::Invalid`] for a setting. [`Error::Io`] if a port or directory cannot be used, or
     /// the system is not Linux.
     pub async fn start(self, id: u32) -> Result<Node, Error> {
-        let Self { configuration, key, duplicate, local, options, .. } = self;
-        if let KeySource::Configured(key) = &key
-            && !(MIN_KEY..=MAX_KEY).contains(&key.len())
-        {
-            let text = format!("the key has {} bytes, and needs {MIN_KEY} to {MAX_KEY}", key.len());
-            return Err(Error::Invalid(text));
-        }
-        if let Some(id) = duplicate {
-            return Err(Error::Invalid(format!("two voters have the id {id}")));
-        }
+        self.start_with(id, None).await
+    }
+
+    /// Starts the first voter of a new cluster, with the maps and machines from [`Node::backup`].
+    /// Start all other voters with [`Builder::start`]. Each needs an empty [`Builder::state_dir`].
+    /// The name of the cluster, its key and its voters may differ from the old ones.
+    ///
+    /// No lease is held in the new cluster. Its tokens and revisions are higher than all of the old
+    /// one, also those after the backup, if the wall clocks are right. Stop the old cluster first.
+    ///
+    /// Cancel safe: the directory gets the whole backup or none of it.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if the backup is truncated or damaged, the directory has a state, or the
+    /// clock is behind the time of the backup. Otherwise as [`Builder::start`].
+    pub async fn restore(self, id: u32, backup: impl AsyncRead + Unpin) -> Result<Node, Error> {
+        let seeds = read_backup(backup, self.configuration.cluster.clone()).await?;
+        self.start_with(id, Some(seeds)).await
+    }
+
+    async fn start_with(self, id: u32, seeds: Option<Seeds>) -> Result<Node, Error> {
+        self.check()?;
+        let Self { configuration, key, local, options, .. } = self;
         let application = configuration.cluster.clone();
         #[cfg(feature = "witness")]
         let client = match (self.witness, &key) {
@@ -164,6 +184,7 @@ impl Builder {
             (_, _) => None,
         };
         let system = System::embed(id, configuration, key, local).await?;
+        system.restore(seeds).await?;
         let host = system.into_host();
         #[cfg(feature = "witness")]
         let options = match client {
@@ -171,6 +192,19 @@ impl Builder {
             None => options,
         };
         Node::new(host, id, &application, options).await
+    }
+
+    fn check(&self) -> Result<(), Error> {
+        if let KeySource::Configured(key) = &self.key
+            && !(MIN_KEY..=MAX_KEY).contains(&key.len())
+        {
+            let text = format!("the key has {} bytes, and needs {MIN_KEY} to {MAX_KEY}", key.len());
+            return Err(Error::Invalid(text));
+        }
+        if let Some(id) = self.duplicate {
+            return Err(Error::Invalid(format!("two voters have the id {id}")));
+        }
+        Ok(())
     }
 }
 
@@ -220,14 +254,33 @@ impl Connector {
     /// # Errors
     /// [`Error::Io`] if the daemon is not running or the directory cannot be used.
     pub async fn start(self) -> Result<Node, Error> {
+        self.start_with(None).await
+    }
+
+    /// Like [`Builder::restore`].
+    ///
+    /// # Errors
+    /// As [`Builder::restore`] and [`Connector::start`].
+    pub async fn restore(self, backup: impl AsyncRead + Unpin) -> Result<Node, Error> {
+        let seeds = read_backup(backup, self.application.clone()).await?;
+        self.start_with(Some(seeds)).await
+    }
+
+    async fn start_with(self, seeds: Option<Seeds>) -> Result<Node, Error> {
         let variable = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
         let socket = variable("CLUSTER_SOCKET").filter(|_| self.local.run_dir.is_none());
         let run_dir = self.local.run_dir.clone().or_else(|| variable("CLUSTER_RUN_DIR"));
         let run_dir = run_dir.unwrap_or_else(|| "/run/cluster".into());
         let socket = socket.unwrap_or_else(|| run_dir.join("clusterd.sock"));
         let (system, id) = System::connect(socket, self.local).await?;
+        system.restore(seeds).await?;
         let (run_dir, is_join_only) = (Some(run_dir), self.is_join_only);
         let options = Options { run_dir, is_join_only, ..Options::default() };
         Node::new(system.into_host(), id, &self.application, options).await
     }
+}
+
+async fn read_backup(input: impl AsyncRead + Unpin, application: String) -> Result<Seeds, Error> {
+    let (backup, random) = (Backup::read(input).await?, fastrand::Rng::with_seed(random()?));
+    blocking(move || backup.into_seeds(&application, wall(), random)).await
 }

@@ -12,6 +12,10 @@ pub enum Error {
     Unavailable(Wait),
     /// The command was sent and has no result. It may have been applied, may be applied later, or
     /// never. It is applied at most once.
+    ///
+    /// On a [guest](crate::Builder::start_guest), it can even be applied **after later reads and
+    /// writes of that guest**, and overwrite them. So a read does not show that it is safe to
+    /// repeat. Use compare-and-set, and repeat it with the same revision.
     #[error("the outcome is unknown: the command was sent, and no result arrived")]
     OutcomeUnknown,
     /// The key does not have the expected revision.
@@ -27,7 +31,8 @@ pub enum Error {
     /// stops, because its state would differ from the others.
     #[error("{0}")]
     Encoding(String),
-    /// A socket or a file cannot be used. A replica that cannot write its state stops.
+    /// A socket or a file cannot be used. A replica that cannot write its state waits with
+    /// [`Wait::Disk`].
     #[error("{0}")]
     Io(String),
     /// The node has left the cluster, or the state machine has panicked.
@@ -85,6 +90,18 @@ pub enum Wait {
          others. If all state is gone for good, call accept_loss"
     )]
     NoCluster,
+    /// This guest has no voter. The log names the last attempt.
+    #[error(
+        "no voter serves this guest: one must be ready and reachable over TCP, and have release \
+         0.5, admit_guests, the same key, and this name open"
+    )]
+    NoVoter,
+    /// The voter that this guest has reached may belong to a second cluster.
+    #[error(
+        "the cluster of this voter lacks most of the voters that the guest expects: start the \
+         others, or restart the guest with the current list"
+    )]
+    OtherVoters,
     /// A majority of the voters does not list this node, so it cannot read, write or lead.
     #[error("the cluster refuses this node: it was removed or never added")]
     Refused,
@@ -113,4 +130,8 @@ pub enum Wait {
     /// which [`Node::try_lead`](crate::Node::try_lead) must let expire.
     #[error("a lease from before the first start or a loss may still run: wait for its duration")]
     Expiry,
+    /// A write to the state directory has failed. The replica has left its group, and repeats the
+    /// write at least every 8 seconds. The log has the error.
+    #[error("this node cannot write to its state_dir: free some space, or repair the disk")]
+    Disk,
 }

@@ -10,10 +10,15 @@ pub(crate) mod database;
 #[cfg(target_os = "linux")]
 mod files;
 #[cfg(target_os = "linux")]
+mod gate;
+#[cfg(target_os = "linux")]
 mod journal;
 pub(crate) mod local;
 #[cfg(target_os = "linux")]
 mod opening;
+pub(crate) mod pipe;
+#[cfg(target_os = "linux")]
+mod sealed;
 pub(crate) mod socket;
 #[cfg_attr(not(target_os = "linux"), path = "host/unsupported.rs")]
 pub(crate) mod system;
@@ -26,14 +31,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
+use self::pipe::{Ends, Pipe};
 use crate::configuration::Proposal;
 use crate::precedence::Claim;
-use crate::replication::wire::Ticket;
+use crate::replication::wire::{Snapshot, Ticket};
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
-use crate::{Error, Wait};
+use crate::{Error, Member, Wait};
 
 pub(crate) type Task<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
@@ -52,6 +58,8 @@ pub(crate) trait Host: Send + Sync {
     fn instant(&self, at: Duration) -> tokio::time::Instant;
     fn random(&self) -> Result<u64, Error>;
     fn spawn(&self, task: Task<'static, ()>);
+    /// Runs work that blocks outside of the runtime. [`compute`] adds a result.
+    fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Task<'static, ()>;
     fn views(&self) -> &Publisher;
     /// Joins a process group. A node has at most one member in each.
     fn join(&self, group: &str) -> Link;
@@ -59,6 +67,14 @@ pub(crate) trait Host: Send + Sync {
     fn deposit(&self, group: &str, to: u32, part: &Bytes) -> io::Result<Ticket>;
     /// Fetches a part from another node. Fails after a few seconds without progress.
     fn collect(&self, ticket: Ticket) -> Task<'static, io::Result<Bytes>>;
+    /// Opens the port for direct connections, and returns its address with a new id and key.
+    fn ticket(&self) -> io::Result<Ticket>;
+    /// Connects to another replica, or waits for its connection. Fails after a few seconds.
+    fn open_pipe<'a>(&'a self, ends: &'a Ends) -> Task<'a, io::Result<Pipe>>;
+    /// Connects this guest to a voter. The caller has the timeout.
+    fn dial_voter<'a>(&'a self, voter: &'a Member) -> Task<'a, io::Result<Pipe>>;
+    /// Accepts guests until the result is dropped; `None` if this voter admits none.
+    fn listen_for_guests(&self) -> Option<mpsc::Receiver<Pipe>>;
     /// Stable storage for a replica; `None` if the node keeps its state in memory.
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>>;
     /// The text of the configuration in use.
@@ -80,8 +96,22 @@ pub(crate) trait Host: Send + Sync {
     }
 }
 
+/// Returns the result of work that blocks, or [`Error::Stopped`] after its panic.
+pub(crate) async fn compute<T: Send + 'static>(
+    host: &dyn Host,
+    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
+) -> Result<T, Error> {
+    let (sender, result) = oneshot::channel();
+    host.run_blocking(Box::new(|| drop(sender.send(work())))).await;
+    result.await.unwrap_or(Err(Error::Stopped))
+}
+
+/// After [`Error::Io`], each call can be repeated.
 pub(crate) trait Storage: Send + Sync {
     fn load(&self) -> Task<'static, Result<Stored, Error>>;
+    /// Writes a large state ahead, beside other writes, and returns the snapshot for a [`Write`].
+    /// The write of any other snapshot makes the result invalid.
+    fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>>;
     /// Completes when the changes, and the voters in use, would survive a power failure.
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>>;
 }

@@ -11,7 +11,9 @@
 //! | [`Node::map`] | a linearizable [`Map`] with compare-and-set, atomic batches and watch |
 //! | [`Node::replicate`] | a [`Replica`] of your own state [`Machine`] |
 //! | [`Node::status`] | readiness, lag, sizes, and the problems of the replicas on all nodes |
+//! | [`Node::backup`] | all maps and machines as a stream, for [`Builder::restore`] |
 //!
+//! A guest ([`Builder::start_guest`]) has the same calls without a vote, so a service can scale.
 //! With the feature `witness`, two voters and a bucket or a small server tolerate one failure.
 //! The module `testing` runs an application on a simulated cluster.
 //!
@@ -24,6 +26,7 @@
 //! A real node needs Linux. On macOS, the types and the module `testing` are available.
 #![cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only a real node uses it"))]
 
+mod backup;
 mod builder;
 #[cfg(test)]
 mod captured;
@@ -31,7 +34,9 @@ mod checksum;
 mod configuration;
 mod error;
 mod founding;
+mod guest;
 mod host;
+mod large;
 mod leader;
 mod map;
 mod node;

@@ -1,5 +1,6 @@
 //! The handle of a node, and the names of its replicas.
 
+mod backup;
 mod subscriptions;
 
 use std::collections::BTreeMap;
@@ -23,7 +24,7 @@ use crate::replication::{REQUEST_TIMEOUT, Seating};
 use crate::witness::Access;
 use crate::{
     Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, View, Views,
-    Wait, configuration, leader, lock,
+    Wait, configuration, guest, leader, lock,
 };
 
 /// Maximum length of the name of an application, a map or a state machine, bytes.
@@ -33,6 +34,22 @@ const MAX_NAME: usize = 48;
 /// running cluster has given up the previous process of the node, and has found the new one.
 const DISCOVERY_MARGIN: Duration = Duration::from_millis(500);
 
+/// The kinds of group that a backup treats specially.
+pub(crate) const LEASES: &str = "leases";
+pub(crate) const MAP: &str = "map";
+
+/// The name of a process group, which is also the key of its state on the disk.
+pub(crate) fn group(application: &str, kind: &str, name: &str) -> Result<String, Error> {
+    for name in [application, kind, name] {
+        if !(1..=MAX_NAME).contains(&name.len()) || name.contains('/') {
+            let text = format!("the name {name:?} must have 1 to {MAX_NAME} bytes, and no /");
+            return Err(Error::Invalid(text));
+        }
+    }
+    // The number is the version of the protocol.
+    Ok(format!("clusterd/1/{application}/{kind}/{name}"))
+}
+
 /// The settings of a node that its host does not need.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Options {
@@ -41,6 +58,7 @@ pub(crate) struct Options {
     /// The value that the program has set.
     pub(crate) failure_timeout: Option<Duration>,
     pub(crate) is_join_only: bool,
+    pub(crate) is_guest: bool,
     pub(crate) witness: Option<Access>,
 }
 
@@ -70,20 +88,14 @@ struct Registry {
     application: String,
     overview: Arc<Overview>,
     witness: Option<Access>,
+    guest_timeout: Option<Duration>,
     /// Each replica holds the lock of its group until its last write has completed.
     groups: Mutex<BTreeMap<String, Weak<tokio::sync::Mutex<()>>>>,
 }
 
 impl Registry {
     async fn reserve(&self, kind: &str, name: &str) -> Result<Place, Error> {
-        for name in [&self.application, name] {
-            if !(1..=MAX_NAME).contains(&name.len()) || name.contains('/') {
-                let text = format!("the name {name:?} must have 1 to {MAX_NAME} bytes, and no /");
-                return Err(Error::Invalid(text));
-            }
-        }
-        // The number is the version of the protocol.
-        let group = format!("clusterd/1/{}/{kind}/{name}", self.application);
+        let group = group(&self.application, kind, name)?;
         let mutex = {
             let mut groups = lock(&self.groups);
             groups.retain(|_, mutex| mutex.strong_count() > 0);
@@ -98,6 +110,7 @@ impl Registry {
             node: self.id,
             overview: Arc::clone(&self.overview),
             witness: self.witness.clone(),
+            guest_timeout: self.guest_timeout,
             group,
             guard: guard.map_err(is_open)?,
         })
@@ -130,12 +143,16 @@ impl Node {
         let listens_until = host.now() + 2 * failure_timeout + DISCOVERY_MARGIN;
         let overview = Arc::new(Overview::new(Founding::new(listens_until, options.is_join_only)));
         let (witness, groups) = (options.witness.clone(), Mutex::default());
-        let registry = Registry { host, id, application, overview, witness, groups };
-        let place = registry.reserve("leases", "all").await?;
+        let guest_timeout = options.is_guest.then_some(failure_timeout);
+        let registry = Registry { host, id, application, overview, witness, guest_timeout, groups };
+        let place = registry.reserve(LEASES, "all").await?;
         let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
         let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
-        leases.spawn(founding::record(leases.table().clone(), lease_group.clone(), overview));
+        if !options.is_guest {
+            leases.spawn(guest::admit(Arc::clone(&registry.host), Arc::clone(&overview)));
+            leases.spawn(founding::record(leases.table().clone(), lease_group.clone(), overview));
+        }
         if let Some(witness) = options.witness.clone() {
             let (table, overview) = (leases.table().clone(), Arc::clone(&registry.overview));
             leases.spawn(witness.evict_removed(table, lease_group.clone(), overview));
@@ -280,7 +297,7 @@ impl Node {
         K: Data + Clone + Ord,
         V: Data + Clone,
     {
-        let place = self.0.registry.reserve("map", name).await?;
+        let place = self.0.registry.reserve(MAP, name).await?;
         Map::open(place).await
     }
 
@@ -291,6 +308,7 @@ impl Node {
     /// # Errors
     /// [`Error::Invalid`] if the name is open in this process, has more than 48 bytes or contains a
     /// `/`. [`Error::Io`] or [`Error::Encoding`] if the stored state cannot be read.
+    /// [`Error::Stopped`] if the machine panics on it.
     pub async fn replicate<M: Machine>(&self, name: &str) -> Result<Replica<M>, Error> {
         Replica::open(self.0.registry.reserve("machine", name).await?, None).await
     }
@@ -310,6 +328,7 @@ impl Node {
     /// [`Error::Io`] if the change is in force, and this node cannot store it. The error that has
     /// stopped an open map or machine.
     pub async fn add_voter(&self, id: u32, host: &str) -> Result<(), Error> {
+        self.check_is_voter()?;
         self.set_voter(id, Some(host)).await
     }
 
@@ -328,12 +347,18 @@ impl Node {
     /// # Errors
     /// As [`Node::add_voter`].
     pub async fn remove_voter(&self, id: u32) -> Result<(), Error> {
+        self.check_is_voter()?;
         self.set_voter(id, None).await?;
         if let Registry { witness: Some(witness), host, .. } = &self.0.registry {
             // The removal is in force without the witness. The status reports the risk.
             let _ = timeout(REQUEST_TIMEOUT, witness.until_evicted(id, host.views())).await;
         }
         Ok(())
+    }
+
+    fn check_is_voter(&self) -> Result<(), Error> {
+        let refusal = || Error::Invalid("a guest cannot make this call: use a voter".to_owned());
+        if self.0.options.is_guest { Err(refusal()) } else { Ok(()) }
     }
 
     async fn set_voter(&self, id: u32, name: Option<&str>) -> Result<(), Error> {
@@ -345,11 +370,8 @@ impl Node {
             text = host.configuration().await?;
         }
         let Some(mut proposal) = configuration::with_voter(&text, id, name)? else {
-            if is_removal && self.keeps_unlisted_vote(id) {
-                return Err(Error::Invalid(format!(
-                    "node {id} has a vote, but this node has lost its list of voters: first start \
-                     that node, or call add_voter for it"
-                )));
+            if is_removal {
+                self.check_has_no_vote(id)?;
             }
             return host.store_voters().await;
         };
@@ -360,6 +382,9 @@ impl Node {
             // Otherwise two unconfirmed versions on one disk could outrank a later confirmed one.
             self.confirm_voters(is_removal).await?;
             self.wait_for_seats(&proposal.before, id).await?;
+            if is_removal {
+                self.wait_until_gone(id, &text).await;
+            }
         }
         self.warn_of_closed_groups();
         let needs_quorum = !proposal.force;
@@ -395,17 +420,24 @@ impl Node {
         }
     }
 
-    /// Whether a node keeps its vote, because only the list of the program lacks it.
-    fn keeps_unlisted_vote(&self, id: u32) -> bool {
+    /// Fails if a node may keep its vote, because only the list of the program lacks it.
+    fn check_has_no_vote(&self, id: u32) -> Result<(), Error> {
         let Registry { host, overview, witness, .. } = &self.0.registry;
-        let seating = overview.get(&self.0.lease_group).map(|it| it.seating);
-        witness.is_some()
-            && !host.views().proves_removals(&host.views().voters())
-            && matches!(seating, Some(Seating::Stable(seats)) if seats.contains(&id))
+        if witness.is_none() || host.views().proves_removals(&host.views().voters()) {
+            return Ok(());
+        }
+        match overview.get(&self.0.lease_group).map(|it| it.seating) {
+            Some(Seating::Changing) => Err(Error::Unavailable(Wait::Change)),
+            Some(Seating::Stable(seats)) if seats.contains(&id) => Err(Error::Invalid(format!(
+                "node {id} has a vote, but this node has lost its list of voters: first start \
+                 that node, or call add_voter for it"
+            ))),
+            Some(Seating::Stable(_) | Seating::Empty) | None => Ok(()),
+        }
     }
 
     /// Waits until a majority has stored the voters in use. Each replica stores them before it
-    /// acknowledges a read.
+    /// acknowledges an entry.
     ///
     /// A removal does not wait for a first start, which may need that removal. An addition does,
     /// or the first start would wait for the new node.
@@ -413,11 +445,11 @@ impl Node {
         let (Registry { host, overview, .. }, table) = (&self.0.registry, self.0.leases.table());
         let is_empty = |table: Summary| table.seating == Seating::Empty;
         if !is_removal || !overview.get(&self.0.lease_group).is_none_or(is_empty) {
-            return table.read(|_| ()).await;
+            return table.store().await;
         }
         // Until then, a running cluster with another list may still find this node.
         sleep_until(host.instant(overview.founding.listens_until)).await;
-        let mut read = std::pin::pin!(table.read(|_| ()));
+        let mut store = std::pin::pin!(table.store());
         loop {
             let changed = table.changed();
             if table.status().waiting == Some(Wait::FirstStart) {
@@ -425,7 +457,7 @@ impl Node {
             }
             tokio::select! {
                 biased;
-                result = &mut read => return result,
+                result = &mut store => return result,
                 () = changed => {}
             }
         }
@@ -448,6 +480,14 @@ impl Node {
 
     async fn view(&self) -> View {
         self.views().next().await.unwrap_or_default()
+    }
+
+    /// Gives the ring the time to notice that a node has just stopped. Writes do not wait for that.
+    async fn wait_until_gone(&self, id: u32, text: &[u8]) {
+        let limit = 2 * configuration::failure_timeout(text).unwrap_or(DEFAULT_FAILURE_TIMEOUT);
+        let (mut views, has_node) =
+            (self.views(), |it: View| it.members.iter().any(|it| it.id == id));
+        let _ = timeout(limit, async { while views.next().await.is_some_and(has_node) {} }).await;
     }
 
     async fn check_stopped(&self, id: u32) -> Result<(), Error> {

@@ -12,8 +12,9 @@
 //! 3. Each replica appends the requests in the order of their delivery, stores them, and sends an
 //!    `Ack`. An entry is committed and applied when a majority has acknowledged it.
 //!
-//! A linearizable read is an entry without a command. No step waits for all replicas, so a replica
-//! that hangs delays nobody.
+//! Linearizable [`reads`] need a majority, and no write. No step waits for all replicas, so a
+//! replica that hangs delays nobody. When all replicas are connected, one of them orders the
+//! messages of the next epoch in place of the ring ([`direct`]).
 //!
 //! # Safety
 //!
@@ -50,15 +51,22 @@
 //! unless an application has consented after the history of that replica began.
 //!
 //! **Two voters.** With a witness, one of two seats can continue without the other ([`alone`]).
+//!
+//! **Snapshots.** A replica applies nothing while it encodes or decodes its state ([`jobs`]), so
+//! the applied position can be behind the committed one. The replicas take [`turns`].
 
 mod alone;
 mod catch_up;
 mod comparison;
+mod direct;
 mod durability;
 mod election;
 mod epoch;
+mod feed;
+mod jobs;
 mod log;
 mod progress;
+mod reads;
 mod releases;
 mod reports;
 mod requests;
@@ -68,6 +76,7 @@ mod search;
 mod seats;
 #[cfg(test)]
 mod tests;
+mod turns;
 mod watchdog;
 pub(crate) mod wire;
 
@@ -79,19 +88,25 @@ use prost::Message;
 
 pub(crate) use self::alone::PEER_TIMEOUT;
 use self::alone::Witnessed;
-use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part};
+use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part, Waiting};
 use self::comparison::Comparison;
+use self::direct::Direct;
+pub(crate) use self::direct::{Action, announcement};
 use self::durability::{Compaction, KEEP_LOG, Receipt};
 pub(crate) use self::durability::{Stored, Write};
 use self::election::Election;
 use self::epoch::Epoch;
 pub(crate) use self::epoch::is_majority;
+use self::jobs::Jobs;
+pub(crate) use self::jobs::{Job, MAX_HOLD_MILLIS, Product};
 use self::log::Log;
 pub(crate) use self::progress::Progress;
+use self::reads::Barriers;
 use self::releases::Release;
 use self::reports::Reports;
 use self::requests::Queue;
 pub(crate) use self::seats::{Roster, Seating};
+use self::turns::Turns;
 use self::watchdog::Watchdog;
 use self::wire::{
     Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Snapshot, StateHash, Ticket,
@@ -140,7 +155,8 @@ impl Default for Limits {
 pub(crate) enum Output<R> {
     /// Multicast this message to the group, with agreed delivery.
     Send(Bytes),
-    /// Deposit this part and multicast its announcement, or else multicast its content.
+    Direct(Action),
+    /// Deposit this part. Pass its announcement to [`Core::route`], or else its content.
     Deposit(Part),
     /// Fetch a part from this node in place of any earlier one, and call [`Core::on_collected`].
     Collect(u32, Ticket),
@@ -191,6 +207,7 @@ pub(crate) struct Core<S: State> {
     meta: Meta,
     log: Log,
     requests: Queue,
+    barriers: Barriers,
 
     role: Role,
     epoch: Option<Epoch>,
@@ -210,16 +227,20 @@ pub(crate) struct Core<S: State> {
     watchdog: Watchdog,
     comparison: Comparison,
     witness: Witnessed,
+    direct: Direct,
 
     download: Download,
     offer: Option<Offer>,
     served_at: Option<Duration>,
+    waiting: Waiting,
 
     is_durable: bool,
     unsaved: Option<Snapshot>,
     writing: Option<Receipt>,
     written: Receipt,
     compaction: Compaction,
+    jobs: Jobs,
+    turns: Turns,
 }
 
 impl<S: State> Core<S> {
@@ -240,6 +261,7 @@ impl<S: State> Core<S> {
             meta: Meta { id: random.u64(1..), ..Meta::default() },
             log: Log::default(),
             requests: Queue::new(random.u64(..)),
+            barriers: Barriers::default(),
             role: Role::Idle,
             epoch: None,
             reports: Reports::default(),
@@ -256,14 +278,18 @@ impl<S: State> Core<S> {
             watchdog: Watchdog::default(),
             comparison: Comparison::default(),
             witness: Witnessed::default(),
+            direct: Direct::default(),
             download: Download::new(limits),
             offer: None,
             served_at: None,
+            waiting: Waiting::new(),
             is_durable: false,
             unsaved: None,
             writing: None,
             written: Receipt::default(),
             compaction: Compaction::default(),
+            jobs: Jobs::default(),
+            turns: Turns::default(),
             random,
         }
     }
@@ -285,7 +311,10 @@ impl<S: State> Core<S> {
     /// The group has other members.
     pub(crate) fn set_members(&mut self, members: Vec<u32>) {
         self.members = members;
-        self.interrupt();
+        self.reset_backoff();
+        self.on_ring_change();
+        // The next process of a node that has left may have another release.
+        self.learn_releases();
     }
 
     /// This replica is no longer in the group.
@@ -303,20 +332,19 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// Submits a command, or a read barrier. Exactly one [`Output::Done`] has the returned id.
+    /// Submits a command, or an entry without one. One [`Output::Done`] has the returned id.
     pub(crate) fn submit(&mut self, command: Option<Bytes>) -> u64 {
-        let is_skipped = command.is_none() && planted(Bug::ReadsLocally);
         // The wait before a first start does not count.
         let start = self.first_start.filter(|_| self.is_empty()).unwrap_or_default().max(self.now);
-        let id = self.requests.push(command, start + REQUEST_TIMEOUT);
-        if is_skipped {
-            self.outputs.push_back(Output::Done(id, Outcome::Applied(None)));
-        }
-        id
+        self.requests.push(command, start + REQUEST_TIMEOUT)
     }
 
     /// Handles a message that was delivered in a regular configuration.
     pub(crate) fn on_message(&mut self, from: u32, message: Bytes) -> Result<(), Error> {
+        self.deliver(from, message, true)
+    }
+
+    fn deliver(&mut self, from: u32, message: Bytes, is_on_ring: bool) -> Result<(), Error> {
         // The others may have received an intact copy, so this replica has a gap.
         if !checksum::is_intact(&message) {
             self.interrupt();
@@ -327,7 +355,11 @@ impl<S: State> Core<S> {
             return Ok(());
         };
         match body {
-            Body::Prepare(()) => self.on_prepare(epoch),
+            Body::Prepare(it) if is_on_ring => self.on_ring_prepare(from, epoch, it.is_tentative),
+            Body::Announce(ref ticket) if is_on_ring => self.on_announce(from, ticket),
+            _ if is_on_ring && (epoch != self.meta.promised || self.sequencer().is_some()) => {
+                self.on_foreign_message(from, epoch, &body);
+            }
             _ if epoch != self.meta.promised => {}
             Body::Report(report) => self.on_report(from, report),
             Body::Promise(promise) => self.on_promise(from, promise),
@@ -346,8 +378,11 @@ impl<S: State> Core<S> {
                 self.requested_seat &= from != self.node;
                 self.append(|epoch| epoch.on_seat(seat));
             }
+            Body::Barrier(last_read) => self.on_barrier(from, last_read),
+            Body::Confirm(ack) => self.epoch.iter_mut().for_each(|it| it.on_confirm(from, ack)),
             Body::Compare(()) => self.on_compare(),
             Body::Digest(digest) => self.on_digest(from, digest),
+            Body::Turn(is_requested) => self.on_turn(from, is_requested),
             Body::Fetch(fetch) => {
                 self.watchdog.on_fetch(from);
                 if self.followed().is_some_and(|epoch| epoch.donor == self.node) {
@@ -358,6 +393,7 @@ impl<S: State> Core<S> {
             Body::Chunk(chunk) if chunk.to == self.node => self.on_chunk(&chunk)?,
             Body::Parcel(parcel) if parcel.to == self.node => self.on_parcel(from, parcel.ticket),
             Body::Entries(_) | Body::Chunk(_) | Body::Parcel(_) => {}
+            Body::Prepare(_) | Body::Announce(_) | Body::Moved(()) => {}
         }
         self.apply(self.followed().map_or(0, |epoch| epoch.commit))
     }
@@ -365,6 +401,16 @@ impl<S: State> Core<S> {
     /// Handles timeouts, and sends the messages that the events since the last call require.
     /// A request that `is_cancelled` is refused instead of being sent.
     pub(crate) fn flush(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Result<(), Error> {
+        // This resets the budget for applying entries, so it is not part of a step.
+        self.resume()?;
+        self.step(&is_cancelled)?;
+        while self.deliver_ordered()? {
+            self.step(&is_cancelled)?;
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Result<(), Error> {
         while let Some((id, is_unknown)) = self.requests.next_expired(self.now) {
             let refused = Outcome::Refused(self.wait().unwrap_or(self.watchdog.timeout_reason()));
             let outcome = if is_unknown { Outcome::Unknown } else { refused };
@@ -374,7 +420,9 @@ impl<S: State> Core<S> {
             self.offer = None;
         }
         self.watchdog.check(self.now, self.epoch.as_ref(), &self.listed_members());
+        self.name_silent_members();
         self.learn_releases();
+        self.choose_path();
         self.report();
         self.follow_witness();
         match &self.role {
@@ -388,7 +436,10 @@ impl<S: State> Core<S> {
             Role::Behind(_) | Role::Excluded | Role::Unlisted => {}
             Role::Following => {
                 self.acknowledge();
+                self.apply_early()?;
+                self.log_unconfirmed_reads();
                 self.send_requests(is_cancelled);
+                self.serve_reads();
             }
         }
         self.compare();
@@ -404,13 +455,8 @@ impl<S: State> Core<S> {
         self.applied
     }
 
-    /// Nodes whose replicas are in the group and do not respond.
-    pub(crate) fn unresponsive(&self) -> &[u32] {
-        self.watchdog.unresponsive()
-    }
-
-    /// Why this replica is not ready; `None` if it is up to date and has the vote of its node.
-    pub(crate) fn wait(&self) -> Option<Wait> {
+    /// Like [`Core::wait`], without regard to a change of the path.
+    fn obstacle_to_readiness(&self) -> Option<Wait> {
         if let Some(reason) = self.exclusion() {
             return Some(reason);
         }
@@ -423,27 +469,10 @@ impl<S: State> Core<S> {
             (Role::Excluded, _) => Some(Wait::OtherHistory),
             (Role::Following, Some(epoch)) if epoch.commit > 0 => {
                 let is_seated = epoch.has_stable_voters() && self.own_seat(epoch).is_none();
-                (!is_seated).then_some(Wait::CatchUp)
+                (!is_seated || self.is_delayed()).then_some(Wait::CatchUp)
             }
             (Role::Idle | Role::Following | Role::Unlisted, _) => Some(Wait::Majority),
         }
-    }
-
-    /// Whether the history has continued after a loss at some time.
-    pub(crate) fn has_had_loss(&self) -> bool {
-        let voters = self.epoch.as_ref().map(|epoch| &epoch.voters);
-        voters.is_some_and(|voters| voters.origin == 0)
-    }
-
-    /// Whether the history has the time of a consent. Release 0.4 stores none, and accepts each
-    /// loss of the lease table by itself.
-    pub(crate) fn has_had_consent(&self) -> bool {
-        self.epoch.as_ref().is_some_and(|epoch| epoch.voters.consented_at != 0)
-    }
-
-    /// Whether a consent has been given and not yet used.
-    pub(crate) const fn accepts_loss(&self) -> bool {
-        self.accepts_loss
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -471,6 +500,7 @@ impl<S: State> Core<S> {
     /// Applies the entries up to index `commit`.
     fn apply(&mut self, commit: u64) -> Result<(), Error> {
         while self.applied.index < commit
+            && self.may_apply()
             && let Some(entry) = self.log.get(self.applied.index + 1)
         {
             if entry.epoch != self.applied.epoch {
@@ -493,6 +523,7 @@ impl<S: State> Core<S> {
             self.applied = Position { epoch: entry.epoch, index: self.applied.index + 1 };
             self.compaction.applied_bytes += entry.size();
             self.send_digest();
+            self.on_applied();
         }
         Ok(())
     }
@@ -508,7 +539,12 @@ impl<S: State> Core<S> {
     fn acknowledge(&mut self) {
         let Some(epoch) = &self.epoch else { return };
         let seat = self.own_seat(epoch).or_else(|| self.obsolete_seat(epoch));
-        let seat = seat.filter(|seat| !self.requested_seat && epoch.changed_by(*seat).is_some());
+        // A direct epoch keeps the acknowledgements of nodes that have left.
+        let is_present = |seats: wire::Seats| {
+            is_majority(&seats.into_keys().collect::<Vec<_>>(), |it| self.members.contains(it))
+        };
+        let works = |seat: &wire::Seat| epoch.changed_by(*seat).is_some_and(is_present);
+        let seat = seat.filter(|seat| !self.requested_seat && works(seat));
         let stored = self.durable().last;
         let stored = stored.filter(|it| it.epoch == epoch.ballot || planted(Bug::AcksEarlierEpoch));
         if let Some(Position { index, .. }) = stored.filter(|it| it.index > self.acknowledged) {
@@ -529,6 +565,7 @@ impl<S: State> Core<S> {
         for id in self.requests.withdraw(is_cancelled) {
             self.outputs.push_back(Output::Done(id, Outcome::Refused(Wait::Majority)));
         }
+        self.refuse_outdated_commands(ballot);
         if self.withhold_new_commands() {
             return;
         }
@@ -543,11 +580,7 @@ impl<S: State> Core<S> {
     }
 
     fn send(&mut self, body: Body) {
-        self.send_in(self.meta.promised, body);
-    }
-
-    fn send_in(&mut self, epoch: Ballot, body: Body) {
-        self.outputs.push_back(Output::Send(encode(epoch, body)));
+        self.route(encode(self.meta.promised, body));
     }
 }
 

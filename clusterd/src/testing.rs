@@ -162,7 +162,7 @@ impl Cluster {
         self.shared.world().partition(ids);
     }
 
-    /// Ends all partitions.
+    /// Ends all partitions, and all cuts of [`Cluster::set_connection_cut`].
     pub fn heal(&self) {
         self.shared.world().heal();
     }
@@ -189,9 +189,29 @@ impl Cluster {
         self.shared.world().faults(id).reply_loss = share;
     }
 
-    /// Closes or opens the TCP ports for state transfers. They are open at first.
+    /// Drops all packets of TCP, or lets them pass as at first. Without TCP, the ring carries the
+    /// commands and the state transfers.
     pub fn set_firewall(&self, is_closed: bool) {
         self.shared.world().has_firewall = is_closed;
+    }
+
+    /// Stalls the direct connections between the replicas of two nodes, or lets them pass again.
+    /// The ring is not affected.
+    pub fn set_connection_cut(&self, a: u32, b: u32, is_cut: bool) {
+        self.shared.world().connections.set_cut(a, b, is_cut);
+    }
+
+    /// Resets the direct connections of a node. Frames in transit are lost.
+    pub fn reset_connections(&self, id: u32) {
+        self.shared.world().connections.reset(id);
+    }
+
+    /// Number of epochs in the stored logs of the maps of a node.
+    #[cfg(test)]
+    pub(crate) fn epochs(&self, id: u32) -> usize {
+        let mut world = self.shared.peek();
+        let maps = world.disk(id).replicas.iter().filter(|(group, _)| group.contains("/map/"));
+        maps.map(|(_, it)| it.entries.chunk_by(|a, b| a.epoch == b.epoch).count()).sum()
     }
 
     /// Cuts a node off from the witness, or connects it again.
@@ -283,7 +303,7 @@ impl Cluster {
         entries.filter_map(|it| it.voters.as_mut()).for_each(|it| it.consented_at = 0);
     }
 
-    /// Bytes of all packets of the ring that have arrived at a node.
+    /// Bytes of all packets of the ring and all direct frames that have arrived at a node.
     #[cfg(test)]
     pub(crate) fn received(&self, id: u32) -> usize {
         self.shared.peek().received(id)
@@ -294,7 +314,35 @@ impl Cluster {
         self.shared.world().faults(id).disk_delay = delay;
     }
 
-    /// Makes all writes of a node to its disk fail, or succeed again.
+    /// Sets the time that a node needs to encode or decode the state of a map or machine.
+    #[cfg(test)]
+    pub(crate) fn set_snapshot_time(&self, id: u32, time: Duration) {
+        self.shared.world().faults(id).snapshot_time = time;
+    }
+
+    /// Length of the log on the disk of a node.
+    #[cfg(test)]
+    pub(crate) fn stored_entries(&self, id: u32, group: &str) -> usize {
+        self.shared.peek().disk(id).replicas[group].entries.len()
+    }
+
+    /// Like [`Builder::restore`](crate::Builder::restore), on an empty disk.
+    #[cfg(test)]
+    pub(crate) async fn restore(&self, id: u32, backup: &[u8]) -> Result<Node, crate::Error> {
+        self.wipe(id);
+        let (wall, random) = {
+            let mut world = self.shared.peek();
+            (world.wall(id), world.random.fork())
+        };
+        let backup = crate::backup::Backup::read(backup).await?;
+        for (group, write) in backup.into_seeds(world::CLUSTER, wall, random)? {
+            self.shared.world().disk(id).replicas.entry(group).or_default().apply(write);
+        }
+        Ok(self.start(id).await)
+    }
+
+    /// Makes all writes of a node to its disk fail, or succeed again. Its replicas wait with
+    /// [`Wait::Disk`](crate::Wait::Disk) in the meantime.
     pub fn set_disk_full(&self, id: u32, is_full: bool) {
         self.shared.world().faults(id).is_disk_full = is_full;
     }
@@ -384,13 +432,32 @@ impl Cluster {
         self.start_with(id, true).await
     }
 
+    /// Starts a guest, like [`Builder::start_guest`](crate::Builder::start_guest). All simulated
+    /// voters admit guests. The id must be above theirs, and names the guest in all other calls. It
+    /// expects the other nodes of [`Cluster::set_voters`].
+    pub async fn start_guest(&self, id: u32) -> Node {
+        self.crash(id);
+        let host = SimulatedHost::boot_guest(&self.shared, id);
+        self.run_node(id, host, Options { is_guest: true, ..Options::default() }).await
+    }
+
+    /// Lets the TCP connections of a host reach all sides of each partition.
+    #[cfg(test)]
+    pub(crate) fn set_ignores_partitions(&self, id: u32, ignores: bool) {
+        self.shared.world().faults(id).ignores_partitions = ignores;
+    }
+
     async fn start_with(&self, id: u32, is_join_only: bool) -> Node {
         self.crash(id);
         let host = SimulatedHost::boot(&self.shared, id);
+        let witness = register::start(&self.shared, id, &host);
+        self.run_node(id, host, Options { is_join_only, witness, ..Options::default() }).await
+    }
+
+    async fn run_node(&self, id: u32, host: SimulatedHost, options: Options) -> Node {
         let timeout = Some(self.shared.peek().settings.failure_timeout);
         let failure_timeout = timeout.filter(|it| *it != DEFAULT_FAILURE_TIMEOUT);
-        let witness = register::start(&self.shared, id, &host);
-        let options = Options { run_dir: None, failure_timeout, is_join_only, witness };
+        let options = Options { failure_timeout, ..options };
         let node_id = self.shared.peek().node_of(id);
         let node = Node::new(Arc::new(host), node_id, world::CLUSTER, options).await;
         let node = node.expect("a simulated disk does not fail");

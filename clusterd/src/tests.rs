@@ -1,20 +1,25 @@
 //! Tests on the simulated cluster: scenarios for each promise, and random histories.
 
+mod backups;
 mod batches;
 mod campaign;
 mod cancellation;
 mod consent;
 mod damage;
+mod direct;
 mod discovery;
 mod founding;
+mod guests;
 mod history;
 mod kit;
 mod leaders;
 mod limits;
 mod planted;
+mod reads;
 mod replicas;
 mod returns;
 mod rivals;
+mod snapshots;
 mod status;
 mod voters;
 mod watches;

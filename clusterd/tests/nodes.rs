@@ -146,7 +146,7 @@ async fn add_voter(node: &Node, id: u32, host: &str) -> Result<(), Error> {
 }
 
 #[tokio::test]
-async fn a_node_that_cannot_store_the_voters_confirms_no_change_and_stops() {
+async fn a_node_that_cannot_store_the_voters_confirms_no_change_until_it_can() {
     let dir = tempfile::tempdir().unwrap();
     let state = |id: u32| dir.path().join(id.to_string());
     let start = async |id| builder(13, 2).state_dir(state(id)).start(id).await.unwrap();
@@ -154,8 +154,10 @@ async fn a_node_that_cannot_store_the_voters_confirms_no_change_and_stops() {
     limited(second.ready()).await.unwrap();
     block_voters(&state(2));
     assert_eq!(add_voter(&first, 3, &host(13, 3)).await, Err(Error::OutcomeUnknown));
-    let read = limited(second.leader("any")).await;
-    assert!(is_unstored(&read), "{read:?}");
+    assert_eq!(second.status().waiting, Some(Wait::Disk));
+    std::fs::remove_dir(state(2).join("voters.new")).unwrap();
+    limited(second.ready()).await.unwrap();
+    assert!(state(2).join("voters.json").exists());
 }
 
 #[tokio::test]
@@ -385,4 +387,31 @@ async fn mistakes_in_the_settings_are_named() {
     assert!(error(builder(10, 2), 2).await.contains("belongs to node 1, not 2"));
     let other = Node::builder("other", KEY).voters([(1, host(10, 1))]);
     assert!(error(other, 1).await.contains("belongs to cluster tests, not other"));
+}
+
+#[tokio::test]
+async fn commands_bypass_the_ring_and_another_node_orders_them_after_the_first_has_left() {
+    const SIZE: usize = 400_000;
+    let (dir, mut nodes, mut maps) = (tempfile::tempdir().unwrap(), Vec::new(), Vec::new());
+    for id in 1..=3 {
+        let run_dir = dir.path().join(id.to_string());
+        std::fs::create_dir(&run_dir).unwrap();
+        nodes.push(builder(20, 3).run_dir(run_dir).start(id).await.unwrap());
+        maps.push(open(nodes.last().unwrap()).await);
+    }
+    for (key, value) in [(1, "x".repeat(SIZE)), (2, "y".repeat(SIZE))] {
+        let is_direct = |map: &Map<u32, String>| map.status().sequencer.is_some_and(|it| it >= key);
+        limited(async {
+            while !is_direct(&maps[2]) {
+                put(&maps[2], 0, "").await;
+            }
+        })
+        .await;
+        let before = delivered(&dir.path().join("2")).await;
+        put(&maps[2], key, &value).await;
+        assert!(get(&maps[1], key).await == Some(value));
+        let bytes = usize::try_from(delivered(&dir.path().join("2")).await - before).unwrap();
+        assert!(bytes < SIZE, "{bytes} bytes");
+        limited(nodes.remove(0).leave()).await;
+    }
 }

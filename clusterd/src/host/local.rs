@@ -14,6 +14,7 @@ pub(crate) struct Local {
     pub(crate) transfer_port: u16,
     /// Local address of an embedded node; port 0 stands for the announced port.
     pub(crate) bind: Option<SocketAddr>,
+    pub(crate) admits_guests: bool,
 }
 
 impl Local {
@@ -34,15 +35,10 @@ impl Local {
             }
             Some(_) | None => {}
         }
-        let ip = bind.map(|it| it.ip());
         let tcp = if self.transfer_port == 0 && (own_port.is_some() || bind.is_some()) {
-            TcpPort {
-                ip,
-                local: bind.map_or(announced, |it| it.port()),
-                announced: Some(announced),
-            }
+            TcpPort::like_udp(bind, announced)
         } else {
-            TcpPort { ip, ..self.transfer_port.into() }
+            TcpPort { ip: bind.map(|it| it.ip()), ..self.transfer_port.into() }
         };
         Ok((bind, tcp))
     }
@@ -66,6 +62,17 @@ impl From<u16> for TcpPort {
 }
 
 impl TcpPort {
+    /// The port with the local and the announced number of the UDP port for data.
+    pub(crate) fn like_udp(bind: Option<SocketAddr>, announced: u16) -> Self {
+        let local = bind.map_or(announced, |it| it.port());
+        Self { ip: bind.map(|it| it.ip()), local, announced: Some(announced) }
+    }
+
+    /// Whether two ports of one node need the same socket.
+    pub(crate) const fn is_same_socket(self, other: Self) -> bool {
+        self.local == other.local
+    }
+
     /// The address to listen at, for a node with this address on the ring.
     pub(crate) fn local(self, node: IpAddr) -> SocketAddr {
         SocketAddr::new(self.ip.unwrap_or(node), self.local)

@@ -27,17 +27,20 @@ use tracing::{info, warn};
 
 use super::courier::Courier;
 use super::database::Database;
+use super::gate::Gate;
 use super::local::{Local, TcpPort};
 use super::opening::{Unopened, when_free};
+use super::pipe::{Ends, Pipe};
 use super::socket::{Connection, Failure};
 use super::voters::{VotersFile, VotersWriter};
 use super::{Event, Host, LINK_QUEUE, Link, Storage, Task};
+use crate::backup::seed::Seeds;
 use crate::configuration::{Configuration, NOT_EMBEDDED, Proposal};
 use crate::precedence::Claim;
-use crate::replication::wire::Ticket;
+use crate::replication::wire::{Snapshot, Ticket};
 use crate::replication::{Stored, Write};
 use crate::view::Publisher;
-use crate::{Error, Wait, lock};
+use crate::{Error, Member, Wait, lock};
 
 /// Delay before the next attempt to connect to the daemon.
 const RECONNECT_DELAY: Duration = Duration::from_millis(200);
@@ -54,6 +57,8 @@ const BIND_HINT: &str = ". Behind NAT, set the local address with Builder::bind"
 enum Endpoint {
     Embedded(embedded::Handle),
     Daemon(PathBuf),
+    /// A guest has no protocol stack.
+    Guest,
 }
 
 impl Endpoint {
@@ -61,6 +66,7 @@ impl Endpoint {
         let socket = match self {
             Self::Embedded(node) => node.connect().await?,
             Self::Daemon(path) => UnixStream::connect(path).await?,
+            Self::Guest => return Err(Failure::Closed),
         };
         Connection::open(socket).await
     }
@@ -86,6 +92,8 @@ pub(crate) struct System {
     views: Arc<Publisher>,
     follower: JoinHandle<()>,
     courier: Arc<Courier>,
+    /// For a guest, and for a voter that admits guests.
+    gate: Option<Arc<Gate>>,
     voters: Option<Arc<VotersWriter>>,
     /// Has a value after the lease table is loaded.
     arbiter: watch::Sender<Option<Arbiter>>,
@@ -122,11 +130,14 @@ impl System {
         let text = configuration.text()?.into_bytes().into();
         let own_port = split_port(&name).map(|(_, port)| port);
         let (bind, tcp) = local.sockets(own_port, configuration.port)?;
+        let port = TcpPort::like_udp(bind, own_port.unwrap_or(configuration.port));
+        let gate = Gate::new(&configuration, &key, port).filter(|_| local.admits_guests);
         claim(database.clone(), "cluster", configuration.cluster.clone()).await?;
         claim(database.clone(), "node", id.to_string()).await?;
         let setup = embedded::Setup { text, name, key, state_dir, run_dir };
         let (mut shell, handle, stop) = when_free(|| open_shell(setup.clone(), bind)).await?;
         let mut system = Self::new(Endpoint::Embedded(handle), id, database, tcp);
+        system.gate = gate;
         system.views.on_start(&configuration);
         let texts = watch_configuration(&mut shell);
         system.voters = voters.map(|file| Arc::new(VotersWriter::new(file, texts)));
@@ -168,6 +179,23 @@ impl System {
         Ok((Self::new(endpoint, me.id, database, local.transfer_port.into()), me.id))
     }
 
+    /// The host of a guest that expects the voters of this configuration.
+    pub(crate) fn guest(configuration: &Configuration, key: &KeySource) -> Result<Self, Error> {
+        let mut system = Self::new(Endpoint::Guest, 0, None, TcpPort::default());
+        system.follower.abort();
+        system.views.expect_voters(&configuration.voters);
+        system.gate = Gate::new(configuration, key, TcpPort::default());
+        Ok(system)
+    }
+
+    /// Stores the state of a backup, before the first replica is opened.
+    pub(crate) async fn restore(&self, seeds: Option<Seeds>) -> Result<(), Error> {
+        let Some(seeds) = seeds else { return Ok(()) };
+        let database = lock(&self.database).clone();
+        let database = database.ok_or_else(|| Error::Invalid("restore needs state_dir".into()))?;
+        blocking(move || database.restore(seeds)).await
+    }
+
     pub(crate) fn into_host(self) -> Arc<dyn Host> {
         Arc::new(self)
     }
@@ -180,6 +208,7 @@ impl System {
             runtime: Handle::current(),
             follower: tokio::spawn(follower),
             courier,
+            gate: None,
             voters: None,
             arbiter: watch::Sender::default(),
             endpoint,
@@ -281,6 +310,11 @@ pub(crate) async fn blocking<T: Send + 'static>(
     tokio::task::spawn_blocking(work).await.unwrap_or(Err(Error::Stopped))
 }
 
+/// Unix time.
+pub(crate) fn wall() -> Duration {
+    clock::wall()
+}
+
 pub(crate) fn random() -> Result<u64, Error> {
     let mut bytes = [0; 8];
     let filled = getrandom(&mut bytes, GetRandomFlags::empty());
@@ -307,6 +341,12 @@ impl Host for System {
 
     fn spawn(&self, task: Task<'static, ()>) {
         self.runtime.spawn(task);
+    }
+
+    fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Task<'static, ()> {
+        let task = self.runtime.spawn_blocking(work);
+        // Fails only after a panic, which has been printed.
+        Box::pin(async { drop(task.await) })
     }
 
     fn views(&self) -> &Publisher {
@@ -341,6 +381,24 @@ impl Host for System {
             let failed = |why| io::Error::other(format!("TCP {}: {why}", ticket.address));
             courier.collect(&ticket).await.map_err(failed)
         })
+    }
+
+    fn ticket(&self) -> io::Result<Ticket> {
+        self.courier.ticket()
+    }
+
+    fn open_pipe<'a>(&'a self, ends: &'a Ends) -> Task<'a, io::Result<Pipe>> {
+        Box::pin(self.courier.open_pipe(ends))
+    }
+
+    fn dial_voter<'a>(&'a self, voter: &'a Member) -> Task<'a, io::Result<Pipe>> {
+        Box::pin(async { self.gate.as_ref().ok_or(io::ErrorKind::Unsupported)?.dial(voter).await })
+    }
+
+    fn listen_for_guests(&self) -> Option<mpsc::Receiver<Pipe>> {
+        let ((sender, pipes), courier) = (mpsc::channel(1), Arc::clone(&self.courier));
+        self.runtime.spawn(self.gate.clone()?.listen(courier, sender));
+        Some(pipes)
     }
 
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {
@@ -383,6 +441,8 @@ impl Host for System {
 
     fn stop(&self) -> Task<'_, ()> {
         self.follower.abort();
+        // Without an address, the task for guests does not open the port again.
+        self.courier.set_address(None);
         self.courier.close();
         let (database, shell) = (lock(&self.database).take(), lock(&self.shell).take());
         Box::pin(async {
@@ -408,6 +468,13 @@ impl Storage for Tables {
     fn load(&self) -> Task<'static, Result<Stored, Error>> {
         let Self { database, group, .. } = self.clone();
         Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.load(&group)))
+    }
+
+    fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>> {
+        let Self { database, group, .. } = self.clone();
+        Box::pin(blocking(move || {
+            database.upgrade().ok_or(Error::Stopped)?.stage(&group, snapshot)
+        }))
     }
 
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>> {

@@ -3,12 +3,14 @@
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
 
 use daemon::settings::KeySource;
 
 use super::Host;
 use super::local::Local;
 use crate::Error;
+use crate::backup::seed::Seeds;
 use crate::configuration::Configuration;
 
 pub(crate) struct System(Infallible);
@@ -27,6 +29,14 @@ impl System {
         Err(unsupported())
     }
 
+    pub(crate) fn guest(_: &Configuration, _: &KeySource) -> Result<Self, Error> {
+        Err(unsupported())
+    }
+
+    pub(crate) async fn restore(&self, _: Option<Seeds>) -> Result<(), Error> {
+        match self.0 {}
+    }
+
     pub(crate) fn into_host(self) -> Arc<dyn Host> {
         match self.0 {}
     }
@@ -34,6 +44,10 @@ impl System {
 
 pub(crate) async fn blocking<T>(_: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
     Err(unsupported())
+}
+
+pub(crate) fn wall() -> Duration {
+    UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
 pub(crate) fn random() -> Result<u64, Error> {

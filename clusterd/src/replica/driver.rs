@@ -16,9 +16,13 @@ use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 
 use self::monitor::Monitor;
-use super::{Machine, Place, Shared, Status};
+use super::background::Background;
+use super::mesh::Mesh;
+use super::relay::{self, Relay};
+use super::retry::Retrying;
+use super::{Machine, Place, Replica, Shared, Status};
 use crate::founding::Founder;
-use crate::host::{Event, Link, Storage, Task};
+use crate::host::{Event, Link, Task, compute};
 use crate::overview::Summary;
 use crate::precedence::Claim;
 use crate::replication::wire::Position;
@@ -33,10 +37,10 @@ const TICK: Duration = Duration::from_millis(100);
 const BATCH: usize = 512;
 
 /// Maximum number of requests without a result. Further callers wait.
-const MAX_PENDING: usize = 16 << 10;
+pub(super) const MAX_PENDING: usize = 16 << 10;
 
 /// A reason to wait is logged after this time.
-const LOG_DELAY: Duration = Duration::from_secs(3);
+pub(super) const LOG_DELAY: Duration = Duration::from_secs(3);
 
 /// Time that a replica is not ready while the witness records both voters.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -44,10 +48,12 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) type Caller<R> = oneshot::Sender<Result<Option<R>, Error>>;
 
 pub(super) enum Request<R> {
-    /// A command, or a read barrier.
+    /// A command, or a read.
     Submit(Option<Bytes>, Caller<R>),
     /// A command that release 0.4 cannot decode.
     SubmitNew(Bytes, Caller<R>),
+    /// An entry without a command.
+    Store(Caller<R>),
     AcceptLoss,
 }
 
@@ -62,9 +68,12 @@ pub(super) struct Driver<M: Machine> {
     view: Option<View>,
     members: Vec<u32>,
     link: Option<Link>,
+    mesh: Mesh,
+    relay: Relay,
     /// Why this replica is not in its group, and the details for the log.
     outside: Option<(Wait, String)>,
-    storage: Option<Arc<dyn Storage>>,
+    storage: Option<Arc<Retrying>>,
+    background: Background<M>,
     is_damaged: bool,
     write: Option<Task<'static, Result<(), Error>>>,
     /// The part of a state transfer that is on its way, and its donor.
@@ -94,19 +103,24 @@ impl<M: Machine> Driver<M> {
     ) -> Result<Self, Error> {
         let host = &place.host;
         let mut core = Core::new(place.node, Arc::clone(&shared), host.random()?, host.limits());
+        core.enable_direct();
         if shared.hooks.is_some() {
             core.tolerate_loss();
         }
         if let Some(witness) = &place.witness {
             core.set_witness(witness.address);
         }
-        let (storage, mut is_damaged) = (host.storage(&place.group), false);
+        let (storage, mut is_damaged) = (Retrying::new(host, &place.group), false);
         if let Some(storage) = &storage {
             let stored = storage.load().await?;
             is_damaged = stored.is_damaged;
-            core.load(stored)?;
+            core = compute(&**host, move || core.load(stored).map(|()| core)).await?;
+        }
+        if shared.hooks.is_none() {
+            core.use_external_jobs();
         }
         let mut driver = Self {
+            background: Background::new(&place, &shared, storage.clone()),
             shared,
             core,
             requests,
@@ -115,6 +129,8 @@ impl<M: Machine> Driver<M> {
             view: None,
             members: Vec::new(),
             link: Some(host.join(&place.group)),
+            mesh: Mesh::new(&place),
+            relay: Relay::new(&place, Replica::<M>::check_command),
             outside: None,
             storage,
             is_damaged,
@@ -145,6 +161,8 @@ impl<M: Machine> Driver<M> {
         }
         lock(&self.shared.status).stopped = Some(why);
         self.link = None;
+        self.mesh.close();
+        self.background.close().await;
         // The next replica under this name must find the final state on the disk.
         if let Some(write) = self.write.take() {
             let _ = write.await;
@@ -153,9 +171,10 @@ impl<M: Machine> Driver<M> {
 
     async fn serve(&mut self) -> Result<std::convert::Infallible, Error> {
         let host = Arc::clone(&self.place.host);
-        let mut tick = std::pin::pin!(sleep_until(host.instant(host.now() + TICK)));
+        let mut tick_at = host.now() + TICK;
+        let mut tick = std::pin::pin!(sleep_until(host.instant(tick_at)));
         loop {
-            let (mut event, mut request, mut part) = (None, None, None);
+            let (mut event, mut request, mut part, mut step) = (None, None, None, None);
             tokio::select! {
                 biased;
                 view = self.views.next() => {
@@ -169,19 +188,26 @@ impl<M: Machine> Driver<M> {
                     self.core.on_written();
                 }
                 () = &mut tick => {
-                    tick.as_mut().reset(host.instant(host.now() + TICK));
-                    self.link.get_or_insert_with(|| host.join(&self.place.group));
+                    tick_at = host.now() + TICK;
+                    tick.as_mut().reset(host.instant(tick_at));
+                    self.join_or_leave();
                 }
+                next = self.background.next(self.core.has_backlog()) => step = Some(next),
                 () = changed(&mut self.witness_changes) => {}
                 result = finished(&mut self.collection) => part = Some(result),
                 next = next_event(&mut self.link) => event = Some(next),
+                () = self.mesh.ready() => {}
                 next = self.requests.recv(), if self.callers.len() < MAX_PENDING => {
                     request = Some(next.ok_or(Error::Stopped)?);
                 }
+                () = self.relay.ready() => {}
             }
             self.core.set_time(host.now(), host.wall());
             if self.core.is_empty() {
                 self.core.set_first_start(self.first_start());
+            }
+            if let Some(step) = step {
+                self.background.handle(step, &mut self.core)?;
             }
             if let Some((donor, part)) = part {
                 self.on_collected(donor, part)?;
@@ -191,13 +217,32 @@ impl<M: Machine> Driver<M> {
                 let Some(event) = event.take().or_else(ready) else { break };
                 self.on_event(event)?;
             }
+            self.mesh.receive(&mut self.core)?;
             for _ in 0..BATCH.min(MAX_PENDING - self.callers.len()) {
                 let ready = || self.requests.try_recv().ok();
                 let Some(request) = request.take().or_else(ready) else { break };
                 self.on_request(request);
             }
+            self.relay.receive(&mut self.core);
             self.flush()?;
+            if let Some(deadline) = self.core.deadline().filter(|at| *at < tick_at) {
+                tick_at = deadline;
+                tick.as_mut().reset(host.instant(tick_at));
+            }
         }
+    }
+
+    /// Keeps the replica in its group, except while its disk fails.
+    fn join_or_leave(&mut self) {
+        let Place { host, group, .. } = &self.place;
+        let Some(why) = self.storage.as_ref().and_then(|it| it.failure()) else {
+            self.link.get_or_insert_with(|| host.join(group));
+            return;
+        };
+        if self.outside.as_ref().is_none_or(|(_, logged)| *logged != why) {
+            error!(group, "the replica has left its group until its disk works again: {why}");
+        }
+        self.close_link(Wait::Disk, why);
     }
 
     fn first_start(&self) -> Option<Duration> {
@@ -216,7 +261,7 @@ impl<M: Machine> Driver<M> {
                 self.members.clone_from(&members);
                 self.core.set_members(members);
             }
-            Event::Interrupted => self.core.interrupt(),
+            Event::Interrupted => self.core.on_ring_change(),
             Event::Message { from, payload } => self.core.on_message(from, payload)?,
             Event::Closed(wait, why) => self.close_link(wait, why),
         }
@@ -233,12 +278,14 @@ impl<M: Machine> Driver<M> {
 
     fn on_request(&mut self, request: Request<M::Reply>) {
         match request {
+            Request::Submit(None, caller) => drop(self.callers.insert(self.core.read(), caller)),
             Request::Submit(command, caller) => {
                 self.callers.insert(self.core.submit(command), caller);
             }
             Request::SubmitNew(command, caller) => {
                 self.callers.insert(self.core.submit_new(command), caller);
             }
+            Request::Store(caller) => drop(self.callers.insert(self.core.submit(None), caller)),
             Request::AcceptLoss => {
                 if self.core.wait() == Some(Wait::Majority) {
                     let group = &self.place.group;
@@ -264,10 +311,12 @@ impl<M: Machine> Driver<M> {
         if let Some(witness) = witness {
             self.witness_risks = witness.read(group, &voters, &mut self.core);
         }
-        self.core.flush(|id| self.callers.get(&id).is_none_or(Caller::is_closed))?;
+        let is_closed = |id| self.callers.get(&id).is_none_or(Caller::is_closed);
+        self.core.flush(|id| is_closed(id) && !self.relay.awaits(id))?;
         if let Some(witness) = witness {
             witness.write(group, &voters, &mut self.core);
         }
+        self.background.start(&mut self.core);
         if let Some(storage) = &self.storage
             && let Some(write) = self.core.next_write()
         {
@@ -276,6 +325,11 @@ impl<M: Machine> Driver<M> {
         while let Some(output) = self.core.next_output() {
             match output {
                 Output::Send(message) => self.send(message),
+                Output::Direct(action) => {
+                    if let Some(message) = self.mesh.execute(action, &mut self.core) {
+                        self.send(message);
+                    }
+                }
                 Output::Deposit(part) => {
                     let Place { host, group, .. } = &self.place;
                     let ticket = host.deposit(group, part.to, &part.content);
@@ -284,7 +338,7 @@ impl<M: Machine> Driver<M> {
                     {
                         warn!(group, "cannot open the transfer port, using the ring: {why}");
                     }
-                    self.send(ticket.map(|it| part.announcement(it)).unwrap_or(part.content));
+                    self.core.route(ticket.map(|it| part.announcement(it)).unwrap_or(part.content));
                 }
                 Output::Collect(donor, ticket) => {
                     let part = self.place.host.collect(ticket);
@@ -294,7 +348,8 @@ impl<M: Machine> Driver<M> {
             }
         }
         self.publish();
-        Ok(())
+        let health = || relay::health(self.view.as_ref()?, &self.shared.listing);
+        self.relay.flush(&mut self.core, self.place.host.now(), health)
     }
 
     fn send(&mut self, message: Bytes) {
@@ -306,6 +361,7 @@ impl<M: Machine> Driver<M> {
     }
 
     fn reply(&mut self, id: u64, outcome: Outcome<M::Reply>) {
+        self.relay.on_done(id, &outcome, self.core.applied());
         let result = match outcome {
             Outcome::Applied(Some(_)) if self.place.host.loses_reply() => {
                 Err(Error::OutcomeUnknown)
@@ -340,7 +396,8 @@ impl<M: Machine> Driver<M> {
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
         let ahead = self.core.peer().filter(|_| waiting == Some(Wait::Outdated));
-        let new = Status { waiting, unresponsive, differing, risk, ahead, stopped: None };
+        let (sequencer, stopped) = (self.core.sequencer(), None);
+        let new = Status { waiting, unresponsive, differing, risk, ahead, sequencer, stopped };
         self.sample(&new);
         self.summarize(is_ready);
         let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());
@@ -461,21 +518,15 @@ fn missing(view: &View, replicas: &[u32]) -> Option<String> {
 /// Also runs after a panic of the state machine, and when the runtime shuts down.
 impl<M: Machine> Drop for Driver<M> {
     fn drop(&mut self) {
-        let why = lock(&self.shared.status).stopped.get_or_insert(Error::Stopped).clone();
-        if !self.requests.is_closed() {
-            self.shared.listing.stop(why);
-        }
         if let Some(witness) = &self.place.witness {
             witness.session.change(|arbiter| arbiter.release(&self.place.group));
         }
-        let status = (!self.requests.is_closed()).then(|| Arc::downgrade(&self.shared.status));
-        self.place.overview.remove(&self.place.group, status);
-        self.shared.changed.notify_waiters();
+        self.shared.on_end(&self.place, self.requests.is_closed());
     }
 }
 
 /// Waits for the task, if there is one, and removes it. Cancel safe.
-async fn finished<T>(slot: &mut Option<Task<'static, T>>) -> T {
+pub(super) async fn finished<T>(slot: &mut Option<Task<'static, T>>) -> T {
     let Some(task) = slot else { return pending().await };
     let result = task.await;
     *slot = None;

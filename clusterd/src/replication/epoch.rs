@@ -2,7 +2,7 @@
 //!
 //! In Raft, a leader makes these decisions. Here they depend only on the messages since the
 //! `Prepare`, which all replicas receive in the same order. So each replica computes them itself,
-//! and no replica is a leader whose failure would stop the others.
+//! whether the ring or a sequencer has made that order.
 
 use std::collections::BTreeMap;
 
@@ -43,6 +43,11 @@ impl Voters {
             (0, nonce) => Ballot { number: 0, nonce },
             (_, _) => self.founded,
         }
+    }
+
+    /// Whether the state is from a backup, and has had no first start.
+    pub(super) fn is_restored(&self) -> bool {
+        self.current.is_empty() && self.origin != 0
     }
 
     pub(super) fn has_same_history(&self, other: &Self) -> bool {
@@ -109,6 +114,9 @@ pub(super) struct Epoch {
     pub(super) alone: Option<u32>,
     pub(super) presences: BTreeMap<u32, Presence>,
     acks: BTreeMap<u32, Ack>,
+    /// Number of read barriers, and the last one that each replica has confirmed.
+    pub(super) barriers: u64,
+    confirms: BTreeMap<u32, Ack>,
 }
 
 /// The promise with the most recent log.
@@ -169,11 +177,12 @@ impl Epoch {
         };
         let now = if force.wall == 0 { ballot.number } else { force.wall };
         let first = Ballot { number: now, ..ballot };
+        let origin = if best.voters.is_restored() { best.voters.origin } else { ballot.nonce };
         let voters = Voters {
             current: force.nodes.iter().map(|node| (*node, id(node))).collect(),
             next: Seats::new(),
             lineage: ballot.nonce,
-            origin: if force.consented { 0 } else { ballot.nonce },
+            origin: if force.consented { 0 } else { origin },
             founded: if best.last.index == 0 { first } else { best.voters.first_epoch() },
             consented_at: if force.consented { now } else { 0 },
             witness: 0,
@@ -195,6 +204,8 @@ impl Epoch {
             alone: None,
             presences: BTreeMap::new(),
             acks: BTreeMap::new(),
+            barriers: 0,
+            confirms: BTreeMap::new(),
         };
         let entry = epoch.set_voters(voters);
         (epoch, entry)
@@ -220,7 +231,7 @@ impl Epoch {
         self.acks.insert(node, ack);
         let has_returned = self.voters.next.is_empty() && self.majority_index() > 0;
         self.alone.take_if(|_| has_returned);
-        let stored = self.alone.map_or(self.majority_index(), |node| self.index_alone(node));
+        let stored = self.quorum_index(&|node| self.acks.get(&node).copied());
         let stored = if planted(Bug::OneAckCommits) { ack.index } else { stored };
         self.commit = self.commit.max(stored.min(self.head));
         (!self.voters.next.is_empty() && self.commit >= self.voters_index).then(|| {
@@ -236,13 +247,43 @@ impl Epoch {
         self.voters.majority_index(&|node| self.acks.get(&node).copied())
     }
 
-    /// The grant stands for the second seat. It does not count among three.
-    fn index_alone(&self, node: u32) -> u64 {
-        let Some(own) = self.acks.get(&node) else { return 0 };
+    /// The highest index that enough replicas for a commit have `reached`. The grant of the witness
+    /// stands for the second seat. It does not count among three.
+    fn quorum_index(&self, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
+        let Some(node) = self.alone else { return self.voters.majority_index(reached) };
+        let Some(own) = reached(node) else { return 0 };
         if self.voters.depends_on(node, own.id) {
             return own.index;
         }
-        own.index.min(majority_index(&self.voters.next, &|node| self.acks.get(&node).copied()))
+        own.index.min(majority_index(&self.voters.next, reached))
+    }
+
+    /// The commit index with an acknowledgement that is not ordered yet. That counts only while the
+    /// rule for a commit cannot change with it.
+    pub(super) fn commit_with(&self, own: u32, ack: Ack) -> u64 {
+        if self.alone.is_some() || !self.has_stable_voters() {
+            return self.commit;
+        }
+        let reached = |node| if node == own { Some(ack) } else { self.acks.get(&node).copied() };
+        self.voters.majority_index(&reached).min(self.head)
+    }
+
+    /// Counts a read barrier, and returns its number.
+    pub(super) const fn on_barrier(&mut self) -> u64 {
+        self.barriers += 1;
+        self.barriers
+    }
+
+    pub(super) fn on_confirm(&mut self, node: u32, confirm: Ack) {
+        self.confirms.insert(node, confirm);
+    }
+
+    /// The number of the last confirmed barrier, for a replica that still follows this epoch.
+    pub(super) fn confirmed(&self, own: u32, id: u64) -> u64 {
+        let all = Ack { id, index: self.barriers };
+        self.quorum_index(&|node| {
+            if node == own { Some(all) } else { self.confirms.get(&node).copied() }
+        })
     }
 
     /// Whether there are two seats, which have all committed entries and are needed for more.

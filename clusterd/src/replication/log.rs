@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use super::durability::MAX_KEPT_LOG;
 use super::wire::{Entry, Position, Voters};
 
 /// Approximate size of an entry without its command, bytes.
@@ -23,6 +24,8 @@ pub(super) struct Log {
     bytes: usize,
     /// The lowest index that has changed since the last write.
     changed_from: Option<u64>,
+    /// Whether a guest that catches up needs the old entries.
+    pub(super) is_pinned: bool,
 }
 
 impl Log {
@@ -93,6 +96,23 @@ impl Log {
         let removed = self.entries.drain(..self.count(index));
         self.bytes -= removed.map(|entry| entry.size()).sum::<usize>();
         self.base = base;
+    }
+
+    /// Like [`Log::trim`], for the oldest entries with about this size, unless they are pinned.
+    pub(super) fn trim_part(&mut self, index: u64, mut bytes: usize) {
+        if self.is_pinned && self.bytes <= MAX_KEPT_LOG {
+            return;
+        }
+        let mut last = self.base.index;
+        while bytes > 0
+            && last < index
+            && let Some(entry) = self.get(last + 1)
+        {
+            (bytes, last) = (bytes.saturating_sub(entry.size()), last + 1);
+        }
+        if last > self.base.index {
+            self.trim(last);
+        }
     }
 
     pub(super) const fn has_changed(&self) -> bool {

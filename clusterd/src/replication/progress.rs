@@ -1,4 +1,4 @@
-//! The lag of each replica and the sizes of this one, for the status. The result is only reported.
+//! The lag of each replica, and the sizes and the consents of this one, for the status.
 
 use std::collections::BTreeMap;
 
@@ -18,6 +18,28 @@ impl<S: State> Core<S> {
     /// Whether entries wait for a majority that is in the group, and does not acknowledge them.
     pub(crate) fn is_stalled(&self) -> bool {
         self.followed().is_some_and(|epoch| self.watchdog.is_stalled(epoch))
+    }
+
+    /// Nodes whose replicas are in the group and do not respond.
+    pub(crate) fn unresponsive(&self) -> &[u32] {
+        self.watchdog.unresponsive()
+    }
+
+    /// Whether the history has continued after a loss at some time.
+    pub(crate) fn has_had_loss(&self) -> bool {
+        let voters = self.epoch.as_ref().map(|epoch| &epoch.voters);
+        voters.is_some_and(|voters| voters.origin == 0)
+    }
+
+    /// Whether the history has the time of a consent. Release 0.4 stores none, and accepts each
+    /// loss of the lease table by itself.
+    pub(crate) fn has_had_consent(&self) -> bool {
+        self.epoch.as_ref().is_some_and(|epoch| epoch.voters.consented_at != 0)
+    }
+
+    /// Whether a consent has been given and not yet used.
+    pub(crate) const fn accepts_loss(&self) -> bool {
+        self.accepts_loss
     }
 
     pub(crate) fn progress(&self) -> Progress {

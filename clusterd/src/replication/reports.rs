@@ -62,12 +62,23 @@ impl Reports {
         }
     }
 
+    /// Forgets the nodes that have left the group during the epoch.
+    pub(super) fn retain(&mut self, members: &[u32]) {
+        self.admitted.retain(|node, _| members.contains(node));
+        self.refused.retain(|node| members.contains(node));
+    }
+
     pub(super) fn get(&self, node: u32) -> Option<&Report> {
         self.admitted.get(&node)
     }
 
     pub(super) fn has_replied(&self, node: u32) -> bool {
         self.admitted.contains_key(&node) || self.refused.contains(&node)
+    }
+
+    /// Whether a replica of release 0.4 has promised.
+    pub(super) fn has_former(&self) -> bool {
+        !self.former.is_empty()
     }
 
     pub(super) fn is_former(&self, node: u32) -> bool {

@@ -26,6 +26,8 @@ struct Pending {
     deadline: Duration,
     /// Whether release 0.4 cannot decode the command.
     is_new: bool,
+    /// The command of a guest may be sent only in this epoch.
+    only_in: Option<Ballot>,
 }
 
 impl Pending {
@@ -40,6 +42,8 @@ pub(super) struct Queue {
     last_id: u64,
     pending: BTreeMap<u64, Pending>,
     unsent: BTreeSet<u64>,
+    /// The pending reads that need no entry.
+    reads: BTreeSet<u64>,
     in_flight: usize,
 }
 
@@ -51,8 +55,8 @@ impl Queue {
     /// Adds a request and returns its id. It does not expire before the earlier ones.
     pub(super) fn push(&mut self, command: Option<Bytes>, deadline: Duration) -> u64 {
         self.last_id += 1;
-        self.pending
-            .insert(self.last_id, Pending { command, sent_in: None, deadline, is_new: false });
+        let pending = Pending { command, sent_in: None, deadline, is_new: false, only_in: None };
+        self.pending.insert(self.last_id, pending);
         self.unsent.insert(self.last_id);
         self.last_id
     }
@@ -61,10 +65,50 @@ impl Queue {
         self.pending.entry(id).and_modify(|pending| pending.is_new = true);
     }
 
+    pub(super) fn bind(&mut self, id: u64, epoch: Ballot) {
+        self.pending.entry(id).and_modify(|pending| pending.only_in = Some(epoch));
+    }
+
+    /// The unsent commands that are bound to another epoch.
+    pub(super) fn unsent_outside(&self, epoch: Ballot) -> BTreeSet<u64> {
+        let only_in = |id: &u64| self.pending.get(id)?.only_in;
+        self.unsent.iter().copied().filter(|id| only_in(id).is_some_and(|it| it != epoch)).collect()
+    }
+
     /// The unsent commands that release 0.4 cannot decode.
     pub(super) fn unsent_new(&self) -> BTreeSet<u64> {
         let is_new = |id: &u64| self.pending.get(id).is_some_and(|pending| pending.is_new);
         self.unsent.iter().copied().filter(is_new).collect()
+    }
+
+    /// Keeps a new request without a command out of the log.
+    pub(super) fn mark_read(&mut self, id: u64) {
+        self.unsent.remove(&id);
+        self.reads.insert(id);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.pending.is_empty()
+    }
+
+    /// When the oldest request expires.
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.pending.values().next().map(|pending| pending.deadline)
+    }
+
+    pub(super) const fn reads(&self) -> &BTreeSet<u64> {
+        &self.reads
+    }
+
+    /// Removes the first read if its id is at most `last`, and returns that id.
+    pub(super) fn next_read(&mut self, last: u64) -> Option<u64> {
+        let id = *self.reads.first().filter(|id| **id <= last)?;
+        self.remove(id).map(|_| id)
+    }
+
+    /// Queues all reads as entries.
+    pub(super) fn log_reads(&mut self) {
+        self.unsent.append(&mut self.reads);
     }
 
     /// Removes the unsent requests that are `is_cancelled`, and returns their ids.
@@ -91,7 +135,7 @@ impl Queue {
             pending.sent_in = Some(epoch);
             self.in_flight += pending.size();
             let command = pending.command.clone();
-            batch.push(Request { session: self.session, id, command, witness: None });
+            batch.push(Request { session: self.session, id, command, ..Request::default() });
         }
         (!batch.is_empty()).then_some(batch)
     }
@@ -109,6 +153,7 @@ impl Queue {
     fn remove(&mut self, id: u64) -> Option<bool> {
         let pending = self.pending.remove(&id)?;
         self.unsent.remove(&id);
+        self.reads.remove(&id);
         self.in_flight -= pending.sent_in.map_or(0, |_| pending.size());
         Some(pending.sent_in.is_some() && pending.command.is_some())
     }

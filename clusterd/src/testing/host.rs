@@ -9,14 +9,15 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::process::Process;
-use super::world::Shared;
-use crate::Error;
+use super::world::{Shared, connections};
 use crate::configuration::Proposal;
+use crate::host::pipe::{Ends, Pipe};
 use crate::host::{Host, LINK_QUEUE, Link, Storage, Task};
 use crate::precedence::Claim;
-use crate::replication::wire::Ticket;
+use crate::replication::wire::{Snapshot, Ticket};
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
+use crate::{Error, Member};
 
 /// Time until a direct connection to an unreachable node fails.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -27,17 +28,25 @@ pub(super) struct SimulatedHost {
     id: u32,
     process: Arc<Process>,
     views: Arc<Publisher>,
+    is_guest: bool,
 }
 
 impl SimulatedHost {
     pub(super) fn boot(shared: &Arc<Shared>, id: u32) -> Self {
         let (process, views) = (Process::new(&shared.panicked), Arc::new(Publisher::new()));
         shared.world().boot(id, Arc::clone(&process), Arc::clone(&views));
-        Self { shared: Arc::clone(shared), id, process, views }
+        Self { shared: Arc::clone(shared), id, process, views, is_guest: false }
     }
 
+    pub(super) fn boot_guest(shared: &Arc<Shared>, id: u32) -> Self {
+        let process = Process::new(&shared.panicked);
+        let views = shared.world().boot_guest(id, Arc::clone(&process));
+        Self { shared: Arc::clone(shared), id, process, views, is_guest: true }
+    }
+
+    /// Fails unless the protocol stack of this node runs.
     fn check(&self) -> Result<(), Error> {
-        if self.process.is_dead() { Err(Error::Stopped) } else { Ok(()) }
+        if self.process.is_dead() || self.is_guest { Err(Error::Stopped) } else { Ok(()) }
     }
 }
 
@@ -60,6 +69,16 @@ impl Host for SimulatedHost {
 
     fn spawn(&self, task: Task<'static, ()>) {
         self.process.spawn(task);
+    }
+
+    fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Task<'static, ()> {
+        let time = self.shared.peek().faults(self.id).snapshot_time;
+        Box::pin(async move {
+            if !time.is_zero() {
+                sleep(time).await;
+            }
+            work();
+        })
     }
 
     fn views(&self) -> &Publisher {
@@ -100,6 +119,23 @@ impl Host for SimulatedHost {
             sleep_until(arrival).await;
             Ok(part)
         })
+    }
+
+    fn ticket(&self) -> io::Result<Ticket> {
+        let id = self.shared.peek().random.u64(..).to_be_bytes().to_vec();
+        Ok(Ticket { address: self.id.to_string(), id, ..Ticket::default() })
+    }
+
+    fn open_pipe<'a>(&'a self, ends: &'a Ends) -> Task<'a, io::Result<Pipe>> {
+        Box::pin(connections::open(Arc::clone(&self.shared), self.id, ends))
+    }
+
+    fn dial_voter<'a>(&'a self, voter: &'a Member) -> Task<'a, io::Result<Pipe>> {
+        Box::pin(connections::guests::dial(Arc::clone(&self.shared), self.id, voter.id))
+    }
+
+    fn listen_for_guests(&self) -> Option<mpsc::Receiver<Pipe>> {
+        Some(self.shared.peek().listen_for_guests(self.id))
     }
 
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {
@@ -174,6 +210,10 @@ impl Storage for Disk {
         let disk = world.disk(self.host.id);
         let stored = disk.replicas.get(&self.group).cloned().unwrap_or_default();
         Box::pin(std::future::ready(Ok(Stored { is_damaged: disk.is_damaged, ..stored })))
+    }
+
+    fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>> {
+        Box::pin(std::future::ready(Ok(snapshot)))
     }
 
     /// The data reaches the disk at some time during the write. One write in twenty is slow.

@@ -1,5 +1,6 @@
 //! The simulated network and clocks, and the loop that delivers packets and timeouts to the nodes.
 
+pub(super) mod connections;
 mod member;
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use totem::{Input, NodeId, RingSeq};
 
+use self::connections::Connections;
 pub(super) use self::member::Running;
 use super::Simulation;
 use super::process::Process;
@@ -79,8 +81,12 @@ pub(super) struct Faults {
     pub(super) reply_loss: f64,
     pub(super) disk_delay: Duration,
     pub(super) is_disk_full: bool,
+    /// Time to encode or decode the state of a map or machine.
+    pub(super) snapshot_time: Duration,
     /// Larger packets of this host are dropped (an MTU black hole), bytes.
     pub(super) max_packet: Option<usize>,
+    /// The TCP connections of this host reach all sides of a partition.
+    pub(super) ignores_partitions: bool,
 }
 
 /// A host, with everything that survives a crash.
@@ -88,6 +94,8 @@ struct Machine {
     /// The id under which the node runs. Only a twin has another one than its host.
     node: u32,
     running: Option<Running>,
+    /// A running guest, which has no protocol stack.
+    guest: Option<(Arc<Process>, Arc<Publisher>)>,
     /// Packets that wait while the node is paused; `None` while it runs.
     paused: Option<Vec<Input>>,
     partition: u32,
@@ -117,8 +125,9 @@ pub(super) struct World {
     pub(super) byte_time: Duration,
     /// The last part of a state transfer with its id, by donor, group and receiver.
     pub(super) parts: BTreeMap<(u32, String, u32), (Vec<u8>, Bytes)>,
-    /// Whether a firewall drops the direct connections for these parts.
+    /// Whether a firewall drops all packets of TCP.
     pub(super) has_firewall: bool,
+    pub(super) connections: Connections,
     pub(super) witness: Store,
     start: Instant,
     machines: BTreeMap<u32, Machine>,
@@ -137,6 +146,7 @@ impl World {
             byte_time: Duration::ZERO,
             parts: BTreeMap::new(),
             has_firewall: false,
+            connections: Connections::default(),
             witness: Store::new(),
             start: Instant::now(),
             machines: BTreeMap::new(),
@@ -155,6 +165,7 @@ impl World {
         self.machines.entry(id).or_insert_with(|| Machine {
             node: id,
             running: None,
+            guest: None,
             paused: None,
             partition: 0,
             clock: (Duration::ZERO, Duration::from_secs(1), 1.0),
@@ -262,7 +273,8 @@ impl World {
     }
 
     pub(super) fn process(&mut self, id: u32) -> Arc<Process> {
-        Arc::clone(&self.running(id).process)
+        let guest = self.machine(id).guest.as_ref().map(|(process, _)| Arc::clone(process));
+        guest.unwrap_or_else(|| Arc::clone(&self.running(id).process))
     }
 
     pub(super) fn partition(&mut self, ids: &[u32]) {
@@ -272,17 +284,18 @@ impl World {
 
     pub(super) fn heal(&mut self) {
         self.machines.values_mut().for_each(|machine| machine.partition = 0);
+        self.connections.heal();
     }
 
     pub(super) fn pause(&mut self, id: u32, with_stack: bool) {
-        self.running(id).process.pause();
+        self.process(id).pause();
         if with_stack {
             self.machine(id).paused.get_or_insert_default();
         }
     }
 
     pub(super) fn resume(&mut self, id: u32) {
-        self.running(id).process.resume();
+        self.process(id).resume();
         for input in self.machine(id).paused.take().unwrap_or_default() {
             self.on_node(id, |node| node.handle(input));
         }
@@ -290,6 +303,10 @@ impl World {
 
     pub(super) fn crash(&mut self, id: u32) {
         self.machine(id).paused = None;
+        if let Some((process, views)) = self.machine(id).guest.take() {
+            process.kill();
+            views.close();
+        }
         if let Some(running) = self.machine(id).running.take() {
             running.process.kill();
             running.views.close();
@@ -345,6 +362,7 @@ impl World {
             let fits = max_packet.is_none_or(|max| packet.len() <= max);
             let is_receiver = |(to, it): &(&u32, &Machine)| {
                 destination.node().map_or(**to != id, |node| node.get() == it.node)
+                    && it.guest.is_none()
             };
             for (&to, receiver) in self.machines.iter().filter(is_receiver) {
                 let latency = latency + receiver.faults.latency;

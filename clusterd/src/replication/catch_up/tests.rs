@@ -114,7 +114,8 @@ fn parts_travel_on_the_ring_after_a_direct_connection_has_failed() {
 fn a_snapshot_is_installed_unless_the_log_leads_from_the_state_to_it() {
     for (index, is_installed) in [(1, true), (2, false), (3, false), (5, true)] {
         let (voters, state) = (history(7), "snapshot".into());
-        let encoded = checksum::encode(&Snapshot { position: position(1, index), voters, state });
+        let snapshot = Snapshot { position: position(1, index), voters, state, file: None };
+        let encoded = checksum::encode(&snapshot);
         let mut replica = behind();
         // The donor has replaced its first offer.
         for (transfer, data, is_last) in
@@ -134,7 +135,7 @@ fn reply(donor: &mut Replica, fetch: Fetch) -> Option<(Body, bool)> {
     let (content, is_direct) = match donor.next_output()? {
         Output::Send(content) => (content, false),
         Output::Deposit(part) => (part.content, true),
-        Output::Collect(..) | Output::Done(..) => panic!("no reply"),
+        Output::Direct(_) | Output::Collect(..) | Output::Done(..) => panic!("no reply"),
     };
     Some((Envelope::decode(content).unwrap().body.unwrap(), is_direct))
 }
@@ -171,7 +172,7 @@ fn receivers_share_an_offer_while_it_is_intact_and_the_log_continues_it() {
     let encoded = &mut donor.offer.as_mut().unwrap().encoded;
     let second = encoded.slice(4..8);
     encoded.truncate(20);
-    // The checksum is verified when a transfer begins, and not for each chunk.
+    // The checksum is verified when a transfer begins again, and not for each chunk.
     assert_eq!(chunk(&mut donor, first.transfer, 4), Chunk { data: second, ..first });
     let repaired = chunk(&mut donor, 0, 0).transfer;
     assert_ne!(repaired, first.transfer);
