@@ -3,6 +3,8 @@
 //! That all voters are empty does not prove that a map is new: they may have lost their state, or
 //! have replaced the voters that had it. So the lease table records each map and machine that has
 //! been ready. A first start needs all voters, so one node with the record prevents it.
+//!
+//! Release 0.4 wrote no records, so a node also records the groups that it finds on its disk.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -35,7 +37,7 @@ pub(crate) struct Founding {
 
 #[derive(Debug, Default)]
 struct Facts {
-    /// The groups that have been ready on this node.
+    /// The groups that have been ready on this node, or have a state on its disk.
     started: BTreeSet<String>,
     /// The groups in the local lease table, whether it has been ready, and whether it had a loss.
     recorded: BTreeSet<String>,
@@ -65,6 +67,18 @@ impl Founding {
     /// The maps and machines that have had a first start.
     pub(crate) fn recorded_groups(&self) -> Vec<String> {
         lock(&self.facts).recorded.iter().filter(|it| *it != CONSENT).cloned().collect()
+    }
+
+    /// The groups that this node has had, also if their records are still to be written.
+    pub(crate) fn started_groups(&self) -> Vec<String> {
+        lock(&self.facts).started.iter().filter(|it| *it != CONSENT).cloned().collect()
+    }
+
+    /// Notes the groups on the disk that belong to the same application as `lease_group`.
+    pub(crate) fn on_stored(&self, mut groups: Vec<String>, lease_group: &str) {
+        let application = lease_group.rsplitn(3, '/').last();
+        groups.retain(|group| group.rsplitn(3, '/').last() == application);
+        lock(&self.facts).started.extend(groups);
     }
 
     pub(crate) fn on_ready(&self, group: &str) {

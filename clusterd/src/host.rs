@@ -57,6 +57,8 @@ pub(crate) trait Host: Send + Sync {
     fn collect(&self, ticket: Ticket) -> Task<'static, io::Result<Bytes>>;
     /// Stable storage for a replica; `None` if the node keeps its state in memory.
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>>;
+    /// The groups that have a snapshot or a log on the disk. Call it before the first write.
+    fn stored_groups(&self) -> Task<'_, Result<Vec<String>, Error>>;
     /// The text of the configuration in use.
     fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>>;
     /// Makes all nodes use another text.

@@ -144,6 +144,7 @@ impl Node {
         let place = registry.reserve(LEASES, "all").await?;
         let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
         let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
+        overview.founding.on_stored(registry.host.stored_groups().await?, &lease_group);
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
         leases.spawn(founding::record(leases.table().clone(), lease_group.clone(), overview));
         if let Some(witness) = options.witness.clone() {

@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-use clusterd::{Map, Node, Wait};
+use clusterd::{Error, Map, Node, Wait};
 use tokio::time::{sleep, timeout};
 
 type Words = Map<u32, String>;
@@ -17,11 +17,15 @@ fn host(test: u32, id: u32) -> String {
     format!("127.{}.{}.{}", 1 + pid / 256 % 250, pid % 256, 200 + 8 * test + id)
 }
 
-async fn start(test: u32, dir: &Path, id: u32) -> (Node, Words) {
+async fn start_node(test: u32, dir: &Path, id: u32) -> Node {
     let builder = Node::builder("tests", "the key of these tests");
     let builder = builder.failure_timeout(Duration::from_secs(3));
     let builder = builder.voters((1..=3).map(|id| (id, host(test, id))));
-    let node = builder.state_dir(dir.join(id.to_string())).start(id).await.expect("it starts");
+    builder.state_dir(dir.join(id.to_string())).start(id).await.expect("it starts")
+}
+
+async fn start(test: u32, dir: &Path, id: u32) -> (Node, Words) {
+    let node = start_node(test, dir, id).await;
     let map = node.map("words").await.expect("the map opens");
     (node, map)
 }
@@ -63,6 +67,24 @@ async fn directories_of_release_0_4_open_with_their_votes_and_become_private() {
     for file in dir.path().join("1").read_dir().unwrap().map(Result::unwrap) {
         assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600, "{file:?}");
     }
+}
+
+#[tokio::test]
+async fn a_backup_does_not_omit_a_closed_map_of_release_0_4() {
+    let (dir, mut nodes) = (release_0_4(), Vec::new());
+    std::fs::remove_dir_all(dir.path().join("3")).unwrap();
+    for id in 1..=3 {
+        nodes.push(start_node(4, dir.path(), id).await);
+    }
+    let backup = async |node: &Node| match node.backup(Vec::new()).await {
+        Err(Error::Unavailable(_)) => None,
+        result => Some(result),
+    };
+    let why = until(async || backup(&nodes[0]).await).await.unwrap_err();
+    assert!(why.to_string().starts_with("the map \"words\" is not open"), "{why}");
+    // The rebuilt node learns the name from the record that the others write.
+    assert_eq!(until(async || backup(&nodes[2]).await?.err()).await, why);
+    until(async || nodes[2].backup_without(&["words"], Vec::new()).await.ok()).await;
 }
 
 /// Only nodes 1 and 2 have a write, and then node 2 loses it.

@@ -192,6 +192,21 @@ impl<D: Directory> Database<D> {
         load().map_err(|why| failed("read", &self.path, &why))
     }
 
+    /// The groups that had a snapshot or a log at the last checkpoint. Blocks.
+    pub(super) fn stored_groups(&self) -> Result<Vec<String>, Error> {
+        let list = || -> Result<_, Failure> {
+            let mut recent = lock(&self.recent);
+            let (transaction, mut stored) = (begin(self.file(&mut recent)?)?, Vec::new());
+            for group in groups(&transaction)? {
+                let open = |table| transaction.open_table(Table::new(&format!("{group}#{table}")));
+                let has_state = open("state")?.get(1)?.is_some() || open("log")?.first()?.is_some();
+                stored.extend(has_state.then_some(group));
+            }
+            Ok(stored)
+        };
+        list().map_err(|why| failed("read", &self.path, &why))
+    }
+
     pub(super) fn write(&self, group: &str, write: Write) -> Result<(), Error> {
         self.try_write(group, write).map_err(|why| failed("write", &self.path, &why))
     }

@@ -350,6 +350,11 @@ impl Host for System {
         Some(Arc::new(Tables { database, voters, group: group.into() }))
     }
 
+    fn stored_groups(&self) -> Task<'_, Result<Vec<String>, Error>> {
+        let database = lock(&self.database).clone();
+        Box::pin(blocking(move || database.map_or(Ok(Vec::new()), |it| it.stored_groups())))
+    }
+
     fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>> {
         Box::pin(self.endpoint.configuration())
     }

@@ -57,10 +57,11 @@ impl Node {
         Err(Error::Invalid(text.to_owned()))
     }
 
-    /// The maps and machines that have had a first start, or are open on this node.
+    /// The maps and machines that have had a first start, or are open or stored on this node.
     async fn groups(&self) -> Result<BTreeSet<String>, Error> {
         let mut groups = self.0.leases.table().read(Table::recorded_groups).await?;
         groups.extend(self.0.registry.overview.sources.running().into_keys());
+        groups.extend(self.0.registry.overview.founding.started_groups());
         groups.remove(&self.0.lease_group);
         Ok(groups)
     }

@@ -118,6 +118,12 @@ impl Host for SimulatedHost {
         if is_durable { Some(Arc::new(disk)) } else { None }
     }
 
+    fn stored_groups(&self) -> Task<'_, Result<Vec<String>, Error>> {
+        let mut replicas = self.shared.peek().disk(self.id).replicas.clone();
+        replicas.retain(|_, it| it.snapshot.is_some() || !it.entries.is_empty());
+        Box::pin(std::future::ready(Ok(replicas.into_keys().collect())))
+    }
+
     fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>> {
         Box::pin(async {
             self.check()?;
