@@ -243,6 +243,9 @@ impl<M: Machine> Replica<M> {
     /// replica is ready or closed, so during [`Wait::Majority`] it covers a loss that happens
     /// later. Call it only when the status names a loss. Cancel safe.
     ///
+    /// With `state_dir`, a running voter that has had a vote may have the last writes. The others
+    /// wait with [`Wait::Majority`] until it has opened this name, or has stopped.
+    ///
     /// With a witness, it also ends [`Wait::Outdated`], and [`Wait::Witness`] if the record is
     /// lost. This replica then continues alone, so the other voter must have stopped.
     pub async fn accept_loss(&self) {

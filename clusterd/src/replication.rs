@@ -190,6 +190,8 @@ pub(crate) struct Core<S: State> {
     roster: Roster,
     /// Whether nodes keep their seats although the roster lacks them.
     keeps_seats: bool,
+    /// The members of the cluster, with or without a replica.
+    running: Vec<u32>,
     /// Nodes with a replica in the group, ascending.
     members: Vec<u32>,
     outputs: VecDeque<Output<S::Reply>>,
@@ -244,6 +246,7 @@ impl<S: State> Core<S> {
             wall: Duration::ZERO,
             roster: Roster::default(),
             keeps_seats: false,
+            running: Vec::new(),
             members: Vec::new(),
             outputs: VecDeque::new(),
             state,

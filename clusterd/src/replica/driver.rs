@@ -170,6 +170,7 @@ impl<M: Machine> Driver<M> {
                 view = self.views.next() => {
                     let view = self.view.insert(view.ok_or(Error::Stopped)?);
                     self.core.set_roster(view.roster(self.place.node));
+                    self.core.set_running(view.members.iter().map(|it| it.id).collect());
                     let is_proof = host.views().proves_removals(&view.voter_ids());
                     self.core.keep_seats(self.place.witness.is_some() && !is_proof);
                 }

@@ -265,7 +265,9 @@ impl<S: State> Core<S> {
             if self.lacks_cluster() { Wait::NoCluster } else { Wait::FirstStart }
         } else if abstains(self.node) || with_state().all(|(node, _)| abstains(node)) {
             Wait::OtherHistory
-        } else if self.reports.about(self.node).any(|(node, _)| self.awaits(election, node)) {
+        } else if self.reports.about(self.node).any(|(node, _)| self.awaits(election, node))
+            || self.awaits_survivor()
+        {
             Wait::Majority
         } else {
             Wait::StateLost

@@ -57,11 +57,30 @@ impl<S: State> Core<S> {
         self.keeps_seats = keeps;
     }
 
+    /// Sets the members of the cluster, with or without a replica.
+    pub(crate) fn set_running(&mut self, nodes: Vec<u32>) {
+        self.running = nodes;
+    }
+
+    /// Whether a running voter has had a seat, and its replica has not reported. Its disk may have
+    /// the last writes, which an accepted loss would discard.
+    pub(super) fn awaits_survivor(&self) -> bool {
+        let is_silent =
+            |node: &&u32| self.roster.voters.contains(node) && !self.reports.has_replied(**node);
+        let has_had_seat = |node: &u32| {
+            self.any_report(|report| {
+                let Voters { current, next, .. } = &report.log.voters;
+                [current, next].iter().any(|seats| seats.get(node).is_some_and(|id| *id != 0))
+            })
+        };
+        self.is_durable && self.running.iter().filter(is_silent).any(has_had_seat)
+    }
+
     pub(crate) fn seating(&self) -> Seating {
         let stable = |voters: &Voters| Seating::Stable(voters.current.keys().copied().collect());
         match &self.epoch {
             Some(epoch) if epoch.has_stable_voters() => stable(&epoch.voters),
-            None if self.is_empty() => Seating::Empty,
+            None if self.is_empty() || self.latest_voters().is_restored() => Seating::Empty,
             Some(_) | None => Seating::Changing,
         }
     }
