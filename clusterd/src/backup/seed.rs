@@ -4,8 +4,8 @@
 //! first start, which needs all voters and replaces no other state. The others fetch that snapshot.
 //!
 //! The old cluster may have continued after the backup. Tokens and revisions therefore skip one
-//! number for each microsecond since then, which is more than any cluster uses. Unlike a constant
-//! step, that also holds for a second cluster from the same backup.
+//! number for each microsecond since then, which is more than any cluster uses. They also rise to
+//! at least the Unix time in microseconds, above those of a cluster from any earlier restore.
 
 use std::time::Duration;
 
@@ -40,19 +40,20 @@ impl Backup {
                  revisions could be used twice: set the clock"
             ))
         })?;
+        let raise = |number: u64| Some(number.checked_add(skipped)?.max(now));
         let group_of = |it: &Section| group(application, &it.kind, &it.name);
         let mut seeds = Vec::new();
         for (section, mut state) in header.sections.iter().zip(states) {
             if section.kind == MAP {
                 let invalid = || damaged("a map has no revision");
-                state = skip_revisions(state, skipped).ok_or_else(invalid)?;
+                state = skip_revisions(state, raise).ok_or_else(invalid)?;
             }
             seeds.push((group_of(section)?, seed(state, now, &mut random)));
         }
         // The record of an omitted name keeps it from starting empty without consent.
         let recorded = header.sections.iter().chain(&header.omitted).map(group_of);
         let recorded = recorded.collect::<Result<Vec<_>, _>>()?;
-        let table = Table::restored(header.last_token.saturating_add(skipped), &recorded);
+        let table = Table::restored(raise(header.last_token).unwrap_or(u64::MAX), &recorded);
         seeds.push((group(application, LEASES, "all")?, seed(encode(&table)?, now, &mut random)));
         Ok(seeds)
     }
@@ -77,14 +78,14 @@ fn seed(state: Bytes, now: u64, random: &mut fastrand::Rng) -> Write {
 ///
 /// The tokens of its guards are dropped. Their leaders have ended with the old cluster, and a new
 /// `fenced` may count from a lower token, which the map would refuse forever.
-fn skip_revisions(state: Bytes, count: u64) -> Option<Bytes> {
+fn skip_revisions(state: Bytes, raise: impl Fn(u64) -> Option<u64>) -> Option<Bytes> {
     // The first byte is the number of the fields.
     let mut rest = state.get(1..)?;
     while rmp_serde::from_read::<_, String>(&mut rest).ok()? != "revision" {
         rmp_serde::from_read::<_, IgnoredAny>(&mut rest).ok()?;
     }
     let start = state.len() - rest.len();
-    let revision = rmp_serde::from_read::<_, Head>(&mut rest).ok()?.revision.checked_add(count)?;
+    let revision = raise(rmp_serde::from_read::<_, Head>(&mut rest).ok()?.revision)?;
     let end = state.len() - rest.len();
     let mut state = Vec::from(state);
     state.splice(start..end, encode(&revision).ok()?);
@@ -106,8 +107,8 @@ mod tests {
             encode(&BTreeMap::from([("entries", entries), ("revision", revision)])).unwrap()
         };
         for head in [json!(5), json!([5, {"fenced/job": 9}])] {
-            assert_eq!(skip_revisions(map(head), 1000), Some(map(json!(1005))));
+            assert_eq!(skip_revisions(map(head), |it| Some(it + 1000)), Some(map(json!(1005))));
         }
-        assert_eq!(skip_revisions(map(json!("five")), 1), None);
+        assert_eq!(skip_revisions(map(json!("five")), Some), None);
     }
 }
