@@ -3,8 +3,11 @@
 //! Each group has its own log. The node appends a marker to each, and encodes the state at that
 //! marker. Every replica that applies a marker pauses for the time that it names, so no caller sees
 //! a later command of that group in the meantime. If all markers are committed within that time, no
-//! command before a marker can result from one after another marker. Otherwise the node tries again
-//! with twice the time. Like a lease, this assumes that clock rates differ by less than 10 %.
+//! command before a marker can result from one after another marker. Like a lease, this assumes
+//! that clock rates differ by less than 10 %.
+//!
+//! A marker is late if writes are slow, or if the replicas pause for another backup. So the node
+//! tries again after a random delay (backoff), and doubles the time only after several attempts.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -20,6 +23,12 @@ use crate::{Error, Wait, lock};
 
 /// The pause of the first attempt.
 const MIN_HOLD_MILLIS: u32 = 50;
+
+/// Number of attempts with the same pause.
+const ATTEMPTS: usize = 3;
+
+/// The delay after a failed attempt is up to this time, plus twice the pause.
+const BACKOFF_MILLIS: u32 = 1000;
 
 /// Time that an attempt waits until all replicas are ready, and have finished their snapshots.
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -63,9 +72,13 @@ impl Sources {
 pub(crate) async fn states(host: &dyn Host, sources: &[Source]) -> Result<Vec<Bytes>, Error> {
     let mut millis = MIN_HOLD_MILLIS;
     while millis <= MAX_HOLD_MILLIS {
-        until_ready(host, sources).await?;
-        if let Some(states) = attempt(host, sources, millis).await? {
-            return Ok(states);
+        for _ in 0..ATTEMPTS {
+            until_ready(host, sources).await?;
+            if let Some(states) = attempt(host, sources, millis).await? {
+                return Ok(states);
+            }
+            let delay = host.random()? % u64::from(BACKOFF_MILLIS + 2 * millis);
+            sleep_until(host.instant(host.now() + Duration::from_millis(delay))).await;
         }
         millis *= 2;
     }

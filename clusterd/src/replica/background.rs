@@ -112,7 +112,12 @@ impl<M: Machine> Background<M> {
                 // Fails if the backup was cancelled.
                 let _ = reply.send(state.map(freed_in_background));
             }
-            sleep_until(host.instant(end)).await;
+            if time.is_zero() {
+                // A timer would take a millisecond for each old marker.
+                yield_now().await;
+            } else {
+                sleep_until(host.instant(end)).await;
+            }
             Ok(Product::Nothing)
         }));
     }

@@ -72,6 +72,9 @@ pub(super) struct Jobs {
     is_restoring: bool,
     /// Number of entries that were applied since the last flush.
     applied: usize,
+    /// The end of the log before a pause, and the length of the pauses since then.
+    paused_after: Position,
+    paused_for: Duration,
 }
 
 impl<S: State> Core<S> {
@@ -130,6 +133,8 @@ impl<S: State> Core<S> {
         if self.jobs.are_external {
             self.jobs.is_restoring |= matches!(job, Job::Restore(_));
             self.jobs.next = Some(job);
+            // The job may have replaced a pause.
+            self.jobs.paused_for = Duration::ZERO;
             return Ok(());
         }
         let product = job.run(&mut self.state)?;
@@ -155,8 +160,21 @@ impl<S: State> Core<S> {
         let request = self.log.get(self.applied.index).and_then(|entry| entry.request.as_ref());
         if let Some(&Request { id, hold_millis: Some(millis), .. }) = request {
             let limit = if planted(Bug::MarkerDoesNotPause) { 0 } else { MAX_HOLD_MILLIS };
-            self.jobs.next = Some(Job::Hold(id, Duration::from_millis(millis.min(limit).into())));
+            let time = self.remaining_pause(Duration::from_millis(millis.min(limit).into()));
+            self.jobs.next = Some(Job::Hold(id, time));
         }
+    }
+
+    /// A pause only has to end this `time` after its marker was sent. So it counts for all markers
+    /// that the log has at its start, and a replica that catches up does not repeat each one.
+    fn remaining_pause(&mut self, time: Duration) -> Duration {
+        let Jobs { paused_after, paused_for, .. } = &mut self.jobs;
+        if self.applied.index > paused_after.index || !self.log.contains(*paused_after) {
+            (*paused_after, *paused_for) = (self.log.last(), Duration::ZERO);
+        }
+        let remaining = time.saturating_sub(*paused_for);
+        *paused_for += remaining;
+        remaining
     }
 
     /// Continues the work that jobs have delayed.

@@ -105,3 +105,26 @@ fn a_marker_pauses_for_a_bounded_time_and_again_after_a_restart() {
     replica.sent();
     assert_eq!(replica.state.0.len(), 1);
 }
+
+#[test]
+fn a_pause_counts_only_for_the_markers_that_were_in_the_log_before_it() {
+    let (mut replica, mut pauses) = (Replica::ready(1), Vec::new());
+    let mark = |replica: &mut Replica, millis| {
+        replica.send_marker(7, millis);
+        replica.sent();
+    };
+    // As after a restart, the log has markers that are not known to be committed.
+    for millis in [50, 50, 200, 100] {
+        mark(&mut replica, millis);
+    }
+    replica.use_external_jobs();
+    replica.commit();
+    mark(&mut replica, 50);
+    replica.commit();
+    while let Some(Job::Hold(_, time)) = replica.next_job() {
+        pauses.push(time.as_millis());
+        replica.on_job(Product::Nothing).unwrap();
+        replica.sent();
+    }
+    assert_eq!(pauses, [50, 0, 150, 0, 50]);
+}
