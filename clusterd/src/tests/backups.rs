@@ -221,3 +221,135 @@ fn a_survivor_continues_with_any_new_list_after_the_loss_of_a_majority() {
         });
     }
 }
+
+/// The steps of the guide. Only node 2 has the last write, and it opens the map late.
+#[test]
+fn an_accepted_loss_keeps_the_writes_of_each_survivor() {
+    for is_hasty in [false, true] {
+        Simulation::new(5).durable().run(async |cluster| {
+            let mut maps = Vec::new();
+            for id in 1..=5 {
+                maps.push(open(cluster, id).await);
+            }
+            maps[0].put(1, 10).await.unwrap();
+            sleep(SECOND).await;
+            cluster.crash(1);
+            sleep(2 * SECOND).await;
+            maps[1].put(1, 11).await.unwrap();
+            sleep(SECOND).await;
+            (3..=5).for_each(|id| cluster.wipe(id));
+            (1..=2).for_each(|id| cluster.delete_voters(id));
+            cluster.join(2).await;
+            maps.clear();
+            for id in [1, 3, 4, 5] {
+                cluster.join(id).await;
+                maps.push(open(cluster, id).await);
+            }
+            sleep(4 * SECOND).await;
+            assert_eq!(maps[0].status().waiting, Some(Wait::Majority));
+            if is_hasty {
+                maps[0].accept_loss().await;
+                sleep(4 * SECOND).await;
+            }
+            let late = open(cluster, 2).await;
+            if !is_hasty {
+                sleep(SECOND).await;
+                for (id, map) in [(1, &maps[0]), (2, &late)] {
+                    let waiting = [cluster.node(id).status().waiting, map.status().waiting];
+                    assert_eq!(waiting, [Some(Wait::StateLost); 2]);
+                }
+                maps[0].accept_loss().await;
+            }
+            cluster.node(1).accept_loss().await;
+            for id in 1..=5 {
+                cluster.node(id).ready().await.unwrap();
+            }
+            assert_eq!(value(&maps[0], 1).await, Some(11));
+        });
+    }
+}
+
+#[test]
+fn tokens_and_revisions_rise_between_restores_of_different_backups() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let _maps = open_all(cluster).await;
+        let older = backup(cluster, 1).await;
+        sleep(30 * SECOND).await;
+        let (newer, mut last) = (backup(cluster, 1).await, [0, 0]);
+        for bytes in [&older, &newer, &older] {
+            restore(cluster, bytes).await;
+            let [a, _b, _c] = open_all(cluster).await;
+            let new = [a.put(1, 10).await.unwrap(), lead(cluster, 1).await.token()];
+            assert!(new[0] > last[0] && new[1] > last[1], "{new:?} after {last:?}");
+            last = new;
+        }
+    });
+}
+
+#[test]
+fn the_restored_node_removes_a_voter_that_never_starts() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 10).await.unwrap();
+        let bytes = backup(cluster, 1).await;
+        (1..=3).for_each(|id| cluster.wipe(id));
+        let node = cluster.restore(1, &bytes).await.unwrap();
+        let [_a, b] = [open(cluster, 1).await, restart(cluster, 2).await];
+        sleep(3 * SECOND).await;
+        node.remove_voter(3).await.unwrap();
+        assert_eq!(value(&b, 1).await, Some(10));
+    });
+}
+
+mod long {
+    use super::*;
+
+    /// Opens two maps on each node. With only one, a backup needs no pause.
+    async fn open_two(cluster: &Cluster, nodes: u32) -> Vec<Numbers> {
+        let mut maps = Vec::new();
+        for id in 1..=nodes {
+            maps.extend([open(cluster, id).await, cluster.node(id).map("other").await.unwrap()]);
+        }
+        for id in 1..=nodes {
+            cluster.node(id).ready().await.unwrap();
+        }
+        maps
+    }
+
+    #[test]
+    fn a_rebuilt_replica_does_not_repeat_the_pauses_of_past_backups() {
+        Simulation::new(3).durable().run(async |cluster| {
+            let _maps = open_two(cluster, 3).await;
+            for _ in 0..100 {
+                backup(cluster, 1).await;
+            }
+            cluster.wipe(3);
+            cluster.join(3).await.ready().await.unwrap();
+            let start = Instant::now();
+            open(cluster, 3).await.ready().await.unwrap();
+            assert!(start.elapsed() < SECOND, "{:?}", start.elapsed());
+        });
+    }
+
+    #[test]
+    fn backups_on_all_nodes_at_once_succeed_with_short_pauses() {
+        for seed in 0..3 {
+            Simulation::new(7).seed(seed).durable().run(async |cluster| {
+                let maps = open_two(cluster, 7).await;
+                let mut backups = Vec::new();
+                for node in (1..=7).map(|id| cluster.node(id)) {
+                    backups.push(tokio::spawn(async move { node.backup(Vec::new()).await }));
+                }
+                while !backups.iter().all(tokio::task::JoinHandle::is_finished) {
+                    let start = Instant::now();
+                    maps[0].put(1, 10).await.unwrap();
+                    assert!(start.elapsed() < SECOND / 2, "{:?}", start.elapsed());
+                    sleep(SECOND / 25).await;
+                }
+                for backup in backups {
+                    backup.await.unwrap().unwrap();
+                }
+            });
+        }
+    }
+}
