@@ -8,16 +8,19 @@ use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::Duration;
 
-use clusterd::{Builder, Error, Map, Node};
+use clusterd::{Builder, Error, Map, Node, Wait};
 use lab::{Lab, Setup, TIMEOUT};
 use rustix::thread::move_into_link_name_space;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{interval, timeout};
 
 const KEY: &str = "the key of these tests";
 
 /// Size of a state whose transfer on the ring would be noticed, bytes.
 const STATE: usize = 400_000;
+
+/// The id of a guest.
+const GUEST: u32 = 100;
 
 async fn limited<T>(work: impl Future<Output = T>) -> T {
     timeout(TIMEOUT, work).await.expect("no result in time")
@@ -35,7 +38,8 @@ fn loopback(test: u32) -> String {
 }
 
 async fn start(builder: Builder, id: u32) -> (Node, Map<u32, String>) {
-    let node = builder.start(id).await.unwrap();
+    let node = if id == GUEST { builder.start_guest(id).await } else { builder.start(id).await };
+    let node = node.unwrap();
     let map = node.map("words").await.unwrap();
     (node, map)
 }
@@ -63,7 +67,8 @@ async fn until_members(node: &Node, count: usize) {
 
 fn assert_plain(text: &str) {
     let words = "cman ccs clm config_version cluster.conf clusternode nodeid corosync processor";
-    for word in words.split(' ').chain(["config version", "config entry"]) {
+    for word in words.split(' ').chain(["config version", "config entry", "resolves to localhost"])
+    {
         assert!(!text.to_lowercase().contains(word), "{word} in:\n{text}");
     }
 }
@@ -113,6 +118,21 @@ async fn mistakes_in_the_bind_address_are_named() {
     assert!(is_invalid(error(foreign().bind((Ipv4Addr::LOCALHOST, 1))).await, "port below"));
 }
 
+#[tokio::test]
+async fn names_that_resolve_to_unusable_addresses_are_invalid_settings() {
+    let mixed = || builder(&["localhost:7001", "192.0.2.1:7001"]);
+    for (builder, remedy) in [
+        (mixed(), "loopback"),
+        (mixed().bind((Ipv4Addr::LOCALHOST, 0)), "loopback"),
+        (builder(&["localhost:7001", "127.0.0.1:7002"]), "ports that differ by at least 2"),
+        (builder(&["127.0.0.1:7001", "[::1]:7001"]), "family"),
+    ] {
+        let error = limited(builder.start(1)).await.unwrap_err();
+        assert!(matches!(&error, Error::Invalid(why) if why.contains(remedy)), "{error:?}");
+        assert_plain(&error.to_string());
+    }
+}
+
 fn shell(lab: &Lab, host: usize, line: &str) -> String {
     let ran = lab.run(host, &format!("set -e; PATH=$PATH:/usr/sbin:/sbin; {line}"));
     assert_eq!(ran.code, Some(0), "{line}: {ran:?}");
@@ -126,6 +146,7 @@ fn make_router(lab: &Lab, host: usize, source: &str) {
         "table ip nat {{
             counter stray {{}}
             counter transfers {{}}
+            counter streams {{}}
             chain published {{ type nat hook prerouting priority -100; }}
             chain outgoing {{
                 type nat hook postrouting priority 100;
@@ -139,6 +160,7 @@ fn make_router(lab: &Lab, host: usize, source: &str) {
             chain passing {{
                 type filter hook forward priority 0;
                 tcp sport 5405 counter name transfers
+                meta l4proto tcp counter name streams
             }}
         }}"
     );
@@ -194,10 +216,61 @@ async fn start_in(lab: &Lab, host: usize, builder: Builder, id: u32) -> Containe
 mod long {
     use super::*;
 
+    #[tokio::test]
+    async fn a_removed_host_cannot_take_the_place_of_the_next_voter_with_its_id() {
+        let voters = [2, 3, 4].map(loopback);
+        let first = start(builder(&voters), 1).await;
+        let (_second, third) = (start(builder(&voters), 2).await, start(builder(&voters), 3).await);
+        put(&first.1, "tea").await;
+        limited(third.0.leave()).await;
+        limited(async { while first.0.remove_voter(3).await.is_err() {} }).await;
+        limited(async { while first.0.add_voter(3, &loopback(5)).await.is_err() {} }).await;
+
+        let (returned, _map) = start(builder(&voters), 3).await;
+        let mut ticks = interval(Duration::from_millis(20));
+        limited(async {
+            while returned.status().waiting != Some(Wait::Refused) {
+                assert!(!returned.status().is_ready, "the removed host is a voter again");
+                ticks.tick().await;
+            }
+        })
+        .await;
+        put(&first.1, "milk").await;
+        assert!(!returned.status().is_ready);
+    }
+
+    /// Only one voter admits guests at a time. The second one has another port for the replicas,
+    /// and the guest knows the fourth one only from the view.
+    #[tokio::test]
+    async fn a_guest_uses_each_of_the_voters_that_share_one_address() {
+        let voters = [7001, 7003, 7005, 7007].map(|port| format!("{}:{port}", loopback(6)));
+        let voter = async |id, admits_guests| {
+            let builder = builder(&voters).transfer_port(if id == 2 { 7010 } else { 0 });
+            start(if admits_guests { builder.admit_guests() } else { builder }, id).await
+        };
+        let mut nodes = Vec::new();
+        for id in 1..=4 {
+            nodes.push(voter(id, id == 1).await);
+        }
+        let guest = start(builder(&voters[..3]), GUEST).await;
+        for id in 1..=4 {
+            put(&guest.1, &id.to_string()).await;
+            expect(&nodes[1].1, &id.to_string()).await;
+            for restarted in (id..=id + 1).filter(|_| id < 4) {
+                for (node, _) in &nodes {
+                    limited(node.ready()).await.unwrap();
+                }
+                let index = usize::try_from(restarted - 1).unwrap();
+                limited(nodes.remove(index).0.leave()).await;
+                nodes.insert(index, voter(restarted, restarted > id).await);
+            }
+        }
+    }
+
     /// Two containers share a host. The packets of the third one leave from another address than
     /// the one that it is published at, and the fourth node is not behind NAT.
     #[tokio::test]
-    async fn containers_behind_nat_form_a_cluster_and_transfer_the_state_over_tcp() {
+    async fn containers_behind_nat_order_transfer_and_serve_a_guest_over_tcp() {
         let Some(lab) = Lab::new(&Setup::new("", 6)) else { return };
         make_router(&lab, 0, "192.168.10.11");
         make_router(&lab, 1, "192.168.10.99");
@@ -206,7 +279,7 @@ mod long {
         }
         let voters =
             ["192.168.10.11:7001", "192.168.10.11:7003", "192.168.10.12:7001", "192.168.10.13"];
-        let bound = |voters, address: [u8; 4]| builder(voters).bind((address, 5405));
+        let bound = |voters, address: [u8; 4]| builder(voters).bind((address, 5405)).admit_guests();
         let first = start_in(&lab, 3, bound(&voters[..3], [0; 4]), 1).await;
         let second = start_in(&lab, 4, bound(&voters[..3], [172, 17, 4, 2]), 2).await;
         let third = start_in(&lab, 5, bound(&voters[..3], [0; 4]), 3).await;
@@ -216,8 +289,16 @@ mod long {
             expect(&other.map, &value).await;
         }
 
-        let transferred =
-            || counted_bytes(&lab, 0, "transfers") + counted_bytes(&lab, 1, "transfers");
+        let counted = |name| counted_bytes(&lab, 0, name) + counted_bytes(&lab, 1, name);
+        let is_direct = async || {
+            let before = counted("streams");
+            put(&first.map, &value).await;
+            [&first, &second, &third].iter().all(|it| it.map.status().sequencer.is_some())
+                && counted("streams") - before >= STATE
+        };
+        limited(async { while !is_direct().await {} }).await;
+
+        let transferred = || counted("transfers");
         let before = transferred();
         limited(async { while first.node.add_voter(4, voters[3]).await.is_err() {} }).await;
         let fourth = start_in(&lab, 2, builder(&voters), 4).await;
@@ -231,6 +312,7 @@ mod long {
         let second = start_in(&lab, 4, bound(&voters, [0; 4]), 2).await;
         expect(&second.map, "tea").await;
         until_members(&fourth.node, 4).await;
+        expect(&start_in(&lab, 2, builder(&voters[..3]), GUEST).await.map, "tea").await;
         assert_eq!([0, 1].map(|router| counted_bytes(&lab, router, "stray")), [0, 0]);
     }
 }
