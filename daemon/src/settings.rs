@@ -270,7 +270,8 @@ pub(crate) fn settings_with(
     };
     let mut nodes: Vec<NodeEntry> = cluster.nodes.iter().map(entry).collect();
     let hosts = addresses::hosts(cluster);
-    let outdated = addresses::distinct(&mut nodes, &hosts, me);
+    let ports = addresses::node_ports(cluster, details);
+    let outdated = addresses::distinct(&mut nodes, &hosts, &ports, me);
     let key = key(cluster, overrides);
     let next_key = next_key(cluster, overrides)?;
     let settings = Settings {
@@ -326,11 +327,6 @@ impl Settings {
     #[must_use]
     pub fn host(&self) -> &str {
         self.hosts.get(&self.me).unwrap_or(&self.name)
-    }
-
-    /// The configured nodes, with their data ports unless they use that of the cluster.
-    pub(crate) fn node_ports(&self) -> BTreeMap<NodeId, Option<u16>> {
-        self.nodes.iter().map(|node| (node.id, addresses::node_port(node, &self.hosts))).collect()
     }
 
     /// Configuration of the ring. `boot` must grow with every start of this node; `seed` is any

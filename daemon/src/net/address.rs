@@ -13,7 +13,8 @@ use thiserror::Error;
 use totem::wire::MAX_MEMBERS;
 use totem::{NodeId, NodeSet};
 
-use self::endpoints::{Endpoints, NodePorts};
+use self::endpoints::Endpoints;
+use crate::settings::addresses::NodePorts;
 
 /// Consistent address table: one address per node, all of one address family.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -250,6 +250,9 @@ impl Net {
                     paths.note_source_address(node, source);
                 }
             }
+            None if link.config.addresses.is_found_by_name(node) => {
+                self.admission.request_lookup(node);
+            }
             None => {
                 link.config.addresses.learn(node, source);
                 if self.inward.is_embedded {

@@ -345,3 +345,18 @@ fn a_rate_limited_log_line_contains_the_number_of_events() {
     assert_eq!(limit.pass(at(900), 1), None);
     assert_eq!(limit.pass(at(1001), 1), Some(5));
 }
+
+#[tokio::test]
+async fn a_voter_with_a_port_does_not_get_the_source_address_of_its_packets() {
+    let of = BTreeMap::from([(node(1), own_address(1).into())]);
+    let ports = BTreeMap::from([(node(1), Some(21_705)), (node(2), Some(21_707))]);
+    let addresses = Addresses::with_node_ports(node(1), 5405, of, ports).expect("valid map");
+    let seal = Seal::with_cipher(ClusterKey::new(b"secret").expect("not empty"), 7, node(1), 1);
+    let mut net = Net::open(addresses, Transport::Unicast, seal, 1428).expect("the port is free");
+    let translated = IpAddr::from(own_address(9));
+    for id in [2, 3] {
+        net.locate(0, node(id), Some((translated, 21_709).into()));
+    }
+    assert_eq!([2, 3].map(|id| net.addresses().of(node(id))), [None, Some(translated)]);
+    assert!(net.take_refused_nodes().contains(&node(2)));
+}

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use confdb::cluster::local::LocalNode;
 use confdb::cluster::nodes::ClusterNode;
+use confdb::load::corosync::Details;
 use confdb::{Cluster, Handle, Tree};
 use totem::NodeId;
 
@@ -27,11 +28,17 @@ pub fn split_port(name: &str) -> Option<(&str, u16)> {
     Some((host, port.parse().ok().filter(|port| is_host && *port >= 2)?))
 }
 
-/// The port in the name of a node, if its host is the rest of that name. Only an embedded node
-/// splits names.
-pub(crate) fn node_port(node: &NodeEntry, hosts: &BTreeMap<NodeId, String>) -> Option<u16> {
-    let (host, port) = split_port(&node.name)?;
-    (hosts.get(&node.id)? == host).then_some(port)
+/// The configured nodes, with their data ports unless they use that of the cluster.
+pub(crate) type NodePorts = BTreeMap<NodeId, Option<u16>>;
+
+/// The ports that an embedded node has split off the names. For a daemon, a host differs from the
+/// name only in a `corosync.conf`, which has `details` and no such ports.
+pub(crate) fn node_ports(cluster: &Cluster, details: Option<&Details>) -> NodePorts {
+    let port = |node: &ClusterNode| {
+        let (host, port) = split_port(&node.name).filter(|_| details.is_none())?;
+        (node.host() == host).then_some(port)
+    };
+    cluster.nodes.iter().map(|node| (node_id(node.id), port(node))).collect()
 }
 
 /// Removes duplicate addresses. A name server may still return the old address of a node after
@@ -40,15 +47,16 @@ pub(crate) fn node_port(node: &NodeEntry, hosts: &BTreeMap<NodeId, String>) -> O
 pub(super) fn distinct(
     nodes: &mut [NodeEntry],
     hosts: &BTreeMap<NodeId, String>,
+    ports: &NodePorts,
     me: &LocalNode,
 ) -> Vec<String> {
-    let own_port = nodes.iter().find(|it| it.name == me.name).and_then(|it| node_port(it, hosts));
-    let mut taken = BTreeMap::from([((me.address, own_port), me.name.clone())]);
+    let port_of = |id| ports.get(&id).copied().flatten();
+    let mut taken = BTreeMap::from([((me.address, port_of(node_id(me.id))), me.name.clone())]);
     let mut notes = Vec::new();
     for node in nodes.iter_mut().filter(|node| node.name != me.name) {
         let Some(&address) = node.addresses.first() else { continue };
         let host = hosts.get(&node.id).unwrap_or(&node.name);
-        let port = node_port(node, hosts);
+        let port = port_of(node.id);
         if let Some(other) = taken.get(&(address, port))
             && host.parse::<IpAddr>().is_err()
         {

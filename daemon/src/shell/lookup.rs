@@ -20,7 +20,7 @@ use tracing::{info, warn};
 
 use crate::names::{Answers, Known, LinkNode, SuspectedMoves};
 use crate::settings::Settings;
-use crate::settings::addresses::node_port;
+use crate::settings::addresses::NodePorts;
 use crate::stack::command::NodeEntry;
 
 /// Interval between lookups.
@@ -51,6 +51,7 @@ pub struct Lookup {
     nodes: Vec<NodeEntry>,
     /// Host names or addresses of nodes in the first network.
     hosts: BTreeMap<NodeId, String>,
+    ports: NodePorts,
     /// Names of nodes in further networks, by link, starting with link 1.
     links: Vec<BTreeMap<NodeId, String>>,
     /// Names of nodes in further networks that do not resolve, with their last answers.
@@ -84,6 +85,7 @@ impl Lookup {
             own,
             nodes: Vec::new(),
             hosts: BTreeMap::new(),
+            ports: NodePorts::new(),
             links: Vec::new(),
             further: Answers::new(),
             known: Known::default(),
@@ -113,6 +115,11 @@ impl Lookup {
     /// Sets the address of this node on a new first link. Call this before [`Lookup::follow`].
     pub const fn set_own(&mut self, address: IpAddr) {
         self.own = address;
+    }
+
+    /// Sets the ports of the nodes. Nodes with different ones may have the same address.
+    pub(in crate::shell) fn set_ports(&mut self, ports: &NodePorts) {
+        self.ports.clone_from(ports);
     }
 
     /// Names and addresses that this node uses.
@@ -337,11 +344,12 @@ impl Lookup {
     /// Stores answers about the first network. Returns whether a node was resolved.
     fn take(&mut self, answers: &Answers) -> bool {
         let (own, hosts) = (self.own, &self.hosts);
-        let endpoint = |node: &NodeEntry| Some((*node.addresses.first()?, node_port(node, hosts)));
+        let port_of = |node: &NodeEntry| self.ports.get(&node.id).copied().flatten();
+        let endpoint = |node: &NodeEntry| Some((*node.addresses.first()?, port_of(node)));
         let mut taken: BTreeSet<_> = self.nodes.iter().filter_map(endpoint).collect();
         let mut found = false;
         for node in self.nodes.iter_mut().filter(|node| node.addresses.is_empty()) {
-            let port = node_port(node, hosts);
+            let port = port_of(node);
             let fits = |address: &&IpAddr| {
                 address.is_ipv4() == own.is_ipv4()
                     && (own.is_loopback() || !address.is_loopback())

@@ -463,7 +463,7 @@ fn open(
     let config = settings
         .stack(boot, boot ^ u64::from(me.get()).rotate_left(48), prepared.last, held)
         .map_err(|why| StartError::System("configure the ring", why.to_string()))?;
-    let (names, mut clock) = (Lookup::new(&settings, prepared.names), Clock::new());
+    let (names, mut clock) = (lookup(&settings, prepared.names, &net), Clock::new());
     let (context, embedded) = (reply_context(&settings, origins), program.is_some());
     let (ipc, reload, signals) = match program {
         Some(program) => program.open(&settings, context, prepared.listening, names.known())?,
@@ -506,6 +506,12 @@ fn open(
         activated: None,
         lock: prepared.lock,
     })
+}
+
+fn lookup(settings: &Settings, names: Answers, net: &Net) -> Lookup {
+    let mut lookup = Lookup::new(settings, names);
+    lookup.set_ports(net.addresses().node_ports());
+    lookup
 }
 
 fn reporter(settings: &Settings, is_embedded: bool) -> Reporter {

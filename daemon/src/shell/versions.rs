@@ -79,7 +79,7 @@ impl Shell {
 
     /// Refuses a list of voters with ports while a member could neither use nor store it.
     fn unsupported_ports(&self, new: &Evaluation) -> Option<String> {
-        let has_ports = new.settings.node_ports().values().any(Option::is_some);
+        let has_ports = new.node_ports().values().any(Option::is_some);
         let older = self.stack.ring_members().iter().copied().find(|it| self.is_older(it.get()));
         older.filter(|_| has_ports).map(|node| {
             format!("a voter with a port needs release {PORTS_RELEASE}: upgrade node {node} first")
@@ -170,7 +170,8 @@ impl Shell {
         if evaluation.has_newer_file {
             return;
         }
-        let first = evaluation.first_link();
+        let (first, ports) = (evaluation.first_link(), evaluation.node_ports().clone());
+        self.sources.names.set_ports(&ports);
         self.sources.net.set_former_links(self.former_links.follow(&evaluation));
         self.sources.ipc.set_origins(evaluation.origins());
         let Evaluation { settings, keys, further, names, postponed, details, .. } = *evaluation;
@@ -192,7 +193,7 @@ impl Shell {
         if let Some(first) = first {
             net.arrange(first, further, staying);
         } else {
-            let addresses = net.addresses().clone().with_ports(settings.node_ports());
+            let addresses = net.addresses().clone().with_ports(ports);
             match addresses.changed(first_addresses(&settings), staying) {
                 Ok(addresses) => net.readdress(addresses),
                 Err(why) => {

@@ -11,9 +11,7 @@ use std::net::{IpAddr, SocketAddr};
 use totem::NodeId;
 
 use super::Addresses;
-
-/// The configured nodes, with their data ports unless they use that of the cluster.
-pub(crate) type NodePorts = BTreeMap<NodeId, Option<u16>>;
+use crate::settings::addresses::NodePorts;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Endpoints {
@@ -29,6 +27,10 @@ impl Addresses {
     pub(crate) const fn with_bind_address(mut self, bind: Option<SocketAddr>) -> Self {
         self.endpoints.bind = bind;
         self
+    }
+
+    pub(crate) const fn node_ports(&self) -> &NodePorts {
+        &self.endpoints.configured
     }
 
     /// Sets the ports of a new configuration. Call [`Addresses::changed`] next.
@@ -63,6 +65,12 @@ impl Addresses {
     pub(in crate::net) fn is_pinned(&self, node: NodeId) -> bool {
         self.endpoints.bind.is_some()
             || self.endpoints.configured.get(&node).is_some_and(Option::is_some)
+    }
+
+    /// Whether only a lookup may give a node its first address. A node that is not configured has
+    /// no name.
+    pub(in crate::net) fn is_found_by_name(&self, node: NodeId) -> bool {
+        self.is_pinned(node) && self.endpoints.configured.contains_key(&node)
     }
 
     /// Whether two nodes have a port in common, so that they need different addresses.

@@ -23,6 +23,7 @@ use crate::net::address::{AddressError, Addresses};
 use crate::net::host_addresses::{AddressState, presence};
 use crate::net::{LinkConfig, Transport};
 use crate::options::{Loader, Options};
+use crate::settings::addresses::{NodePorts, node_ports};
 use crate::settings::{Further, KeySource, Settings, settings_with, zone};
 use crate::shell::reload::files::ConfigFile;
 use crate::shell::reload::revision;
@@ -130,7 +131,7 @@ pub(super) fn for_node(
     settings.notes.extend(unknown);
     settings.notes.extend(names::mixed_families(settings.host(), settings.address, &resolved));
     let numbers = details.as_ref().map_or(&[][..], |details| &details.link_numbers);
-    let addresses = addresses(&settings, numbers);
+    let addresses = addresses(&settings, numbers, node_ports(&cluster, details.as_ref()));
     let addresses = addresses.map_err(|why| StartError::Addresses { path, why })?;
     let further = further(&mut settings, numbers);
     let keys = Keys::read(&settings.key, settings.next_key.as_deref())?;
@@ -161,6 +162,10 @@ fn running_node<'n>(nodes: &'n [ClusterNode], known: &Known) -> Option<&'n Clust
 }
 
 impl Evaluation {
+    pub(in crate::shell) const fn node_ports(&self) -> &NodePorts {
+        self.addresses.node_ports()
+    }
+
     /// All values that do not come from the configuration that all nodes share.
     pub(in crate::shell) fn origins(&self) -> Vec<Origin> {
         self.local.iter().chain(&self.start).cloned().collect()
@@ -193,7 +198,8 @@ impl Evaluation {
 
     /// The first link of a `corosync.conf`, which may be another one than before.
     pub(in crate::shell) fn first_link(&self) -> Option<LinkConfig> {
-        let addresses = addresses(&self.settings, &self.details.as_ref()?.link_numbers).ok()?;
+        let numbers = &self.details.as_ref()?.link_numbers;
+        let addresses = addresses(&self.settings, numbers, self.node_ports().clone()).ok()?;
         Some(LinkConfig { addresses, transport: self.settings.network.transport })
     }
 
@@ -313,8 +319,12 @@ pub(super) fn held(
     }
 }
 
-fn addresses(settings: &Settings, numbers: &[u8]) -> Result<Addresses, AddressError> {
-    let (of, ports) = (first_addresses(settings), settings.node_ports());
+fn addresses(
+    settings: &Settings,
+    numbers: &[u8],
+    ports: NodePorts,
+) -> Result<Addresses, AddressError> {
+    let of = first_addresses(settings);
     Ok(Addresses::with_node_ports(settings.me, settings.network.port, of, ports)?
         .with_interface_name(zone(settings.host()))
         .with_link_number(numbers.first().copied()))

@@ -89,3 +89,15 @@ fn errors_in_shared_and_local_configuration_are_reported_together() {
     let text = refused_with("nodename", TWO, Some(name), &[]);
     assert!(text.contains("Overridden node name is not in CCS: \"iscsi9\""), "{text}");
 }
+
+#[test]
+fn a_name_in_a_corosync_conf_has_no_port() {
+    let text = "totem {\nversion: 2\ncluster_name: c\ntransport: udpu\n}\nnodelist {\nnode {\n\
+                name: 127.0.0.1:7001\nring0_addr: 127.0.0.1\nnodeid: 1\n}\n}\n";
+    let words = ["clusterd", "--config=/nowhere/corosync.conf", "-n", "127.0.0.1:7001"];
+    let options = Options::try_parse_from(words).expect("valid options");
+    let key = crate::settings::KeySource::Configured(vec![1; 32]);
+    let new = evaluate::understand_with_key(&options, "text", text.as_bytes(), None, Some(&key));
+    let Evaluation { addresses, settings, .. } = new.expect("a valid configuration");
+    assert_eq!(addresses.data_of(settings.me).map(|it| it.port()), Some(5405));
+}

@@ -5,12 +5,15 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use confdb::cluster::local::LocalError;
 use confdb::cluster::nodes::ClusterNode;
+use confdb::load::corosync::Details;
 use totem::NodeId;
 
 use super::evaluate::{Evaluation, for_node};
 use super::{StartError, names};
 use crate::names::Known;
+use crate::net::address::AddressError;
 use crate::options::Options;
 use crate::settings::KeySource;
 use crate::settings::addresses::split_port;
@@ -32,21 +35,30 @@ impl Voter {
         text: &[u8],
         running: Option<(NodeId, &Known)>,
     ) -> Result<Evaluation, StartError> {
+        self.evaluation(text, running).map_err(for_program)
+    }
+
+    fn evaluation(
+        &self,
+        text: &[u8],
+        running: Option<(NodeId, &Known)>,
+    ) -> Result<Evaluation, StartError> {
         let loaded = confdb::load::configuration(SOURCE, text);
         let mut configuration = loaded.map_err(StartError::Configuration)?;
-        for node in configuration.cluster.nodes.iter_mut().filter(|it| it.address.is_none()) {
+        let details = Details::of(&configuration.tree, &configuration.cluster);
+        for node in configuration.cluster.nodes.iter_mut().filter(|_| details.is_none()) {
             node.address = split_port(&node.name).map(|(host, _)| host.to_owned());
         }
         let (cluster, known) = (&configuration.cluster, running.map(|(_, known)| known));
-        let is_own = |node: &&ClusterNode| match running {
-            Some((id, _)) => node.id.get() == id.get(),
-            None => Some(&node.name) == self.options.node_name.as_ref(),
-        };
-        let Some(own) = cluster.nodes.iter().find(is_own) else {
+        let Some(own) = cluster.nodes.iter().find(|node| self.is_own(node, running)) else {
             let text = "it is running, and the list of voters does not contain it";
             return Err(StartError::Unconfigured(text.to_owned()));
         };
         let mut resolved = names::resolve(cluster, known);
+        let all_addresses = resolved.clone();
+        if let Some(details) = &details {
+            names::select_family(&mut resolved, details.ip_version, known);
+        }
         let fits = |address: &IpAddr| self.bind.is_none_or(|it| it.is_ipv4() == address.is_ipv4());
         // The bind address selects the family of a name that has both.
         if let Some(all) = resolved.get_mut(own.host()).filter(|all| all.iter().any(fits)) {
@@ -62,6 +74,37 @@ impl Voter {
             )));
         }
         let new = for_node(&self.options, configuration, &me, resolved, Some(&self.key))?;
-        Ok(Evaluation { addresses: new.addresses.with_bind_address(self.bind), ..new })
+        let addresses = new.addresses.with_bind_address(self.bind);
+        Ok(Evaluation { addresses, all_addresses, ..new })
     }
+
+    /// Whether an entry is this node. The id is not enough, because a new voter at another address
+    /// may get the id of a removed one.
+    fn is_own(&self, node: &ClusterNode, running: Option<(NodeId, &Known)>) -> bool {
+        let name = self.options.node_name.as_deref().unwrap_or_default();
+        let Some((id, known)) = running else { return node.name == name };
+        let port = |name| split_port(name).map(|(_, port)| port);
+        let is_own_address = known.own().is_some_and(|own| node.host().parse() == Ok(own));
+        node.id.get() == id.get()
+            && port(&node.name) == port(name)
+            && (node.name == name || node.host() == known.me || is_own_address)
+    }
+}
+
+/// Replaces the errors about addresses whose texts name a file or a remedy of the daemon.
+fn for_program(why: StartError) -> StartError {
+    StartError::Unconfigured(match why {
+        StartError::Local(LocalError::Loopback { name, address }) => format!(
+            "voter {name} has the loopback address {address}, which other hosts cannot reach: \
+             list it with an address that they can reach, or all voters with loopback addresses"
+        ),
+        StartError::Addresses { why: AddressError::Shared { address, first, second }, .. } => {
+            format!(
+                "voters {first} and {second} are both at {address}: give them ports that differ \
+                 by at least 2"
+            )
+        }
+        StartError::Addresses { why, .. } => why.to_string(),
+        other => return other,
+    })
 }
