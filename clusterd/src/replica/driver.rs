@@ -177,12 +177,7 @@ impl<M: Machine> Driver<M> {
             let (mut event, mut request, mut part, mut step) = (None, None, None, None);
             tokio::select! {
                 biased;
-                view = self.views.next() => {
-                    let view = self.view.insert(view.ok_or(Error::Stopped)?);
-                    self.core.set_roster(view.roster(self.place.node));
-                    let is_proof = host.views().proves_removals(&view.voter_ids());
-                    self.core.keep_seats(self.place.witness.is_some() && !is_proof);
-                }
+                view = self.views.next() => self.on_view(view.ok_or(Error::Stopped)?),
                 result = finished(&mut self.write) => {
                     result?;
                     self.core.on_written();
@@ -223,13 +218,19 @@ impl<M: Machine> Driver<M> {
                 let Some(request) = request.take().or_else(ready) else { break };
                 self.on_request(request);
             }
-            self.relay.receive(&mut self.core);
             self.flush()?;
             if let Some(deadline) = self.core.deadline().filter(|at| *at < tick_at) {
                 tick_at = deadline;
                 tick.as_mut().reset(host.instant(tick_at));
             }
         }
+    }
+
+    fn on_view(&mut self, view: View) {
+        self.core.set_roster(view.roster(self.place.node));
+        let is_proof = self.place.host.views().proves_removals(&view.voter_ids());
+        self.core.keep_seats(self.place.witness.is_some() && !is_proof);
+        self.view = Some(view);
     }
 
     /// Keeps the replica in its group, except while its disk fails.
@@ -306,6 +307,7 @@ impl<M: Machine> Driver<M> {
     }
 
     fn flush(&mut self) -> Result<(), Error> {
+        self.relay.receive(&mut self.core);
         let Place { witness, group, host, .. } = &self.place;
         let voters = witness.as_ref().map(|_| host.views().voters()).unwrap_or_default();
         if let Some(witness) = witness {

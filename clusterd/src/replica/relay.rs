@@ -46,7 +46,7 @@ enum Stage {
 
 impl Stage {
     /// Whether the guest is catching up, and would need a snapshot after a compaction.
-    const fn needs_log(&self) -> bool {
+    fn needs_log(&self) -> bool {
         match self {
             Self::NeedsSnapshot | Self::Loading(_) | Self::Behind => true,
             Self::Decoding(_) => !planted(Bug::GuestOutlastsLog),

@@ -38,31 +38,6 @@ fn voters_encode_for_their_guests_in_turn_and_the_others_keep_writing() {
 }
 
 #[test]
-fn a_guest_that_decodes_for_long_needs_one_snapshot() {
-    for loses_voter in [false, true] {
-        small_parts(if loses_voter { 1 << 20 } else { 2000 }).run(async |cluster| {
-            let [a, _b, _c] = open_all(cluster).await;
-            a.put(1, 10).await.unwrap();
-            // This is longer than a voter waits for a silent guest.
-            cluster.set_snapshot_time(GUEST, 35 * SECOND);
-            let (guest, map) = start(cluster, GUEST).await;
-            sleep(SECOND).await;
-            if loses_voter {
-                cluster.reset_connections(GUEST);
-            }
-            assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::CatchUp)));
-            let leader = guest.lead("job", LEASE).await.unwrap();
-            for key in 2..200 {
-                a.put(key, 1).await.unwrap();
-            }
-            timeout(35 * SECOND, map.ready()).await.unwrap().unwrap();
-            assert_eq!(map.entries().await, a.entries().await);
-            assert!(leader.is_valid());
-        });
-    }
-}
-
-#[test]
 fn a_guest_does_not_count_the_absent_voters_of_a_second_cluster() {
     Simulation::new(5).run(async |cluster| {
         let old = cluster.start_guest(GUEST).await;
@@ -138,20 +113,55 @@ fn a_guest_that_stays_with_its_voter_repeats_a_command_in_the_next_epoch() {
     });
 }
 
-#[test]
-fn planted_bugs_are_found() {
-    let cases: [(Bug, fn()); _] = [
-        (Bug::GuestSkipsTurn, voters_encode_for_their_guests_in_turn_and_the_others_keep_writing),
-        (Bug::GuestOutlastsLog, a_guest_that_decodes_for_long_needs_one_snapshot),
-        (Bug::GuestCountsEmptySeats, a_guest_does_not_count_the_absent_voters_of_a_second_cluster),
-        (Bug::GuestSkipsCheck, a_command_of_a_guest_with_another_type_fails_alone),
-        (
-            Bug::GuestCommandOutlastsEpoch,
-            a_voter_that_returns_does_not_apply_the_command_of_a_guest_that_has_left,
-        ),
-    ];
-    for (bug, test) in cases {
-        PLANTED.set(Some(bug));
-        assert!(catch_unwind(test).is_err(), "{bug:?}");
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_guest_that_decodes_for_long_needs_one_snapshot() {
+        for loses_voter in [false, true] {
+            small_parts(if loses_voter { 1 << 20 } else { 2000 }).run(async |cluster| {
+                let [a, _b, _c] = open_all(cluster).await;
+                a.put(1, 10).await.unwrap();
+                // This is longer than a voter waits for a silent guest.
+                cluster.set_snapshot_time(GUEST, 35 * SECOND);
+                let (guest, map) = start(cluster, GUEST).await;
+                sleep(SECOND).await;
+                if loses_voter {
+                    cluster.reset_connections(GUEST);
+                }
+                assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::CatchUp)));
+                let leader = guest.lead("job", LEASE).await.unwrap();
+                for key in 2..200 {
+                    a.put(key, 1).await.unwrap();
+                }
+                timeout(35 * SECOND, map.ready()).await.unwrap().unwrap();
+                assert_eq!(map.entries().await, a.entries().await);
+                assert!(leader.is_valid());
+            });
+        }
+    }
+
+    #[test]
+    fn planted_bugs_are_found() {
+        let cases: [(Bug, fn()); _] = [
+            (
+                Bug::GuestSkipsTurn,
+                voters_encode_for_their_guests_in_turn_and_the_others_keep_writing,
+            ),
+            (Bug::GuestOutlastsLog, a_guest_that_decodes_for_long_needs_one_snapshot),
+            (
+                Bug::GuestCountsEmptySeats,
+                a_guest_does_not_count_the_absent_voters_of_a_second_cluster,
+            ),
+            (Bug::GuestSkipsCheck, a_command_of_a_guest_with_another_type_fails_alone),
+            (
+                Bug::GuestCommandOutlastsEpoch,
+                a_voter_that_returns_does_not_apply_the_command_of_a_guest_that_has_left,
+            ),
+        ];
+        for (bug, test) in cases {
+            PLANTED.set(Some(bug));
+            assert!(catch_unwind(test).is_err(), "{bug:?}");
+        }
     }
 }
