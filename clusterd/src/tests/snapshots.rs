@@ -126,3 +126,43 @@ fn a_replica_with_a_full_disk_can_be_closed_and_its_node_can_leave() {
         assert_eq!(value(&restart(cluster, 3).await, 1).await, Some(10));
     });
 }
+
+#[test]
+fn a_sequencer_keeps_ordering_while_it_encodes_its_state() {
+    let mut simulation = Simulation::new(3).durable();
+    simulation.limits.log = 5000;
+    simulation.run(async |cluster| {
+        let maps = open_all(cluster).await;
+        cluster.set_snapshot_time(1, SNAPSHOT_TIME);
+        let pauses = keep_writing(cluster, &maps);
+        while lock(&pauses).is_empty() {
+            assert!(maps.iter().all(|map| map.status().sequencer == Some(1)));
+            sleep(SECOND / 100).await;
+        }
+        assert!(lock(&pauses).iter().all(|(node, ..)| *node == 1), "{pauses:?}");
+    });
+}
+
+#[test]
+fn a_replica_with_a_full_disk_leaves_the_direct_epoch() {
+    for id in [1, 3] {
+        Simulation::new(3).durable().run(async |cluster| {
+            let [a, b, c] = open_all(cluster).await;
+            let full = if id == 1 { a } else { c };
+            cluster.set_disk_full(id, true);
+            b.put(1, 10).await.unwrap();
+            sleep(SECOND).await;
+            let log_bytes = || cluster.node(id).status().replicas["map/numbers"].log_bytes;
+            let before = log_bytes();
+            for key in 0..20 {
+                b.put(key, 7).await.unwrap();
+            }
+            sleep(SECOND).await;
+            assert_eq!((full.status().sequencer, log_bytes()), (None, before));
+            assert!(b.status().sequencer.is_some_and(|node| node != id));
+            cluster.set_disk_full(id, false);
+            full.ready().await.unwrap();
+            assert_eq!(value(&full, 19).await, Some(7));
+        });
+    }
+}

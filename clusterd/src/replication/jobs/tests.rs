@@ -1,7 +1,8 @@
 //! A replica whose jobs take time.
 
 use super::super::tests::{Replica, history, position, report};
-use super::super::wire::Chunk;
+use super::super::wire::{Ack, Chunk};
+use super::super::{Outcome, Output};
 use super::*;
 use crate::Wait;
 
@@ -104,4 +105,25 @@ fn a_marker_pauses_for_a_bounded_time_and_again_after_a_restart() {
     replica.on_job(Product::Nothing).unwrap();
     replica.sent();
     assert_eq!(replica.state.0.len(), 1);
+}
+
+#[test]
+fn a_read_waits_until_a_fetched_snapshot_is_decoded() {
+    let (mut replica, job) = saving();
+    finish(&mut replica, job);
+    replica.limits.log = usize::MAX;
+    install(&mut replica);
+    replica.read();
+    replica.sent();
+    replica.receive(1, Body::Confirm(Ack { id: 1, index: 1 }));
+    // The snapshot of a donor can contain all entries before the barrier.
+    replica.applied = replica.log.last();
+    let has_returned = |replica: &mut Replica| {
+        replica.sent();
+        replica.outputs.iter().any(|it| matches!(it, Output::Done(_, Outcome::Applied(None))))
+    };
+    assert!(!has_returned(&mut replica));
+    let restore = replica.next_job().unwrap();
+    finish(&mut replica, restore);
+    assert!(has_returned(&mut replica));
 }
