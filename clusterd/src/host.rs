@@ -116,6 +116,8 @@ pub(crate) enum Event {
     Members(Vec<u32>),
     /// The ring has changed, or a message was delivered in a transitional configuration.
     Interrupted,
+    /// This node uses another configuration, and the ring key of that.
+    Reconfigured,
     Message {
         from: u32,
         payload: Bytes,

@@ -87,7 +87,7 @@ use prost::Message;
 
 pub(crate) use self::alone::PEER_TIMEOUT;
 use self::alone::Witnessed;
-use self::catch_up::{CatchUp, Download, MAX_FETCH_TIMEOUT, Offer, Part, Waiting};
+use self::catch_up::{CatchUp, Download, Offer, Part, Waiting};
 use self::comparison::Comparison;
 use self::direct::Direct;
 pub(crate) use self::direct::{Action, announcement};
@@ -384,6 +384,7 @@ impl<S: State> Core<S> {
             Body::Turn(is_requested) => self.on_turn(from, is_requested),
             Body::Fetch(fetch) => {
                 self.watchdog.on_fetch(from);
+                self.start_fetch_timeout(from);
                 if self.followed().is_some_and(|epoch| epoch.donor == self.node) {
                     self.serve(from, fetch)?;
                 }
@@ -426,12 +427,7 @@ impl<S: State> Core<S> {
         self.follow_witness();
         match &self.role {
             Role::Idle | Role::Electing(_) => self.elect(),
-            Role::Behind(progress) if progress.deadline <= self.now => {
-                // A donor that hangs sends no promise, so the next epoch has another one.
-                self.download.timeout = MAX_FETCH_TIMEOUT.min(2 * self.download.timeout);
-                self.interrupt();
-                self.prepare();
-            }
+            Role::Behind(progress) if progress.deadline <= self.now => self.on_fetch_timeout(),
             Role::Behind(_) | Role::Excluded | Role::Unlisted => {}
             Role::Following => {
                 self.acknowledge();

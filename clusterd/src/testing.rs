@@ -206,6 +206,18 @@ impl Cluster {
         self.shared.world().connections.reset(id);
     }
 
+    /// Limits the rate at which a node reads from each direct connection.
+    #[cfg(test)]
+    pub(crate) fn set_read_speed(&self, id: u32, bytes_per_second: u32) {
+        self.shared.world().faults(id).read_time = Duration::from_secs(1) / bytes_per_second;
+    }
+
+    /// The ids of the tickets that have opened direct connections since the last call.
+    #[cfg(test)]
+    pub(crate) fn take_tickets(&self) -> std::collections::BTreeSet<Vec<u8>> {
+        std::mem::take(&mut self.shared.peek().connections.tickets)
+    }
+
     /// Number of epochs in the stored logs of the maps of a node.
     #[cfg(test)]
     pub(crate) fn epochs(&self, id: u32) -> usize {

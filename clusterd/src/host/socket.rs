@@ -134,6 +134,7 @@ impl Connection {
         messages: mpsc::Receiver<Bytes>,
         events: &mpsc::Sender<Event>,
     ) -> Result<(), Failure> {
+        self.request(request::What::Watch(proto::Watch { on: true, may_object: false })).await?;
         self.request(request::What::WatchRing(proto::WatchRing { on: true })).await?;
         let join = proto::JoinGroup { group: group.into(), pid: PID, ring: false };
         let joined = self.request(request::What::JoinGroup(join)).await?;
@@ -183,6 +184,9 @@ pub(crate) fn event(notice: notice::What) -> Option<Event> {
     }
     if let notice::What::GroupView(view) = notice {
         return Some(Event::Members(view.members.iter().map(|member| member.node).collect()));
+    }
+    if matches!(notice, notice::What::ConfigUpdate(_)) {
+        return Some(Event::Reconfigured);
     }
     matches!(notice, notice::What::GroupRing(_)).then_some(Event::Interrupted)
 }

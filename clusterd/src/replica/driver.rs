@@ -25,7 +25,7 @@ use crate::host::{Event, Link, Task, compute};
 use crate::overview::Summary;
 use crate::precedence::Claim;
 use crate::replication::wire::Position;
-use crate::replication::{Core, Outcome, Output};
+use crate::replication::{Action, Core, Outcome, Output};
 use crate::witness::Risks;
 use crate::{Error, Member, Risk, View, Views, Wait, lock};
 
@@ -257,10 +257,22 @@ impl<M: Machine> Driver<M> {
                 self.core.set_members(members);
             }
             Event::Interrupted => self.core.on_ring_change(),
+            Event::Reconfigured => self.renew_ticket(),
             Event::Message { from, payload } => self.core.on_message(from, payload)?,
             Event::Closed(wait, why) => self.close_link(wait, why),
         }
         Ok(())
+    }
+
+    /// Replaces the keys of the direct connections. A host that is locked out has the old ones.
+    fn renew_ticket(&mut self) {
+        if !self.mesh.forget_ticket() {
+            return;
+        }
+        match self.mesh.execute(Action::Announce, &mut self.core) {
+            Some(message) => self.send(message),
+            None => self.close_link(Wait::Connection, "the transfer port is closed".to_owned()),
+        }
     }
 
     fn on_collected(&mut self, donor: u32, part: io::Result<Bytes>) -> Result<(), Error> {
@@ -297,6 +309,8 @@ impl<M: Machine> Driver<M> {
 
     fn close_link(&mut self, wait: Wait, why: String) {
         (self.link, self.outside) = (None, Some((wait, why)));
+        // The replica would miss a new configuration.
+        self.mesh.forget_ticket();
         self.core.disconnect();
     }
 

@@ -21,9 +21,10 @@ use crate::replication::{Action, Core, State, announcement};
 /// Number of frames that wait for the replica. Further ones wait in the sockets.
 const QUEUE: usize = 256;
 
-/// The time between two attempts to connect doubles from the first value to the second.
+/// The time between two attempts to connect doubles from the first value to the second. That is
+/// shorter than the time after which a follower without a sequencer returns all to the ring.
 const MIN_DELAY: Duration = Duration::from_millis(10);
-const MAX_DELAY: Duration = Duration::from_secs(1);
+const MAX_DELAY: Duration = Duration::from_millis(500);
 
 /// A connection that cannot be opened is logged after this time.
 const LOG_DELAY: Duration = Duration::from_secs(4);
@@ -147,13 +148,18 @@ impl Mesh {
                 group = self.group,
                 node, "node {node} reads too slowly: it will have to catch up"
             );
-            core.reset_connection(node);
+            core.on_overflow(node);
         }
     }
 
     /// Closes all connections.
     pub(super) fn close(&mut self) {
         self.peers.clear();
+    }
+
+    /// Makes the next announcement have a new key. Returns whether there was an announcement.
+    pub(super) fn forget_ticket(&mut self) -> bool {
+        self.ticket.take().is_some()
     }
 
     /// The ticket stays while the address does, so that the connections stay, too.

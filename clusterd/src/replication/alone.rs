@@ -298,7 +298,13 @@ impl<S: State> Core<S> {
         true
     }
 
-    fn peer_timeout(&self) -> Duration {
+    /// Lets the next election claim the record at once.
+    pub(super) const fn give_up_peer(&mut self) {
+        self.witness.timeouts += 1;
+        self.witness.has_given_up = true;
+    }
+
+    pub(super) fn peer_timeout(&self) -> Duration {
         PEER_TIMEOUT * (1 << self.witness.timeouts.min(7))
     }
 
@@ -320,8 +326,7 @@ impl<S: State> Core<S> {
         if is_own && !is_granted && !planted(Bug::AloneWithoutGrant) {
             self.interrupt();
         } else if self.has_peer_timed_out() {
-            self.witness.timeouts += 1;
-            self.witness.has_given_up = true;
+            self.give_up_peer();
             self.interrupt();
             self.prepare();
         } else {

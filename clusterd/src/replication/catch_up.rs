@@ -34,7 +34,7 @@ const MIN_PART: usize = 1 << 10;
 
 /// First timeout for a reply of the donor. It doubles with each failure, for slow links.
 const MIN_FETCH_TIMEOUT: Duration = Duration::from_secs(1);
-pub(super) const MAX_FETCH_TIMEOUT: Duration = Duration::from_secs(64);
+const MAX_FETCH_TIMEOUT: Duration = Duration::from_secs(64);
 
 /// Progress of a replica that is behind.
 #[derive(Clone, Debug, Default)]
@@ -125,6 +125,7 @@ pub(super) struct Offer {
 impl<S: State> Core<S> {
     /// Requests the next part from the donor.
     pub(super) fn fetch(&mut self) {
+        let has_connection = self.followed_sequencer().is_some();
         let (Role::Behind(progress), Some(epoch)) = (&mut self.role, &self.epoch) else { return };
         let Download { transfer, chunks, size, timeout, collecting, unreachable } =
             &mut self.download;
@@ -135,11 +136,33 @@ impl<S: State> Core<S> {
             return;
         }
         let direct = *unreachable != Some(epoch.donor);
-        progress.deadline = self.now + *timeout;
+        // The reply waits behind the backlog of the connection, which has its own timeout.
+        progress.deadline = if has_connection { Duration::MAX } else { self.now + *timeout };
         *size = self.limits.chunk.min(*size + *size / 64);
         let [offset, size] = [chunks.len(), *size].map(|it| u64::try_from(it).unwrap_or(u64::MAX));
         let fetch = Fetch { after: progress.cursor, transfer: *transfer, offset, size, direct };
         self.send(Body::Fetch(fetch));
+    }
+
+    /// Starts the timeout of a request when it has returned from the sequencer.
+    pub(super) fn start_fetch_timeout(&mut self, from: u32) {
+        if from == self.node
+            && self.followed_sequencer().is_some()
+            && let Role::Behind(progress) = &mut self.role
+        {
+            progress.deadline = self.now + self.download.timeout;
+        }
+    }
+
+    /// A donor that hangs sends no promise, so the next epoch has another one.
+    pub(super) fn on_fetch_timeout(&mut self) {
+        self.download.timeout = MAX_FETCH_TIMEOUT.min(2 * self.download.timeout);
+        match self.followed_sequencer() {
+            // The next ballot must not wait behind the backlog of this one.
+            Some(node) => self.reset_connection(node),
+            None => self.interrupt(),
+        }
+        self.prepare();
     }
 
     pub(super) fn on_parcel(&mut self, donor: u32, ticket: Ticket) {

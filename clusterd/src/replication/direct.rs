@@ -40,9 +40,10 @@ use bytes::Bytes;
 use prost::Message;
 
 use self::failover::Backoff;
-use self::peers::Peers;
 pub(crate) use self::peers::{Action, announcement};
+use self::peers::{Connection, Peers};
 use self::urgency::Kind;
+use super::election::RETRY_INTERVAL;
 use super::epoch::is_majority;
 use super::wire::{Ack, Ballot, Body, Content, Frame, Ordered};
 use super::{Core, Output, Role, State, encode};
@@ -74,8 +75,8 @@ pub(super) struct Direct {
     doubted_at: Duration,
     asked_until: Duration,
     backoff: Backoff,
-    /// The ends of [`ELECTION_TIMEOUT`] and [`ADMISSION_TIMEOUT`].
-    election_until: Option<Duration>,
+    /// The start of [`ELECTION_TIMEOUT`], and the end of [`ADMISSION_TIMEOUT`].
+    election_since: Option<Duration>,
     admission_until: Option<Duration>,
     /// A `Prepare` of this replica is on its way that returns all to the ring.
     is_falling_back: bool,
@@ -120,7 +121,8 @@ impl<S: State> Core<S> {
     pub(super) fn leave_sequencer(&mut self) -> bool {
         let it = &mut self.direct;
         it.is_lost |= it.sequencer.take().is_some();
-        (it.election_until, it.handover_until) = (None, Duration::ZERO);
+        (it.election_since, it.handover_until) = (None, Duration::ZERO);
+        it.backoff.on_interruption(self.now);
         it.ordered.clear();
         it.is_lost
     }
@@ -144,7 +146,7 @@ impl<S: State> Core<S> {
         self.on_prepare(ballot);
         if is_new {
             self.direct.is_lost = false;
-            self.direct.election_until = is_tentative.then_some(self.now + ELECTION_TIMEOUT);
+            self.direct.election_since = is_tentative.then_some(self.now);
         }
     }
 
@@ -241,11 +243,12 @@ impl<S: State> Core<S> {
             (None, Some(_)) => self.direct.handover_until,
             (Some(_), _) => Duration::ZERO,
         };
+        let is_repeated = self.followed_sequencer() == Some(from);
         self.on_prepare(ballot);
         let it = &mut self.direct;
         (it.sequencer, it.is_lost, it.handover_until) = (Some(from), false, until);
-        it.election_until = Some(self.now + ELECTION_TIMEOUT);
-        it.backoff.on_ballot(self.now);
+        it.election_since = Some(self.now);
+        it.backoff.on_ballot(self.now, is_repeated);
         it.peers.on_ballot(from == self.node);
     }
 
@@ -285,15 +288,36 @@ impl<S: State> Core<S> {
     }
 
     fn has_election_timed_out(&mut self) -> bool {
+        let is_direct = self.sequencer().is_some();
         // The others may have disks that are as slow as this one.
-        if self.sequencer().is_some() && self.durable().promised != self.meta.promised {
-            self.direct.election_until.iter_mut().for_each(|it| *it = self.now + ELECTION_TIMEOUT);
+        if is_direct && self.durable().promised != self.meta.promised {
+            self.direct.election_since.iter_mut().for_each(|it| *it = self.now);
         }
-        let is_ignoring = |node: &u32| !self.reports.has_replied(*node);
-        self.direct.election_until.take_if(|until| *until <= self.now).is_some()
-            && matches!(self.role, Role::Electing(_))
-            && (self.direct.sequencer.is_some()
-                || self.direct.peers.tickets.keys().any(is_ignoring))
+        let since = self.direct.election_since.filter(|_| matches!(self.role, Role::Electing(_)));
+        let Some(waited) = since.map(|since| self.now.saturating_sub(since)) else { return false };
+        if is_direct && self.may_claim() && waited >= self.peer_timeout() {
+            self.give_up_peer();
+        } else if waited < ELECTION_TIMEOUT
+            || (is_direct && waited < RETRY_INTERVAL && self.awaits_disks())
+        {
+            return false;
+        }
+        self.direct.election_since = None;
+        is_direct || self.direct.peers.tickets.keys().any(|it| !self.reports.has_replied(*it))
+    }
+
+    /// Whether a majority agrees on the history, and some of it are still storing their promises.
+    /// The ring would be no faster then. Only the sequencer needs a connection with each of them.
+    fn awaits_disks(&self) -> bool {
+        let Role::Electing(election) = &self.role else { return false };
+        let responds = |node: u32| {
+            self.sequencer() != Some(self.node)
+                || node == self.node
+                || self.direct.peers.connections.get(&node).is_some_and(Connection::responds)
+        };
+        let takes_part = |node: &u32| self.is_undisputed(*node) && responds(*node);
+        is_majority(&self.roster.voters, takes_part)
+            && self.roster.voters.iter().any(|it| takes_part(it) && self.awaits(election, *it))
     }
 
     fn has_admission_timed_out(&mut self) -> bool {
@@ -329,6 +353,8 @@ impl<S: State> Core<S> {
     pub(super) fn on_epoch(&mut self) {
         if self.sequencer().is_none() {
             self.direct.handover_until = self.now + HANDOVER_TIME;
+        } else {
+            self.direct.backoff.on_epoch(self.now);
         }
     }
 
@@ -361,7 +387,7 @@ impl<S: State> Core<S> {
     }
 
     /// The sequencer, if that is another node.
-    fn followed_sequencer(&self) -> Option<u32> {
+    pub(super) fn followed_sequencer(&self) -> Option<u32> {
         self.sequencer().filter(|node| *node != self.node)
     }
 }

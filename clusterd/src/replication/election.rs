@@ -15,7 +15,7 @@ use crate::planted::{Bug, planted};
 const PREPARE_DELAY: Duration = Duration::from_millis(100);
 
 /// Interval between attempts to start an epoch.
-const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Time that an election waits for all members, unless a majority has the same lineage. A late
 /// member may have a newer log.
@@ -217,8 +217,16 @@ impl<S: State> Core<S> {
             && !self.lacks_cluster()
     }
 
+    /// Whether a node has reported the lineage of this replica, and can promise in a direct ballot.
+    pub(super) fn is_undisputed(&self, node: u32) -> bool {
+        let lineage = self.latest_voters().lineage;
+        self.reports.get(node).is_some_and(|it| {
+            it.has_state() && it.log.voters.lineage == lineage && it.log.lineage != UNKNOWN_LINEAGE
+        })
+    }
+
     /// Whether the promise of a node that has reported is still to come.
-    fn awaits(&self, election: &Election, node: u32) -> bool {
+    pub(super) fn awaits(&self, election: &Election, node: u32) -> bool {
         !election.promises.contains_key(&node) && !self.reports.must_abstain(node)
     }
 

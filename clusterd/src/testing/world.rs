@@ -85,6 +85,8 @@ pub(super) struct Faults {
     pub(super) snapshot_time: Duration,
     /// Larger packets of this host are dropped (an MTU black hole), bytes.
     pub(super) max_packet: Option<usize>,
+    /// Time that this host needs to receive one byte on a direct connection.
+    pub(super) read_time: Duration,
 }
 
 /// A host, with everything that survives a crash.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Numbers, open_all, restart, value};
+use super::{Numbers, open, open_all, restart, value};
 use crate::Safety;
 use crate::testing::{Cluster, Simulation};
 
@@ -254,5 +254,83 @@ fn a_follower_names_a_majority_that_hangs_together_with_the_sequencer() {
         (1..=2).for_each(|id| cluster.hang(id));
         c.put(1, 10).await.unwrap_err();
         assert_eq!(c.status().unresponsive, [1, 2]);
+    });
+}
+
+#[test]
+fn each_configuration_and_each_return_to_the_group_changes_the_keys() {
+    Simulation::new(4).durable().time_limit(30 * SECOND).run(async |cluster| {
+        let _fourth = open(cluster, 4).await;
+        let maps = open_all(cluster).await;
+        let tickets_in_use = async || {
+            sleep(2 * SECOND).await;
+            cluster.take_tickets();
+            (1..=3).for_each(|id| cluster.reset_connections(id));
+            sleep(2 * SECOND).await;
+            assert!(maps[1].status().sequencer.is_some());
+            cluster.take_tickets()
+        };
+        cluster.crash(4);
+        let first = tickets_in_use().await;
+        cluster.node(1).remove_voter(4).await.unwrap();
+        let second = tickets_in_use().await;
+        // Each node has a map and a lease table.
+        assert_eq!((second.len(), second.intersection(&first).count()), (6, 0));
+        // A replica outside of its group would miss a new configuration.
+        cluster.disconnect(3);
+        assert_eq!(tickets_in_use().await.intersection(&second).count(), 4);
+    });
+}
+
+#[test]
+fn a_majority_of_slow_disks_finishes_one_election() {
+    for delay in [1200 * MILLISECOND, 2 * SECOND] {
+        Simulation::new(3).durable().run(async |cluster| {
+            let maps = open_direct(cluster).await;
+            // A connection that breaks at the end of the admission would return all to the ring.
+            sleep(2 * SECOND).await;
+            let before = cluster.epochs(1);
+            (2..=3).for_each(|id| cluster.set_disk_delay(id, delay));
+            cluster.reset_connections(3);
+            sleep(12 * SECOND).await;
+            assert_eq!((sequencers(&maps), cluster.epochs(1)), ([Some(1); 3], before + 1));
+            maps[0].put(1, 10).await.unwrap();
+        });
+    }
+}
+
+#[test]
+fn the_return_of_a_slow_voter_with_a_witness_stalls_a_write_for_one_timeout() {
+    for (slow, fast) in [(1, 2), (2, 1)] {
+        Simulation::new(2).witness().run(async |cluster| {
+            let [map, _other] = [open(cluster, fast).await, open(cluster, slow).await];
+            map.put(1, 10).await.unwrap();
+            sleep(2 * SECOND).await;
+            cluster.set_disk_delay(slow, 1200 * MILLISECOND);
+            // The first time, the map also waits for the idle lease table.
+            let first = longest_write(&map, SECOND).await;
+            assert!(first < 1300 * MILLISECOND, "node {slow}: {first:?}");
+            let longest = longest_write(&map, 6 * SECOND).await;
+            assert!(longest < 750 * MILLISECOND, "node {slow}: {longest:?}");
+        });
+    }
+}
+
+#[test]
+fn a_slow_reader_that_catches_up_leaves_the_others_on_their_connections() {
+    Simulation::new(3).run(async |cluster| {
+        let open = async |id| cluster.node(id).map::<u32, String>("large").await.unwrap();
+        let maps = [open(1).await, open(2).await, open(3).await];
+        maps[1].put(0, String::new()).await.unwrap();
+        sleep(SECOND).await;
+        cluster.set_read_speed(3, 100_000);
+        for count in 0..300 {
+            if count == 100 {
+                cluster.reset_connections(3);
+            }
+            maps[1].put(1, "x".repeat(10_000)).await.unwrap();
+            assert_eq!(maps[1].status().sequencer, Some(1), "write {count}");
+            sleep(30 * MILLISECOND).await;
+        }
     });
 }

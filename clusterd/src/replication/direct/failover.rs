@@ -33,8 +33,9 @@ const MAX_STEP: Duration = Duration::from_millis(200);
 const DISTANCE_MARGIN: Duration = Duration::from_millis(10);
 const SETTLE_TIME: Duration = Duration::from_secs(2);
 
-/// The time between two direct ballots doubles from the first value to the second, until one has
-/// lasted for [`STABLE_TIME`] more. That is longer than the life of a connection that stalls.
+/// The time between two direct ballots doubles from the first value to the second, until the epoch
+/// of one has lasted for [`STABLE_TIME`] more. That is longer than the life of a connection that
+/// stalls.
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 const STABLE_TIME: Duration = Duration::from_millis(3500);
@@ -45,13 +46,32 @@ pub(super) struct Backoff {
     /// Start of the last direct ballot.
     since: Duration,
     delay: Duration,
+    /// Start of its epoch, while this replica is in it.
+    epoch_since: Option<Duration>,
+    was_stable: bool,
 }
 
 impl Backoff {
-    pub(super) fn on_ballot(&mut self, now: Duration) {
-        let is_stable = now >= self.since + self.delay + STABLE_TIME || planted(Bug::NoBackoff);
-        let delay = if is_stable { Duration::ZERO } else { 2 * self.delay };
-        *self = Self { since: now, delay: delay.clamp(MIN_BACKOFF, MAX_BACKOFF) };
+    /// `is_repeated` if another node stays the sequencer. That node has its own backoff, and this
+    /// one must remain able to replace it.
+    pub(super) fn on_ballot(&mut self, now: Duration, is_repeated: bool) {
+        let delay = match (self.was_stable || planted(Bug::NoBackoff), is_repeated) {
+            (true, _) => Duration::ZERO,
+            (false, true) => self.delay,
+            (false, false) => 2 * self.delay,
+        };
+        *self =
+            Self { since: now, delay: delay.clamp(MIN_BACKOFF, MAX_BACKOFF), ..Self::default() };
+    }
+
+    pub(super) const fn on_epoch(&mut self, now: Duration) {
+        self.epoch_since = Some(now);
+    }
+
+    pub(super) fn on_interruption(&mut self, now: Duration) {
+        if let Some(since) = self.epoch_since.take() {
+            self.was_stable = now >= since + self.delay + STABLE_TIME;
+        }
     }
 
     pub(super) const fn reset(&mut self) {
@@ -66,7 +86,7 @@ impl Backoff {
 impl<S: State> Core<S> {
     /// The time of the next [`Core::flush`], if the regular tick is not enough.
     pub(crate) fn deadline(&self) -> Option<Duration> {
-        let Backoff { since, delay } = self.direct.backoff;
+        let Backoff { since, delay, .. } = self.direct.backoff;
         let probe = match self.sequencer_connection() {
             Some(it) if it.awaits_pong => Some(self.now),
             Some(it) => self.is_waiting().then_some(it.heard_at),
@@ -220,10 +240,18 @@ mod tests {
         let (mut backoff, mut now) = (Backoff::default(), Duration::ZERO);
         for _ in 0..20 {
             now += backoff.delay;
-            backoff.on_ballot(now);
+            backoff.on_ballot(now, false);
         }
         assert_eq!(backoff.delay, Duration::from_secs(60));
-        backoff.on_ballot(now + backoff.delay + STABLE_TIME);
+        now += 2 * MAX_BACKOFF;
+        backoff.on_ballot(now, false);
+        assert_eq!(backoff.delay, MAX_BACKOFF, "the time without a direct epoch does not count");
+        backoff.on_epoch(now);
+        now += backoff.delay + STABLE_TIME;
+        backoff.on_interruption(now);
+        backoff.on_ballot(now, false);
+        assert_eq!(backoff.delay, MIN_BACKOFF);
+        backoff.on_ballot(now, true);
         assert_eq!(backoff.delay, MIN_BACKOFF);
     }
 }

@@ -75,7 +75,7 @@ impl Connection {
         self.round_trips.push_front(now.saturating_sub(at));
     }
 
-    fn responds(&self) -> bool {
+    pub(super) fn responds(&self) -> bool {
         !self.round_trips.is_empty() && self.silence < MAX_SILENCE
     }
 
@@ -143,6 +143,7 @@ impl<S: State> Core<S> {
             for node in outdated.copied().collect::<Vec<_>>() {
                 self.reset_connection(node);
             }
+            self.reset_backoff();
         }
     }
 
@@ -185,6 +186,13 @@ impl<S: State> Core<S> {
             self.outputs.push_back(Output::Direct(Action::Disconnect(node)));
         }
         self.on_disconnected(node);
+    }
+
+    /// Closes a connection whose queue is full. The size of the queue limits the rate of these
+    /// elections. With a backoff, the slow reader would return all replicas to the ring.
+    pub(crate) fn on_overflow(&mut self, node: u32) {
+        self.reset_connection(node);
+        self.reset_backoff();
     }
 
     /// A new connection with a node has replaced any earlier one.

@@ -201,3 +201,34 @@ fn the_sequencer_wakes_only_the_followers_that_wait() {
         assert_eq!(woken_by(&mut replica, from, body.clone()), woken, "{body:?}");
     }
 }
+
+#[test]
+fn a_sequencer_keeps_ordering_while_it_decodes_a_snapshot() {
+    let mut replica = connected(&[1, 3]);
+    replica.use_external_jobs();
+    replica.prepare_direct();
+    for node in [1, 3] {
+        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        woken_by(&mut replica, node, Body::Promise(log));
+    }
+    replica.start_job(super::super::Job::Restore(Bytes::new())).unwrap();
+    replica.next_job().unwrap();
+    assert_eq!(woken_by(&mut replica, 1, command()), [1, 3]);
+    assert_eq!((replica.acknowledged, replica.sequencer()), (4, Some(2)));
+}
+
+#[test]
+fn a_reader_that_overflows_again_and_again_is_admitted_at_once() {
+    let mut replica = connected(&[1, 3]);
+    replica.prepare_direct();
+    for round in 0..10 {
+        replica.advance(20 * MILLISECOND);
+        replica.on_overflow(3);
+        replica.sent();
+        replica.on_connected(3);
+        replica.sent();
+        probe(&mut replica, 3, Probe { purpose: Purpose::Pong.into(), ..Probe::default() });
+        replica.sent();
+        assert_eq!(replica.direct.peers.receivers().count(), 2, "round {round}");
+    }
+}

@@ -34,6 +34,8 @@ pub(in crate::testing) struct Connections {
     waiters: BTreeMap<Vec<u8>, oneshot::Sender<Socket>>,
     /// The host of each socket, and the signal that resets it.
     resets: Vec<(u32, Weak<Notify>)>,
+    /// The id of each ticket that has opened a connection.
+    pub(in crate::testing) tickets: BTreeSet<Vec<u8>>,
 }
 
 impl Connections {
@@ -146,6 +148,7 @@ impl Path {
             return Err(io::ErrorKind::TimedOut.into());
         }
         let connections = &mut self.shared.peek().connections;
+        connections.tickets.extend([ends.own.id.clone(), ends.peer.id.clone()]);
         let [own, other] = connections.sockets(self.host, self.peer);
         let accepted = connections.waiters.remove(&ends.id()).and_then(|it| it.send(other).ok());
         accepted.map(|()| own).ok_or_else(|| io::ErrorKind::ConnectionRefused.into())
@@ -198,6 +201,10 @@ impl Path {
                 incoming.pass(Signal::Progress).await;
                 continue;
             };
+            let read_time = self.shared.peek().faults(self.host).read_time;
+            if !read_time.is_zero() {
+                sleep(read_time * u32::try_from(size).unwrap_or(u32::MAX)).await;
+            }
             self.shared.peek().machine(self.host).received += size;
             self.shared.peek().running(self.host).garble(&mut frame);
             incoming.pass(Signal::Frame(frame)).await;

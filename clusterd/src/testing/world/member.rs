@@ -139,6 +139,7 @@ impl Running {
         let session = SessionId(self.last_session);
         let member = Session { events, prefix: Bytes::new(), unsent: VecDeque::new() };
         self.sessions.insert(session, member);
+        self.command(session, Command::Watch { on: true, objects: false });
         self.command(session, Command::Group(GroupCommand::WatchRing(true)));
         let group = Bytes::copy_from_slice(group.as_bytes());
         self.command(session, Command::Group(GroupCommand::Join { group, pid: 0, ring: false }));
@@ -254,7 +255,7 @@ impl Running {
         if let Notice::View(view) = notice {
             self.members = (view.members.iter().map(|node| node.get()).collect(), view.quorate);
         }
-        if matches!(notice, Notice::View(_) | Notice::ConfigUpdate { .. }) {
+        if session == OWN && matches!(notice, Notice::View(_) | Notice::ConfigUpdate { .. }) {
             self.command(OWN, Command::Nodes);
         }
         let Some(mut event) = socket::event(daemon::internal::notice(notice)) else { return };
