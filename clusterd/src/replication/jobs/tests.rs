@@ -1,7 +1,8 @@
 //! A replica whose jobs take time.
 
 use super::super::tests::{Replica, history, position, report};
-use super::super::wire::Chunk;
+use super::super::wire::{Ack, Chunk};
+use super::super::{Outcome, Output};
 use super::*;
 use crate::Wait;
 
@@ -127,4 +128,25 @@ fn a_pause_counts_only_for_the_markers_that_were_in_the_log_before_it() {
         replica.sent();
     }
     assert_eq!(pauses, [50, 0, 150, 0, 50]);
+}
+
+#[test]
+fn a_read_waits_until_a_fetched_snapshot_is_decoded() {
+    let (mut replica, job) = saving();
+    finish(&mut replica, job);
+    replica.limits.log = usize::MAX;
+    install(&mut replica);
+    replica.read();
+    replica.sent();
+    replica.receive(1, Body::Confirm(Ack { id: 1, index: 1 }));
+    // The snapshot of a donor can contain all entries before the barrier.
+    replica.applied = replica.log.last();
+    let has_returned = |replica: &mut Replica| {
+        replica.sent();
+        replica.outputs.iter().any(|it| matches!(it, Output::Done(_, Outcome::Applied(None))))
+    };
+    assert!(!has_returned(&mut replica));
+    let restore = replica.next_job().unwrap();
+    finish(&mut replica, restore);
+    assert!(has_returned(&mut replica));
 }

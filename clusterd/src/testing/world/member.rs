@@ -140,6 +140,7 @@ impl Running {
         let session = SessionId(self.last_session);
         let member = Session { events, prefix: Bytes::new(), unsent: VecDeque::new() };
         self.sessions.insert(session, member);
+        self.command(session, Command::Watch { on: true, objects: false });
         self.command(session, Command::Group(GroupCommand::WatchRing(true)));
         let group = Bytes::copy_from_slice(group.as_bytes());
         self.command(session, Command::Group(GroupCommand::Join { group, pid: 0, ring: false }));
@@ -257,7 +258,7 @@ impl Running {
         if let Notice::View(view) = notice {
             self.members = (view.members.iter().map(|node| node.get()).collect(), view.quorate);
         }
-        if matches!(notice, Notice::View(_) | Notice::ConfigUpdate { .. }) {
+        if session == OWN && matches!(notice, Notice::View(_) | Notice::ConfigUpdate { .. }) {
             self.command(OWN, Command::Nodes);
         }
         let Notice::Group(notice) = notice else { return };
