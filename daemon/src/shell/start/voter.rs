@@ -93,18 +93,22 @@ impl Voter {
 
 /// Replaces the errors about addresses whose texts name a file or a remedy of the daemon.
 fn for_program(why: StartError) -> StartError {
-    StartError::Unconfigured(match why {
-        StartError::Local(LocalError::Loopback { name, address }) => format!(
+    let text = if let StartError::Local(LocalError::Loopback { name, address }) = why {
+        format!(
             "voter {name} has the loopback address {address}, which other hosts cannot reach: \
              list it with an address that they can reach, or all voters with loopback addresses"
-        ),
-        StartError::Addresses { why: AddressError::Shared { address, first, second }, .. } => {
+        )
+    } else if let StartError::Addresses { why, .. } = why {
+        if let AddressError::Shared { address, first, second } = why {
             format!(
                 "voters {first} and {second} are both at {address}: give them ports that differ \
                  by at least 2"
             )
+        } else {
+            why.to_string()
         }
-        StartError::Addresses { why, .. } => why.to_string(),
-        other => return other,
-    })
+    } else {
+        return why;
+    };
+    StartError::Unconfigured(text)
 }
