@@ -87,6 +87,8 @@ pub(super) struct Faults {
     pub(super) max_packet: Option<usize>,
     /// The TCP connections of this host reach all sides of a partition.
     pub(super) ignores_partitions: bool,
+    /// Time that this host needs to receive one byte on a direct connection.
+    pub(super) read_time: Duration,
 }
 
 /// A host, with everything that survives a crash.

@@ -38,6 +38,8 @@ pub(in crate::testing) struct Connections {
     gates: BTreeMap<u32, mpsc::Sender<Pipe>>,
     /// The host of each socket, and the signal that resets it.
     resets: Vec<(u32, Weak<Notify>)>,
+    /// The id of each ticket that has opened a connection.
+    pub(in crate::testing) tickets: BTreeSet<Vec<u8>>,
 }
 
 impl Connections {
@@ -160,6 +162,7 @@ impl Path {
     async fn dial(&self, ends: &Ends) -> io::Result<Socket> {
         self.shake_hands().await?;
         let connections = &mut self.shared.peek().connections;
+        connections.tickets.extend([ends.own.id.clone(), ends.peer.id.clone()]);
         let [own, other] = connections.sockets(self.host, self.peer);
         let accepted = connections.waiters.remove(&ends.id()).and_then(|it| it.send(other).ok());
         accepted.map(|()| own).ok_or_else(|| io::ErrorKind::ConnectionRefused.into())
@@ -212,6 +215,10 @@ impl Path {
                 incoming.pass(Signal::Progress).await;
                 continue;
             };
+            let read_time = self.shared.peek().faults(self.host).read_time;
+            if !read_time.is_zero() {
+                sleep(read_time * u32::try_from(size).unwrap_or(u32::MAX)).await;
+            }
             self.shared.peek().machine(self.host).received += size;
             if let Some(running) = &mut self.shared.peek().machine(self.host).running {
                 running.garble(&mut frame);
