@@ -12,7 +12,7 @@ use clusterd::{Builder, Error, Map, Node, Wait};
 use lab::{Lab, Setup, TIMEOUT};
 use rustix::thread::move_into_link_name_space;
 use tokio::sync::oneshot;
-use tokio::time::{interval, timeout};
+use tokio::time::timeout;
 
 const KEY: &str = "the key of these tests";
 
@@ -226,17 +226,11 @@ mod long {
         limited(async { while first.0.remove_voter(3).await.is_err() {} }).await;
         limited(async { while first.0.add_voter(3, &loopback(5)).await.is_err() {} }).await;
 
-        let (returned, _map) = start(builder(&voters), 3).await;
-        let mut ticks = interval(Duration::from_millis(20));
-        limited(async {
-            while returned.status().waiting != Some(Wait::Refused) {
-                assert!(!returned.status().is_ready, "the removed host is a voter again");
-                ticks.tick().await;
-            }
-        })
-        .await;
-        put(&first.1, "milk").await;
-        assert!(!returned.status().is_ready);
+        let (returned, map) = start(builder(&voters), 3).await;
+        assert_eq!(limited(map.get(&1)).await, Err(Error::Unavailable(Wait::Majority)));
+        limited(returned.leave()).await;
+        let successor = start(builder(&[2, 3, 5].map(loopback)), 3).await;
+        expect(&successor.1, "tea").await;
     }
 
     /// Only one voter admits guests at a time. The second one has another port for the replicas,
