@@ -90,18 +90,6 @@ pub enum Wait {
          others. If all state is gone for good, call accept_loss"
     )]
     NoCluster,
-    /// This guest has no voter. The log names the last attempt.
-    #[error(
-        "no voter serves this guest: one must be ready and reachable over TCP, and have release \
-         0.5, admit_guests, the same key, and this name open"
-    )]
-    NoVoter,
-    /// The voter that this guest has reached may belong to a second cluster.
-    #[error(
-        "the cluster of this voter lacks most of the voters that the guest expects: start the \
-         others, or restart the guest with the current list"
-    )]
-    OtherVoters,
     /// A majority of the voters does not list this node, so it cannot read, write or lead.
     #[error("the cluster refuses this node: it was removed or never added")]
     Refused,
@@ -134,4 +122,16 @@ pub enum Wait {
     /// write at least every 8 seconds. The log has the error.
     #[error("this node cannot write to its state_dir: free some space, or repair the disk")]
     Disk,
+    /// This guest has no voter. The log names the last attempt.
+    #[error(
+        "no voter serves this guest: one must be ready and reachable over TCP, and have release \
+         0.5, admit_guests, the same key, and this name open"
+    )]
+    NoVoter,
+    /// The voter that this guest has reached may belong to a second cluster.
+    #[error(
+        "the cluster of this voter lacks most of the voters that the guest expects: start the \
+         others, or restart the guest with the current list"
+    )]
+    OtherVoters,
 }

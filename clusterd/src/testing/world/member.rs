@@ -261,8 +261,12 @@ impl Running {
         if session == OWN && matches!(notice, Notice::View(_) | Notice::ConfigUpdate { .. }) {
             self.command(OWN, Command::Nodes);
         }
-        let Notice::Group(notice) = notice else { return };
-        let Some(mut event) = socket::event(group_notice(notice)) else { return };
+        let event = if let Notice::Group(notice) = notice {
+            socket::event(group_notice(notice))
+        } else {
+            matches!(notice, Notice::ConfigUpdate { .. }).then_some(Event::Reconfigured)
+        };
+        let Some(mut event) = event else { return };
         if let Event::Message { payload, .. } = &mut event {
             self.garble(payload);
         }
