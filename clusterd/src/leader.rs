@@ -69,6 +69,20 @@ pub struct Holder {
 
 /// Leadership, or a held lock. Dropping it lets the next candidate lead at once, so keep it until
 /// the work has ended.
+///
+/// ```no_run
+/// use clusterd::{Error, Node, Safety};
+/// use std::time::Duration;
+///
+/// async fn bill_once(node: &Node) -> Result<(), Error> {
+///     let leader = node.lead("billing", Safety::Lease(Duration::from_secs(2))).await?;
+///     // The work is dropped if the leadership ends first.
+///     leader.run(send_invoices(leader.token())).await?;
+///     leader.resign().await;
+///     Ok(())
+/// }
+/// # async fn send_invoices(_fencing_token: u64) {}
+/// ```
 #[must_use = "the leadership ends when it is dropped"]
 pub struct Leader {
     /// The only strong reference, so that a [`Guard`] sees the end of the leader.

@@ -183,6 +183,19 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
 ///
 /// Writes have the errors of [`Replica::submit`], and reads those of [`Replica::read`]. All calls
 /// are cancel safe: a cancelled write is withdrawn, or has an unknown outcome.
+///
+/// ```no_run
+/// use clusterd::{Error, Map, Node};
+///
+/// async fn open_stock(node: &Node) -> Result<Map<String, u32>, Error> {
+///     let stock = node.map::<String, u32>("stock").await?;
+///     let revision = stock.put("tea".into(), 5).await?;
+///     // This fails with `Error::Conflict` if the key was written in between.
+///     stock.compare_and_set("tea".into(), Some(revision), 4).await?;
+///     println!("{:?}", stock.get(&"tea".into()).await?.map(|entry| entry.value));
+///     Ok(stock)
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Map<K: Data + Clone + Ord, V: Data + Clone>(Replica<Entries<K, V>>);
 

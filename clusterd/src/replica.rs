@@ -43,6 +43,31 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Data for T {}
 
 /// A state machine of which each node has a replica. It starts as `Default::default()`, and its
 /// serialized form is the snapshot for disks and for new replicas.
+///
+/// ```no_run
+/// use clusterd::{Error, Machine, Node};
+/// use serde::{Deserialize, Serialize};
+///
+/// #[derive(Default, Serialize, Deserialize)]
+/// struct Counter(u64);
+///
+/// impl Machine for Counter {
+///     type Command = u64;
+///     type Reply = u64;
+///
+///     fn apply(&mut self, step: u64) -> u64 {
+///         self.0 = self.0.saturating_add(step);
+///         self.0
+///     }
+/// }
+///
+/// async fn count(node: &Node) -> Result<(), Error> {
+///     let visits = node.replicate::<Counter>("visits").await?;
+///     let number = visits.submit(1).await?;
+///     assert!(visits.read(|counter| counter.0).await? >= number);
+///     Ok(())
+/// }
+/// ```
 pub trait Machine: Data + Default {
     type Command: Data;
     type Reply: Send + 'static;
