@@ -13,17 +13,16 @@
 //! | [`Node::status`] | readiness, lag, sizes, and the problems of the replicas on all nodes |
 //! | [`Node::backup`] | all maps and machines as a stream, for [`Builder::restore`] |
 //!
-//! A guest ([`Builder::start_guest`]) has the same calls without a vote, so a service can scale.
-//! With the feature `witness`, two voters and a bucket or a small server tolerate one failure.
-//! The module `testing` runs an application on a simulated cluster.
+//! A guest ([`Builder::start_guest`]) reads, writes and leads without a vote. This is a complete
+//! program:
 //!
 //! ```no_run
 #![doc = include_str!("../examples/leader.rs")]
 //! ```
 //!
-//! `docs/programs.md` in the repository is the guide, and lists the assumptions of each guarantee.
-//!
-//! A real node needs Linux. On macOS, the types and the module `testing` are available.
+// The file is a link to docs/library.md, because `cargo vendor` copies only this directory. Only
+// rustdoc reads it, so an edit of the page does not rebuild the crate.
+#![cfg_attr(any(doc, doctest), doc = include_str!("../guide.md"))]
 #![cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only a real node uses it"))]
 
 mod backup;
@@ -67,11 +66,6 @@ pub use self::witness::settings::Witness;
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
-
-/// The examples of the guide are tests.
-#[cfg(doctest)]
-#[doc = include_str!("../../docs/programs.md")]
-struct Guide;
 
 #[cfg(test)]
 #[cfg(feature = "testing")]
