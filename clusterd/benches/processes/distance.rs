@@ -90,9 +90,8 @@ fn open(interface: &str) -> File {
     socket.into()
 }
 
-#[expect(clippy::disallowed_methods, reason = "the delay is the purpose")]
 fn relay(mut from: File, mut to: File) {
-    let (sender, frames) = sync_channel(4096);
+    let (sender, frames) = sync_channel::<(Instant, Vec<u8>)>(4096);
     std::thread::spawn(move || {
         let mut buffer = [0; 2048];
         while let Ok(size) = from.read(&mut buffer) {
@@ -101,8 +100,12 @@ fn relay(mut from: File, mut to: File) {
         }
     });
     std::thread::spawn(move || {
+        let timer = tokio::runtime::Builder::new_current_thread().enable_time().build();
+        let timer = timer.expect("a timer needs no resources");
         for (due, mut frame) in frames {
-            std::thread::sleep(due.saturating_duration_since(Instant::now()));
+            if due > Instant::now() {
+                timer.block_on(async { tokio::time::sleep_until(due.into()).await });
+            }
             complete_checksum(&mut frame);
             let _ = to.write(&frame);
         }
