@@ -262,15 +262,19 @@ pub(super) fn a_node_that_was_never_added_takes_no_part() {
 
 #[test]
 fn a_removed_voter_takes_no_part() {
-    Simulation::new(4).durable().run(async |cluster| {
-        let fourth = restart(cluster, 4).await;
-        let [a, _b, _c] = open_all(cluster).await;
-        fourth.put(1, 10).await.unwrap();
-        cluster.crash(4);
-        sleep(SECOND).await;
-        cluster.node(1).remove_voter(4).await.unwrap();
-        expect_outsider(cluster, &a, 4).await;
+    let log = crate::captured::warnings(|| {
+        Simulation::new(4).durable().run(async |cluster| {
+            let fourth = restart(cluster, 4).await;
+            let [a, _b, _c] = open_all(cluster).await;
+            fourth.put(1, 10).await.unwrap();
+            cluster.crash(4);
+            sleep(SECOND).await;
+            cluster.node(1).remove_voter(4).await.unwrap();
+            expect_outsider(cluster, &a, 4).await;
+        });
     });
+    let is_named = |id: u32| log.contains(&format!("node {id} is running, but was removed"));
+    assert_eq!([1, 2, 3, 4].map(is_named), [false, false, false, true], "{log}");
 }
 
 #[test]

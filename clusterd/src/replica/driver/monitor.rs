@@ -10,14 +10,32 @@ use super::{Driver, LOG_DELAY, TICK};
 use crate::replication::Progress;
 use crate::{Condition, Machine, ReplicaStatus, Status};
 
+/// The nodes with one kind of problem, and the time for the warning until it is logged.
+#[derive(Default)]
+struct Warnings(BTreeMap<u32, Option<Duration>>);
+
+impl Warnings {
+    /// Sets the nodes that have the problem, and returns those whose warning has become due.
+    fn update(&mut self, now: Duration, mut nodes: Vec<u32>) -> Vec<u32> {
+        self.0.retain(|node, _| nodes.contains(node));
+        nodes.retain(|node| {
+            let due = self.0.entry(*node).or_insert(Some(now + LOG_DELAY));
+            due.take_if(|due| *due <= now).is_some()
+        });
+        nodes
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Monitor {
     /// The last sample, and the time of the next one.
     status: Option<Status>,
     keys: Option<usize>,
     due: Duration,
-    /// The members without a replica, and the time for the warning until it is logged.
-    missing: BTreeMap<u32, Option<Duration>>,
+    /// The members without a replica.
+    missing: Warnings,
+    /// The nodes with a replica that are not members.
+    refused: Warnings,
 }
 
 impl<M: Machine> Driver<M> {
@@ -38,6 +56,7 @@ impl<M: Machine> Driver<M> {
         // A replica that waits logs the missing nodes as its reason.
         if status.waiting.is_none() {
             self.warn_of_missing(now, &conditions);
+            self.warn_of_refused(now);
         }
         let replica = ReplicaStatus {
             status: status.clone(),
@@ -72,18 +91,31 @@ impl<M: Machine> Driver<M> {
     }
 
     fn warn_of_missing(&mut self, now: Duration, conditions: &BTreeMap<u32, Condition>) {
-        let (group, missing) = (&self.place.group, &mut self.monitor.missing);
-        missing.retain(|node, _| conditions.get(node) == Some(&Condition::Missing));
-        for (&node, _) in conditions.iter().filter(|(_, it)| **it == Condition::Missing) {
-            let due = missing.entry(node).or_insert(Some(now + LOG_DELAY));
-            if due.take_if(|due| *due <= now).is_some() {
-                warn!(
-                    group,
-                    node,
-                    "the replica on node {node} has stopped or is not open, or its disk fails, so \
-                     fewer failures are tolerated: see the log of that node"
-                );
-            }
+        let missing = conditions.iter().filter(|(_, it)| **it == Condition::Missing);
+        let group = &self.place.group;
+        for node in self.monitor.missing.update(now, missing.map(|(node, _)| *node).collect()) {
+            warn!(
+                group,
+                node,
+                "the replica on node {node} has stopped or is not open, or its disk fails, so \
+                 fewer failures are tolerated: see the log of that node"
+            );
+        }
+    }
+
+    /// A refused node keeps the group on the ring, where rival lists and histories are decided.
+    fn warn_of_refused(&mut self, now: Duration) {
+        let Some(view) = &self.view else { return };
+        let is_refused = |node: &u32| view.members.iter().all(|it| it.id != *node);
+        let refused = self.members.iter().copied().filter(is_refused).collect();
+        let group = &self.place.group;
+        for node in self.monitor.refused.update(now, refused) {
+            warn!(
+                group,
+                node,
+                "node {node} is running, but was removed, was never added or has other settings: \
+                 stop it. Until then, the failure of any node stops all calls for failure_timeout"
+            );
         }
     }
 }
