@@ -114,9 +114,13 @@ pub enum Wait {
     /// [`Map::write`](crate::Map::write).
     #[error("a node has release 0.4, which cannot apply this write: upgrade it, or remove it")]
     Upgrade,
-    /// The name is free, but the lease table is new or has had a loss. So it may lack a lease,
-    /// which [`Node::try_lead`](crate::Node::try_lead) must let expire.
-    #[error("a lease from before the first start or a loss may still run: wait for its duration")]
+    /// [`Node::try_lead`](crate::Node::try_lead) must let a lease expire. Either this node has seen
+    /// no renewal by the holder yet, or the lease table is new or has had a loss, and may lack a
+    /// lease. A restart of this node starts the wait again.
+    #[error(
+        "an earlier lease may still run: keep this node running, and repeat the call for the \
+         duration of the lease"
+    )]
     Expiry,
     /// A write to the state directory has failed. The replica has left its group, and repeats the
     /// write at least every 8 seconds. The log has the error.

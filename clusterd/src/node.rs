@@ -216,14 +216,14 @@ impl Node {
         self.acquire(name, safety, Patience::Wait).await
     }
 
-    /// Like [`Node::lead`], but returns `None` if the name has a holder. A failed holder counts
-    /// until this node has seen no renewal for 110 % of the lease, and a dropped one until its
-    /// release is stored: [`Leader::resign`] waits for that. The call takes at most 15 seconds.
-    /// Cancel safe.
+    /// Like [`Node::lead`], but returns `None` if this node has seen the holder take or renew the
+    /// lease within 110 % of its duration. A node that has just started waits for a renewal or the
+    /// expiry. A dropped holder counts until its release is stored: [`Leader::resign`] waits for
+    /// that. The call takes at most 15 seconds. Cancel safe.
     ///
     /// # Errors
-    /// [`Error::Unavailable`] without a majority. It has [`Wait::Expiry`] if the name is free, and
-    /// `lead` would still wait for more than 5 seconds. [`Error::Invalid`] for [`Safety::Fenced`].
+    /// [`Error::Unavailable`] without a majority. It has [`Wait::Expiry`] if the wait for a renewal
+    /// or an expiry takes more than 5 seconds. [`Error::Invalid`] for [`Safety::Fenced`].
     /// Those of [`Node::lead`].
     pub async fn try_lead(&self, name: &str, safety: Safety) -> Result<Option<Leader>, Error> {
         match timeout(3 * REQUEST_TIMEOUT, self.acquire(name, safety, Patience::Try)).await {

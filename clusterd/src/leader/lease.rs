@@ -5,7 +5,7 @@
 //! caller receives. The next call for the name takes over a command that has lost its caller.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::{Notify, oneshot, watch};
@@ -33,6 +33,15 @@ struct Shared {
     /// The `Acquire` commands without a result, by name.
     attempts: Mutex<BTreeMap<String, Attempt>>,
     attempt_ended: Notify,
+    caught_up_at: OnceLock<Duration>,
+}
+
+impl Shared {
+    /// Notes that the table is up to date, and returns the time of the first call. Renewals that
+    /// this node has applied before that time may be of any age.
+    fn mark_caught_up(&self) -> Duration {
+        *self.caught_up_at.get_or_init(|| self.table.host.now())
+    }
 }
 
 struct Attempt {
@@ -46,14 +55,21 @@ enum Step {
     Receive(oneshot::Receiver<(Leader, Duration)>),
     /// Wait for a change, and at most until this time.
     Wait(Option<Duration>),
-    /// The same, because the name has a holder.
-    Held(Option<Duration>),
+    /// The same, because the name has a holder. The second time is [`Table::renewed_at`].
+    Held(Option<Duration>, Option<Duration>),
 }
 
 impl Leases {
     pub(crate) fn new(table: Replica<Table>) -> Self {
-        let shared = Shared { table, attempts: Mutex::default(), attempt_ended: Notify::new() };
-        Self { shared: Arc::new(shared), is_leaving: watch::Sender::new(false) }
+        let (attempts, attempt_ended, caught_up_at) = Default::default();
+        let shared = Arc::new(Shared { table, attempts, attempt_ended, caught_up_at });
+        let leases = Self { shared: Arc::clone(&shared), is_leaving: watch::Sender::new(false) };
+        leases.spawn(async move {
+            if shared.table.ready().await.is_ok() {
+                shared.mark_caught_up();
+            }
+        });
+        leases
     }
 
     pub(crate) fn table(&self) -> &Replica<Table> {
@@ -83,21 +99,31 @@ impl Leases {
         if tries && !planted(Bug::TryLeadReadsLocally) {
             table.read(|_| ()).await?;
         }
+        // The end of the wait for a holder that this node has not seen alive.
+        let deadline = tries.then(|| host.now() + REQUEST_TIMEOUT);
         loop {
-            let (changed, ended) = (table.changed(), attempt_ended.notified());
+            let (changed, ended, now) = (table.changed(), attempt_ended.notified(), host.now());
             table.check()?;
             match self.next_step(name, duration)? {
-                Step::Held(_) if tries => return Err(Error::Conflict),
-                Step::Wait(Some(at)) if tries && at > host.now() + REQUEST_TIMEOUT => {
+                Step::Held(_, renewed) if tries && renewed > Some(self.shared.mark_caught_up()) => {
+                    return Err(Error::Conflict);
+                }
+                Step::Held(..) if deadline.is_some_and(|at| at <= now) => {
                     return Err(Error::Unavailable(Wait::Expiry));
                 }
-                Step::Held(until) | Step::Wait(until) => tokio::select! {
-                    biased;
-                    () = changed => {}
-                    () = ended => {}
-                    () = sleep_until(host.instant(until.unwrap_or_default())),
-                        if until.is_some() => {}
-                },
+                Step::Wait(Some(at)) if tries && at > now + REQUEST_TIMEOUT => {
+                    return Err(Error::Unavailable(Wait::Expiry));
+                }
+                Step::Held(until, _) | Step::Wait(until) => {
+                    let until = until.into_iter().chain(deadline.filter(|at| *at > now)).min();
+                    tokio::select! {
+                        biased;
+                        () = changed => {}
+                        () = ended => {}
+                        () = sleep_until(host.instant(until.unwrap_or_default())),
+                            if until.is_some() => {}
+                    }
+                }
                 Step::Receive(grant) => tokio::select! {
                     biased;
                     why = stopped(table) => return Err(why),
@@ -127,7 +153,9 @@ impl Leases {
             attempt.caller = caller;
             return Ok(Step::Receive(grant));
         }
-        match table.read_local(|table| table.observe(name, duration)) {
+        let (observed, renewed) =
+            table.read_local(|table| (table.observe(name, duration), table.renewed_at(name)));
+        match observed {
             Some((seen, free_at)) if free_at <= table.host.now() => {
                 let (shared, is_leaving) = (Arc::clone(&self.shared), self.is_leaving.subscribe());
                 let task = Task { shared, is_leaving, name: name.to_owned(), duration };
@@ -135,8 +163,8 @@ impl Leases {
                 attempts.insert(name.to_owned(), Attempt { duration, caller });
                 Ok(Step::Receive(grant))
             }
-            Some((seen, free_at)) if seen.is_held() => Ok(Step::Held(Some(free_at))),
-            observed => Ok(Step::Wait(observed.map(|(_, free_at)| free_at))),
+            Some((seen, free_at)) if seen.is_held() => Ok(Step::Held(Some(free_at), renewed)),
+            _ => Ok(Step::Wait(observed.map(|(_, free_at)| free_at))),
         }
     }
 

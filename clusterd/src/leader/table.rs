@@ -145,6 +145,12 @@ impl Table {
         Some((version, known.max(unknown)))
     }
 
+    /// When this replica has applied the last grant or renewal of a lease. Returns `None` if that
+    /// was not after its last snapshot and the last loss.
+    pub(super) fn renewed_at(&self, name: &str) -> Option<Duration> {
+        self.local.versions.get(name).copied().filter(|at| Some(*at) > self.local.since)
+    }
+
     const fn has_started(&self) -> bool {
         self.loss != 0
     }

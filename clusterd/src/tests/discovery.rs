@@ -57,6 +57,34 @@ fn try_lead_names_a_long_wait_after_the_first_start() {
 }
 
 #[test]
+fn try_lead_on_a_new_guest_waits_for_a_renewal_or_the_expiry() {
+    Simulation::new(3).run(async |cluster| {
+        let old = cluster.start_guest(100).await.lead("job", Safety::Lease(LEASE)).await.unwrap();
+        cluster.start_guest(101).await.ready().await.unwrap();
+        assert!(timeout(LEASE / 4, try_lead(cluster, 101)).await.unwrap().unwrap().is_none());
+        assert!(timeout(LEASE / 20, try_lead(cluster, 101)).await.unwrap().unwrap().is_none());
+        cluster.crash(100);
+        sleep(LEASE).await;
+        cluster.start_guest(102).await;
+        assert!(try_lead(cluster, 102).await.unwrap().unwrap().token() > old.token());
+    });
+}
+
+#[test]
+fn try_lead_names_a_long_wait_for_a_silent_holder() {
+    Simulation::new(3).run(async |cluster| {
+        let lease = Safety::Lease(Duration::from_secs(8));
+        let _old = cluster.node(3).lead("job", lease).await.unwrap();
+        cluster.crash(3);
+        sleep(LEASE).await;
+        let guest = cluster.start_guest(100).await;
+        let first = guest.try_lead("job", lease).await;
+        assert_eq!(first.err(), Some(Error::Unavailable(Wait::Expiry)));
+        assert!(guest.try_lead("job", lease).await.unwrap().is_some());
+    });
+}
+
+#[test]
 fn the_stream_shows_each_leader_with_its_value() {
     Simulation::new(3).force_snapshots().run(async |cluster| {
         let mut leaders = cluster.node(3).leaders("job");
