@@ -40,6 +40,17 @@ pub enum Error {
     Stopped,
 }
 
+impl Error {
+    /// Adds to a failure to store the voters that their change has taken effect.
+    pub(crate) fn after_voter_change(self) -> Self {
+        let Self::Io(why) = self else { return self };
+        Self::Io(format!(
+            "the change of the voters is in force, but this node has not stored it: {why}. Free \
+             some space or repair the disk, and repeat the call"
+        ))
+    }
+}
+
 /// Why a replica is not ready, or a request has had no turn.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]

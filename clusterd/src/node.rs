@@ -374,7 +374,7 @@ impl Node {
             if is_removal {
                 self.check_has_no_vote(id)?;
             }
-            return host.store_voters().await;
+            return host.store_voters().await.map_err(Error::after_voter_change);
         };
         if is_removal && proposal.before.len() == 2 {
             self.wait_until_sufficient(id).await?;
@@ -395,7 +395,7 @@ impl Node {
         });
         let result = change.await.unwrap_or(Err(Error::OutcomeUnknown));
         if result.is_ok() {
-            self.0.registry.host.store_voters().await?;
+            self.0.registry.host.store_voters().await.map_err(Error::after_voter_change)?;
             if needs_quorum {
                 self.confirm_voters(is_removal).await.map_err(|_| Error::OutcomeUnknown)?;
             }

@@ -96,6 +96,25 @@ fn a_change_succeeds_only_after_a_majority_has_written_to_its_disks() {
     });
 }
 
+#[test]
+fn a_change_on_a_full_disk_reports_that_it_is_in_force() {
+    Simulation::new(1).durable().run(async |cluster| {
+        let node = cluster.node(1);
+        node.ready().await.unwrap();
+        sleep(SECOND).await;
+        // The disk fills up between the change and the end of the next write.
+        cluster.set_disk_delay(1, SECOND / 4);
+        let fill = async {
+            until_voters(cluster, 2).await;
+            cluster.set_disk_full(1, true);
+        };
+        let ((), result) = tokio::join!(fill, node.add_voter(2, "node2"));
+        let Err(Error::Io(why)) = result else { panic!("{result:?}") };
+        assert!(why.contains("is in force") && why.contains("no space left"), "{why}");
+        assert_eq!(voters(cluster, 1).await, [1, 2]);
+    });
+}
+
 async fn voters(cluster: &Cluster, id: u32) -> Vec<u32> {
     cluster.node(id).views().next().await.unwrap().voters.iter().map(|it| it.id).collect()
 }
