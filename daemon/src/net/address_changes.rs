@@ -61,10 +61,40 @@ impl Net {
         }
         if !addresses.is_pinned(node) {
             self.transport.links.paths_mut(at)?.note_resolved_address(node, to);
-        } else if addresses.of(node).is_some_and(|used| !found.contains(&used)) {
+        } else if addresses.of(node).is_some_and(|used| !found.contains(&used))
+            && self.make_room(at, node, to)
+        {
             self.moved(at, node, to);
         }
         None
+    }
+
+    /// Returns whether a pinned node can have this address with its port. Removes silent nodes from
+    /// there that are not configured. The name lookup decides about configured ones.
+    pub(crate) fn make_room(&mut self, at: usize, node: NodeId, address: IpAddr) -> bool {
+        let Some(table) = self.links.get(at).map(|it| &it.config.addresses) else { return false };
+        let mut holders = table.known().clone();
+        holders.retain(|it, used| *it != node && *used == address && table.share_port(*it, node));
+        let silent = self.silent();
+        let gives_way =
+            |it: &NodeId| !table.node_ports().contains_key(it) && silent.contains(&(at, *it));
+        if !holders.keys().all(gives_way) {
+            return false;
+        }
+        for holder in holders.into_keys() {
+            self.forget_address(at, holder);
+        }
+        true
+    }
+
+    /// Removes the address of another node on a link.
+    pub(crate) fn forget_address(&mut self, at: usize, node: NodeId) {
+        self.flush();
+        let Some(link) = self.links.get_mut(at) else { return };
+        link.config.addresses.remove(node);
+        link.update_addresses();
+        self.transport.links.set_nodes(at, &link.config.addresses.nodes());
+        self.update_expected_addresses();
     }
 
     /// Moves a link that has lost its address to another one of the same interface, except for the

@@ -360,3 +360,25 @@ async fn a_voter_with_a_port_does_not_get_the_source_address_of_its_packets() {
     assert_eq!([2, 3].map(|id| net.addresses().of(node(id))), [None, Some(translated)]);
     assert!(net.take_refused_nodes().contains(&node(2)));
 }
+
+#[tokio::test]
+async fn a_voter_with_a_port_never_shares_its_address() {
+    let at = |id: u8| IpAddr::from(own_address(id));
+    let of = (1..=3).map(|id| (node(id.into()), at(id))).collect();
+    let ports = (1..=3).map(|id| (node(id), Some(21_715))).collect();
+    let addresses = Addresses::with_node_ports(node(1), 5405, of, ports).expect("valid map");
+    let seal = Seal::with_cipher(ClusterKey::new(b"secret").expect("not empty"), 7, node(1), 1);
+    let mut net = Net::open(addresses, Transport::Unicast, seal, 1428).expect("the port is free");
+    net.named(0, node(2), &[at(3)]);
+    assert_eq!(net.addresses().of(node(2)), Some(at(2)));
+    net.forget_address(0, node(3));
+    net.named(0, node(2), &[at(3)]);
+    assert_eq!([2, 3].map(|id| net.addresses().of(node(id))), [Some(at(3)), None]);
+
+    // A silent node that is not configured gives way.
+    let mut addresses = net.addresses().clone();
+    addresses.learn(node(4), at(4));
+    addresses.learn_port(node(4), 21_714);
+    net.readdress(addresses);
+    assert!(net.make_room(0, node(3), at(4)) && net.addresses().of(node(4)).is_none());
+}

@@ -1,6 +1,7 @@
 //! Applies new addresses of nodes: when a name resolves for the first time or differently, when a
 //! node answers at another address, and when the configuration changes.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use totem::NodeId;
@@ -18,7 +19,10 @@ use crate::stack::internal::config_version;
 impl Shell {
     /// Applies the result of a name lookup.
     pub(super) fn named(&mut self, found: Found) {
-        let Found { nodes, further, seen } = found;
+        let Found { nodes, void, further, seen } = found;
+        for node in void {
+            self.sources.net.forget_address(0, node);
+        }
         if let Some(nodes) = nodes {
             self.locate(&nodes);
         }
@@ -72,16 +76,27 @@ impl Shell {
         self.sources.reload.set_known_names(self.sources.names.known());
     }
 
-    /// Uses these addresses for nodes that had none.
+    /// Uses these addresses for nodes that had none. A pinned node whose address is in use is
+    /// looked up again, because its packets cannot give it one.
     fn locate(&mut self, nodes: &[NodeEntry]) {
         self.reporter.set_nodes(nodes);
         self.stack.locate(nodes);
-        let net = &mut self.sources.net;
+        let Sources { net, names, .. } = &mut self.sources;
         let found = nodes.iter().filter(|node| net.addresses().of(node.id).is_none());
-        let found = found.filter_map(|node| Some((node.id, *node.addresses.first()?))).collect();
+        let mut found: BTreeMap<NodeId, IpAddr> =
+            found.filter_map(|node| Some((node.id, *node.addresses.first()?))).collect();
+        let mut pinned = found.clone();
+        pinned.retain(|node, _| net.addresses().is_pinned(*node));
+        found.retain(|node, at| !pinned.contains_key(node) || net.make_room(0, *node, *at));
         match net.addresses().changed(found, &net.addresses().nodes()) {
             Ok(addresses) => net.readdress(addresses),
             Err(why) => error!(target: "TOTEM", "keeping the old addresses of the nodes: {why}"),
+        }
+        for (node, address) in pinned {
+            if net.addresses().of(node).is_none() {
+                warn!(target: "TOTEM", "cannot use {address} for node {node}: trying again");
+                names.forget(node);
+            }
         }
     }
 

@@ -7,6 +7,7 @@
 
 pub(in crate::shell) mod hosts;
 mod review;
+mod takeover;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -35,6 +36,8 @@ const URGENT_TIMEOUT: Duration = Duration::from_secs(7);
 pub struct Found {
     /// All configured nodes, if a node without an address was resolved.
     pub nodes: Option<Vec<NodeEntry>>,
+    /// Nodes whose previous addresses are void, because a pinned node has taken over an address.
+    pub void: Vec<NodeId>,
     /// Whether names in further networks resolve now, so that the configuration has to be read
     /// again.
     pub further: bool,
@@ -52,6 +55,11 @@ pub struct Lookup {
     /// Host names or addresses of nodes in the first network.
     hosts: BTreeMap<NodeId, String>,
     ports: NodePorts,
+    default_port: u16,
+    /// Whether the nodes without a port of their own are pinned, too.
+    pins_all: bool,
+    /// Nodes whose packets have come from unknown addresses since the last lookup.
+    heard: BTreeSet<NodeId>,
     /// Names of nodes in further networks, by link, starting with link 1.
     links: Vec<BTreeMap<NodeId, String>>,
     /// Names of nodes in further networks that do not resolve, with their last answers.
@@ -86,6 +94,9 @@ impl Lookup {
             nodes: Vec::new(),
             hosts: BTreeMap::new(),
             ports: NodePorts::new(),
+            default_port: 0,
+            pins_all: false,
+            heard: BTreeSet::new(),
             links: Vec::new(),
             further: Answers::new(),
             known: Known::default(),
@@ -202,6 +213,7 @@ impl Lookup {
     /// Ends the backoff of these nodes, because their packets come from unknown addresses.
     pub(in crate::shell) fn hurry(&mut self, nodes: &totem::NodeSet) {
         self.suspects.hurry(nodes);
+        self.heard.extend(self.nodes.iter().map(|it| it.id).filter(|it| nodes.contains(it)));
     }
 
     fn name(&self, link: usize, node: NodeId) -> Option<&str> {
@@ -291,8 +303,11 @@ impl Lookup {
         let lost = due.iter().any(|(_, node)| *node == self.me);
         let limit = if lost { URGENT_TIMEOUT } else { LOOKUP_TIMEOUT };
         let doubted = due.into_iter().filter_map(|(link, node)| self.name(link, node));
-        let mut names: BTreeSet<String> =
-            doubted.chain(self.missing()).map(str::to_owned).collect();
+        let mut names: BTreeSet<String> = doubted
+            .chain(self.missing())
+            .chain(self.contested_names())
+            .map(str::to_owned)
+            .collect();
         if self.review {
             names.extend(self.known.names.keys().cloned());
         }
@@ -318,13 +333,14 @@ impl Lookup {
             lines.iter().for_each(|line| warn!(target: "MAIN", "{line}"));
         }
         let further = self.take_further(answers);
-        let nodes = self.take(answers).then(|| self.nodes.clone());
+        let void = self.take_over(answers);
+        let nodes = (self.take(answers) || !void.is_empty()).then(|| self.nodes.clone());
         let seen = |(link, node): LinkNode| {
             Some(((link, node), answers.get(self.name(link, node)?)?.clone()))
         };
         let seen = self.suspects.iter().filter_map(seen).collect();
         self.set_pace();
-        Found { nodes, further, seen }
+        Found { nodes, void, further, seen }
     }
 
     /// Stores answers about further networks. Returns whether one is new. Whether it can be used is

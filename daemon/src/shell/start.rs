@@ -511,6 +511,7 @@ fn open(
 fn lookup(settings: &Settings, names: Answers, net: &Net) -> Lookup {
     let mut lookup = Lookup::new(settings, names);
     lookup.set_ports(net.addresses().node_ports());
+    lookup.set_defaults(net.addresses().port(), net.addresses().has_bind_address());
     lookup
 }
 

@@ -29,6 +29,22 @@ impl Addresses {
         self
     }
 
+    pub(crate) const fn has_bind_address(&self) -> bool {
+        self.endpoints.bind.is_some()
+    }
+
+    /// Removes the address of another node.
+    pub(in crate::net) fn remove(&mut self, node: NodeId) {
+        self.of.remove(&node);
+        self.who.retain(|_, it| *it != node);
+        for (&other, &address) in &self.of {
+            self.who.entry(address).or_insert(other);
+        }
+        self.learned.retain(|it| *it != node);
+        self.moved.remove(&node);
+        self.endpoints.others.remove(&node);
+    }
+
     pub(crate) const fn node_ports(&self) -> &NodePorts {
         &self.endpoints.configured
     }
@@ -62,7 +78,7 @@ impl Addresses {
     }
 
     /// Whether the source address of a node's packets says nothing about the path to it.
-    pub(in crate::net) fn is_pinned(&self, node: NodeId) -> bool {
+    pub(crate) fn is_pinned(&self, node: NodeId) -> bool {
         self.endpoints.bind.is_some()
             || self.endpoints.configured.get(&node).is_some_and(Option::is_some)
     }

@@ -92,3 +92,63 @@ async fn a_relocated_node_is_stored_with_its_new_address() {
     assert_eq!(nodes[1].addresses, [new]);
     assert_eq!(lookup.known.names["other"], [new]);
 }
+
+const REUSED: &str = "127.0.0.3";
+
+fn id(id: u32) -> NodeId {
+    NodeId::new(id).expect("positive")
+}
+
+/// Node 3 has the address to which the name of node 2 is about to resolve. All have this port.
+fn reusing(port: Option<u16>, second: &[&str], silent: &[u32]) -> Lookup {
+    let nodes = vec![node(1, "a", &["127.0.0.9"]), node(2, "b", second), node(3, "c", &[REUSED])];
+    let mut lookup = lookup(nodes, Vec::new());
+    lookup.set_ports(&(1..=3).map(|it| (id(it), port)).collect());
+    lookup.doubt(&silent.iter().map(|it| (0, id(*it))).collect());
+    lookup
+}
+
+/// Passes the answers for nodes 2 and 3. Returns the addresses of these nodes afterwards.
+fn resolve(lookup: &mut Lookup, third: Option<&str>) -> [String; 2] {
+    let answer = |name: &str, text: &str| (name.to_owned(), vec![text.parse().expect("valid")]);
+    let answers = third.map(|it| answer("c", it)).into_iter().chain([answer("b", REUSED)]);
+    lookup.take_in(&answers.collect());
+    [1, 2].map(|at| lookup.nodes[at].addresses.iter().map(ToString::to_string).collect())
+}
+
+#[tokio::test]
+async fn only_a_pinned_node_takes_the_address_of_a_silent_one() {
+    for (port, is_bound, silent, third, expected) in [
+        (Some(7001), false, &[3][..], None, [REUSED, ""]),
+        (None, true, &[3], None, [REUSED, ""]),
+        (Some(7001), false, &[3], Some("127.0.0.4"), [REUSED, "127.0.0.4"]),
+        (Some(7001), false, &[3], Some(REUSED), ["", REUSED]),
+        (Some(7001), false, &[], None, ["", REUSED]),
+        (None, false, &[3], None, ["", REUSED]),
+    ] {
+        let mut lookup = reusing(port, &[], silent);
+        lookup.set_defaults(5405, is_bound);
+        assert_eq!(resolve(&mut lookup, third), expected, "{port:?} {silent:?} {third:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_node_that_moves_or_sends_packets_prevails_over_an_outdated_name() {
+    let (moved, mut heard) =
+        (reusing(Some(7001), &["127.0.0.2"], &[2, 3]), reusing(Some(7001), &[], &[2, 3]));
+    assert!(
+        moved.contested_names().next().is_none() && heard.contested_names().any(|it| it == "c")
+    );
+    heard.hurry(&[id(2)].into_iter().collect());
+    for mut lookup in [moved, heard] {
+        for _ in 0..2 {
+            assert_eq!(resolve(&mut lookup, Some(REUSED)), [REUSED, ""]);
+        }
+    }
+}
+
+#[tokio::test]
+async fn two_pinned_nodes_swap_their_addresses() {
+    let mut lookup = reusing(Some(7001), &["127.0.0.2"], &[2, 3]);
+    assert_eq!(resolve(&mut lookup, Some("127.0.0.2")), [REUSED, "127.0.0.2"]);
+}
