@@ -77,9 +77,11 @@ impl Voters {
         self.witness != 0 && needs(&self.current) && (self.next.is_empty() || needs(&self.next))
     }
 
-    /// The value of `unseated` after the change that is in progress.
+    /// The value of `unseated` after the change that is in progress. The empty seat that a forced
+    /// epoch gives an absent node does not count: that node may be a voter of another cluster.
     fn next_unseated(&self) -> Vec<u32> {
-        let nodes = self.unseated.iter().chain(self.current.keys()).copied();
+        let seated = self.current.iter().filter(|(_, id)| **id != 0).map(|(node, _)| node);
+        let nodes = self.unseated.iter().chain(seated).copied();
         let mut nodes: Vec<u32> = nodes.filter(|node| !self.next.contains_key(node)).collect();
         nodes.split_off(nodes.len().saturating_sub(MAX_UNSEATED))
     }

@@ -53,9 +53,14 @@ fn a_guest_does_not_count_the_absent_voters_of_a_second_cluster() {
         rivals[0].ready().await.unwrap();
         let _leader = cluster.node(3).lead("job", LEASE).await.unwrap();
         let new = cluster.start_guest(GUEST + 1).await;
-        for guest in [old, new] {
-            assert!(timeout(10 * SECOND, guest.lead("job", LEASE)).await.is_err());
-            assert_eq!(guest.status().waiting, Some(Wait::OtherVoters));
+        for is_removed in [false, true] {
+            if is_removed {
+                rivals[0].remove_voter(3).await.unwrap();
+            }
+            for guest in [&old, &new] {
+                assert!(timeout(10 * SECOND, guest.lead("job", LEASE)).await.is_err());
+                assert_eq!(guest.status().waiting, Some(Wait::OtherVoters));
+            }
         }
     });
 }
