@@ -12,7 +12,7 @@ use super::{Core, State};
 pub(super) struct Turns {
     ballot: Ballot,
     queue: Vec<u32>,
-    has_requested: bool,
+    pub(super) has_requested: bool,
 }
 
 impl<S: State> Core<S> {
@@ -32,10 +32,10 @@ impl<S: State> Core<S> {
     /// Requests or releases the turn, and returns whether this replica has it.
     pub(super) fn take_turn(&mut self, is_needed: bool) -> bool {
         // In a new epoch, a replica that has begun sends first, because it does not wait until it
-        // is ready.
+        // is ready. `wait` would hide a planned election.
         if self.turns().has_requested != is_needed
             && self.followed().is_some()
-            && (self.is_busy() || self.wait().is_none())
+            && (self.is_busy() || self.obstacle_to_readiness().is_none())
         {
             self.turns.has_requested = is_needed;
             self.send(Body::Turn(is_needed));

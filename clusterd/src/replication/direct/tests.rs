@@ -64,6 +64,22 @@ fn only_the_lowest_voter_leaves_the_ring_and_only_with_all_members() {
 }
 
 #[test]
+fn a_planned_election_lets_a_busy_replica_request_its_turn_first() {
+    let mut replica = follower();
+    receive(&mut replica, 1, ballot(21), Content::Prepare(()));
+    for node in [1, 3] {
+        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        forward(&mut replica, node, Body::Promise(log));
+    }
+    assert!(replica.followed().is_some() && replica.wait().is_none());
+    assert!(!replica.take_turn(true) && !replica.turns.has_requested);
+    for node in [1, 3] {
+        forward(&mut replica, node, Body::Ack(Ack { id: node.into(), index: 4 }));
+    }
+    assert!(!replica.take_turn(true) && replica.turns.has_requested);
+}
+
+#[test]
 fn a_ballot_has_one_path_and_one_connection() {
     let mut replica = follower();
     replica.receive(1, command());
