@@ -17,14 +17,15 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, OwnedMutexGuard, RwLock, mpsc, oneshot};
+use tokio::time::timeout_at;
 use tracing::error;
 
 use self::driver::{Caller, Driver, Request};
 use self::follower::Follower;
 use crate::host::Host;
 use crate::overview::Overview;
-use crate::replication::State;
 use crate::replication::wire::{Ballot, StateHash};
+use crate::replication::{REQUEST_TIMEOUT, State};
 use crate::status::listing::Listing;
 use crate::witness::Access;
 use crate::{Error, Risk, Wait, lock};
@@ -243,8 +244,17 @@ impl<M: Machine> Replica<M> {
     /// # Errors
     /// [`Error::Unavailable`] after 5 seconds, or the error that has stopped the replica.
     pub async fn read<T>(&self, read: impl FnOnce(&M) -> T) -> Result<T, Error> {
+        let start = self.host.now();
         self.request(true, |reply| Request::Submit(None, reply)).await?;
-        let _access = self.shared.access.read().await;
+        // A job can have the state for any time, also one that began after the reply.
+        let _access = match self.shared.access.try_read() {
+            Ok(access) => access,
+            Err(_) => {
+                timeout_at(self.host.instant(start + REQUEST_TIMEOUT), self.shared.access.read())
+                    .await
+                    .map_err(|_| Error::Unavailable(Wait::CatchUp))?
+            }
+        };
         Ok(self.read_local(read))
     }
 
@@ -285,8 +295,9 @@ impl<M: Machine> Replica<M> {
     /// replica is ready or closed, so during [`Wait::Majority`] it covers a loss that happens
     /// later. Call it only when the status names a loss. Cancel safe.
     ///
-    /// With `state_dir`, a running voter that has had a vote may have the last writes. The others
-    /// wait with [`Wait::Majority`] until it has opened this name, or has stopped.
+    /// With `state_dir`, each running voter may have the last writes. The others wait with
+    /// [`Wait::Majority`] until it has opened this name, or has stopped. A daemon without this
+    /// program counts only if another replica has a record of its vote.
     ///
     /// With a witness, it also ends [`Wait::Outdated`], and [`Wait::Witness`] if the record is
     /// lost. This replica then continues alone, so the other voter must have stopped.

@@ -64,6 +64,24 @@ fn one_node_at_a_time_pauses_for_a_snapshot_and_no_lease_ends() {
 }
 
 #[test]
+fn a_read_of_an_idle_map_times_out_during_a_long_backup() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 10).await.unwrap();
+        cluster.set_snapshot_time(1, 20 * SECOND);
+        let read = async {
+            sleep(2 * SECOND).await;
+            let start = Instant::now();
+            assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::CatchUp)));
+            assert!(start.elapsed() < 6 * SECOND);
+        };
+        let (node, mut bytes) = (cluster.node(1), Vec::new());
+        tokio::join!(node.backup(&mut bytes), read).0.unwrap();
+        assert_eq!(value(&a, 1).await, Some(10));
+    });
+}
+
+#[test]
 fn only_one_donor_pauses_for_an_empty_replica() {
     let mut simulation = Simulation::new(3);
     simulation.limits.log = 500;
