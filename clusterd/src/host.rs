@@ -89,6 +89,10 @@ pub(crate) trait Host: Send + Sync {
     fn claim(&self, claim: Claim);
     /// Closes the storage, and makes an embedded node leave the cluster.
     fn stop(&self) -> Task<'_, ()>;
+    /// Whether the configuration in use is that of daemons, whose hosts need not run this program.
+    fn has_daemons(&self) -> bool {
+        false
+    }
     fn limits(&self) -> Limits {
         Limits::default()
     }

@@ -200,6 +200,7 @@ pub(crate) struct Core<S: State> {
     keeps_seats: bool,
     /// The members of the cluster, with or without a replica.
     running: Vec<u32>,
+    bare_daemons: Vec<u32>,
     /// Nodes with a replica in the group, ascending.
     members: Vec<u32>,
     outputs: VecDeque<Output<S::Reply>>,
@@ -257,6 +258,7 @@ impl<S: State> Core<S> {
             roster: Roster::default(),
             keeps_seats: false,
             running: Vec::new(),
+            bare_daemons: Vec::new(),
             members: Vec::new(),
             outputs: VecDeque::new(),
             state,

@@ -65,6 +65,25 @@ async fn an_embedded_node_and_a_daemon_form_one_cluster() {
 }
 
 #[tokio::test]
+async fn a_consent_does_not_wait_for_a_daemon_without_the_program() {
+    let hosts = ["iscsi1", "iscsi2", "iscsi3"];
+    let Some(mut lab) = Lab::new(&Setup::new(&configuration(&hosts), 3)) else { return };
+    for host in 0..3 {
+        lab.start(host, &[]);
+    }
+    let (dir, mut started) = (tempfile::tempdir().unwrap(), Vec::new());
+    for host in 0..2 {
+        until_printed(&lab, host, "cman_tool status", "Total votes: 3");
+        let connect = Node::connect("shop").run_dir(lab.home(host).dir());
+        let node = connect.state_dir(dir.path().join(host.to_string())).start().await.unwrap();
+        started.push((node.map::<u32, u32>("numbers").await.unwrap(), node));
+    }
+    let (map, node) = &started[0];
+    tokio::join!(node.accept_loss(), map.accept_loss());
+    timeout(TIMEOUT, node.ready()).await.unwrap().unwrap();
+}
+
+#[tokio::test]
 async fn the_next_leader_waits_for_the_proof_of_fenced() {
     let hosts = ["iscsi1", "iscsi2", "iscsi3"];
     let Some(lab) = Lab::new(&Setup::new(&configuration(&hosts), 4)) else { return };

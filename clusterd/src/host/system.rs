@@ -95,6 +95,8 @@ pub(crate) struct System {
     /// For a guest, and for a voter that admits guests.
     gate: Option<Arc<Gate>>,
     voters: Option<Arc<VotersWriter>>,
+    /// The last text that an embedded node has switched to; empty before the first change.
+    texts: Option<watch::Receiver<Vec<u8>>>,
     /// Has a value after the lease table is loaded.
     arbiter: watch::Sender<Option<Arbiter>>,
     /// The file is closed when the node stops, also if handles of the node remain.
@@ -140,6 +142,7 @@ impl System {
         system.gate = gate;
         system.views.on_start(&configuration);
         let texts = watch_configuration(&mut shell);
+        system.texts = Some(texts.clone());
         system.voters = voters.map(|file| Arc::new(VotersWriter::new(file, texts)));
         let shell = system.spawn_shell(shell);
         *lock(&system.shell) = Some((stop, shell));
@@ -210,6 +213,7 @@ impl System {
             courier,
             gate: None,
             voters: None,
+            texts: None,
             arbiter: watch::Sender::default(),
             endpoint,
             views,
@@ -333,6 +337,11 @@ impl Host for System {
 
     fn instant(&self, at: Duration) -> Instant {
         Instant::now() + at.saturating_sub(self.now())
+    }
+
+    fn has_daemons(&self) -> bool {
+        let text = self.texts.as_ref().map(|texts| texts.borrow().clone());
+        text.is_none_or(|text| !text.is_empty() && Configuration::parse(&text).is_none())
     }
 
     fn random(&self) -> Result<u64, Error> {

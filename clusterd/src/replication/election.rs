@@ -295,7 +295,15 @@ impl<S: State> Core<S> {
         if !self.has_all_reports(election) {
             Wait::Majority
         } else if with_state().all(|(node, it)| it.log.voters.is_restored() && !abstains(node)) {
-            if self.lacks_cluster() { Wait::NoCluster } else { Wait::FirstStart }
+            // Without a consent, a first start waits for all voters anyway.
+            let has_consent = self.accepts_loss || self.any_report(|report| report.accepts_loss);
+            if (has_consent || self.lacks_cluster()) && self.awaits_survivor() {
+                Wait::Majority
+            } else if self.lacks_cluster() {
+                Wait::NoCluster
+            } else {
+                Wait::FirstStart
+            }
         } else if abstains(self.node) || with_state().all(|(node, _)| abstains(node)) {
             Wait::OtherHistory
         } else if self.reports.about(self.node).any(|(node, _)| self.awaits(election, node))

@@ -63,8 +63,15 @@ impl<S: State> Core<S> {
         self.running = nodes;
     }
 
-    /// Whether a running voter has had a seat, and its replica has not reported. Its disk may have
-    /// the last writes, which an accepted loss would discard.
+    /// Sets the members that may be daemons without this program.
+    pub(crate) fn set_bare_daemons(&mut self, nodes: Vec<u32>) {
+        self.bare_daemons = nodes;
+    }
+
+    /// Whether the replica of a running voter has not reported. Its disk may have the last writes,
+    /// or the only state, which an accepted loss would discard. The reports cannot rule that out.
+    ///
+    /// A host may run the daemon and never this program, so it counts only if it has had a seat.
     pub(super) fn awaits_survivor(&self) -> bool {
         let is_silent =
             |node: &&u32| self.roster.voters.contains(node) && !self.reports.has_replied(**node);
@@ -74,7 +81,8 @@ impl<S: State> Core<S> {
                 [current, next].iter().any(|seats| seats.get(node).is_some_and(|id| *id != 0))
             })
         };
-        self.is_durable && self.running.iter().filter(is_silent).any(has_had_seat)
+        let may_have_state = |node: &u32| !self.bare_daemons.contains(node) || has_had_seat(node);
+        self.is_durable && self.running.iter().filter(is_silent).any(may_have_state)
     }
 
     pub(crate) fn seating(&self) -> Seating {
@@ -185,6 +193,24 @@ mod tests {
             let mut core = Replica::new(1, Text::default(), 0, Limits::default());
             core.load(Stored { meta, entries, ..Stored::default() }).unwrap();
             assert_eq!((core.claim().seats, core.is_only_voter()), (vec![1], is_only));
+        }
+    }
+
+    #[test]
+    fn a_daemon_without_the_program_delays_a_consent_only_if_it_has_had_a_seat() {
+        for (count, bare_daemons, waits) in
+            [(0, vec![], true), (0, vec![3], false), (1, vec![3], true)]
+        {
+            let mut replica = Replica::with_log(0, history(7));
+            (replica.is_durable, replica.running) = (true, vec![1, 2, 3]);
+            replica.set_bare_daemons(bare_daemons);
+            let peer = if count == 0 {
+                peers::empty_report()
+            } else {
+                peers::report(1, count, history(7))
+            };
+            replica.begin_election(&[(1, peer), (2, peers::empty_report())]);
+            assert_eq!(replica.awaits_survivor(), waits);
         }
     }
 

@@ -269,6 +269,68 @@ fn an_accepted_loss_keeps_the_writes_of_each_survivor() {
     }
 }
 
+/// Gives the consent on the first of these nodes, before node `last` has opened the map. That node
+/// has the only copy of the value 11.
+async fn consent_early(cluster: &Cluster, ids: &[u32], last: u32) {
+    let mut maps = Vec::new();
+    for &id in ids {
+        maps.push(open(cluster, id).await);
+    }
+    sleep(4 * SECOND).await;
+    assert_eq!(maps[0].status().waiting, Some(Wait::Majority));
+    maps[0].accept_loss().await;
+    for map in &maps {
+        assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::Majority)));
+    }
+    let late = open(cluster, last).await;
+    assert_eq!([value(&late, 1).await, value(&maps[0], 1).await], [Some(11); 2]);
+}
+
+#[test]
+fn an_accepted_loss_keeps_the_only_copy_on_a_running_voter() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].put(1, 11).await.unwrap();
+        sleep(SECOND).await;
+        (2..=3).for_each(|id| cluster.wipe(id));
+        for id in 1..=3 {
+            cluster.start(id).await;
+        }
+        cluster.node(1).accept_loss().await;
+        cluster.node(2).ready().await.unwrap();
+        consent_early(cluster, &[2, 3], 1).await;
+    });
+}
+
+#[test]
+fn an_accepted_loss_keeps_a_restored_state() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 11).await.unwrap();
+        restore(cluster, &backup(cluster, 1).await).await;
+        consent_early(cluster, &[1, 3], 2).await;
+    });
+}
+
+#[test]
+fn an_accepted_loss_waits_for_a_voter_whose_seat_no_report_has() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, b, _c] = open_all(cluster).await;
+        b.put(1, 10).await.unwrap();
+        drop(a);
+        sleep(SECOND).await;
+        cluster.node(2).add_voter(4, "node4").await.unwrap();
+        (1..=4).for_each(|id| cluster.set_voters(id, &[1, 2, 3, 4]));
+        let added = restart(cluster, 4).await;
+        added.ready().await.unwrap();
+        added.put(1, 11).await.unwrap();
+        (2..=3).for_each(|id| cluster.wipe(id));
+        for id in 1..=4 {
+            cluster.join(id).await;
+        }
+        consent_early(cluster, &[1, 2, 3], 4).await;
+    });
+}
+
 #[test]
 fn tokens_and_revisions_rise_between_restores_of_different_backups() {
     Simulation::new(3).durable().run(async |cluster| {

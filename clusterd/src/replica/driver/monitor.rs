@@ -39,6 +39,8 @@ impl<M: Machine> Driver<M> {
         if status.waiting.is_none() {
             self.warn_of_missing(now, &conditions);
         }
+        let is_needed = status.waiting.is_some() && self.storage.is_some();
+        self.core.set_bare_daemons(if is_needed { self.bare_daemons() } else { Vec::new() });
         let replica = ReplicaStatus {
             status: status.clone(),
             applied: self.core.applied().index,
@@ -49,6 +51,15 @@ impl<M: Machine> Driver<M> {
             snapshot_bytes,
         };
         self.shared.listing.publish(replica, conditions);
+    }
+
+    /// The members that may be daemons without this program: they have no replica of the lease
+    /// table, or the table of this node has stopped and cannot show that.
+    fn bare_daemons(&self) -> Vec<u32> {
+        let members = self.view.iter().flat_map(|view| &view.members).map(|it| it.id);
+        let mut nodes: Vec<u32> = members.filter(|it| !self.members.contains(it)).collect();
+        nodes.retain(|node| self.shared.listing.may_lack_leases(*node));
+        if nodes.is_empty() || self.place.host.has_daemons() { nodes } else { Vec::new() }
     }
 
     /// The problem of each node that has one. Later ones in this function replace earlier ones.
