@@ -142,7 +142,9 @@ impl Database {
             dir.prepare()?;
             let lock = dir.open_file(LOCK_FILE)?;
             lock.try_lock()?;
-            Ok(Self { _lock: Some(lock), ..Self::open_in(dir, CAPACITY)? })
+            let database = Self { _lock: Some(lock), ..Self::open_in(dir, CAPACITY)? };
+            database.dir.evict_from_cache(JOURNAL_FILE);
+            Ok(database)
         };
         open().map_err(|why| {
             let is_used = why.is::<std::fs::TryLockError>()

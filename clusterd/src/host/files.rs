@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use redb::StorageBackend;
 use redb::backends::FileBackend;
+use rustix::fs::{Advice, fadvise};
 use tracing::warn;
 
 /// Mode of all state files.
@@ -84,6 +85,13 @@ impl StateDir {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(PRIVATE);
         options.open(self.0.join(name))
+    }
+
+    /// Removes a file from the page cache. After an access to a whole file, Linux caches it in
+    /// folios of up to 2 MiB, and each write or sync of one block walks all blocks of its folio.
+    pub(super) fn evict_from_cache(&self, name: &str) {
+        // A failure only costs time.
+        let _ = self.open_file(name).map(|file| fadvise(file, 0, None, Advice::DontNeed));
     }
 }
 
