@@ -3,10 +3,14 @@
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
+use std::io;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
 use crate::Data;
+
+/// Initial size of the buffer for an encoding, bytes. Most keys and values then need no second one.
+const CAPACITY: usize = 512;
 
 #[derive(Clone)]
 pub(crate) struct Kept<T> {
@@ -32,11 +36,29 @@ impl<T: Serialize> Serialize for Kept<T> {
 
 impl<'de, T: Data> Deserialize<'de> for Kept<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (received, mut original) = (rmpv::Value::deserialize(deserializer)?, Vec::new());
+        let received = rmpv::Value::deserialize(deserializer)?;
+        let mut original = Vec::with_capacity(CAPACITY);
         rmpv::encode::write_value(&mut original, &received).map_err(de::Error::custom)?;
         let value = rmp_serde::from_slice(&original).map_err(de::Error::custom)?;
-        let is_same = rmp_serde::to_vec_named(&value).is_ok_and(|own| own == original);
+        let is_same = {
+            let mut expected = Expected(&original);
+            rmp_serde::encode::write_named(&mut expected, &value).is_ok() && expected.0.is_empty()
+        };
         Ok(Self { value, original: (!is_same).then(|| original.into()) })
+    }
+}
+
+/// A writer that accepts only these bytes.
+struct Expected<'a>(&'a [u8]);
+
+impl io::Write for Expected<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0 = self.0.strip_prefix(bytes).ok_or(io::ErrorKind::InvalidData)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 
