@@ -547,8 +547,7 @@ impl<S: State> Core<S> {
         let stored = self.durable().last;
         let stored = stored.filter(|it| it.epoch == epoch.ballot || planted(Bug::AcksEarlierEpoch));
         if let Some(Position { index, .. }) = stored.filter(|it| it.index > self.acknowledged) {
-            self.acknowledged = index;
-            self.send(Body::Ack(Ack { id: self.meta.id, index }));
+            self.send_ack(Ack { id: self.meta.id, index });
         }
         if let Some(seat) = seat.filter(|_| self.acknowledged > 0) {
             self.requested_seat = true;

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::yield_now;
 use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 
@@ -218,7 +219,12 @@ impl<M: Machine> Driver<M> {
                 let Some(request) = request.take().or_else(ready) else { break };
                 self.on_request(request);
             }
+            let was_writing = self.write.is_some();
             self.flush()?;
+            if !was_writing && self.write.is_some() && self.core.is_sequencer() {
+                // The followers have the longer path, so their frames leave before the own write.
+                yield_now().await;
+            }
             if let Some(deadline) = self.core.deadline().filter(|at| *at < tick_at) {
                 tick_at = deadline;
                 tick.as_mut().reset(host.instant(tick_at));

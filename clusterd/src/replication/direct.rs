@@ -95,6 +95,10 @@ impl<S: State> Core<S> {
         self.direct.sequencer
     }
 
+    pub(crate) fn is_sequencer(&self) -> bool {
+        self.sequencer() == Some(self.node)
+    }
+
     /// The ring or the group has changed, or a message was delivered in a transitional
     /// configuration.
     pub(crate) fn on_ring_change(&mut self) {
@@ -178,6 +182,18 @@ impl<S: State> Core<S> {
             Some(node) if node == self.node => self.order(node, Kind::of(&message), message),
             Some(node) => self.send_frame(node, Content::Submit(message)),
         }
+    }
+
+    pub(super) fn send_ack(&mut self, ack: Ack) {
+        let (index, ack) = (ack.index, Body::Ack(ack));
+        match self.followed_sequencer().filter(|_| self.may_defer_ack(index)) {
+            Some(node) => {
+                let frame = self.frame(Content::Submit(encode(self.meta.promised, ack)));
+                self.outputs.push_back(Output::Direct(Action::Defer(node, frame)));
+            }
+            None => self.send(ack),
+        }
+        self.acknowledged = index;
     }
 
     fn order(&mut self, from: u32, kind: Kind, message: Bytes) {

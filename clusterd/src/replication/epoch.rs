@@ -278,6 +278,11 @@ impl Epoch {
         self.confirms.insert(node, confirm);
     }
 
+    /// The number of the last barrier that the replica on a node has confirmed.
+    pub(super) fn last_confirmed(&self, node: u32) -> u64 {
+        self.confirms.get(&node).map_or(0, |confirm| confirm.index)
+    }
+
     /// The number of the last confirmed barrier, for a replica that still follows this epoch.
     pub(super) fn confirmed(&self, own: u32, id: u64) -> u64 {
         let all = Ack { id, index: self.barriers };

@@ -203,6 +203,46 @@ fn the_sequencer_wakes_only_the_followers_that_wait() {
 }
 
 #[test]
+fn a_request_goes_at_once_only_to_its_sender_and_the_fastest_majority() {
+    let mut replica = connected(&[1, 3]);
+    replica.prepare_direct();
+    let ack = |id, index| Body::Ack(Ack { id, index });
+    for node in [1, 3] {
+        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        woken_by(&mut replica, node, Body::Promise(log));
+    }
+    for node in [1, 3] {
+        woken_by(&mut replica, node, ack(node.into(), 3));
+    }
+    for (from, body, woken) in [
+        (1, command(), &[1][..]),
+        (3, ack(3, 4), &[1]),
+        // Node 3 is ahead now.
+        (1, command(), &[1, 3]),
+        (1, ack(1, 5), &[]),
+        (3, ack(3, 5), &[]),
+        (3, command(), &[3]),
+    ] {
+        assert_eq!(woken_by(&mut replica, from, body.clone()), woken, "{body:?}");
+    }
+}
+
+#[test]
+fn a_follower_defers_only_the_acknowledgement_of_its_own_requests() {
+    let mut replica = follower();
+    replica.submit(None);
+    let requests = replica.requests.next_batch(ballot(20)).unwrap();
+    for (from, body) in [(2, Body::Requests(Requests { requests })), (3, command())] {
+        replica.outputs.clear();
+        forward(&mut replica, from, body);
+        replica.sent();
+        let is_deferred = |it: &Output<_>| matches!(it, Output::Direct(Action::Defer(..)));
+        assert_eq!(replica.acknowledged, replica.log.last().index);
+        assert_eq!(replica.outputs.iter().any(is_deferred), from == 2);
+    }
+}
+
+#[test]
 fn a_sequencer_keeps_ordering_while_it_decodes_a_snapshot() {
     let mut replica = connected(&[1, 3]);
     replica.use_external_jobs();

@@ -2,35 +2,53 @@
 //!
 //! Each replica sends an `Ack` for each write, and the sequencer forwards it to everybody. With
 //! three nodes that is eleven packets for one write, and most of them wake a process that waits for
-//! nothing. Deferring them, like a delayed ACK of TCP, leaves four to seven. The order is the same,
-//! so a wrong decision here only costs the delay.
+//! nothing. They are deferred, like a delayed ACK of TCP. The order is the same, so a wrong
+//! decision here only costs the delay.
+//!
+//! Requests and read barriers go at once only to the fastest majority (a thrifty quorum). The other
+//! followers store several entries with one sync. A follower that is lost or slow costs the delay
+//! once, because another one is then ahead of it. A follower also defers the acknowledgement of its
+//! own requests. A write then takes two or three packets.
+
+use std::cmp::Reverse;
+use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
 
-use super::super::epoch::is_majority;
-use super::super::wire::{Body, Envelope};
+use super::super::epoch::Epoch;
 use super::super::{Core, State};
-
-/// A longer message is of [`Kind::Other`], bytes.
-const SHORT: usize = 64;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
+    Requests,
     Ack,
     Confirm,
     Barrier,
     Other,
 }
 
+/// Some fields of an [`Envelope`](super::super::wire::Envelope), without their decoded content.
+#[derive(Message)]
+struct Outline {
+    #[prost(bytes = "bytes", optional, tag = "5")]
+    requests: Option<Bytes>,
+    #[prost(message, optional, tag = "6")]
+    ack: Option<()>,
+    #[prost(uint64, optional, tag = "32")]
+    barrier: Option<u64>,
+    #[prost(message, optional, tag = "33")]
+    confirm: Option<()>,
+}
+
 impl Kind {
     pub(super) fn of(message: &Bytes) -> Self {
-        let short = (message.len() <= SHORT).then(|| Envelope::decode(message.clone()));
-        match short.and_then(|envelope| envelope.ok()?.body) {
-            Some(Body::Ack(_)) => Self::Ack,
-            Some(Body::Confirm(_)) => Self::Confirm,
-            Some(Body::Barrier(_)) => Self::Barrier,
-            Some(_) | None => Self::Other,
+        match Outline::decode(message.clone()) {
+            Ok(Outline { requests: Some(_), .. }) => Self::Requests,
+            Ok(Outline { ack: Some(()), .. }) => Self::Ack,
+            Ok(Outline { barrier: Some(_), .. }) => Self::Barrier,
+            Ok(Outline { confirm: Some(()), .. }) => Self::Confirm,
+            Ok(_) | Err(_) => Self::Other,
         }
     }
 }
@@ -51,9 +69,18 @@ impl<S: State> Core<S> {
             Kind::Barrier => {
                 connection.awaited = Awaited { index: epoch.head, barrier: epoch.barriers };
             }
-            Kind::Other => connection.awaited.index = epoch.head,
+            Kind::Requests | Kind::Other => connection.awaited.index = epoch.head,
             Kind::Ack | Kind::Confirm => {}
         }
+    }
+
+    /// Whether the next acknowledgement of this follower covers only its own requests. It counts
+    /// for those without being sent, so it can share a packet with the next request.
+    pub(super) fn may_defer_ack(&self, index: u64) -> bool {
+        let request = |index| self.log.get(index)?.request.as_ref();
+        let is_own = |index| request(index).is_some_and(|it| self.requests.is_own(it));
+        self.followed().is_some_and(|it| it.has_stable_voters() && it.alone.is_none())
+            && (self.acknowledged + 1..=index).all(is_own)
     }
 
     /// Whether a request of any node may wait until node `to` has this message of node `from`.
@@ -69,9 +96,34 @@ impl<S: State> Core<S> {
                 epoch.confirmed(to, id) < connection.awaited.barrier
             }
             Kind::Barrier => {
-                to == from || !is_majority(&self.roster.voters, |it| [from, self.node].contains(it))
+                // The sender needs no confirmation of its own.
+                let rank = |node| (node == from, epoch.last_confirmed(node));
+                to == from || self.is_in_fastest_majority(epoch, to, rank)
+            }
+            Kind::Requests => {
+                let rank = |node| (epoch.acknowledged(node), node == from);
+                to == from || self.is_in_fastest_majority(epoch, to, rank)
             }
             Kind::Other => true,
         }
+    }
+
+    /// Whether a majority of the seats needs this follower, if it consists of the sequencer and the
+    /// followers with the highest `rank`. Among equal ones, the shorter round trip decides.
+    fn is_in_fastest_majority<R: Ord>(
+        &self,
+        epoch: &Epoch,
+        follower: u32,
+        rank: impl Fn(u32) -> R,
+    ) -> bool {
+        let key = |node: u32| {
+            let connection =
+                self.direct.peers.connections.get(&node).filter(|it| it.is_receiver)?;
+            Some((rank(node), Reverse((connection.round_trip().unwrap_or(Duration::MAX), node))))
+        };
+        let (seats, own) = (&epoch.voters.current, key(follower));
+        let is_before = |node: &&u32| **node == self.node || key(**node) > own;
+        let before = seats.keys().filter(is_before).filter(|node| epoch.has_vote(**node)).count();
+        seats.contains_key(&follower) && 2 * before <= seats.len()
     }
 }
