@@ -19,8 +19,9 @@ use crate::{Error, checksum};
 pub(crate) const MAX_HOLD_MILLIS: u32 = 1600;
 
 /// Maximum number of entries that are applied between two flushes. After a long job, more would
-/// block the runtime.
+/// block the runtime. A large command counts once more for each [`COMMAND_UNIT`] bytes.
 const MAX_APPLIED: usize = 4096;
+const COMMAND_UNIT: usize = 512;
 
 /// A replica whose job has delayed entries for this time is not ready.
 const LAG_TIMEOUT: Duration = Duration::from_secs(1);
@@ -163,8 +164,19 @@ impl<S: State> Core<S> {
         Snapshot { position: self.applied, voters, ..Snapshot::default() }
     }
 
-    pub(super) const fn may_apply(&self) -> bool {
-        !self.is_busy() && self.jobs.applied < MAX_APPLIED
+    pub(super) fn may_apply(&self) -> bool {
+        let is_write_due = self.writing.is_none() && self.log.has_changed();
+        !self.is_busy() && self.jobs.applied < MAX_APPLIED && !(is_write_due && self.stores_first())
+    }
+
+    /// Whether committed entries become a backlog until the next write has begun. A commit often
+    /// arrives with the next requests. Their callers wait for that write, and none waits here.
+    pub(super) fn stores_first(&self) -> bool {
+        self.jobs.are_external
+            && self.is_durable
+            && self.sequencer().is_some()
+            && self.requests.is_empty()
+            && self.applied.epoch == self.meta.promised
     }
 
     /// Counts the entry that was just applied, and pauses after a marker.
@@ -172,8 +184,9 @@ impl<S: State> Core<S> {
         if !self.jobs.are_external {
             return;
         }
-        self.jobs.applied += 1;
         let request = self.log.get(self.applied.index).and_then(|entry| entry.request.as_ref());
+        let size = request.and_then(|it| it.command.as_ref()).map_or(0, Bytes::len);
+        self.jobs.applied += 1 + size / COMMAND_UNIT;
         if let Some(&Request { id, hold_millis: Some(millis), .. }) = request {
             let limit = if planted(Bug::MarkerDoesNotPause) { 0 } else { MAX_HOLD_MILLIS };
             let time = self.remaining_pause(Duration::from_millis(millis.min(limit).into()));

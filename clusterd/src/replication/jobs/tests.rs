@@ -150,3 +150,18 @@ fn a_read_waits_until_a_fetched_snapshot_is_decoded() {
     finish(&mut replica, restore);
     assert!(has_returned(&mut replica));
 }
+
+#[test]
+fn large_commands_are_applied_in_steps_of_two_mebibytes() {
+    let (mut replica, job) = saving();
+    replica.limits.log = usize::MAX;
+    let large = Request { command: Some(vec![b'x'; 1 << 19].into()), ..Request::default() };
+    replica.receive(1, Body::Requests(Requests { requests: vec![large; 5] }));
+    replica.commit();
+    finish(&mut replica, job);
+    for applied in [4, 5] {
+        assert!(replica.has_backlog());
+        replica.flush(|_| false).unwrap();
+        assert_eq!(replica.state.0.len(), applied << 19);
+    }
+}
