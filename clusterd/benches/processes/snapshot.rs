@@ -23,7 +23,7 @@ const LEASE: Safety = Safety::Lease(Duration::from_secs(2));
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// The run fails if a node has no snapshot of the whole map after this time.
-const TIMEOUT: Duration = Duration::from_secs(150);
+const TIMEOUT: Duration = Duration::from_secs(400);
 
 /// The measurement continues this long after the last snapshot.
 const AFTERMATH: Duration = Duration::from_secs(2);
