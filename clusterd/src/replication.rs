@@ -401,7 +401,8 @@ impl<S: State> Core<S> {
             Body::Entries(_) | Body::Chunk(_) | Body::Parcel(_) => {}
             Body::Prepare(_) | Body::Announce(_) | Body::Moved(()) => {}
         }
-        self.apply(self.followed().map_or(0, |epoch| epoch.commit))
+        let epoch = self.followed().filter(|_| !self.stores_first());
+        self.apply(epoch.map_or(0, |epoch| epoch.commit))
     }
 
     /// Handles timeouts, and sends the messages that the events since the last call require.
@@ -549,8 +550,7 @@ impl<S: State> Core<S> {
         let stored = self.durable().last;
         let stored = stored.filter(|it| it.epoch == epoch.ballot || planted(Bug::AcksEarlierEpoch));
         if let Some(Position { index, .. }) = stored.filter(|it| it.index > self.acknowledged) {
-            self.acknowledged = index;
-            self.send(Body::Ack(Ack { id: self.meta.id, index }));
+            self.send_ack(Ack { id: self.meta.id, index });
         }
         if let Some(seat) = seat.filter(|_| self.acknowledged > 0) {
             self.requested_seat = true;
