@@ -399,8 +399,7 @@ impl<S: State> Core<S> {
             Body::Entries(_) | Body::Chunk(_) | Body::Parcel(_) => {}
             Body::Prepare(_) | Body::Announce(_) | Body::Moved(()) => {}
         }
-        let epoch = self.followed().filter(|_| !self.stores_first());
-        self.apply(epoch.map_or(0, |epoch| epoch.commit))
+        self.apply(self.followed().map_or(0, |epoch| epoch.commit))
     }
 
     /// Handles timeouts, and sends the messages that the events since the last call require.

@@ -164,19 +164,8 @@ impl<S: State> Core<S> {
         Snapshot { position: self.applied, voters, ..Snapshot::default() }
     }
 
-    pub(super) fn may_apply(&self) -> bool {
-        let is_write_due = self.writing.is_none() && self.log.has_changed();
-        !self.is_busy() && self.jobs.applied < MAX_APPLIED && !(is_write_due && self.stores_first())
-    }
-
-    /// Whether committed entries become a backlog until the next write has begun. A commit often
-    /// arrives with the next requests. Their callers wait for that write, and none waits here.
-    pub(super) fn stores_first(&self) -> bool {
-        self.jobs.are_external
-            && self.is_durable
-            && self.sequencer().is_some()
-            && self.requests.is_empty()
-            && self.applied.epoch == self.meta.promised
+    pub(super) const fn may_apply(&self) -> bool {
+        !self.is_busy() && self.jobs.applied < MAX_APPLIED
     }
 
     /// Counts the entry that was just applied, and pauses after a marker.

@@ -243,22 +243,6 @@ fn a_follower_defers_only_the_acknowledgement_of_its_own_requests() {
 }
 
 #[test]
-fn a_replica_without_callers_starts_its_next_write_before_it_applies() {
-    let mut replica = follower();
-    replica.is_durable = true;
-    replica.use_external_jobs();
-    forward(&mut replica, 3, command());
-    for node in [1, 3] {
-        forward(&mut replica, node, Body::Ack(Ack { id: node.into(), index: 4 }));
-    }
-    replica.sent();
-    assert_eq!((replica.applied.index, replica.has_backlog()), (3, true));
-    replica.next_write().unwrap();
-    replica.sent();
-    assert_eq!((replica.applied.index, replica.has_backlog()), (4, false));
-}
-
-#[test]
 fn a_sequencer_keeps_ordering_while_it_decodes_a_snapshot() {
     let mut replica = connected(&[1, 3]);
     replica.use_external_jobs();
