@@ -192,7 +192,7 @@ fn the_sequencer_wakes_only_the_followers_that_wait() {
     for (from, body, woken) in [
         (1, ack(1, 3), &[1, 3][..]),
         (3, ack(3, 3), &[1, 3]),
-        (1, command(), &[1, 3]),
+        (1, command(), &[1]),
         (1, ack(1, 4), &[]),
         (3, ack(3, 4), &[1]),
         (3, Body::Barrier(1), &[3]),

@@ -122,8 +122,9 @@ impl<S: State> Core<S> {
             Some((rank(node), Reverse((connection.round_trip().unwrap_or(Duration::MAX), node))))
         };
         let (seats, own) = (&epoch.voters.current, key(follower));
-        let is_before = |node: &&u32| **node == self.node || key(**node) > own;
-        let before = seats.keys().filter(is_before).filter(|node| epoch.has_vote(**node)).count();
+        let is_before = |node: &&u32| key(**node) > own && epoch.has_vote(**node);
+        let has_seat = seats.get(&self.node) == Some(&self.meta.id);
+        let before = usize::from(has_seat) + seats.keys().filter(is_before).count();
         seats.contains_key(&follower) && 2 * before <= seats.len()
     }
 }
