@@ -219,12 +219,7 @@ impl<M: Machine> Driver<M> {
                 let Some(request) = request.take().or_else(ready) else { break };
                 self.on_request(request);
             }
-            let was_writing = self.write.is_some();
-            self.flush()?;
-            if !was_writing && self.write.is_some() && self.core.is_sequencer() {
-                // The followers have the longer path, so their frames leave before the own write.
-                yield_now().await;
-            }
+            self.flush_and_send().await?;
             if let Some(deadline) = self.core.deadline().filter(|at| *at < tick_at) {
                 tick_at = deadline;
                 tick.as_mut().reset(host.instant(tick_at));
@@ -325,6 +320,16 @@ impl<M: Machine> Driver<M> {
         // The replica would miss a new configuration.
         self.mesh.forget_ticket();
         self.core.disconnect();
+    }
+
+    /// The followers have the longer path, so their frames leave before the sequencer writes.
+    async fn flush_and_send(&mut self) -> Result<(), Error> {
+        let was_writing = self.write.is_some();
+        self.flush()?;
+        if !was_writing && self.write.is_some() && self.core.is_sequencer() {
+            yield_now().await;
+        }
+        Ok(())
     }
 
     fn flush(&mut self) -> Result<(), Error> {
