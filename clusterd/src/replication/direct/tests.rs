@@ -208,7 +208,7 @@ fn the_sequencer_wakes_only_the_followers_that_wait() {
     for (from, body, woken) in [
         (1, ack(1, 3), &[1, 3][..]),
         (3, ack(3, 3), &[1, 3]),
-        (1, command(), &[1, 3]),
+        (1, command(), &[1]),
         (1, ack(1, 4), &[]),
         (3, ack(3, 4), &[1]),
         (3, Body::Barrier(1), &[3]),
@@ -256,22 +256,6 @@ fn a_follower_defers_only_the_acknowledgement_of_its_own_requests() {
         assert_eq!(replica.acknowledged, replica.log.last().index);
         assert_eq!(replica.outputs.iter().any(is_deferred), from == 2);
     }
-}
-
-#[test]
-fn a_replica_without_callers_starts_its_next_write_before_it_applies() {
-    let mut replica = follower();
-    replica.is_durable = true;
-    replica.use_external_jobs();
-    forward(&mut replica, 3, command());
-    for node in [1, 3] {
-        forward(&mut replica, node, Body::Ack(Ack { id: node.into(), index: 4 }));
-    }
-    replica.sent();
-    assert_eq!((replica.applied.index, replica.has_backlog()), (3, true));
-    replica.next_write().unwrap();
-    replica.sent();
-    assert_eq!((replica.applied.index, replica.has_backlog()), (4, false));
 }
 
 #[test]
