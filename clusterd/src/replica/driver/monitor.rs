@@ -73,11 +73,11 @@ impl<M: Machine> Driver<M> {
     }
 
     /// The members that may be daemons without this program: they have no replica of the lease
-    /// table, or the table of this node has stopped and cannot show that.
+    /// table.
     fn bare_daemons(&self) -> Vec<u32> {
         let members = self.view.iter().flat_map(|view| &view.members).map(|it| it.id);
         let mut nodes: Vec<u32> = members.filter(|it| !self.members.contains(it)).collect();
-        nodes.retain(|node| self.shared.listing.may_lack_leases(*node));
+        nodes.retain(|node| self.shared.listing.lacks_leases(*node));
         if nodes.is_empty() || self.place.host.has_daemons() { nodes } else { Vec::new() }
     }
 
