@@ -171,7 +171,8 @@ fn a_witness_that_is_gone_does_not_prolong_a_short_hang() {
         let node = cluster.node(a);
         let (write, read, ()) = tokio::join!(map.put(1, 11), node.leader("job"), resume);
         assert!(write.is_ok() && read.is_ok());
-        assert!(start.elapsed() < SECOND * 7 / 10, "{:?}", start.elapsed());
+        // A wait for the grant would end after 1.5 s. A simulated sync can take 0.1 s.
+        assert!(start.elapsed() < SECOND, "{:?}", start.elapsed());
         sleep(SECOND).await;
         assert!(leader.is_valid());
     });
