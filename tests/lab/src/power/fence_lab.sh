@@ -1,6 +1,6 @@
 #!/bin/sh
 # fence_lab: a minimal fence agent for the device "switch". With "fails=1" it fails, with "lies=1" it
-# reports success without switching, and "lasts=4" makes it take 4 s.
+# reports success without switching, and "lasts=4" makes it take 4 s. "waits=4" delays the switching itself.
 # The lines of the file "device" in the same directory apply to every call.
 case "$*" in
 *metadata*)
@@ -17,12 +17,14 @@ take() {
         action) action=$value ;;
         lies) exit 0 ;;
         lasts) lasts=$value ;;
+        waits) waits=$value ;;
         fails) echo "the device is broken" >&2; exit 1 ;;
         esac
     done
 }
 test ! -e "$here/device" || take <"$here/device"
 take
+test -z "$waits" || sleep "$waits"
 answer=$here/answer.$(cat /proc/sys/kernel/random/uuid)
 mkfifo "$answer"
 echo "$here/../$port ${action:-reboot} $answer" >"$here/pipe"

@@ -148,7 +148,7 @@ fn standby(site: &Site<'_>) {
 }
 
 fn standby_of_a_node_that_is_down(site: &Site<'_>) {
-    site.rack.set_device(Some("lasts=5"));
+    site.rack.set_device(Some("waits=5"));
     let _ = site.rack.off(1);
     site.until("clustat | grep 'iscsi2 .* Offline'");
     site.run_ok(0, "cluster standby iscsi2");
