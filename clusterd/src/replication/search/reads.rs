@@ -10,11 +10,15 @@ const ROUNDS: usize = 6;
 
 impl Model {
     /// Reads on each node. The nodes outside of `ring` are still in their last epochs, and the ones
-    /// with the same ballot deliver each other's messages.
+    /// with the same ballot deliver each other's messages. A ring has no gaps, so a node that has
+    /// missed an entry there does not continue with those that have received it.
     pub(super) fn check_reads(&self, ring: &[u32]) -> Result<(), String> {
         let cores = || self.hosts.iter().map(|host| &host.running.core);
         for reader in cores().filter(|it| self.scope.reads && it.followed().is_some()) {
-            let side = |core: &Core<Leases>| (ring.contains(&core.node), core.meta.promised);
+            let side = |core: &Core<Leases>| {
+                let on_ring = core.epoch.as_ref().filter(|_| core.sequencer().is_none());
+                (ring.contains(&core.node), core.meta.promised, on_ring.map(|epoch| epoch.head))
+            };
             let others = cores().filter(|it| it.node != reader.node && side(it) == side(reader));
             let token = read([reader].into_iter().chain(others).cloned().collect(), self);
             if token.is_some_and(|token| token < self.last_token) {
