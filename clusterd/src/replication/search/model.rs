@@ -323,6 +323,10 @@ impl Model {
             replica.core.set_time(now, now);
             replica.core.set_roster(Roster { voters, observers: Vec::new(), is_admitted: true });
             replica.core.set_members(members.clone());
+            // A direct epoch outlasts this step, so only the regular probe finds an empty witness.
+            if replica.core.sequencer().is_some() {
+                replica.arbiter.probe();
+            }
         }
         if is_late {
             self.settle(&mut traffic)?;
