@@ -34,7 +34,7 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 
 use self::pipe::{Ends, Pipe};
-use crate::configuration::Proposal;
+use crate::configuration::{InUse, Proposal};
 use crate::precedence::Claim;
 use crate::replication::wire::{Snapshot, Ticket};
 use crate::replication::{Limits, Stored, Write};
@@ -79,9 +79,8 @@ pub(crate) trait Host: Send + Sync {
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>>;
     /// The groups that have a snapshot or a log on the disk. Call it before the first write.
     fn stored_groups(&self) -> Task<'_, Result<Vec<String>, Error>>;
-    /// The text of the configuration in use.
-    fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>>;
-    /// Makes all nodes use another text.
+    fn configuration(&self) -> Task<'_, Result<InUse, Error>>;
+    /// Makes all nodes use another version of the configuration.
     fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>>;
     /// Completes when the voters in use would survive a power failure, if this node has a disk.
     fn store_voters(&self) -> Task<'_, Result<(), Error>>;

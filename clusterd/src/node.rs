@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::{sleep_until, timeout};
 use tracing::warn;
 
-use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
+use crate::configuration::{DEFAULT_FAILURE_TIMEOUT, InUse};
 use crate::founding::{self, Founding};
 use crate::host::Host;
 use crate::leader::table::Table;
@@ -269,10 +269,8 @@ impl Node {
             *checked = lease;
             let host = Arc::clone(&self.0.registry.host);
             self.0.registry.host.spawn(Box::pin(async move {
-                let text = host.configuration().await.unwrap_or_default();
-                if let Some(limit) =
-                    configuration::failure_timeout(&text).filter(|it| lease < 2 * *it)
-                {
+                let limit = host.configuration().await.ok().and_then(|it| it.failure_timeout());
+                if let Some(limit) = limit.filter(|it| lease < 2 * *it) {
                     warn!("{}", problem(limit));
                 }
             }));
@@ -365,12 +363,12 @@ impl Node {
     async fn set_voter(&self, id: u32, name: Option<&str>) -> Result<(), Error> {
         let host = Arc::clone(&self.0.registry.host);
         let changing = Arc::clone(&self.0.changing).lock_owned().await;
-        let (mut text, is_removal) = (host.configuration().await?, name.is_none());
-        if configuration::with_voter(&text, id, name)?.is_none() && self.may_be_outdated() {
+        let (mut in_use, is_removal) = (host.configuration().await?, name.is_none());
+        if configuration::with_voter(&in_use, id, name)?.is_none() && self.may_be_outdated() {
             self.confirm_voters(is_removal).await?;
-            text = host.configuration().await?;
+            in_use = host.configuration().await?;
         }
-        let Some(mut proposal) = configuration::with_voter(&text, id, name)? else {
+        let Some(mut proposal) = configuration::with_voter(&in_use, id, name)? else {
             if is_removal {
                 self.check_has_no_vote(id)?;
             }
@@ -384,7 +382,7 @@ impl Node {
             self.confirm_voters(is_removal).await?;
             self.wait_for_seats(&proposal.before, id).await?;
             if is_removal {
-                self.wait_until_gone(id, &text).await;
+                self.wait_until_gone(id, &in_use).await;
             }
         }
         self.warn_of_closed_groups();
@@ -402,7 +400,7 @@ impl Node {
             return Ok(());
         } else if !matches!(result, Err(Error::Invalid(_))) {
             return result;
-        } else if self.0.registry.host.configuration().await? != text {
+        } else if self.0.registry.host.configuration().await? != in_use {
             return Err(Error::Unavailable(Wait::Change));
         }
         let view = self.view().await;
@@ -484,8 +482,8 @@ impl Node {
     }
 
     /// Gives the ring the time to notice that a node has just stopped. Writes do not wait for that.
-    async fn wait_until_gone(&self, id: u32, text: &[u8]) {
-        let limit = 2 * configuration::failure_timeout(text).unwrap_or(DEFAULT_FAILURE_TIMEOUT);
+    async fn wait_until_gone(&self, id: u32, in_use: &InUse) {
+        let limit = 2 * in_use.failure_timeout().unwrap_or(DEFAULT_FAILURE_TIMEOUT);
         let (mut views, has_node) =
             (self.views(), |it: View| it.members.iter().any(|it| it.id == id));
         let _ = timeout(limit, async { while views.next().await.is_some_and(has_node) {} }).await;

@@ -1,5 +1,6 @@
 //! Items for other crates of this project. They may change with every release.
 
+pub mod configuration;
 #[cfg(target_os = "linux")]
 pub mod embedded;
 

@@ -46,6 +46,7 @@ use self::report::{Line, Reporter};
 use self::rotation::Rotation;
 use self::signals::Request;
 use self::sources::Sources;
+use crate::internal::configuration::InUse;
 use crate::ipc::Incoming;
 use crate::ipc::listener::ListeningSocket;
 use crate::ipc::translate::context::{NetworkStatus, ShellStatus};
@@ -103,8 +104,8 @@ pub struct Shell {
     /// Whether the node shares its runtime and its heap with a program.
     embedded: bool,
     pub(crate) arbiter: Option<watch::Receiver<Option<Arbiter>>>,
-    /// Receives the text of each new version of the configuration, for an embedded node.
-    pub(crate) activated: Option<watch::Sender<Vec<u8>>>,
+    /// Receives each new version of the configuration, for an embedded node.
+    pub(crate) activated: Option<watch::Sender<InUse>>,
     /// Held until the end, otherwise unused.
     #[expect(dead_code, reason = "a lock is there to be held")]
     lock: Option<start::Lock>,

@@ -1,6 +1,7 @@
 //! The settings for guests, and the start of one.
 
 use super::Builder;
+use crate::configuration::check;
 use crate::host::system::System;
 use crate::node::Options;
 use crate::{Error, Node};
@@ -30,7 +31,7 @@ impl Builder {
     pub async fn start_guest(self, id: u32) -> Result<Node, Error> {
         self.check()?;
         let configuration = &self.configuration;
-        configuration.text()?;
+        check(configuration)?;
         if configuration.voters.is_empty() {
             return Err(Error::Invalid("a guest needs the list of the voters".to_owned()));
         } else if id == 0 || configuration.voters.contains_key(&id) {

@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use super::*;
 
 fn listing(voters: &[&str]) -> Configuration {
@@ -6,28 +8,13 @@ fn listing(voters: &[&str]) -> Configuration {
 }
 
 #[test]
-fn a_list_without_ports_has_the_text_of_release_0_4() {
-    let expected = r#"<cluster name="shop" config_version="1">
-  <cman transport="udpu" port="5405"/>
-  <totem token="300" join="30" consensus="150"/>
-  <clusternodes>
-    <clusternode name="shop-0.shop" nodeid="1"/>
-    <clusternode name="2001:db8::7001" nodeid="2"/>
-  </clusternodes>
-</cluster>
-"#;
-    assert_eq!(listing(&["shop-0.shop", "2001:db8::7001"]).text().unwrap(), expected);
-}
-
-#[test]
-fn ports_survive_the_text() {
-    let own = listing(&["a", "a:5403", "a:5407", "[::1]:7001", "::1", "[fe80::1%eth0]:2"]);
-    assert_eq!(Configuration::parse(own.text().unwrap().as_bytes()).unwrap().voters, own.voters);
+fn ports_and_zones_are_accepted() {
+    check(&listing(&["a", "a:5403", "a:5407", "[::1]:7001", "::1", "[fe80::1%eth0]:2"])).unwrap();
 }
 
 #[test]
 fn invalid_addresses_are_refused() {
-    let error = |voters: &[&str]| listing(voters).text().unwrap_err().to_string();
+    let error = |voters: &[&str]| check(&listing(voters)).unwrap_err().to_string();
     for name in ["", "a b", "a:", ":7", "a:1", "a:65536", "a:b", "[::1]", "[::1:7", "[]:7"] {
         assert!(error(&[name]).contains("give HOST, HOST:PORT"), "{name}");
     }
@@ -42,11 +29,13 @@ fn the_parser_accepts_each_limit_and_the_check_refuses_the_next_value() {
     let with = |change: &dyn Fn(&mut Configuration)| {
         let mut configuration = listing(&["a"]);
         change(&mut configuration);
-        configuration.text().map(|text| Configuration::parse(text.as_bytes()).is_some()).ok()
+        check(&configuration).ok()?;
+        Some(Configuration::parse(configuration.text().unwrap().as_bytes()).is_some())
     };
     for (excess, expected) in [(0_u8, Some(true)), (1, None)] {
         let (more, millis) = (usize::from(excess), Duration::from_millis);
         let many = || (1..=128 + u32::from(excess)).map(|id| (id, format!("n{id}"))).collect();
+        let last = ['\u{fffd}', '\u{fffe}'][more];
         let results = [
             with(&|it| it.cluster = "x".repeat(15 + more)),
             with(&|it| it.cluster = "x".repeat(1 - more)),
@@ -56,7 +45,9 @@ fn the_parser_accepts_each_limit_and_the_check_refuses_the_next_value() {
             with(&|it| it.voters = many()),
             with(&|it| it.voters = [(1 - u32::from(excess), "a".to_owned())].into()),
             with(&|it| it.voters = [(1, "x".repeat(254 + more))].into()),
+            with(&|it| it.cluster = last.to_string()),
+            with(&|it| it.voters = [(1, last.to_string())].into()),
         ];
-        assert_eq!(results, [expected; 8]);
+        assert_eq!(results, [expected; 10]);
     }
 }

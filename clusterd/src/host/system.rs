@@ -2,19 +2,18 @@
 //! and connections to the embedded shell or to the daemon.
 
 use std::io;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use client::proto::{self, reply, request};
-use daemon::internal::embedded::{follow_arbiter, watch_configuration};
+use daemon::internal::embedded::{self, follow_arbiter};
 use daemon::internal::split_port;
 use daemon::net::errors::NetError;
 use daemon::settings::KeySource;
 use daemon::shell::clock::{self, Clock};
-use daemon::shell::start::{StartError, embedded};
+use daemon::shell::start::StartError;
 use daemon::shell::{End, Shell};
 use daemon::stack::internal::Arbiter;
 use rustix::rand::{GetRandomFlags, getrandom};
@@ -35,7 +34,7 @@ use super::socket::{Connection, Failure};
 use super::voters::{VotersFile, VotersWriter};
 use super::{Event, Host, LINK_QUEUE, Link, Storage, Task};
 use crate::backup::seed::Seeds;
-use crate::configuration::{Configuration, NOT_EMBEDDED, Proposal};
+use crate::configuration::{Configuration, InUse, NOT_EMBEDDED, Proposal, check};
 use crate::precedence::Claim;
 use crate::replication::wire::{Snapshot, Ticket};
 use crate::replication::{Stored, Write};
@@ -76,13 +75,18 @@ impl Endpoint {
         reply.await.map_err(io::Error::from)?
     }
 
-    async fn configuration(&self) -> Result<Vec<u8>, Error> {
-        let reply = self.request(request::What::Configuration(proto::GetConfiguration {})).await;
+    async fn configuration(&self) -> Result<InUse, Error> {
         let failed = |why: Failure| Error::Io(format!("cannot read the configuration: {why}"));
+        if let Self::Embedded(node) = self {
+            let in_use = node.in_use();
+            let ended = |_| failed(io::Error::other("the node has ended").into());
+            return in_use.has_changed().map(|_| in_use.borrow().clone()).map_err(ended);
+        }
+        let reply = self.request(request::What::Configuration(proto::GetConfiguration {})).await;
         let reply::What::Running(running) = reply.map_err(failed)? else {
             return Err(failed(Failure::Unexpected));
         };
-        Ok(running.text.to_vec())
+        Ok(InUse::read(&running.text))
     }
 }
 
@@ -95,8 +99,6 @@ pub(crate) struct System {
     /// For a guest, and for a voter that admits guests.
     gate: Option<Arc<Gate>>,
     voters: Option<Arc<VotersWriter>>,
-    /// The last text that an embedded node has switched to; empty before the first change.
-    texts: Option<watch::Receiver<Vec<u8>>>,
     /// Has a value after the lease table is loaded.
     arbiter: watch::Sender<Option<Arbiter>>,
     /// The file is closed when the node stops, also if handles of the node remain.
@@ -129,30 +131,28 @@ impl System {
             let ids = configuration.voters.keys();
             return Err(Error::Invalid(format!("no voter has the id {id}: the ids are {ids:?}")));
         };
-        let text = configuration.text()?.into_bytes().into();
+        check(&configuration)?;
         let own_port = split_port(&name).map(|(_, port)| port);
         let (bind, tcp) = local.sockets(own_port, configuration.port)?;
         let port = TcpPort::like_udp(bind, own_port.unwrap_or(configuration.port));
         let gate = Gate::new(&configuration, &key, port).filter(|_| local.admits_guests);
         claim(database.clone(), "cluster", configuration.cluster.clone()).await?;
         claim(database.clone(), "node", id.to_string()).await?;
-        let setup = embedded::Setup { text, name, key, state_dir, run_dir };
-        let (mut shell, handle, stop) = when_free(|| open_shell(setup.clone(), bind)).await?;
+        let setup = embedded::Setup { configuration, name, key, bind, state_dir, run_dir };
+        let (shell, handle, stop) = when_free(|| open_shell(setup.clone())).await?;
+        let in_use = handle.in_use();
         let mut system = Self::new(Endpoint::Embedded(handle), id, database, tcp);
         system.gate = gate;
-        system.views.on_start(&configuration);
-        let texts = watch_configuration(&mut shell);
-        system.texts = Some(texts.clone());
-        system.voters = voters.map(|file| Arc::new(VotersWriter::new(file, texts)));
-        let shell = system.spawn_shell(shell);
+        system.views.on_start(&setup.configuration);
+        system.voters = voters.map(|file| Arc::new(VotersWriter::new(file, in_use.clone())));
+        let shell = system.spawn_shell(shell, in_use);
         *lock(&system.shell) = Some((stop, shell));
         Ok(system)
     }
 
     /// Runs an embedded node as soon as it has its first claim.
-    fn spawn_shell(&self, mut shell: Shell) -> JoinHandle<()> {
+    fn spawn_shell(&self, mut shell: Shell, in_use: watch::Receiver<InUse>) -> JoinHandle<()> {
         let (views, voters) = (Arc::clone(&self.views), self.voters.clone());
-        let texts = watch_configuration(&mut shell);
         let mut arbiter = self.arbiter.subscribe();
         tokio::spawn(async move {
             // Fails if the start has failed. The shell then ends by itself.
@@ -164,7 +164,7 @@ impl System {
                 }
                 views.close();
             };
-            tokio::join!(run, follow_voters(texts, voters));
+            tokio::join!(run, follow_voters(in_use, voters));
         })
     }
 
@@ -213,7 +213,6 @@ impl System {
             courier,
             gate: None,
             voters: None,
-            texts: None,
             arbiter: watch::Sender::default(),
             endpoint,
             views,
@@ -249,8 +248,8 @@ async fn follow(id: u32, endpoint: Arc<Endpoint>, views: Arc<Publisher>, courier
 }
 
 /// Stores each later version until the shell ends, also if no replica writes.
-async fn follow_voters(mut texts: watch::Receiver<Vec<u8>>, voters: Option<Arc<VotersWriter>>) {
-    while texts.changed().await.is_ok() {
+async fn follow_voters(mut in_use: watch::Receiver<InUse>, voters: Option<Arc<VotersWriter>>) {
+    while in_use.changed().await.is_ok() {
         // The next write of a replica repeats the attempt, and reports the failure.
         let _ = store_voters(voters.clone()).await;
     }
@@ -273,10 +272,9 @@ async fn open(dir: Option<PathBuf>) -> Result<Option<Arc<Database>>, Error> {
 /// Opens the sockets of an embedded node. It leaves the cluster when the sender is dropped.
 async fn open_shell(
     setup: embedded::Setup,
-    bind: Option<SocketAddr>,
 ) -> Result<(Shell, embedded::Handle, oneshot::Sender<()>), Unopened> {
     let (stop, stopped) = oneshot::channel();
-    let started = daemon::internal::embedded::start(setup, bind, stopped).await;
+    let started = embedded::start(setup, stopped).await;
     let (shell, handle) = started.map_err(|why| {
         let is_invalid = matches!(
             why,
@@ -340,8 +338,8 @@ impl Host for System {
     }
 
     fn has_daemons(&self) -> bool {
-        let text = self.texts.as_ref().map(|texts| texts.borrow().clone());
-        text.is_none_or(|text| !text.is_empty() && Configuration::parse(&text).is_none())
+        let Endpoint::Embedded(node) = &*self.endpoint else { return true };
+        node.in_use().borrow().embedded().is_none()
     }
 
     fn random(&self) -> Result<u64, Error> {
@@ -420,7 +418,7 @@ impl Host for System {
         Box::pin(blocking(move || database.map_or(Ok(Vec::new()), |it| it.stored_groups())))
     }
 
-    fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>> {
+    fn configuration(&self) -> Task<'_, Result<InUse, Error>> {
         Box::pin(self.endpoint.configuration())
     }
 
@@ -429,7 +427,8 @@ impl Host for System {
             let Endpoint::Embedded(node) = &*self.endpoint else {
                 return Err(Error::Invalid(NOT_EMBEDDED.to_owned()));
             };
-            node.set_candidate(proposal.text.into_bytes().into());
+            node.set_candidate(&proposal.configuration)
+                .map_err(|why| Error::Invalid(why.to_string()))?;
             let reload = proto::Reload { force: proposal.force, ..proto::Reload::default() };
             match self.endpoint.request(request::What::Reload(reload)).await {
                 Ok(_) => Ok(()),

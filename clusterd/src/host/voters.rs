@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tracing::{error, warn};
 
 use super::files::{Directory, PRIVATE, StateDir};
-use crate::configuration::Configuration;
+use crate::configuration::{Configuration, InUse};
 use crate::{Error, lock};
 
 const FILE: &str = "voters.json";
@@ -130,23 +130,23 @@ impl VotersFile {
 #[derive(Debug)]
 pub(super) struct VotersWriter {
     pub(super) file: VotersFile,
-    /// Marked as changed until its text is stored. Locked during a write.
-    texts: Mutex<watch::Receiver<Vec<u8>>>,
+    /// Marked as changed until its voters are stored. Locked during a write.
+    in_use: Mutex<watch::Receiver<InUse>>,
 }
 
 impl VotersWriter {
-    pub(super) const fn new(file: VotersFile, texts: watch::Receiver<Vec<u8>>) -> Self {
-        Self { file, texts: Mutex::new(texts) }
+    pub(super) const fn new(file: VotersFile, in_use: watch::Receiver<InUse>) -> Self {
+        Self { file, in_use: Mutex::new(in_use) }
     }
 
     /// Stores the voters in use, unless the file has them. Blocks.
     pub(super) fn sync(&self) -> Result<(), Error> {
-        let mut texts = lock(&self.texts);
-        let new = Some(texts.borrow_and_update()).filter(watch::Ref::has_changed);
-        let text = new.map(|text| text.clone());
+        let mut in_use = lock(&self.in_use);
+        let new = Some(in_use.borrow_and_update()).filter(watch::Ref::has_changed);
         // In a mixed cluster, the daemons store the configuration.
-        let Some(running) = text.and_then(|it| Configuration::parse(&it)) else { return Ok(()) };
-        self.file.store(running).inspect_err(|_| texts.mark_changed())
+        let running = new.and_then(|it| it.embedded().cloned());
+        let Some(running) = running else { return Ok(()) };
+        self.file.store(running).inspect_err(|_| in_use.mark_changed())
     }
 }
 
@@ -214,10 +214,10 @@ mod tests {
         let (parent, mut own) = (tempfile::tempdir().unwrap(), Configuration::new("it"));
         let dir = parent.path().join("missing");
         let file = VotersFile::load(&dir, &mut own).unwrap();
-        let (sender, texts) = watch::channel(Vec::new());
-        let (writer, voters) = (VotersWriter::new(file, texts), [(1, "a".to_owned())].into());
+        let (sender, in_use) = watch::channel(InUse::Embedded(own.clone()));
+        let (writer, voters) = (VotersWriter::new(file, in_use), [(1, "a".to_owned())].into());
         let running = Configuration { version: 2, voters, ..own.clone() };
-        sender.send_replace(running.text().unwrap().into());
+        sender.send_replace(InUse::Embedded(running.clone()));
         assert!(writer.sync().is_err());
         std::fs::create_dir(&dir).unwrap();
         writer.sync().unwrap();

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::process::Process;
 use super::world::{Shared, connections};
-use crate::configuration::Proposal;
+use crate::configuration::{InUse, Proposal};
 use crate::host::pipe::{Ends, Pipe};
 use crate::host::{Host, LINK_QUEUE, Link, Storage, Task};
 use crate::precedence::Claim;
@@ -150,10 +150,10 @@ impl Host for SimulatedHost {
         Box::pin(std::future::ready(Ok(replicas.into_keys().collect())))
     }
 
-    fn configuration(&self) -> Task<'_, Result<Vec<u8>, Error>> {
+    fn configuration(&self) -> Task<'_, Result<InUse, Error>> {
         Box::pin(async {
             self.check()?;
-            Ok(self.shared.world().on_node(self.id, |node| node.text()))
+            Ok(self.shared.world().on_node(self.id, |node| InUse::read(&node.text())))
         })
     }
 

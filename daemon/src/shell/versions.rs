@@ -8,6 +8,7 @@ use tracing::{error, info, warn};
 use super::reload::{Done, Reload, Text};
 use super::start::evaluate::{Evaluation, first_addresses};
 use super::{OWN, Shell};
+use crate::internal::configuration::InUse;
 use crate::refusals::refusal_for_program;
 use crate::stack::command::{Command, NodeEntry, RequestId};
 use crate::stack::effect::{FileJob, NotReloaded};
@@ -163,7 +164,7 @@ impl Shell {
     /// Switches this node to the staged configuration.
     fn activate(&mut self, ticket: Ticket, from: u64, staying: &NodeSet) {
         if let Some(activated) = &self.activated {
-            activated.send_replace(self.stack.text().to_vec());
+            activated.send_replace(InUse::read(self.stack.text()));
         }
         let Some(evaluation) = self.sources.reload.activate(ticket, from) else { return };
         self.corosync.on_switch(&evaluation);

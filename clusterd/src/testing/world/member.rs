@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use confdb::cluster::local::LocalNode;
+use daemon::internal::configuration::SOURCE;
 use daemon::internal::{group_notice, refusal_for_program};
 use daemon::settings::{Overrides, Settings, settings};
 use daemon::stack::command::{
@@ -19,7 +20,7 @@ use tokio::sync::{mpsc, oneshot};
 use totem::{Destination, Guarantee, Input, Instant, NodeId, RingSeq};
 
 use super::CLUSTER;
-use crate::configuration::{Configuration, Proposal, SOURCE};
+use crate::configuration::{Configuration, Proposal};
 use crate::host::{Event, socket};
 use crate::precedence::Claim;
 use crate::testing::process::Process;
@@ -183,7 +184,8 @@ impl Running {
         proposal: Proposal,
     ) -> oneshot::Receiver<Result<(), Error>> {
         let (sender, result) = oneshot::channel();
-        self.proposal = Some((proposal.text, sender));
+        let text = proposal.configuration.text().expect("the library has checked the names");
+        self.proposal = Some((text, sender));
         self.command(OWN, Command::Reload(Wanted { force: proposal.force, ..Wanted::default() }));
         result
     }

@@ -7,13 +7,11 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 
 use super::{Done, JOBS, Job, Reload, limited};
+use crate::internal::configuration::SOURCE;
 use crate::names::Known;
 use crate::settings::Settings;
 use crate::shell::start::evaluate::{Evaluation, fits};
 use crate::shell::start::voter::Voter;
-
-/// Name of the configuration in messages.
-pub(in crate::shell) const SOURCE: &str = "the settings of the program";
 
 impl Reload {
     /// Starts the task for an embedded node. A reload proposes the latest text of `candidate`.

@@ -2,7 +2,7 @@
 //! handler and no subscriber, reads no environment variable, and needs no file. A process can have
 //! several such nodes.
 //!
-//! This module is the private interface of the crate `clusterd`, and may change with every release.
+//! The public items are those of release 0.4. The crate `clusterd` uses `internal::embedded`.
 
 use std::io;
 use std::net::SocketAddr;
@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use confdb::Configuration;
 use confdb::cluster::local::LocalError;
 use tokio::net::UnixStream;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -22,6 +23,7 @@ use super::evaluate::Evaluation;
 use super::persistent_state::{PersistentState, recall};
 use super::voter::Voter;
 use super::{Lock, Prepared, StartError, announce, open};
+use crate::internal::configuration::SOURCE;
 use crate::ipc::credentials::Policy;
 use crate::ipc::listener::ListeningSocket;
 use crate::ipc::translate::context::ReplyContext;
@@ -35,7 +37,6 @@ use crate::shell::disk::{Store, make_dir};
 use crate::shell::former_links::FormerLinks;
 use crate::shell::ready::Readiness;
 use crate::shell::reload::Reload;
-use crate::shell::reload::memory::SOURCE;
 use crate::shell::signals::Signals;
 use crate::shell::{Shell, clock};
 use crate::stack::StoredConfiguration;
@@ -85,20 +86,22 @@ pub async fn start(
     setup: Setup,
     stop: oneshot::Receiver<()>,
 ) -> Result<(Shell, Handle), StartError> {
-    start_at(setup, None, stop).await
+    let loaded = confdb::load::configuration(SOURCE, &setup.text);
+    start_loaded(setup, loaded.map_err(StartError::Configuration)?, None, stop).await
 }
 
-/// Like [`start`], with a bind address whose port is at least 2.
-pub(crate) async fn start_at(
+/// Like [`start`], without parsing the text. The port of `bind` is at least 2.
+pub(crate) async fn start_loaded(
     setup: Setup,
+    loaded: Configuration,
     bind: Option<SocketAddr>,
     stop: oneshot::Receiver<()>,
 ) -> Result<(Shell, Handle), StartError> {
     let voter = Voter { options: options(&setup), key: setup.key.clone(), bind };
     let mut attempts = 0_u32;
     let prepared = loop {
-        let (setup, voter) = (setup.clone(), voter.clone());
-        let prepared = tokio::task::spawn_blocking(move || prepare(&setup, &voter)).await;
+        let (setup, loaded, voter) = (setup.clone(), loaded.clone(), voter.clone());
+        let prepared = tokio::task::spawn_blocking(move || prepare(&setup, loaded, &voter)).await;
         match prepared.map_err(|why| StartError::System("start", why.to_string()))? {
             Err(StartError::Local(LocalError::Unresolved(name))) => {
                 attempts += 1;
@@ -155,8 +158,8 @@ impl Program {
 }
 
 /// Does the blocking part of the start: name lookups and files.
-fn prepare(setup: &Setup, voter: &Voter) -> Result<Prepared, StartError> {
-    let evaluation = voter.evaluate(&setup.text, None)?;
+fn prepare(setup: &Setup, loaded: Configuration, voter: &Voter) -> Result<Prepared, StartError> {
+    let evaluation = voter.evaluate_loaded(loaded, None)?;
     let Evaluation { settings, addresses, further, keys, names, .. } = evaluation;
     let (mut lock, mut listening) = (None, None);
     if let Some(dir) = &setup.run_dir {

@@ -1,10 +1,11 @@
-//! Evaluates a text of the configuration for an embedded node.
+//! Evaluates a configuration for an embedded node.
 //!
 //! Unlike a daemon, such a node knows which entry it is, and reads no file. The name of a node may
 //! end with a port, and the sockets may have another address than the name.
 
 use std::net::{IpAddr, SocketAddr};
 
+use confdb::Configuration;
 use confdb::cluster::local::LocalError;
 use confdb::cluster::nodes::ClusterNode;
 use confdb::load::corosync::Details;
@@ -12,14 +13,14 @@ use totem::NodeId;
 
 use super::evaluate::{Evaluation, for_node};
 use super::{StartError, names};
+use crate::internal::configuration::SOURCE;
 use crate::names::Known;
 use crate::net::address::AddressError;
 use crate::options::Options;
 use crate::settings::KeySource;
 use crate::settings::addresses::split_port;
-use crate::shell::reload::memory::SOURCE;
 
-/// The settings of an embedded node that are not in the text.
+/// The settings of an embedded node that are not in the configuration.
 #[derive(Clone, Debug)]
 pub(in crate::shell) struct Voter {
     pub(super) options: Options,
@@ -35,16 +36,23 @@ impl Voter {
         text: &[u8],
         running: Option<(NodeId, &Known)>,
     ) -> Result<Evaluation, StartError> {
-        self.evaluation(text, running).map_err(for_program)
+        let loaded = confdb::load::configuration(SOURCE, text);
+        self.evaluate_loaded(loaded.map_err(StartError::Configuration)?, running)
+    }
+
+    pub(super) fn evaluate_loaded(
+        &self,
+        configuration: Configuration,
+        running: Option<(NodeId, &Known)>,
+    ) -> Result<Evaluation, StartError> {
+        self.evaluation(configuration, running).map_err(for_program)
     }
 
     fn evaluation(
         &self,
-        text: &[u8],
+        mut configuration: Configuration,
         running: Option<(NodeId, &Known)>,
     ) -> Result<Evaluation, StartError> {
-        let loaded = confdb::load::configuration(SOURCE, text);
-        let mut configuration = loaded.map_err(StartError::Configuration)?;
         let details = Details::of(&configuration.tree, &configuration.cluster);
         for node in configuration.cluster.nodes.iter_mut().filter(|_| details.is_none()) {
             node.address = split_port(&node.name).map(|(host, _)| host.to_owned());
