@@ -66,6 +66,6 @@ def markdown(suites: list[Suite]) -> str:
     """The table of docs/tests.md."""
     lines = ["| suite | kind | minutes | what it tests |", "|---|---|---|---|"]
     for suite in suites:
-        kind = "campaign" if suite.batch else suite.tier
+        kind = "campaign" if suite.batch and suite.is_required else suite.tier
         lines.append(f"| `{suite.name}` | {kind} | {suite.minutes:g} | {suite.about} |")
     return "\n".join(lines) + "\n"
