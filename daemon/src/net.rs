@@ -12,6 +12,7 @@
 //! Only authenticated packets of this cluster reach the ring ([`totem::seal`]). Network errors are
 //! counted or logged, and never stop the node.
 
+mod adapter;
 pub mod address;
 mod address_changes;
 mod admission;
@@ -52,8 +53,7 @@ use tokio::io::unix::AsyncFd;
 use tokio::io::{Interest, Ready};
 use totem::links::{LinkSet, Links, RelayPeers, Relayed};
 use totem::paths::{Paths, Port};
-use totem::seal::{Refusals, Seal, SealError};
-use totem::transport::Origin;
+use totem::seal::{Refusals, Seal};
 use totem::{Instant, NodeId, NodeSet};
 use tracing::info;
 
@@ -75,6 +75,7 @@ pub use self::receive_statistics::Received;
 use self::receive_statistics::{Receiving, Which};
 use self::socket::Socket;
 pub use self::transmit::Sent;
+use crate::stack::internal::{Adapter, Inbound};
 pub use crate::transport::Transport;
 
 /// Event for the ring.
@@ -354,41 +355,13 @@ impl Net {
             return Some(Arrival::Refused(node));
         }
         loop {
-            let (origin, source, packet) = if let Some(packet) = self.transport.next_relayed() {
-                (Origin::Relayed, None, packet)
-            } else {
-                let Sealed { source, bytes } = self.arrived.pop_front()?;
-                let ((link, port), address) = (self.port, source.map(|source| source.ip()));
-                if !self.admits(now, &bytes, address) {
-                    continue;
-                }
-                self.follow_cluster_id(&bytes, address);
-                (Origin::Direct { link, port, source: address }, source, bytes)
-            };
-            let (size, key) = (packet.len(), self.keys().current().id());
-            let (transport, mut outgoing) = self.split();
-            let opened = transport.open(now, origin, packet, &mut outgoing);
-            self.note_key(key);
-            match opened {
-                Ok(opened) => {
-                    let from = opened.from;
-                    if let Origin::Direct { link, .. } = origin {
-                        self.locate(link, from, source);
-                        self.admission.accept(now, from, &opened.bytes);
-                    }
-                    if let Some(bytes) = self.transport.receive(now, origin, opened) {
-                        if let Origin::Direct { link, .. } = origin {
-                            self.count_received(link, from, &bytes);
-                        }
-                        return Some(Arrival::Packet { from, bytes });
-                    }
-                }
-                Err(SealError::RestartRequested { above, .. }) => {
+            match self.next_packet(now)? {
+                Inbound::Packet { from, bytes } => return Some(Arrival::Packet { from, bytes }),
+                Inbound::Outdated(above) => {
                     if let Some(above) = self.outdated(now, above) {
                         return Some(Arrival::Outdated(above));
                     }
                 }
-                Err(error) => self.refuse(now, source, size, error),
             }
         }
     }

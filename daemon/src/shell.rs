@@ -22,7 +22,6 @@ pub mod realtime;
 mod rejoin;
 mod reload;
 pub mod report;
-mod rotation;
 pub mod signals;
 pub mod sources;
 pub mod start;
@@ -43,7 +42,6 @@ use self::former_links::FormerLinks;
 use self::logging::Logging;
 use self::ready::Readiness;
 use self::report::{Line, Reporter};
-use self::rotation::Rotation;
 use self::signals::Request;
 use self::sources::Sources;
 use crate::internal::configuration::InUse;
@@ -51,11 +49,10 @@ use crate::ipc::Incoming;
 use crate::ipc::listener::ListeningSocket;
 use crate::ipc::translate::context::{NetworkStatus, ShellStatus};
 use crate::ipc::translate::history::LinkEvent;
-use crate::net::{Arrival, Limiter, Look, Net, PathEvent, Row};
-use crate::stack::Stack;
+use crate::net::{Arrival, Limiter, Look, PathEvent};
 use crate::stack::command::{Command, RequestId, SessionId};
-use crate::stack::effect::{Effect, Exit, LinkReport, Reply, Report};
-use crate::stack::internal::{Arbiter, set_arbiter};
+use crate::stack::effect::{Effect, Exit, Reply};
+use crate::stack::internal::{Arbiter, LinkedStack, set_arbiter};
 
 /// Session id for requests of the shell itself. No program has this id.
 const OWN: SessionId = SessionId(u64::MAX - 1);
@@ -79,11 +76,20 @@ const ONE_REQUEST: Duration = Duration::from_millis(500);
 /// Tolerated step of the wall clock. After a larger one, programs get times by the new clock.
 const WALL_TOLERANCE: Duration = Duration::from_secs(1);
 
+/// How far [`Shell::execute`] polls the stack.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Until {
+    /// Only the queued effects. Frames stay collected, because further requests may follow.
+    Empty,
+    /// Also the timers of the transport, which send the collected frames.
+    Wait,
+}
+
 /// One running node.
 #[derive(Debug)]
 pub struct Shell {
     clock: Clock,
-    stack: Stack,
+    stack: LinkedStack,
     sources: Sources,
     reporter: Reporter,
     readiness: Readiness,
@@ -93,7 +99,6 @@ pub struct Shell {
     /// Configuration of the LDAP directory, while it is proposed to all nodes.
     proposed: Option<(Edition, Vec<u8>)>,
     errors: Limiter,
-    rotation: Rotation,
     corosync: Corosync,
     former_links: FormerLinks,
     wall: Duration,
@@ -142,7 +147,6 @@ impl Shell {
         if !self.embedded {
             heap::keep_free_memory();
         }
-        self.stack.expect_relays();
         self.start_corosync();
         self.readiness.ready();
         self.sources.directory.set_pace(self.follower.pace());
@@ -291,7 +295,7 @@ impl Shell {
             Incoming::CaughtUp => {}
         }
         // The reply decides whether later requests of this client have to wait.
-        self.execute(now);
+        self.execute(now, Until::Empty);
     }
 
     fn input(&mut self, now: Instant, input: Input) {
@@ -332,24 +336,8 @@ impl Shell {
         self.drain(now);
     }
 
-    /// Retires the old key at the end of a key change.
-    fn rotate(&mut self, now: Instant) {
-        if self.sources.net.keys().old().is_some() {
-            let members = self.stack.ring_members();
-            if !members.is_empty() {
-                self.sources.net.retire_key(&members);
-            }
-        }
-        if self.rotation.greets(now, self.sources.net.keys()) {
-            self.stack.probe_members(now);
-        }
-    }
-
-    /// Sends queued packets and maintains the paths to the other nodes. Returns the time of the
-    /// next call.
-    fn maintain_paths(&mut self, now: Instant) -> Instant {
-        let due = self.sources.net.maintain_paths(now);
-        self.stack.set_path_mtu(self.sources.net.path_mtu());
+    /// Logs and applies the changes of the paths to the other nodes.
+    fn follow_paths(&mut self, now: Instant) {
         while let Some(event) = self.sources.net.next_event() {
             if let PathEvent::Link { node, link, up, .. } = event {
                 self.sources.ipc.note_link(LinkEvent { at: now, link, node, up, via: None });
@@ -362,35 +350,26 @@ impl Shell {
                 self.relocated(node, from, to);
             }
         }
-        due
-    }
-
-    /// Executes all pending effects of the stack, sends the collected frames and sets the alarm.
-    fn drain(&mut self, now: Instant) {
-        self.rotate(now);
-        self.finish_unchanged_reload();
-        self.follow_file(now);
-        loop {
-            let (ring, paths) = (self.execute(now), self.maintain_paths(now));
-            if !self.sources.net.take_judged() {
-                let deadlines = [ring, self.rotation.deadline(), Some(paths)];
-                return self.sources.alarm.set(deadlines.into_iter().flatten().min());
-            }
-            self.sources.net.set_relay_peers(self.stack.relay_peers(now));
-            self.stack.update_links(now, link_reports(&self.sources.net));
+        if self.stack.take_link_update() {
             self.sources.names.doubt(&self.sources.net.silent());
             self.sources.names.hurry(&self.sources.net.take_refused_nodes());
         }
     }
 
-    /// Executes all pending effects of the stack, in order. Returns its next deadline.
-    fn execute(&mut self, now: Instant) -> Option<Instant> {
-        self.sources.net.begin(now);
-        loop {
-            match self.stack.poll() {
-                Effect::Send { to, packet } => {
-                    self.sources.net.send_marked(to, &packet, self.stack.attempt());
-                }
+    /// Executes all pending effects of the stack, sends the collected frames and sets the alarm.
+    fn drain(&mut self, now: Instant) {
+        self.finish_unchanged_reload();
+        self.follow_file(now);
+        let deadline = self.execute(now, Until::Wait);
+        self.follow_paths(now);
+        self.sources.alarm.set(deadline);
+    }
+
+    /// Executes effects of the stack, in order. Returns the deadline of a final `Wait`.
+    fn execute(&mut self, now: Instant, until: Until) -> Option<Instant> {
+        while until == Until::Wait || self.stack.has_effects() {
+            match self.stack.poll(now, &mut self.sources.net) {
+                Effect::Send { .. } => {}
                 Effect::Store(seq) => self.sources.disk.store(seq),
                 Effect::Reply { to: corosync::PROPOSAL, reply } => {
                     self.on_file_proposed(now, &reply);
@@ -412,10 +391,6 @@ impl Shell {
                 Effect::Notify { to, notice } => self.sources.ipc.notify(to, &notice),
                 Effect::NotifyAll { to, notice } => self.sources.ipc.notify_all(&to, &notice),
                 Effect::Report(report) => {
-                    if let Report::Installed(configuration) = &report {
-                        self.sources.net.set_members(&configuration.members);
-                        self.sources.net.set_relay_peers(self.stack.relay_peers(now));
-                    }
                     self.reporter.lines(&report).iter().for_each(log);
                     self.readiness.shows(self.reporter.state());
                 }
@@ -426,6 +401,7 @@ impl Shell {
                 Effect::Wait(deadline) => return deadline.map(|deadline| deadline.at),
             }
         }
+        None
     }
 
     /// Logs the network traffic and its losses in one line.
@@ -483,18 +459,6 @@ impl Shell {
             self.wall = wall;
         }
     }
-}
-
-/// Status of this node's links, without their addresses.
-fn link_reports(net: &Net) -> Vec<LinkReport> {
-    let report = |row: Row| LinkReport {
-        link: u8::try_from(row.link).unwrap_or(u8::MAX),
-        carries: row.carries,
-        way: row.way,
-        via: row.via,
-        earlier: Duration::ZERO,
-    };
-    net.rows().map(report).collect()
 }
 
 fn log(line: &Line) {

@@ -125,6 +125,11 @@ pub(super) async fn changed(netlink: Option<&AsyncFd<Netlink>>) {
 impl Net {
     /// Sends collected frames, and maintains links and paths. Returns the time of the next call.
     pub fn maintain_paths(&mut self, now: Instant) -> Instant {
+        self.update_paths(now);
+        self.transport.links.due()
+    }
+
+    pub(super) fn update_paths(&mut self, now: Instant) {
         if now >= self.transport.links.due() {
             for at in 0..self.links.len() {
                 if self.netlink.is_none() || self.links.get(at).is_some_and(|link| link.away) {
@@ -145,7 +150,6 @@ impl Net {
             self.update_former_links();
         }
         self.flush();
-        self.transport.links.due()
     }
 
     fn apply(&mut self, change: Change) {

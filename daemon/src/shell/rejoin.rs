@@ -5,8 +5,8 @@
 //! now. The new epoch is written to disk in the background. If that write is lost, the peers report
 //! the epoch again.
 
+use totem::Instant;
 use totem::seal::epoch;
-use totem::{Instant, NodeSet};
 use tracing::{error, warn};
 
 use super::{Shell, clock};
@@ -32,9 +32,8 @@ impl Shell {
              reset to a snapshot, or its clock was ahead; joining them as a restarted node",
         );
         self.sources.disk.store_boot(boot);
-        self.sources.net.set_members(&NodeSet::new());
-        self.sources.net.set_epoch(boot);
-        self.stack.restart_ring(now, boot);
+        self.sources.net.flush();
+        self.stack.restart(now, boot, boot, &mut self.sources.net);
         self.drain(now);
     }
 }

@@ -51,7 +51,6 @@ use super::ready::Readiness;
 use super::reload::Reload;
 use super::reload::files::ConfigFile;
 use super::report::Reporter;
-use super::rotation::Rotation;
 use super::signals::{self, Signals};
 use super::sources::{Sources, WatchdogTimer};
 use super::{End, Shell, realtime};
@@ -66,7 +65,8 @@ use crate::net::errors::NetError;
 use crate::net::{Limiter, LinkConfig, Net, identity};
 use crate::options::Options;
 use crate::settings::{Settings, SettingsError};
-use crate::stack::{Stack, StoredConfiguration};
+use crate::stack::StoredConfiguration;
+use crate::stack::internal::LinkedStack;
 
 /// Maximum number of threads for blocking work. The ring waits for none of them. The number leaves
 /// threads free when a silent name server or a hung mount blocks some.
@@ -485,7 +485,7 @@ fn open(
         pulse: WatchdogTimer::new(Readiness::pulse().filter(|_| !embedded)),
     };
     Ok(move |readiness| Shell {
-        stack: Stack::new(config, clock.now()),
+        stack: LinkedStack::new(config, clock.now()),
         wall: clock.unix_time_at_origin(),
         clock,
         sources,
@@ -495,7 +495,6 @@ fn open(
         follower: Follower::new(settings.following, prepared.copy),
         proposed: None,
         errors: Limiter::default(),
-        rotation: Rotation::default(),
         corosync,
         former_links: prepared.former.0,
         end: None,

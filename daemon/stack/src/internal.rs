@@ -5,6 +5,7 @@ use totem::Instant;
 use crate::Stack;
 use crate::command::NodeEntry;
 pub use crate::database::arbiter::{Arbiter, Candidate, Verdict};
+pub use crate::linked::{Adapter, Inbound, LinkedStack, SealedPacket};
 
 /// Sets the arbiter for the next rings.
 pub fn set_arbiter(stack: &mut Stack, arbiter: Arbiter) {

@@ -23,6 +23,7 @@ mod groups;
 mod history;
 #[doc(hidden)]
 pub mod internal;
+mod linked;
 mod links;
 pub mod lookup;
 mod managers;

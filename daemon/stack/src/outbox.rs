@@ -149,6 +149,18 @@ impl Outbox {
         self.queue(lane).push_front(pending);
     }
 
+    /// The oldest effect.
+    #[inline]
+    pub(crate) fn peek(&self) -> Option<&Effect> {
+        self.effects.front()
+    }
+
+    /// The mark of the oldest packet among the effects.
+    #[inline]
+    pub(crate) fn next_attempt(&self) -> Attempt {
+        self.attempts.front().copied().unwrap_or_default()
+    }
+
     /// Takes the oldest effect.
     pub(crate) fn poll(&mut self) -> Option<Effect> {
         if let Some(Effect::Send { .. }) = self.effects.front() {
