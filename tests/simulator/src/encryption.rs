@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 
 use bytes::{Bytes, BytesMut};
+use totem::NodeId;
 use totem::seal::{ClusterKey, Seal, Sealer, epoch};
-use totem::{NodeId, NodeSet};
 
 use crate::plan::AttackRates;
 use crate::rng::Rng;
@@ -26,21 +26,18 @@ pub struct Keys {
     pub next: Option<u32>,
 }
 
-/// A step of a key rotation.
+/// A step of a key rotation. A daemon removes the previous key by itself.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum KeyStep {
     /// Add the next key, whose number is one higher than that of the current key.
     Learn,
     /// Encrypt with the next key.
     Use,
-    /// Remove the previous key as soon as no member uses it.
-    Retire,
 }
 
 impl KeyStep {
     /// All steps, with the names that scenarios use.
-    pub const ALL: [(&'static str, Self); 3] =
-        [("learn", Self::Learn), ("use", Self::Use), ("retire", Self::Retire)];
+    pub const ALL: [(&'static str, Self); 2] = [("learn", Self::Learn), ("use", Self::Use)];
 }
 
 impl Keys {
@@ -53,7 +50,6 @@ impl Keys {
                     self.current = next;
                 }
             }
-            KeyStep::Retire => {}
         }
     }
 
@@ -68,11 +64,10 @@ impl Keys {
     }
 
     /// Takes a step in a running daemon. Returns whether it had an effect.
-    pub fn apply(self, step: KeyStep, seal: &mut Seal, members: &NodeSet) -> bool {
+    pub fn apply(self, step: KeyStep, seal: &mut Seal) -> bool {
         match step {
             KeyStep::Learn => self.next.is_some_and(|next| seal.learn(key(next)).is_ok()),
             KeyStep::Use => seal.activate(),
-            KeyStep::Retire => seal.retire(members),
         }
     }
 }

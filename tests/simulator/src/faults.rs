@@ -256,7 +256,6 @@ impl Fault {
             Self::Retune { .. } => "other timers",
             Self::Key { step: KeyStep::Learn, .. } => "next key",
             Self::Key { step: KeyStep::Use, .. } => "change of key",
-            Self::Key { step: KeyStep::Retire, .. } => "end of a key",
             Self::Reload { .. } => "other configuration",
             Self::Revote { .. } => "other votes configured",
             Self::Directory { .. } => "other directory",

@@ -1,4 +1,4 @@
-//! A simulated machine, which drives the same stack as the shell of the real daemon.
+//! A simulated machine, which drives the same [`LinkedStack`] as the shell of the real daemon.
 //!
 //! The simulated shell behaves like the real one: it applies effects in order, the disk confirms
 //! only what it has stored, and the clock never goes back.
@@ -15,18 +15,19 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use confdb::replica::Ticket;
 use daemon::stack::command::{Command, GroupCommand, RequestId, SessionId, VoteCommand};
-use daemon::stack::effect::{Address, Effect, Reply, Report};
+use daemon::stack::effect::{Address, Effect, Reply};
+use daemon::stack::internal::LinkedStack;
 use daemon::stack::lookup::Shown;
 use daemon::stack::reconfigure::Reconfiguration;
 use daemon::stack::{Config, Stack, StoredConfiguration};
 use totem::{
-    Attempt, ConfigError, Deadline, Features, Identity, Input, Instant, NodeId, NodeSet,
-    PacketError, RingId, RingSeq, Transport, Tuning,
+    ConfigError, Deadline, Features, Identity, Input, Instant, NodeId, PacketError, RingId,
+    RingSeq, Transport, Tuning,
 };
 
 use self::address_map::AddressMap;
 use self::clock::Clock;
-use self::links::Sockets;
+use self::links::{OutgoingPacket, Sockets};
 use crate::conf;
 use crate::disk::{Disk, Text};
 use crate::encryption::{Datagram, KeyStep, Keys};
@@ -89,7 +90,7 @@ pub struct Missed {
 #[derive(Debug)]
 pub struct Node {
     id: NodeId,
-    stack: Option<Box<Stack>>,
+    stack: Option<Box<LinkedStack>>,
     transport: Option<Box<Transport>>,
     /// Whether the daemon probes its paths, and can use several networks.
     has_links: bool,
@@ -97,8 +98,6 @@ pub struct Node {
     pub sockets: Sockets,
     /// Addresses of the machine, if the run simulates them.
     site: Option<AddressMap>,
-    /// A ring was installed since the nodes that relay packets were determined.
-    installed: bool,
     clock: Clock,
     boot: u64,
     /// Epoch of the daemon, which identifies its incarnation to other nodes.
@@ -142,7 +141,6 @@ impl Node {
             has_links: false,
             sockets: Sockets::default(),
             site: None,
-            installed: false,
             clock: Clock { ppm: machine.clock_ppm, offset, stood: Duration::ZERO },
             boot: 0,
             epoch: 0,
@@ -210,7 +208,7 @@ impl Node {
         if self.disk.seq().is_none() {
             config.last = RingSeq::from_clock(YEAR + now.since(Instant::ORIGIN));
         }
-        let mut stack = Box::new(Stack::new(config, self.clock.read(now)));
+        let mut stack = Box::new(LinkedStack::new(config, self.clock.read(now)));
         let ring = Command::Group(GroupCommand::WatchRing(true));
         for command in [Command::Attach, Command::Watch { on: true, objects: false }, ring] {
             stack.command(self.clock.read(now), self.session.request(), command);
@@ -360,7 +358,7 @@ impl Node {
         let list = Command::Group(GroupCommand::List { after: Bytes::new() });
         self.request(now, RequestId { session: SessionId(0), number: 0 }, list);
         let mut effects = Vec::new();
-        let drained = self.drain(&mut effects);
+        let drained = self.drain(now, &mut effects);
         let list = effects.into_iter().find_map(|(effect, _)| {
             let Effect::Reply { reply: Reply::Groups(list), .. } = effect else { return None };
             Some(list.groups)
@@ -379,33 +377,40 @@ impl Node {
         self.session.asked.remove(&request.number)
     }
 
-    /// Collects all pending effects of the stack in order, without the final `Wait`.
+    /// Collects all pending effects of the stack in order, each with the datagrams that were sent
+    /// since the previous one.
     ///
     /// # Errors
     /// The stack does not stop producing effects.
-    pub fn drain(&mut self, effects: &mut Vec<(Effect, Attempt)>) -> Result<(), &'static str> {
-        let Some(stack) = &mut self.stack else { return Ok(()) };
+    pub fn drain(
+        &mut self,
+        now: Instant,
+        effects: &mut Vec<(Effect, Vec<OutgoingPacket>)>,
+    ) -> Result<(), &'static str> {
+        let local = self.clock.read(now);
         for _ in 0..1_000_000 {
-            let effect = stack.poll();
+            let effect = match self.split() {
+                None => return Ok(()),
+                Some((stack, Some(mut adapter))) => stack.poll(local, &mut adapter),
+                Some((stack, None)) => Stack::poll(stack),
+            };
+            if let (Effect::Send { to, packet }, None) = (&effect, &self.transport) {
+                self.sockets.send_plain(*to, packet);
+            }
+            let datagrams = core::mem::take(&mut self.sockets.outgoing);
             if let Effect::Wait(deadline) = effect {
                 self.deadline = deadline.map(|Deadline { at, .. }| self.clock.world(at));
+                effects.push((Effect::Wait(deadline), datagrams));
                 return Ok(());
             }
-            self.installed |= matches!(effect, Effect::Report(Report::Installed(_)));
-            effects.push((effect, stack.attempt()));
+            effects.push((effect, datagrams));
         }
         Err("a million effects in one go")
     }
 
-    /// Time of the next timeout of the daemon.
-    fn due(&self) -> Option<Instant> {
-        let links = self.links().map(|links| self.clock.world(links.due()));
-        self.deadline.into_iter().chain(links).min()
-    }
-
     /// Returns the time of the new alarm, if one must be set.
     pub fn set_alarm(&mut self) -> Option<Instant> {
-        let deadline = self.due().filter(|_| self.paused.is_none())?;
+        let deadline = self.deadline.filter(|_| self.paused.is_none())?;
         if self.alarm.is_some_and(|alarm| alarm <= deadline) {
             return None;
         }
@@ -419,7 +424,7 @@ impl Node {
             return false;
         }
         self.alarm = None;
-        let due = self.due().is_some_and(|deadline| deadline <= now);
+        let due = self.deadline.is_some_and(|deadline| deadline <= now);
         if due && let Some(waiting) = &mut self.paused {
             waiting.timeout = true;
             return false;
@@ -481,12 +486,12 @@ impl Node {
         Some(room)
     }
 
-    /// Performs a step of the key rotation in the configuration and in the daemon, given the
-    /// members of its ring. Returns whether the daemon accepted the step.
-    pub fn change_key(&mut self, step: KeyStep, members: &NodeSet) -> bool {
+    /// Performs a step of the key rotation in the configuration and in the daemon. Returns whether
+    /// the daemon accepted the step.
+    pub fn change_key(&mut self, step: KeyStep) -> bool {
         self.keys.step(step);
         let keys = self.keys;
-        self.transport.as_mut().is_some_and(|it| keys.apply(step, &mut it.seal, members))
+        self.transport.as_mut().is_some_and(|it| keys.apply(step, &mut it.seal))
     }
 
     /// Whether this node is the one that proposes new versions from the directory.

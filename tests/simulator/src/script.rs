@@ -55,7 +55,7 @@
 //! | `demand 50ms` | interval of messages that connected nodes must deliver in time |
 //! | `split 1 2`, `join` | partition around these nodes; repair all links |
 //! | `retune token 500ms`, `retune consensus`, `retune window 16`, `… at 2` | change timers |
-//! | `set sealed`, `key learn`, `key use`, `key retire at 2` | encryption; key rotation |
+//! | `set sealed`, `key learn`, `key use`, `key use at 2` | encryption; key rotation |
 //! | `… when 3 holding-token` | after a fault or program command: wait for this state |
 
 use core::time::Duration;

@@ -38,7 +38,7 @@ use std::collections::BinaryHeap;
 
 use daemon::stack::command::SessionId;
 use daemon::stack::effect::Effect;
-use totem::{Attempt, Cause, ConfigError, Input, Instant, NodeId, RingId, Tuning};
+use totem::{Cause, ConfigError, Input, Instant, NodeId, RingId, Tuning};
 
 use crate::check::history::{Seen, What};
 use crate::check::quorum::CountEvent;
@@ -48,6 +48,7 @@ use crate::encryption::{Attacker, Datagram};
 use crate::faults::{Fault, Trigger};
 use crate::network::{Network, Port, Socket};
 use crate::node::Node;
+use crate::node::links::OutgoingPacket;
 use crate::places::Places;
 use crate::plan::{DurationRange, Plan};
 use crate::release_0_1_0;
@@ -185,8 +186,8 @@ pub struct World {
     meeting: Rng,
     checks: Checks,
     stage: Stage,
-    /// Buffer for the effects of one event.
-    effects: Vec<(Effect, Attempt)>,
+    /// Buffer for the effects of one event, each with its datagrams.
+    effects: Vec<(Effect, Vec<OutgoingPacket>)>,
     triggers: Vec<Trigger>,
     /// Time of the last fault or repair that may affect the ring.
     disturbed: Instant,

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 
 use daemon::names::{LinkNode, SuspectedMoves, candidates};
 use daemon::net::address::Addresses;
+use totem::links::Links;
 use totem::paths::Paths;
 use totem::{NodeId, NodeSet};
 
@@ -41,6 +42,24 @@ impl AddressMap {
         }
         let addresses = Addresses::new(me, PORT, of).expect("all are of one kind and differ");
         Self { addresses, doubts: SuspectedMoves::default(), nodes, away: false }
+    }
+
+    /// A packet of `node` came from this address.
+    pub(super) fn locate(&mut self, node: NodeId, source: IpAddr, links: Option<&mut Links>) {
+        match self.addresses.of(node) {
+            Some(known) if known == source => {}
+            Some(_) => {
+                if let Some(paths) = links.and_then(|links| links.paths_mut(0)) {
+                    paths.note_source_address(node, source);
+                }
+            }
+            None => {
+                self.addresses.learn(node, source);
+                if let Some(links) = links {
+                    links.set_nodes(0, &self.addresses.nodes());
+                }
+            }
+        }
     }
 
     /// A node answers from a new address instead of its old one.
@@ -93,24 +112,6 @@ impl Node {
     pub fn interface(&mut self, at: Option<IpAddr>) {
         if let Some(site) = &mut self.site {
             site.away = at != Some(site.addresses.own());
-        }
-    }
-
-    /// A packet of `node` came from this address.
-    pub(super) fn locate(&mut self, node: NodeId, source: Option<IpAddr>) {
-        let (Some(site), Some(source)) = (&mut self.site, source) else { return };
-        match site.addresses.of(node) {
-            Some(known) if known == source => {}
-            Some(_) => {
-                if let Some(paths) = self.links_mut().and_then(|links| links.paths_mut(0)) {
-                    paths.note_source_address(node, source);
-                }
-            }
-            None => {
-                site.addresses.learn(node, source);
-                let known = site.addresses.nodes();
-                self.know_nodes(&known);
-            }
         }
     }
 

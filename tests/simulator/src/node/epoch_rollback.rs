@@ -3,7 +3,9 @@
 //! A restarted node never reuses an epoch, except after a rollback of its storage or memory. On
 //! real nodes, random bits in the epoch distinguish even these starts.
 
+use daemon::stack::internal::Adapter;
 use totem::Instant;
+use totem::transport::Network;
 
 use super::Node;
 use crate::encryption::packet_epoch;
@@ -18,10 +20,11 @@ impl Node {
     /// Restarts the protocol state of the running daemon with an epoch above this one.
     pub fn restart_above(&mut self, now: Instant, above: u64) {
         self.epoch = (above >> 32) + 1;
-        if let (Some(transport), Some(stack)) = (&mut self.transport, &mut self.stack) {
-            transport.seal.restart(packet_epoch(self.epoch));
-            transport.seal.renew(self.sockets.epochs.random());
-            stack.restart_ring(self.clock.read(now), self.epoch);
+        let (local, boot) = (self.clock.read(now), self.epoch);
+        if let Some((stack, Some(mut adapter))) = self.split() {
+            stack.restart(local, boot, packet_epoch(boot), &mut adapter);
+            let random = adapter.sockets.random(local);
+            adapter.transport().seal.renew(random);
         }
     }
 }

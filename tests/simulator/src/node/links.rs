@@ -8,13 +8,16 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use bytes::{Bytes, BytesMut};
+use daemon::stack::internal::{Adapter, Inbound, LinkedStack, SealedPacket};
 use totem::links::{Action, LinkSet, Links, Relayed};
 use totem::paths::{self, Paths};
+use totem::seal::cipher::Portable;
 use totem::seal::{Opened, SealError, epoch};
 use totem::transport::{Change, Network, Origin, Target};
-use totem::{Attempt, Destination, Instant, NodeId, NodeSet, Transport};
+use totem::{Attempt, Destination, Instant, NodeId, NodeSet, Plant, Transport, planted};
 
 use super::Node;
+use super::address_map::AddressMap;
 use crate::encryption::{Epochs, packet_epoch};
 use crate::network::{Port, Socket};
 use crate::plan::Plan;
@@ -31,12 +34,30 @@ pub struct OutgoingPacket {
     pub bytes: Bytes,
 }
 
-/// The sockets of a daemon. They also record its relayed packets for the checks.
+/// The result of one decryption, for the checks.
+#[derive(Debug)]
+pub struct Decryption {
+    pub origin: Origin,
+    pub result: Result<Opened, SealError>,
+    /// Whether the same packet was accepted before.
+    pub is_repeated: bool,
+}
+
+/// The sockets of a daemon. They also record its packets for the checks.
 #[derive(Debug, Default)]
 pub struct Sockets {
     /// Datagrams that the world has not taken yet.
     pub outgoing: Vec<OutgoingPacket>,
-    pub(super) epochs: Epochs,
+    /// The datagram that the daemon reads next.
+    pub arrived: Option<SealedPacket>,
+    /// Decryptions that the world has not checked yet.
+    pub decryptions: Vec<Decryption>,
+    /// Whether the daemon has deleted an old key since the world last took this flag.
+    pub has_retired_key: bool,
+    /// Sender of the last datagram that was accepted.
+    neighbour: Option<NodeId>,
+    plant: Plant,
+    epochs: Epochs,
     /// Encrypted packets that were accepted, by sender, epoch and counter.
     accepted: BTreeSet<[u8; 20]>,
     /// Packets that this node has forwarded, with their receivers.
@@ -47,6 +68,15 @@ pub struct Sockets {
     pub relayed: [u64; 2],
     /// A path check has just sent hellos, which the last token follows in a flood.
     has_greeted: bool,
+}
+
+impl Sockets {
+    /// Sends a packet in a world without encryption.
+    pub(super) fn send_plain(&mut self, to: Destination, packet: &Bytes) {
+        let port = if matches!(to, Destination::Node(_)) { Port::Token } else { Port::Data };
+        let (socket, bytes) = (Socket { link: 0, port }, packet.clone());
+        self.outgoing.push(OutgoingPacket { socket, to: to.node(), at: None, bytes });
+    }
 }
 
 impl Network for Sockets {
@@ -93,12 +123,77 @@ impl Network for Sockets {
     }
 }
 
+/// The transport of a daemon with its sockets and addresses.
+pub(super) struct SimulatedAdapter<'a> {
+    transport: &'a mut Transport,
+    pub(super) sockets: &'a mut Sockets,
+    site: Option<&'a mut AddressMap>,
+    has_links: bool,
+}
+
+impl Adapter for SimulatedAdapter<'_> {
+    type Cipher = Portable;
+
+    fn transport(&mut self) -> &mut Transport {
+        self.transport
+    }
+
+    fn next_datagram(&mut self, _now: Instant) -> Option<SealedPacket> {
+        self.sockets.arrived.take()
+    }
+
+    fn decrypt(&mut self, now: Instant, packet: SealedPacket) -> Result<Opened, SealError> {
+        let SealedPacket { origin, bytes, .. } = packet;
+        // Bytes 8 to 28 are sender, epoch and counter (`totem::seal`).
+        let id: [u8; 20] = bytes.get(8..28).and_then(|id| id.try_into().ok()).unwrap_or_default();
+        let mut result = self.transport.open(now, origin, bytes, &mut *self.sockets);
+        let is_repeated = result.is_ok() && !self.sockets.accepted.insert(id);
+        if let Ok(opened) = &mut result {
+            if let Origin::Direct { source, .. } = origin {
+                self.sockets.neighbour = Some(opened.from);
+                if let (Some(site), Some(source)) = (&mut self.site, source) {
+                    let links = self.has_links.then_some(&mut self.transport.links);
+                    site.locate(opened.from, source, links);
+                }
+            } else if planted!(self.sockets.plant, RelayTakenForSender) {
+                opened.from = self.sockets.neighbour.unwrap_or(opened.from);
+            }
+        }
+        self.sockets.decryptions.push(Decryption { origin, result: result.clone(), is_repeated });
+        result
+    }
+
+    fn send_packet(&mut self, to: Destination, packet: &[u8], attempt: Attempt) {
+        self.transport.send(to, packet, attempt, &mut *self.sockets);
+    }
+
+    fn run_timers(&mut self, now: Instant) -> bool {
+        let has_changed = self.transport.links.tick(now);
+        self.sockets.has_greeted = false;
+        while let Some(change) = self.transport.poll(&mut *self.sockets) {
+            if let (Change::Moved { node, to, .. }, Some(site)) = (change, &mut self.site) {
+                site.relocate(node, to);
+            }
+        }
+        has_changed
+    }
+
+    fn has_paths(&self) -> bool {
+        self.has_links
+    }
+
+    fn retire_key(&mut self, members: &NodeSet) {
+        self.sockets.has_retired_key |= self.transport.seal.retire(members);
+    }
+}
+
 impl Node {
     /// Creates the transport of a starting daemon.
     pub(super) fn open_transport(&mut self, plan: &Plan, index: usize) {
         let has_paths = plan.links > 1 || plan.homes.is_some() || plan.relays;
         self.has_links = has_paths && !plan.old_nodes.contains(&index);
-        self.sockets = Sockets { epochs: Epochs::new(self.forgot), ..Sockets::default() };
+        let epochs = Epochs::new(self.forgot);
+        self.sockets = Sockets { epochs, plant: plan.plant, ..Sockets::default() };
         if plan.tamper.is_none() {
             return;
         }
@@ -129,69 +224,32 @@ impl Node {
         self.transport.as_mut().filter(|_| self.has_links).map(|transport| &mut transport.links)
     }
 
-    /// Sends a packet of the stack.
-    pub fn send(&mut self, now: Instant, to: Destination, packet: &Bytes, attempt: Attempt) {
+    /// The stack of a running daemon, and its adapter in a world with encryption.
+    pub(super) fn split(&mut self) -> Option<(&mut LinkedStack, Option<SimulatedAdapter<'_>>)> {
+        let Self { stack, transport, sockets, site, has_links, .. } = self;
+        let stack = stack.as_deref_mut()?;
+        let Some(transport) = transport.as_deref_mut() else { return Some((stack, None)) };
+        let (site, has_links) = (site.as_mut(), *has_links);
+        Some((stack, Some(SimulatedAdapter { transport, sockets, site, has_links })))
+    }
+
+    /// Returns the datagrams for an answer that release 0.1.0 sends without the stack.
+    pub fn answer(&mut self, now: Instant, to: NodeId, packet: &Bytes) -> Vec<OutgoingPacket> {
+        let (local, to) = (self.clock.read(now), Destination::Node(to));
         if let Some(transport) = &mut self.transport {
-            transport.set_time(self.clock.read(now));
-            transport.send(to, packet, attempt, &mut self.sockets);
-            return;
+            transport.set_time(local);
+            transport.send(to, packet, Attempt::FIRST, &mut self.sockets);
+        } else {
+            self.sockets.send_plain(to, packet);
         }
-        let port = if matches!(to, Destination::Node(_)) { Port::Token } else { Port::Data };
-        let (socket, bytes) = (Socket { link: 0, port }, packet.clone());
-        self.sockets.outgoing.push(OutgoingPacket { socket, to: to.node(), at: None, bytes });
+        core::mem::take(&mut self.sockets.outgoing)
     }
 
-    /// Runs the timers of the links, and sends probes and relayed packets.
-    pub fn maintain_paths(&mut self, now: Instant) {
-        let (local, installed) = (self.clock.read(now), core::mem::take(&mut self.installed));
-        let (Some(transport), Some(stack)) = (&mut self.transport, &mut self.stack) else { return };
-        transport.set_time(local);
-        if !self.has_links {
-            return;
-        }
-        if transport.links.tick(local) || installed {
-            stack.expect_relays();
-            transport.links.set_relay_peers(stack.relay_peers(local));
-        }
-        self.sockets.has_greeted = false;
-        while let Some(change) = transport.poll(&mut self.sockets) {
-            if let (Change::Moved { node, to, .. }, Some(site)) = (change, &mut self.site) {
-                site.relocate(node, to);
-            }
-        }
-        stack.set_path_mtu(transport.links.mtu());
-    }
-
-    /// Decrypts a packet; `None` if the daemon has ended. Also returns whether the same packet was
-    /// accepted before.
-    pub fn open(
-        &mut self,
-        now: Instant,
-        origin: Origin,
-        packet: BytesMut,
-    ) -> Option<(Result<Opened, SealError>, bool)> {
-        // Bytes 8 to 28 are sender, epoch and counter (`totem::seal`).
-        let id = packet.get(8..28).and_then(|id| id.try_into().ok()).unwrap_or_default();
+    /// Reads the datagram that has arrived, up to the next result for the stack.
+    pub fn next_packet(&mut self, now: Instant) -> Option<Inbound> {
         let local = self.clock.read(now);
-        let opened = self.transport.as_mut()?.open(local, origin, packet, &mut self.sockets);
-        let is_repeated = opened.is_ok() && !self.sockets.accepted.insert(id);
-        Some((opened, is_repeated))
-    }
-
-    /// Passes a decrypted packet through the links. Returns the part that is for the stack.
-    pub fn receive(&mut self, now: Instant, origin: Origin, opened: Opened) -> Option<Bytes> {
-        if let Origin::Direct { source, .. } = origin {
-            self.locate(opened.from, source);
-        }
-        match self.transport.as_mut().filter(|_| self.has_links) {
-            Some(transport) => transport.receive(self.clock.read(now), origin, opened),
-            None => Some(opened.bytes),
-        }
-    }
-
-    /// Removes the next relayed packet for this node, still encrypted.
-    pub fn next_relayed(&mut self) -> Option<BytesMut> {
-        self.transport.as_mut()?.next_relayed()
+        let mut adapter = self.split()?.1?;
+        adapter.next_packet(local)
     }
 
     /// Counters of relayed packets.

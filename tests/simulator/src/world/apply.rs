@@ -8,9 +8,7 @@ use bytes::Bytes;
 use daemon::stack::command::Command;
 use daemon::stack::effect::{Effect, MembershipEvent, Notice, Refusal, Reply, Report};
 use totem::wire::Packet;
-use totem::{
-    Attempt, Configuration, Destination, Guarantee, Kind, NodeId, NodeSet, PauseEvent, RingSeq,
-};
+use totem::{Configuration, Destination, Guarantee, Kind, NodeId, NodeSet, PauseEvent, RingSeq};
 
 use super::relays::describe_check;
 use super::{ScheduledEvent, World};
@@ -23,6 +21,7 @@ use crate::faults::RingState;
 use crate::message::{self, MessageId};
 use crate::network::{Departure, Socket};
 use crate::node::DEVICE;
+use crate::node::links::OutgoingPacket;
 use crate::programs::Program;
 use crate::release_0_1_0::{self, Heard};
 use crate::second_client;
@@ -43,21 +42,29 @@ impl World {
     /// Applies all pending effects of a node's stack.
     pub(super) fn settle(&mut self, node: usize) {
         let mut effects = core::mem::take(&mut self.effects);
-        if let Err(what) = self.nodes[node].drain(&mut effects) {
+        if let Err(what) = self.nodes[node].drain(self.now, &mut effects) {
             self.fail("bounded work", &Breach::of(node), what);
         }
-        for (effect, attempt) in effects.drain(..) {
+        for (effect, datagrams) in effects.drain(..) {
             if self.found.is_some() || !self.nodes[node].is_up() {
                 continue;
             }
-            self.apply(node, effect, attempt);
+            if let Effect::Send { to, packet } = &effect {
+                self.send(node, *to, packet, datagrams);
+            } else {
+                self.nodes[node].sockets.outgoing.extend(datagrams);
+                self.post(node);
+                self.apply(node, effect);
+            }
         }
         self.effects = effects;
         if self.nodes[node].is_up() {
             let told = self.nodes[node].second_client.check();
             self.sessions(node, told);
-            self.nodes[node].maintain_paths(self.now);
-            self.post(node);
+            if core::mem::take(&mut self.nodes[node].sockets.has_retired_key) {
+                self.figures.count("keys changed");
+                self.trace.story(self.now, Some(node), || "forgets the old key".into());
+            }
             self.note_relayed(node);
             if self.nodes[node].sockets.has_loop {
                 self.fail("relayed packets do not loop", &Breach::of(node), "forwarded twice");
@@ -68,9 +75,8 @@ impl World {
         }
     }
 
-    fn apply(&mut self, node: usize, effect: Effect, attempt: Attempt) {
+    fn apply(&mut self, node: usize, effect: Effect) {
         match effect {
-            Effect::Send { to, packet } => self.send(node, to, &packet, attempt),
             Effect::Store(seq) => self.store(node, seq),
             Effect::Reply { to, reply } => {
                 self.answered_device(to, &reply);
@@ -111,7 +117,7 @@ impl World {
                     self.restart_later(node);
                 }
             }
-            Effect::Wait(_) => {}
+            Effect::Send { .. } | Effect::Wait(_) => {}
         }
     }
 
@@ -187,7 +193,8 @@ impl World {
         self.observe(node, What::Answered { message, accepted });
     }
 
-    fn send(&mut self, from: usize, to: Destination, packet: &Bytes, attempt: Attempt) {
+    /// Checks a plain packet, and posts the datagrams that carry it.
+    fn send(&mut self, from: usize, to: Destination, packet: &Bytes, sent: Vec<OutgoingPacket>) {
         self.trace.fine(self.now, Some(from), || match to {
             Destination::Everyone => describe("to", "all", packet),
             Destination::Node(node) => describe("to", node, packet),
@@ -202,7 +209,7 @@ impl World {
         if self.plan.old_nodes.contains(&from) && release_0_1_0::is_feature_probe(packet) {
             return self.presume(from, to);
         }
-        self.nodes[from].send(self.now, to, packet, attempt);
+        self.nodes[from].sockets.outgoing.extend(sent);
         self.post(from);
         if !self.triggers.is_empty() && self.is_telling(from, packet) {
             self.fires_on(from, RingState::ExchangingStates);
@@ -267,7 +274,8 @@ impl World {
             Heard::Packet => Some(bytes),
             Heard::Answer(sign) => Some(sign),
             Heard::Probe(answer) => {
-                self.send(node, Destination::Node(from), &answer, Attempt::FIRST);
+                let datagrams = self.nodes[node].answer(self.now, from, &answer);
+                self.send(node, Destination::Node(from), &answer, datagrams);
                 Some(answer)
             }
             Heard::Refused => {

@@ -7,7 +7,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use daemon::stack::command::{Command, Leave, VoteCommand};
 use totem::wire::Packet;
-use totem::{Guarantee, Input, NodeId, NodeSet};
+use totem::{Guarantee, Input, NodeId};
 
 use super::{ScheduledEvent, World};
 use crate::check::groups::Event as GroupEvent;
@@ -307,16 +307,11 @@ impl World {
     }
 
     fn change_key(&mut self, node: usize, step: KeyStep) {
-        let view = self.checks.history().processes[node].view;
-        let members: NodeSet = view
-            .map(|view| view.members.iter().map(|index| self.nodes[index].id()).collect())
-            .unwrap_or_default();
-        if self.nodes[node].change_key(step, &members) {
+        if self.nodes[node].change_key(step) {
             self.figures.count("keys changed");
             self.trace.story(self.now, Some(node), || match step {
                 KeyStep::Learn => "knows the next key".into(),
                 KeyStep::Use => "seals with the next key".into(),
-                KeyStep::Retire => "forgets the old key".into(),
             });
         }
     }

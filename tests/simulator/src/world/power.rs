@@ -26,7 +26,7 @@ impl World {
         let get = Command::Map(MapCommand::Get { map: Which::Keys, key });
         self.nodes[node].request(self.now, RequestId { session: SessionId(0), number: 0 }, get);
         let mut effects = Vec::new();
-        self.nodes[node].drain(&mut effects).ok()?;
+        self.nodes[node].drain(self.now, &mut effects).ok()?;
         effects.into_iter().find_map(|(effect, _)| {
             let Effect::Reply { reply: Reply::Map(Ok(Found::Value(value))), .. } = effect else {
                 return None;

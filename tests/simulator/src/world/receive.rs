@@ -2,15 +2,17 @@
 //! genuine packets are accepted, each once.
 
 use bytes::{Bytes, BytesMut};
-use totem::seal::{Opened, SealError};
+use daemon::stack::internal::{Inbound, SealedPacket};
+use totem::seal::SealError;
 use totem::transport::Origin;
-use totem::{Input, NodeId, paths, planted};
+use totem::{Input, NodeId, paths};
 
 use super::World;
 use super::apply::describe;
 use crate::check::Breach;
 use crate::encryption::Datagram;
 use crate::network::{Port, Socket};
+use crate::node::links::Decryption;
 
 impl World {
     /// A running daemon reads a packet.
@@ -27,16 +29,39 @@ impl World {
         }
         let port = if socket.port == Port::Data { paths::Port::Data } else { paths::Port::Token };
         let origin = Origin::Direct { link: socket.link, port, source: parcel.source };
-        let opened = self.open(to, origin, BytesMut::from(&parcel.bytes[..]), parcel);
-        let Some(opened) = opened.filter(|it| self.survives(to, it.from, &it.bytes)) else {
-            return;
-        };
-        let from = opened.from;
-        let bytes = self.nodes[to].receive(self.now, origin, opened);
-        self.read_relayed(to, parcel);
-        match bytes {
-            Some(bytes) => self.pass_to_stack(to, from, bytes),
-            None => self.settle(to),
+        let bytes = BytesMut::from(&parcel.bytes[..]);
+        self.nodes[to].sockets.arrived = Some(SealedPacket { origin, source: None, bytes });
+        self.read_datagram(to, parcel);
+    }
+
+    /// Processes the datagram that has arrived, and the relayed packets in it.
+    fn read_datagram(&mut self, to: usize, parcel: &Datagram) {
+        let (mut accepted, mut passed) = (0_usize, 0_usize);
+        loop {
+            let inbound = self.nodes[to].next_packet(self.now);
+            // Release 0.1.0 does not reply to rejected packets.
+            if self.plan.old_nodes.contains(&to) {
+                self.nodes[to].sockets.outgoing.clear();
+            }
+            self.post(to);
+            for decryption in core::mem::take(&mut self.nodes[to].sockets.decryptions) {
+                if !self.check_decryption(to, parcel, &decryption) {
+                    return;
+                }
+                accepted += usize::from(decryption.result.is_ok());
+            }
+            match inbound {
+                Some(Inbound::Packet { from, bytes }) => {
+                    passed += 1;
+                    self.pass_to_stack(to, from, bytes);
+                }
+                Some(Inbound::Outdated(above)) => self.restart_above(to, above),
+                None => break,
+            }
+        }
+        // The transport may have to answer or forward the other packets.
+        if accepted > passed {
+            self.settle(to);
         }
     }
 
@@ -52,52 +77,27 @@ impl World {
         }
     }
 
-    /// Processes the relayed packets that have arrived with this one.
-    fn read_relayed(&mut self, to: usize, parcel: &Datagram) {
-        while let Some(packet) = self.nodes[to].next_relayed() {
-            let Some(mut opened) = self.open(to, Origin::Relayed, packet, parcel) else { continue };
-            self.figures.count("relayed packet");
-            planted!(self.plan.plant, RelayTakenForSender => {
-                opened.from = self.nodes[parcel.from].id();
-            });
-            let from = opened.from;
-            self.trace.fine(self.now, Some(to), || describe("relayed from", from, &opened.bytes));
-            if let Some(bytes) = self.nodes[to].receive(self.now, Origin::Relayed, opened) {
-                self.handle(to, Input::Packet { from, bytes });
-            }
-        }
-    }
-
-    /// Decrypts a packet that has arrived in `parcel`.
-    fn open(
-        &mut self,
-        to: usize,
-        origin: Origin,
-        packet: BytesMut,
-        parcel: &Datagram,
-    ) -> Option<Opened> {
-        let (opened, is_repeated) = self.nodes[to].open(self.now, origin, packet)?;
-        // Release 0.1.0 does not reply to rejected packets.
-        if self.plan.old_nodes.contains(&to) {
-            self.nodes[to].sockets.outgoing.clear();
-        }
-        self.post(to);
-        let violation = match opened {
+    /// Checks and traces a packet that has arrived in `parcel`. Returns `false` after a violation,
+    /// and if the packet triggers a crash of its receiver.
+    fn check_decryption(&mut self, to: usize, parcel: &Datagram, decryption: &Decryption) -> bool {
+        let violation = match &decryption.result {
             Ok(_) | Err(SealError::Challenge { .. } | SealError::RestartRequested { .. })
                 if !parcel.genuine =>
             {
                 "a forged packet was accepted"
             }
-            Ok(_) if is_repeated => "a packet was accepted twice",
-            Ok(opened) => return Some(opened),
-            Err(SealError::RestartRequested { above, .. }) => {
-                self.restart_above(to, above);
-                return None;
+            Ok(_) if decryption.is_repeated => "a packet was accepted twice",
+            Ok(opened) if decryption.origin == Origin::Relayed => {
+                self.figures.count("relayed packet");
+                let text = || describe("relayed from", opened.from, &opened.bytes);
+                self.trace.fine(self.now, Some(to), text);
+                return true;
             }
-            Err(_) => return None,
+            Ok(opened) => return self.survives(to, opened.from, &opened.bytes),
+            Err(_) => return true,
         };
         let breach = Breach { nodes: vec![to, parcel.from], ..Breach::default() };
         self.fail("sealing", &breach, violation);
-        None
+        false
     }
 }

@@ -116,8 +116,6 @@ impl FaultScheduler<'_> {
                 let at = used + self.rng.duration(Duration::ZERO, ms(30));
                 self.push(at, Fault::Key { node, step: KeyStep::Use });
             }
-            let at = used + self.rng.duration(Duration::ZERO, latest / 2);
-            self.push(at, Fault::Key { node, step: KeyStep::Retire });
         }
     }
 
