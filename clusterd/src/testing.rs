@@ -1,9 +1,19 @@
 //! A simulated cluster for the tests of applications: one thread, virtual time, and faults that
 //! depend only on a seed.
 //!
-//! The nodes run the protocol stack of the daemon and all code of this crate. Only network, disks
-//! and clocks are simulated. `tokio::time` is virtual as well, so a test of several minutes takes a
-//! fraction of a second.
+//! The nodes run the replication, maps, leases and guests of this crate. Below these, they run the
+//! protocol stack and the transport of the daemon: ring, membership, quorum, encryption, path MTU
+//! discovery and relaying. Packets reach the simulated network as encrypted datagrams.
+//!
+//! Everything that uses the operating system is simulated, so this code does not run:
+//!
+//! - [`Builder`](crate::Builder), and the event loop and client socket of the daemon;
+//! - UDP sockets, host names and IP addresses: one link reaches the nodes by their ids, and a
+//!   stopped node refuses no packets;
+//! - TCP sockets with their handshake and encryption: connections carry whole frames;
+//! - the files in `state_dir` and the clients of a witness: both are values in memory.
+//!
+//! The clocks and `tokio::time` are virtual, so a test does not wait for its timeouts.
 //!
 //! ```
 //! use clusterd::testing::Simulation;
@@ -32,7 +42,6 @@ use std::time::{Duration, SystemTime};
 use self::host::SimulatedHost;
 pub use self::process::spawn;
 use self::world::{Disk, Shared, World};
-use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
 use crate::node::Options;
 use crate::replication::Limits;
 use crate::{Node, lock};
@@ -49,7 +58,7 @@ pub struct Simulation {
     is_durable: bool,
     has_witness: bool,
     time_limit: Duration,
-    failure_timeout: Duration,
+    failure_timeout: Option<Duration>,
     pub(crate) limits: Limits,
 }
 
@@ -62,7 +71,7 @@ impl Simulation {
             is_durable: false,
             has_witness: false,
             time_limit: TIME_LIMIT,
-            failure_timeout: DEFAULT_FAILURE_TIMEOUT,
+            failure_timeout: None,
             limits: Limits::default(),
         }
     }
@@ -89,7 +98,7 @@ impl Simulation {
 
     /// Like [`Builder::failure_timeout`](crate::Builder::failure_timeout).
     pub const fn failure_timeout(mut self, timeout: Duration) -> Self {
-        self.failure_timeout = timeout;
+        self.failure_timeout = Some(timeout);
         self
     }
 
@@ -281,7 +290,7 @@ impl Cluster {
         self.shared.world().on_node(id, |node| node.garbles = true);
     }
 
-    /// Drops the packets of a node that are larger than this, bytes.
+    /// Drops the packets of a node that are larger than this, in bytes before encryption.
     #[cfg(test)]
     pub(crate) fn set_max_packet(&self, id: u32, size: Option<usize>) {
         self.shared.world().faults(id).max_packet = size;
@@ -467,8 +476,7 @@ impl Cluster {
     }
 
     async fn run_node(&self, id: u32, host: SimulatedHost, options: Options) -> Node {
-        let timeout = Some(self.shared.peek().settings.failure_timeout);
-        let failure_timeout = timeout.filter(|it| *it != DEFAULT_FAILURE_TIMEOUT);
+        let failure_timeout = self.shared.peek().settings.failure_timeout;
         let options = Options { failure_timeout, ..options };
         let node_id = self.shared.peek().node_of(id);
         let node = Node::new(Arc::new(host), node_id, world::CLUSTER, options).await;

@@ -1,5 +1,6 @@
 //! The simulated network and clocks, and the loop that delivers packets and timeouts to the nodes.
 
+mod adapter;
 pub(super) mod connections;
 mod member;
 
@@ -10,14 +11,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
-use totem::{Input, NodeId, RingSeq};
+use totem::seal::OVERHEAD;
+use totem::{Input, RingSeq};
 
+use self::adapter::Datagram;
 use self::connections::Connections;
 pub(super) use self::member::Running;
 use super::Simulation;
 use super::process::Process;
 use super::register::Store;
-use crate::configuration::Configuration;
+use crate::configuration::{Configuration, DEFAULT_FAILURE_TIMEOUT};
 use crate::replication::Stored;
 use crate::view::Publisher;
 use crate::{Error, lock};
@@ -83,7 +86,7 @@ pub(super) struct Faults {
     pub(super) is_disk_full: bool,
     /// Time to encode or decode the state of a map or machine.
     pub(super) snapshot_time: Duration,
-    /// Larger packets of this host are dropped (an MTU black hole), bytes.
+    /// Larger packets of this host are dropped (an MTU black hole), bytes before encryption.
     pub(super) max_packet: Option<usize>,
     /// The TCP connections of this host reach all sides of a partition.
     pub(super) ignores_partitions: bool,
@@ -99,7 +102,7 @@ struct Machine {
     /// A running guest, which has no protocol stack.
     guest: Option<(Arc<Process>, Arc<Publisher>)>,
     /// Packets that wait while the node is paused; `None` while it runs.
-    paused: Option<Vec<Input>>,
+    paused: Option<Vec<Datagram>>,
     partition: u32,
     /// The monotonic clock: the elapsed time and the reading when its rate was set, and the rate.
     clock: (Duration, Duration, f64),
@@ -108,9 +111,8 @@ struct Machine {
     faults: Faults,
     /// End of the transmission of the last packet, as elapsed time.
     sending_until: Duration,
-    /// Bytes of all packets for this host.
+    /// Bytes of all packets for this host, before encryption.
     received: usize,
-    boots: u64,
     ring: RingSeq,
     disk: Disk,
     /// The voters in the settings of the program.
@@ -133,9 +135,11 @@ pub(super) struct World {
     pub(super) witness: Store,
     start: Instant,
     machines: BTreeMap<u32, Machine>,
-    /// Packets by their time of arrival and a sequence number, with both hosts and the sender.
-    packets: BTreeMap<(Instant, u64), (u32, u32, NodeId, Bytes)>,
+    /// Packets by their time of arrival and a sequence number, with sender and receiver.
+    packets: BTreeMap<(Instant, u64), (u32, u32, Datagram)>,
     sent: u64,
+    /// Number of starts of all nodes.
+    boots: u64,
     partitions: u32,
 }
 
@@ -154,6 +158,7 @@ impl World {
             machines: BTreeMap::new(),
             packets: BTreeMap::new(),
             sent: 0,
+            boots: 0,
             partitions: 0,
         };
         Arc::new(Shared {
@@ -176,7 +181,6 @@ impl World {
             faults: Faults::default(),
             sending_until: Duration::ZERO,
             received: 0,
-            boots: 0,
             ring: RingSeq::default(),
             disk: Disk::default(),
             voters: (1..=self.settings.voters).chain([id]).collect(),
@@ -298,8 +302,8 @@ impl World {
 
     pub(super) fn resume(&mut self, id: u32) {
         self.process(id).resume();
-        for input in self.machine(id).paused.take().unwrap_or_default() {
-            self.on_node(id, |node| node.handle(input));
+        for datagram in self.machine(id).paused.take().unwrap_or_default() {
+            self.on_node(id, |node| node.receive(datagram));
         }
     }
 
@@ -339,14 +343,16 @@ impl World {
 
     pub(super) fn boot(&mut self, id: u32, process: Arc<Process>, views: Arc<Publisher>) {
         let (now, seed) = (self.local_time(id), self.random.u64(..));
-        let timeout = self.settings.failure_timeout;
+        let timeout = self.settings.failure_timeout.unwrap_or(DEFAULT_FAILURE_TIMEOUT);
+        self.boots += 1;
+        // A later start has a higher epoch than all renewals of the earlier ones.
+        let boot = (self.boots << 40) | (seed >> 32);
         let machine = self.machine(id);
-        machine.boots += 1;
         let text = machine.disk.text.clone();
         let text = text.unwrap_or_else(|| member::first_text(&machine.voters, timeout));
         views.on_start(&Configuration::parse(&text).expect("the node is embedded"));
-        let (me, config) = member::config(machine.node, text, machine.boots, seed, machine.ring);
-        machine.running = Some(Running::new(me, config, now, process, views));
+        let (adapter, config) = member::config(machine.node, text, boot, seed, machine.ring);
+        machine.running = Some(Running::new(adapter, config, now, process, views));
         self.on_node(id, |_| ());
     }
 
@@ -356,25 +362,25 @@ impl World {
         let node = self.running(id);
         node.set_time(now);
         let result = event(node);
-        let (packets, ring, from) = (node.drain(), node.ring, node.id);
+        let (datagrams, ring) = (node.drain(), node.ring);
         self.machine(id).ring = ring;
         let mut sent_at = self.machine(id).sending_until.max(self.elapsed());
         let Faults { latency, max_packet, .. } = *self.faults(id);
-        for (destination, packet) in packets {
-            let fits = max_packet.is_none_or(|max| packet.len() <= max);
+        for datagram in datagrams {
+            let size = datagram.bytes.len();
+            let fits = max_packet.is_none_or(|max| size <= max + OVERHEAD);
             let is_receiver = |(to, it): &(&u32, &Machine)| {
-                destination.node().map_or(**to != id, |node| node.get() == it.node)
-                    && it.guest.is_none()
+                datagram.to.map_or(**to != id, |node| node.get() == it.node) && it.guest.is_none()
             };
             for (&to, receiver) in self.machines.iter().filter(is_receiver) {
                 let latency = latency + receiver.faults.latency;
                 // The timers of tokio have a resolution of one millisecond.
                 let delay = if self.random.u8(..16) == 0 { 2 } else { 1 };
-                sent_at += self.byte_time * u32::try_from(packet.len()).unwrap_or(u32::MAX);
+                sent_at += self.byte_time * u32::try_from(size).unwrap_or(u32::MAX);
                 if self.random.f64() >= self.packet_loss && fits {
                     self.sent += 1;
                     let at = self.start + sent_at + latency + Duration::from_millis(delay);
-                    self.packets.insert((at, self.sent), (id, to, from, packet.clone()));
+                    self.packets.insert((at, self.sent), (id, to, datagram.clone()));
                 }
             }
         }
@@ -386,16 +392,15 @@ impl World {
     fn step(&mut self) -> Instant {
         let now = Instant::now();
         while let Some(next) = self.packets.first_entry().filter(|next| next.key().0 <= now) {
-            let (sender, to, from, bytes) = next.remove();
+            let (sender, to, datagram) = next.remove();
             let partition = self.machine(sender).partition;
             let receiver = self.machine(to);
-            receiver.received += bytes.len();
-            let input = Input::Packet { from, bytes };
+            receiver.received += datagram.bytes.len().saturating_sub(OVERHEAD);
             match &mut receiver.paused {
                 _ if receiver.partition != partition || receiver.running.is_none() => {}
-                Some(waiting) if waiting.len() < SOCKET_BUFFER => waiting.push(input),
+                Some(waiting) if waiting.len() < SOCKET_BUFFER => waiting.push(datagram),
                 Some(_) => {}
-                None => self.on_node(to, |node| node.handle(input)),
+                None => self.on_node(to, |node| node.receive(datagram)),
             }
         }
         let mut next = now + Duration::from_secs(1);

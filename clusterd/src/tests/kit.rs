@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::{open_all, restart, value};
+use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
 use crate::testing::{Simulation, spawn};
 use crate::{Error, Machine, Safety, Wait};
 
@@ -46,6 +47,31 @@ fn a_distant_node_delays_a_write_on_the_ring() {
         assert!(start.elapsed() > SECOND / 2, "{:?}", start.elapsed());
         assert_eq!(cluster.node(1).views().next().await.unwrap().members.len(), 3);
     });
+}
+
+#[test]
+fn the_transport_finds_a_reduced_path_mtu() {
+    Simulation::new(3).run(async |cluster| {
+        cluster.set_firewall(true);
+        cluster.set_max_packet(3, Some(1000));
+        sleep(20 * SECOND).await;
+        let open = async |id| cluster.node(id).map::<u32, String>("large").await.unwrap();
+        let maps = [open(1).await, open(2).await, open(3).await];
+        maps[2].put(1, "x".repeat(5000)).await.unwrap();
+        assert_eq!(maps[0].get(&1).await.unwrap().unwrap().value.len(), 5000);
+    });
+}
+
+#[test]
+fn a_failure_timeout_that_equals_the_default_counts_as_set() {
+    let refuses_short_lease = |simulation: Simulation| {
+        simulation.run(async |cluster| {
+            let result = cluster.node(1).lead("job", Safety::Lease(DEFAULT_FAILURE_TIMEOUT)).await;
+            matches!(result, Err(Error::Invalid(_)))
+        })
+    };
+    assert!(!refuses_short_lease(Simulation::new(1)));
+    assert!(refuses_short_lease(Simulation::new(1).failure_timeout(DEFAULT_FAILURE_TIMEOUT)));
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! A shell around the protocol stack of one simulated node: it turns the effects of the stack into
-//! packets, group events and views, as the shell of the daemon and the socket code do.
+//! group events and views, as the shell of the daemon and the client socket do.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, Ipv4Addr};
@@ -15,11 +15,13 @@ use daemon::stack::command::{
     Command, GroupCommand, ManageCommand, RequestId, SessionId, ViewParts, Wanted,
 };
 use daemon::stack::effect::{Effect, FileJob, Notice, Refusal, Reply};
-use daemon::stack::{self, Stack, StoredConfiguration};
+use daemon::stack::internal::{Adapter, Inbound, LinkedStack};
+use daemon::stack::{self, StoredConfiguration};
 use tokio::sync::{mpsc, oneshot};
-use totem::{Destination, Guarantee, Input, Instant, NodeId, RingSeq};
+use totem::{Guarantee, Input, Instant, RingSeq};
 
 use super::CLUSTER;
+use super::adapter::{Datagram, SimulatedAdapter};
 use crate::configuration::{Configuration, Proposal};
 use crate::host::{Event, socket};
 use crate::precedence::Claim;
@@ -57,10 +59,11 @@ pub(super) fn config(
     boot: u64,
     seed: u64,
     last: RingSeq,
-) -> (NodeId, stack::Config) {
+) -> (SimulatedAdapter, stack::Config) {
     let settings = evaluate(id, &text).unwrap_or_else(|why| panic!("node {id}: {why}"));
     let held = StoredConfiguration { text: text.into(), ..StoredConfiguration::default() };
-    (settings.me, settings.stack(boot, seed, last, held).expect("the settings are checked"))
+    let config = settings.stack(boot, seed, last, held).expect("the settings are checked");
+    (SimulatedAdapter::new(settings.me, &config, boot, seed), config)
 }
 
 /// A member of a group.
@@ -72,7 +75,6 @@ struct Session {
 }
 
 pub(in crate::testing) struct Running {
-    pub(super) id: NodeId,
     pub(super) process: Arc<Process>,
     pub(super) views: Arc<Publisher>,
     /// Whether a bit changes in the next large group message that is delivered here.
@@ -80,38 +82,37 @@ pub(in crate::testing) struct Running {
     /// The stored ring sequence.
     pub(super) ring: RingSeq,
     pub(super) deadline: Option<Duration>,
-    stack: Stack,
+    stack: LinkedStack,
+    adapter: SimulatedAdapter,
     now: Instant,
     sessions: BTreeMap<SessionId, Session>,
     last_session: u64,
     /// Members and quorum state of the last view.
     members: (Vec<u32>, bool),
     proposal: Option<(String, oneshot::Sender<Result<(), Error>>)>,
-    packets: Vec<(Destination, Bytes)>,
 }
 
 impl Running {
     pub(super) fn new(
-        id: NodeId,
+        adapter: SimulatedAdapter,
         config: stack::Config,
         now: Duration,
         process: Arc<Process>,
         views: Arc<Publisher>,
     ) -> Self {
         let mut node = Self {
-            id,
             process,
             views,
             garbles: false,
             ring: config.last,
             deadline: None,
-            stack: Stack::new(config, instant(now)),
+            stack: LinkedStack::new(config, instant(now)),
+            adapter,
             now: instant(now),
             sessions: BTreeMap::new(),
             last_session: 0,
             members: (Vec::new(), false),
             proposal: None,
-            packets: Vec::new(),
         };
         node.command(OWN, Command::Watch { on: true, objects: false });
         let track = ManageCommand::Track { on: true, current: true, parts: ViewParts::One };
@@ -121,6 +122,19 @@ impl Running {
 
     pub(super) fn set_time(&mut self, now: Duration) {
         self.now = instant(now).max(self.now + Duration::from_nanos(1));
+    }
+
+    pub(super) fn receive(&mut self, datagram: Datagram) {
+        self.adapter.arrived = Some(datagram);
+        while let Some(inbound) = self.adapter.next_packet(self.now) {
+            match inbound {
+                Inbound::Packet { from, bytes } => self.handle(Input::Packet { from, bytes }),
+                Inbound::Outdated(above) => {
+                    let boot = self.adapter.epoch_above(above);
+                    self.stack.restart(self.now, boot, boot, &mut self.adapter);
+                }
+            }
+        }
     }
 
     pub(super) fn handle(&mut self, input: Input) {
@@ -190,8 +204,8 @@ impl Running {
         result
     }
 
-    /// Executes all effects, sends the messages that the ring accepts, and returns the packets.
-    pub(super) fn drain(&mut self) -> Vec<(Destination, Bytes)> {
+    /// Executes all effects, sends the messages that the ring accepts, and returns the datagrams.
+    pub(super) fn drain(&mut self) -> Vec<Datagram> {
         self.execute();
         let waiting = self.sessions.iter().filter(|(_, member)| !member.unsent.is_empty());
         for session in waiting.map(|(session, _)| *session).collect::<Vec<_>>() {
@@ -204,15 +218,14 @@ impl Running {
                 }
             }
         }
-        std::mem::take(&mut self.packets)
+        self.adapter.take_outgoing()
     }
 
     /// Returns `false` if the ring had no room for a message.
     fn execute(&mut self) -> bool {
         let mut has_room = true;
         loop {
-            match self.stack.poll() {
-                Effect::Send { to, packet } => self.packets.push((to, packet)),
+            match self.stack.poll(self.now, &mut self.adapter) {
                 Effect::Store(ring) => {
                     self.ring = ring;
                     self.handle(Input::Stored(ring));
@@ -228,8 +241,11 @@ impl Running {
                     to.iter().for_each(|session| self.on_notice(*session, &notice));
                 }
                 Effect::File(job) => self.on_file_job(job),
-                Effect::Exit(_) => self.views.close(),
-                Effect::Report(_) | Effect::Debug(_) | Effect::Admit(_) => {}
+                Effect::Exit(_) => {
+                    self.adapter.has_left = true;
+                    self.views.close();
+                }
+                Effect::Send { .. } | Effect::Report(_) | Effect::Debug(_) | Effect::Admit(_) => {}
                 Effect::Wait(deadline) => {
                     self.deadline = deadline.map(|it| Duration::from_nanos(it.at.as_nanos()));
                     return has_room;
@@ -285,7 +301,7 @@ impl Running {
     }
 
     fn on_file_job(&mut self, job: FileJob) {
-        let (id, now) = (self.id.get(), self.now);
+        let (id, now) = (self.adapter.me.get(), self.now);
         let check = |text: &[u8]| evaluate(id, text).map(|new| Box::new(new.reconfiguration(0)));
         match job {
             FileJob::Fetch(request) => {
