@@ -52,6 +52,25 @@ fn the_stack_does_no_io_and_does_not_use_the_client_protocol() {
 }
 
 #[test]
+fn only_the_linked_stack_joins_stack_and_transport() {
+    let words = [
+        ".attempt()",
+        "expect_relays(",
+        "next_relayed(",
+        "probe_members(",
+        "relay_peers(",
+        "restart_ring(",
+        "set_path_mtu(",
+        "update_links(",
+    ];
+    let sources = sources();
+    for name in ["daemon/src/shell", "clusterd/src/testing", "tests/simulator/src/"] {
+        assert!(of(&sources, name).next().is_some(), "{name} has moved");
+        nothing(&naming(&sources, name, &words), "leave this to `LinkedStack`");
+    }
+}
+
+#[test]
 fn the_protocols_of_the_library_do_no_io() {
     let words = ["std::fs", "std::net", "Instant", "SystemTime", "std::thread", "tokio", "host::"];
     for name in ["clusterd/src/replication", "clusterd/src/leader/table"] {
