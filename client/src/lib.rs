@@ -76,6 +76,9 @@ pub mod history;
 #[cfg(feature = "connection")]
 mod inbox;
 #[cfg(feature = "connection")]
+#[doc(hidden)]
+pub mod internal;
+#[cfg(feature = "connection")]
 pub mod links;
 #[cfg(feature = "connection")]
 pub mod manager;

@@ -36,7 +36,7 @@
 //! does not replace the other: that replica stays suspended with [`Strict::has_conflict`], until
 //! the application has saved what it needs and calls [`Strict::discard_state`].
 
-mod core;
+pub(crate) mod core;
 mod message;
 
 use std::collections::VecDeque;
@@ -45,11 +45,11 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use self::core::{Action, Core};
+use self::core::{Action, Core, Input};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::evs::Guarantee;
-use crate::groups::{Assembly, GroupEvent, MAX_MESSAGE_SIZE, MAX_PART_SIZE, Member};
+use crate::groups::{Assembly, MAX_MESSAGE_SIZE, MAX_PART_SIZE, Member};
 use crate::proto::{Reason, notice};
 
 /// Delay before a fragmented snapshot without room is sent again.
@@ -129,9 +129,6 @@ pub struct Strict {
     pending_snapshot: Option<Bytes>,
     /// Name of the group and process id, for joining again.
     membership: (Bytes, u32),
-    flush_timeout: Option<Duration>,
-    /// End of the wait for the flushes of the current view.
-    flush_deadline: Option<Instant>,
 }
 
 impl Strict {
@@ -167,8 +164,6 @@ impl Strict {
             events: VecDeque::new(),
             pending_snapshot: None,
             membership: (Bytes::copy_from_slice(group), pid),
-            flush_timeout: options.flush_timeout,
-            flush_deadline: None,
         })
     }
 
@@ -186,43 +181,23 @@ impl Strict {
             let retry_at = self.retry_interval().map(|interval| Instant::now() + interval);
             let until = [deadline, retry_at].into_iter().flatten().min();
             let Some(notice) = self.connection.notice(until)? else {
-                // All received flushes have been counted by now.
-                if self.flush_deadline.take_if(|end| *end <= Instant::now()).is_some() {
-                    self.execute(self.core.on_timeout())?;
-                    self.update_flush_deadline();
-                }
+                let actions = self.core.on_idle(Instant::now());
+                self.execute(actions)?;
                 if until == deadline {
                     return Ok(None);
                 }
                 continue;
             };
-            let actions = if let notice::What::Quorum(verdict) = notice {
-                self.core.on_verdict(verdict.quorate)
+            let input = if let notice::What::Quorum(verdict) = notice {
+                Some(Input::Quorum(verdict.quorate))
             } else {
-                match self.assembly.take(notice)? {
-                    Some(GroupEvent::View(view)) => {
-                        self.flush_deadline = None;
-                        self.core.on_view(&view)
-                    }
-                    Some(GroupEvent::Message(message)) => self.core.on_message(message)?,
-                    Some(GroupEvent::Ring(_)) => {
-                        self.flush_deadline = None;
-                        self.core.on_ring()
-                    }
-                    None => Vec::new(),
-                }
+                self.assembly.take(notice)?.map(Input::Group)
             };
-            self.update_flush_deadline();
-            self.execute(actions)?;
+            if let Some(input) = input {
+                let actions = self.core.on_input(Instant::now(), input)?;
+                self.execute(actions)?;
+            }
         }
-    }
-
-    /// The timeout begins when the ring has delivered the flush of this member. Before that, the
-    /// ring may be the cause of the delay.
-    fn update_flush_deadline(&mut self) {
-        let timeout = self.flush_timeout.filter(|_| self.core.waits_for_others());
-        self.flush_deadline =
-            timeout.and_then(|it| self.flush_deadline.or_else(|| Instant::now().checked_add(it)));
     }
 
     fn execute(&mut self, actions: Vec<Action>) -> Result<(), Error> {
@@ -361,7 +336,8 @@ impl Strict {
     /// readable: a snapshot could not be sent yet, or the flush timeout expires.
     #[must_use]
     pub fn retry_interval(&self) -> Option<Duration> {
-        let flush = self.flush_deadline.map(|end| end.saturating_duration_since(Instant::now()));
+        let end = self.core.flush_deadline();
+        let flush = end.map(|end| end.saturating_duration_since(Instant::now()));
         self.pending_snapshot.as_ref().map(|_| RETRY_INTERVAL).or(flush)
     }
 

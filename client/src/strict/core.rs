@@ -5,22 +5,34 @@
 //! order: views, flushes and the announcement of a flush timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
 
 use bytes::Bytes;
 
 use super::message::{Extension, Message, StateId, ViewId};
 use super::{Event, Options, StrictView};
 use crate::error::Error;
-use crate::groups::{GroupMessage, Member, View, Why};
+use crate::groups::{GroupEvent, GroupMessage, Member, View, Why};
+
+/// A notice of the daemon.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Input {
+    /// Whether this node is quorate.
+    Quorum(bool),
+    /// An event of the group.
+    Group(GroupEvent),
+}
 
 /// An action for the caller.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Action {
+pub enum Action {
+    /// Return this event to the application.
     Emit(Event),
     /// Send this message with the safe guarantee.
     Send(Vec<u8>),
     /// Leave the group, in order to join it again as a newcomer.
     Leave,
+    /// Join the group again.
     Join,
     /// Report that the snapshot for this member has this many bytes, and cannot be sent.
     TooLarge(u64),
@@ -41,7 +53,7 @@ struct Round {
 
 /// Membership, view and state of one member.
 #[derive(Debug)]
-pub(super) struct Core {
+pub struct Core {
     me: Member,
     options: Options,
     quorate: bool,
@@ -50,6 +62,8 @@ pub(super) struct Core {
     /// The view of the group, and its members.
     view: Option<(ViewId, Vec<Member>)>,
     round: Round,
+    /// End of the wait for the flushes of the current view.
+    flush_deadline: Option<Instant>,
     /// Members of an installed view that support the flush timeout, and have not left since. Their
     /// state is not newer than this member's.
     excludable: BTreeSet<Member>,
@@ -79,7 +93,9 @@ pub(super) struct Core {
 }
 
 impl Core {
-    pub(super) fn new(me: Member, quorate: bool, options: Options) -> Self {
+    /// Creates a member that has just asked to join its group.
+    #[must_use]
+    pub fn new(me: Member, quorate: bool, options: Options) -> Self {
         Self {
             me,
             options,
@@ -87,6 +103,7 @@ impl Core {
             suspended: true,
             view: None,
             round: Round::default(),
+            flush_deadline: None,
             excludable: BTreeSet::new(),
             hung: BTreeSet::new(),
             is_left_out: false,
@@ -102,7 +119,9 @@ impl Core {
         }
     }
 
-    pub(super) const fn is_open(&self) -> bool {
+    /// Whether a message can be sent now.
+    #[must_use]
+    pub const fn is_open(&self) -> bool {
         self.installed.is_some() && !self.awaits_snapshot
     }
 
@@ -110,16 +129,65 @@ impl Core {
         self.has_conflict
     }
 
-    pub(super) const fn is_left_out(&self) -> bool {
+    /// Whether this member is suspended only because it has missed a flush timeout.
+    #[must_use]
+    pub const fn is_left_out(&self) -> bool {
         self.is_left_out
     }
 
-    pub(super) fn hung(&self) -> Vec<Member> {
+    /// Members that have missed a flush timeout, ascending.
+    #[must_use]
+    pub fn hung(&self) -> Vec<Member> {
         self.hung.iter().copied().collect()
     }
 
+    /// When [`Core::on_idle`] is due. `None` unless a view waits for other members.
+    #[must_use]
+    pub const fn flush_deadline(&self) -> Option<Instant> {
+        self.flush_deadline
+    }
+
+    /// Handles a notice of the daemon.
+    ///
+    /// # Errors
+    /// A member does not use the strict mode.
+    pub fn on_input(&mut self, now: Instant, input: Input) -> Result<Vec<Action>, Error> {
+        let actions = match input {
+            Input::Quorum(quorate) => self.on_verdict(quorate),
+            Input::Group(GroupEvent::View(view)) => {
+                self.flush_deadline = None;
+                self.on_view(&view)
+            }
+            Input::Group(GroupEvent::Message(message)) => self.on_message(message)?,
+            Input::Group(GroupEvent::Ring(_)) => {
+                self.flush_deadline = None;
+                self.on_ring()
+            }
+        };
+        self.update_flush_deadline(now);
+        Ok(actions)
+    }
+
+    /// Checks the flush timeout. Call it when no notice is left, so that all received flushes have
+    /// been counted.
+    pub fn on_idle(&mut self, now: Instant) -> Vec<Action> {
+        if self.flush_deadline.take_if(|end| *end <= now).is_none() {
+            return Vec::new();
+        }
+        self.update_flush_deadline(now);
+        self.on_timeout()
+    }
+
+    /// The timeout begins when the ring has delivered the flush of this member. Before that, the
+    /// ring may be the cause of the delay.
+    fn update_flush_deadline(&mut self, now: Instant) {
+        let timeout = self.options.flush_timeout.filter(|_| self.waits_for_others());
+        self.flush_deadline =
+            timeout.and_then(|it| self.flush_deadline.or_else(|| now.checked_add(it)));
+    }
+
     /// Whether the flush of this member has arrived, and that of another one has not.
-    pub(super) fn waits_for_others(&self) -> bool {
+    fn waits_for_others(&self) -> bool {
         self.view.is_some()
             && self.round.flushed.contains_key(&self.me)
             && self.installed.is_none()
@@ -135,7 +203,7 @@ impl Core {
 
     /// Announces that the flush timeout has expired, if the view can safely continue: a member of
     /// an older release would ignore the announcement, and an unknown one may have a newer state.
-    pub(super) fn on_timeout(&self) -> Vec<Action> {
+    fn on_timeout(&self) -> Vec<Action> {
         let Some((view, members)) = &self.view else { return Vec::new() };
         let unflushed = self.unflushed();
         let is_known = |it: &Member| {
@@ -150,7 +218,7 @@ impl Core {
 
     /// Gives up the state after a conflict, and asks for that of the group. A member that was left
     /// out is already rejoining.
-    pub(super) fn discard_state(&mut self) -> Vec<Action> {
+    pub fn discard_state(&mut self) -> Vec<Action> {
         if self.has_conflict || self.is_left_out {
             (self.state, self.is_written) = (None, false);
         }
@@ -164,14 +232,16 @@ impl Core {
     }
 
     /// Encodes a message, if one may be sent now.
-    pub(super) fn message(&self, payload: &[u8]) -> Option<Vec<u8>> {
+    #[must_use]
+    pub fn message(&self, payload: &[u8]) -> Option<Vec<u8>> {
         let view = self.installed.filter(|_| !self.awaits_snapshot)?;
         let content = Bytes::copy_from_slice(payload);
         Some(Message::Content { view, content }.encode())
     }
 
     /// Encodes a snapshot, unless the view that requested it has ended.
-    pub(super) fn snapshot(&self, state: &[u8]) -> Option<Vec<u8>> {
+    #[must_use]
+    pub fn snapshot(&self, state: &[u8]) -> Option<Vec<u8>> {
         let (view, content) = (self.installed?, Bytes::copy_from_slice(state));
         Some(Message::Snapshot { view, content }.encode())
     }
@@ -183,13 +253,13 @@ impl Core {
     }
 
     /// Handles a change of quorum on this node.
-    pub(super) fn on_verdict(&mut self, quorate: bool) -> Vec<Action> {
+    fn on_verdict(&mut self, quorate: bool) -> Vec<Action> {
         let changed = std::mem::replace(&mut self.quorate, quorate) != quorate;
         if changed { self.flush().into_iter().collect() } else { Vec::new() }
     }
 
     /// Handles a change of the members of the group.
-    pub(super) fn on_view(&mut self, view: &View) -> Vec<Action> {
+    fn on_view(&mut self, view: &View) -> Vec<Action> {
         if self.is_leaving {
             self.is_leaving = view.members.contains(&self.me);
             return if self.is_leaving { Vec::new() } else { vec![Action::Join] };
@@ -222,7 +292,7 @@ impl Core {
 
     /// Handles a change of the ring. If no view preceded it, all members moved to the new ring with
     /// the same messages, and the view continues.
-    pub(super) fn on_ring(&mut self) -> Vec<Action> {
+    fn on_ring(&mut self) -> Vec<Action> {
         let transitional_messages = std::mem::take(&mut self.transitional_messages);
         transitional_messages
             .into_iter()
@@ -231,7 +301,7 @@ impl Core {
     }
 
     /// Handles a message of the group.
-    pub(super) fn on_message(&mut self, message: GroupMessage) -> Result<Vec<Action>, Error> {
+    fn on_message(&mut self, message: GroupMessage) -> Result<Vec<Action>, Error> {
         let GroupMessage { from, transitional, payload, .. } = message;
         let message = Message::decode(payload)?;
         if self.is_leaving {

@@ -1,0 +1,6 @@
+//! Items for the other crates of this project. They may change in every release.
+
+/// The strict mode without I/O, for simulations.
+pub mod strict {
+    pub use crate::strict::core::{Action, Core, Input};
+}
