@@ -4,7 +4,8 @@
 //! A thread of its own maintains the replica, so the manager's main loop never blocks on the
 //! cluster. The loop receives the newest state and skips intermediate ones. Commands are delivered
 //! at most once: a command that finds no view or a full queue is dropped, and the sender must
-//! repeat it.
+//! repeat it. This file has the threads and sockets. The decisions are in `rules` and `heartbeat`,
+//! which `tests/world` runs too.
 //!
 //! # One protocol with `client`, another in the crate `clusterd`
 //!
@@ -44,7 +45,8 @@
 //! same members at the same position in the total order, and so agree on the version of each view
 //! ([`Shared::on_rules`]).
 
-mod heartbeat;
+pub(crate) mod heartbeat;
+pub(crate) mod rules;
 
 use std::io::{Read, Write};
 use std::os::fd::AsFd;
@@ -54,7 +56,7 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use client::strict::{Event, Machine, Options, Replica, Strict};
+use client::strict::{Event, Strict};
 use client::{Connection, Error, Member};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
@@ -63,7 +65,8 @@ use tokio::sync::watch;
 use tokio::time::timeout_at;
 use tracing::warn;
 
-use self::heartbeat::{Heartbeats, Pulse};
+use self::heartbeat::Pulse;
+use self::rules::{Action, Replica, Snapshot};
 
 /// Capacity of the command queue to the thread.
 const COMMAND_QUEUE: usize = 1024;
@@ -77,9 +80,6 @@ const EVENT_BATCH: usize = 1024;
 
 /// A member that delays a view is logged after this time.
 const LOG_DELAY: Duration = Duration::from_secs(3);
-
-/// All managers with this version of their rules, or a later one, send heartbeats.
-const MAX_HEARTBEAT_RULES: u32 = 3;
 
 /// The [`Shared::FLUSH_TIMEOUT`] of our managers.
 pub const HANG_TIMEOUT: Duration = Duration::from_secs(10);
@@ -168,15 +168,7 @@ pub struct ReplicaHandle<S: Shared> {
 
 enum Outgoing<C> {
     Command(C),
-    /// With the number of times that the main loop has hung.
-    Heartbeat(u64),
-}
-
-#[derive(Default)]
-struct Snapshot<S> {
-    state: State<S>,
-    /// The state includes everything that happened before the main loop had hung this many times.
-    confirmed: u64,
+    Heartbeat(Vec<u8>),
 }
 
 impl<S: Shared> ReplicaHandle<S> {
@@ -188,11 +180,8 @@ impl<S: Shared> ReplicaHandle<S> {
     pub fn join(socket: &Path, group: &[u8], name: &str) -> Result<Self, Error> {
         let mut connection = Connection::open(socket, name)?;
         let node = if S::HAS_HEARTBEAT { connection.status()?.me.id } else { 0 };
-        // Managers rebuild their state from the hosts, so the quorate partition always wins.
-        let options = Options::default().accept_new_histories().flush_timeout(S::FLUSH_TIMEOUT);
         let pid = announce(std::process::id(), S::RULES);
-        let strict = Strict::join_with(connection, group, pid, options)?;
-        let replica = Replica { strict, machine: JsonMachine(S::default()) };
+        let strict = Strict::join_with(connection, group, pid, rules::options::<S>())?;
         let (wake, wakes) = UnixStream::pair()?;
         wakes.set_nonblocking(true)?;
         wake.set_nonblocking(true)?;
@@ -203,18 +192,13 @@ impl<S: Shared> ReplicaHandle<S> {
             // After an error the channel closes, and the main loop notices that.
             let _ = ReplicaThread {
                 name,
-                me: Member { node, pid },
-                heartbeats: Heartbeats::default(),
-                confirmed: 0,
                 delay: None,
                 left_out: Vec::new(),
-                replica,
+                strict,
+                replica: Replica::<S>::new(Member { node, pid }),
                 queue,
                 wakes,
                 publisher,
-                standing: Standing::Outside,
-                rules: 0,
-                is_changed: false,
                 next_snapshot: Instant::now(),
             }
             .keep();
@@ -243,15 +227,15 @@ impl<S: Shared> ReplicaHandle<S> {
         }
         let mut is_changed = false;
         loop {
-            let now = Instant::now();
-            is_changed |= self.pulse.has_hung(now);
-            if self.pulse.is_due(now, self.states.borrow().confirmed) {
-                self.enqueue(Outgoing::Heartbeat(self.pulse.hangs));
+            let (has_hung, heartbeat) = self.pulse.on_wake(Instant::now(), &self.states.borrow());
+            if let Some(heartbeat) = heartbeat {
+                self.enqueue(Outgoing::Heartbeat(heartbeat));
             }
-            if is_changed {
+            if is_changed || has_hung {
                 return Some(self.current());
             }
-            if let Ok(changed) = timeout_at(self.pulse.next.into(), self.states.changed()).await {
+            let deadline = self.pulse.deadline().into();
+            if let Ok(changed) = timeout_at(deadline, self.states.changed()).await {
                 changed.ok()?;
                 is_changed = true;
             }
@@ -259,32 +243,7 @@ impl<S: Shared> ReplicaHandle<S> {
     }
 
     fn current(&mut self) -> State<S> {
-        let snapshot = self.states.borrow_and_update();
-        let mut state = snapshot.state.clone();
-        if snapshot.confirmed < self.pulse.hangs && state.standing == Standing::Acting {
-            state.standing = Standing::Outside;
-        }
-        state
-    }
-}
-
-/// Serialises the state and its commands as JSON for the process group.
-struct JsonMachine<S>(S);
-
-impl<S: Shared> Machine for JsonMachine<S> {
-    fn apply(&mut self, from: Member, command: &[u8]) {
-        // Commands of a newer version that cannot be parsed are ignored.
-        if let Ok(command) = serde_json::from_slice(command) {
-            self.0.on_command(from.node, command);
-        }
-    }
-
-    fn snapshot(&self) -> Vec<u8> {
-        serde_json::to_vec(&self.0).expect("the state can be serialised")
-    }
-
-    fn restore(&mut self, state: &[u8]) -> bool {
-        serde_json::from_slice(state).map(|state| self.0 = state).is_ok()
+        self.pulse.state(&self.states.borrow_and_update())
     }
 }
 
@@ -300,24 +259,15 @@ enum Queue {
 struct ReplicaThread<S: Shared> {
     /// Name of the manager, for the log.
     name: String,
-    /// This manager in its group, if it sends heartbeats.
-    me: Member,
-    heartbeats: Heartbeats,
-    /// See [`Snapshot::confirmed`].
-    confirmed: u64,
     /// Set while a view waits for members: the time to log them, until that has happened.
     delay: Option<Option<Instant>>,
     /// Members that the last view has left out.
     left_out: Vec<Member>,
-    replica: Replica<JsonMachine<S>>,
+    strict: Strict,
+    replica: Replica<S>,
     queue: mpsc::Receiver<Outgoing<S::Command>>,
     wakes: UnixStream,
     publisher: watch::Sender<Snapshot<S>>,
-    standing: Standing,
-    /// Version of the rules that all members of the view support.
-    rules: u32,
-    /// The main loop lacks the newest state.
-    is_changed: bool,
     /// Earliest time of the next snapshot: see [`Shared::snapshot_interval`].
     next_snapshot: Instant,
 }
@@ -327,21 +277,14 @@ impl<S: Shared> ReplicaThread<S> {
         loop {
             let mut events = 0;
             while events < EVENT_BATCH
-                && let Some(event) = self.replica.step(Some(Instant::now()))?
+                && let Some(event) = self.strict.event(Some(Instant::now()))?
             {
                 events += 1;
-                self.on_event(event)?;
+                self.on_event(&event)?;
             }
-            if self.is_changed && Instant::now() >= self.next_snapshot {
-                self.is_changed = false;
-                self.next_snapshot = Instant::now() + self.replica.machine.0.snapshot_interval();
-                let mut shared = self.replica.machine.0.clone();
-                shared.show_unresponsive(self.heartbeats.unresponsive());
-                let shared = Arc::new(shared);
-                let waits = self.standing == Standing::Acting && !self.replica.strict.is_open();
-                let standing = if waits { Standing::Outside } else { self.standing };
-                let (state, confirmed) = (State { shared, standing }, self.confirmed);
-                if self.publisher.send(Snapshot { state, confirmed }).is_err() {
+            if self.replica.is_changed() && Instant::now() >= self.next_snapshot {
+                self.next_snapshot = Instant::now() + self.replica.shared().snapshot_interval();
+                if self.publisher.send(self.replica.snapshot(self.strict.is_open())).is_err() {
                     return Ok(());
                 }
             }
@@ -356,49 +299,25 @@ impl<S: Shared> ReplicaThread<S> {
         }
     }
 
-    fn on_event(&mut self, event: Event) -> Result<(), Error> {
-        if let Event::Message(from, message) = &event
-            && let Some(hangs) = heartbeat::decode(message)
-        {
-            self.is_changed |= self.heartbeats.on_heartbeat(*from, *from == self.me);
-            if *from == self.me && hangs > self.confirmed {
-                (self.confirmed, self.is_changed) = (hangs, true);
-            }
-            return Ok(());
-        }
-        self.is_changed = true;
+    fn on_event(&mut self, event: &Event) -> Result<(), Error> {
+        let is_left_out = self.strict.is_left_out();
         if !matches!(event, Event::Message(..)) {
             self.next_snapshot = Instant::now();
         }
-        match event {
-            Event::View(view) => {
-                self.standing = Standing::Acting;
-                self.log_left_out();
-                self.rules = common_rules(view.members.iter().map(|it| it.pid));
-                let members = view.members.iter().map(|it| (it.node, it.pid));
-                let first = S::RULES.min(MAX_HEARTBEAT_RULES);
-                let sends = |it: &Member| S::HAS_HEARTBEAT && common_rules([it.pid]) >= first;
-                self.heartbeats.on_view(&view.members, sends);
-                self.replica.machine.0.on_rules(self.rules);
-                self.replica.machine.0.on_view(members);
-            }
-            Event::State(_) => self.replica.machine.0.on_rules(self.rules),
-            Event::Suspended if self.replica.strict.is_left_out() => {
-                warn!("{} did not respond in time, and joins its group again", self.name);
-                if S::HAS_HEARTBEAT {
-                    self.replica.strict.discard_state()?;
-                    self.replica.machine.0 = S::default();
-                }
-                self.standing = Standing::Outside;
-            }
-            Event::Suspended => self.standing = Standing::Lost,
-            Event::Message(..) | Event::Wanted => {}
+        if matches!(event, Event::View(_)) {
+            self.log_left_out();
+        } else if matches!(event, Event::Suspended) && is_left_out {
+            warn!("{} did not respond in time, and joins its group again", self.name);
         }
-        Ok(())
+        match self.replica.on_event(event, is_left_out)? {
+            Some(Action::Give(state)) => self.strict.give(&state),
+            Some(Action::DiscardState) => self.strict.discard_state(),
+            None => Ok(()),
+        }
     }
 
     fn log_delay(&mut self) {
-        let (members, now) = (self.replica.strict.waiting_for(), Instant::now());
+        let (members, now) = (self.strict.waiting_for(), Instant::now());
         if members.is_empty() {
             self.delay = None;
         } else if self.delay.get_or_insert(Some(now + LOG_DELAY)).take_if(|at| *at <= now).is_some()
@@ -414,7 +333,7 @@ impl<S: Shared> ReplicaThread<S> {
     }
 
     fn log_left_out(&mut self) {
-        let before = std::mem::replace(&mut self.left_out, self.replica.strict.left_out());
+        let before = std::mem::replace(&mut self.left_out, self.strict.left_out());
         for &Member { node, pid } in self.left_out.iter().filter(|it| !before.contains(it)) {
             let (name, pid) = (&self.name, announce(pid, 0));
             warn!(node, "{name} continues without process {pid} on node {node}, which hangs");
@@ -432,10 +351,10 @@ impl<S: Shared> ReplicaThread<S> {
             };
             result = Queue::Sent;
             let bytes = match command {
-                Outgoing::Command(it) => serde_json::to_vec(&it).expect("it can be serialised"),
-                Outgoing::Heartbeat(hangs) => heartbeat::encode(hangs),
+                Outgoing::Command(it) => rules::encode(&it),
+                Outgoing::Heartbeat(bytes) => bytes,
             };
-            match self.replica.strict.send(&bytes) {
+            match self.strict.send(&bytes) {
                 // Nothing can be sent during a view change. The command is dropped, because it may
                 // be obsolete in the next view.
                 Err(why) if !why.is_harmless() => return Err(why),
@@ -446,12 +365,13 @@ impl<S: Shared> ReplicaThread<S> {
     }
 
     fn wait(&mut self) -> Result<(), Error> {
-        let group = self.replica.strict.as_fd();
+        let group = self.strict.as_fd();
         let mut fds = [PollFd::new(&group, PollFlags::IN), PollFd::new(&self.wakes, PollFlags::IN)];
         let snapshot = self.next_snapshot.saturating_duration_since(Instant::now());
-        let interval = self.replica.strict.retry_interval().into_iter();
+        let interval = self.strict.retry_interval().into_iter();
         let log = self.delay.flatten().map(|at| at.saturating_duration_since(Instant::now()));
-        let interval = interval.chain(self.is_changed.then_some(snapshot)).chain(log).min();
+        let snapshot = self.replica.is_changed().then_some(snapshot);
+        let interval = interval.chain(snapshot).chain(log).min();
         let interval = interval.map(|it| Timespec::try_from(it).expect("milliseconds"));
         match poll(&mut fds, interval.as_ref()) {
             Ok(_) | Err(rustix::io::Errno::INTR) => {}

@@ -10,6 +10,9 @@ use std::time::{Duration, Instant};
 
 use client::Member;
 
+use super::rules::Snapshot;
+use super::{Shared, Standing, State};
+
 const MARK: &[u8] = b"heartbeat";
 
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -22,7 +25,7 @@ const RESEND_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_GAP: Duration = Duration::from_secs(8);
 
 /// Encodes a heartbeat. `hangs` is the number of times that its sender has hung.
-pub(super) fn encode(hangs: u64) -> Vec<u8> {
+fn encode(hangs: u64) -> Vec<u8> {
     [MARK, &hangs.to_be_bytes()].concat()
 }
 
@@ -32,20 +35,56 @@ pub(super) fn decode(message: &[u8]) -> Option<u64> {
 
 /// The timing of one main loop.
 #[derive(Debug)]
-pub(super) struct Pulse {
+pub struct Pulse {
     last_look: Instant,
     /// When the next heartbeat is due.
-    pub(super) next: Instant,
-    pub(super) hangs: u64,
+    next: Instant,
+    hangs: u64,
 }
 
 impl Pulse {
-    pub(super) const fn new(now: Instant) -> Self {
+    #[must_use]
+    pub const fn new(now: Instant) -> Self {
         Self { last_look: now, next: now, hangs: 0 }
     }
 
-    /// Called whenever the main loop runs. Returns whether it has just hung.
-    pub(super) fn has_hung(&mut self, now: Instant) -> bool {
+    /// Called whenever the main loop runs. Returns whether it has just hung, and a heartbeat to
+    /// send.
+    pub fn on_wake<S: Shared>(
+        &mut self,
+        now: Instant,
+        snapshot: &Snapshot<S>,
+    ) -> (bool, Option<Vec<u8>>) {
+        if !S::HAS_HEARTBEAT {
+            return (false, None);
+        }
+        let has_hung = self.has_hung(now);
+        (has_hung, self.is_due(now, snapshot.confirmed).then(|| encode(self.hangs)))
+    }
+
+    /// When the main loop has to run again.
+    #[must_use]
+    pub const fn deadline(&self) -> Instant {
+        self.next
+    }
+
+    /// Whether the main loop could act on this snapshot if it had not hung.
+    #[must_use]
+    pub fn doubts<S>(&self, snapshot: &Snapshot<S>) -> bool {
+        snapshot.confirmed < self.hangs && snapshot.state.standing == Standing::Acting
+    }
+
+    /// The state for the main loop. After a hang, it is outdated until a heartbeat has returned.
+    #[must_use]
+    pub fn state<S: Shared>(&self, snapshot: &Snapshot<S>) -> State<S> {
+        let mut state = snapshot.state.clone();
+        if self.doubts(snapshot) {
+            state.standing = Standing::Outside;
+        }
+        state
+    }
+
+    fn has_hung(&mut self, now: Instant) -> bool {
         let has_hung = now.duration_since(std::mem::replace(&mut self.last_look, now)) > MAX_GAP;
         if has_hung {
             (self.hangs, self.next) = (self.hangs + 1, now);
@@ -54,7 +93,7 @@ impl Pulse {
     }
 
     /// Whether to send a heartbeat now. `confirmed` is the content of the last one that returned.
-    pub(super) fn is_due(&mut self, now: Instant, confirmed: u64) -> bool {
+    fn is_due(&mut self, now: Instant, confirmed: u64) -> bool {
         let is_due = now >= self.next;
         if is_due {
             self.next = now + if confirmed < self.hangs { RESEND_INTERVAL } else { INTERVAL };

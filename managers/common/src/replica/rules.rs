@@ -1,0 +1,153 @@
+//! The replica of one manager, without I/O: applies the events of the strict mode to the state,
+//! and decides whether the manager may act on it. States and commands travel as JSON.
+
+use std::sync::Arc;
+
+use client::strict::{Event, Options};
+use client::{Error, Member};
+use serde::Serialize;
+
+use super::heartbeat::{self, Heartbeats};
+use super::{Shared, Standing, State, common_rules};
+use crate::planted;
+
+/// All managers with this version of their rules, or a later one, send heartbeats.
+const MAX_HEARTBEAT_RULES: u32 = 3;
+
+/// The options with which a manager joins its group.
+#[must_use]
+pub fn options<S: Shared>() -> Options {
+    // Managers rebuild their state from the hosts, so the quorate partition always wins.
+    Options::default().accept_new_histories().flush_timeout(S::FLUSH_TIMEOUT)
+}
+
+/// Encodes a command or a state for the group.
+///
+/// # Panics
+/// If the value has no representation in JSON.
+#[must_use]
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("it can be serialised")
+}
+
+/// A call of the strict mode that must precede its next event.
+#[derive(Debug)]
+pub enum Action {
+    /// Send this state to the joining members.
+    Give(Vec<u8>),
+    /// Join again as a member without a state.
+    DiscardState,
+}
+
+/// The state as the replica passes it to the main loop.
+#[derive(Debug, Default)]
+pub struct Snapshot<S> {
+    pub(super) state: State<S>,
+    /// The state includes everything that happened before the main loop had hung this many times.
+    pub(super) confirmed: u64,
+}
+
+/// The state of one manager, and its standing in the group.
+#[derive(Debug)]
+pub struct Replica<S> {
+    /// This manager in its group, if it sends heartbeats.
+    me: Member,
+    shared: S,
+    standing: Standing,
+    /// Version of the rules that all members of the view support.
+    rules: u32,
+    heartbeats: Heartbeats,
+    /// See [`Snapshot::confirmed`].
+    confirmed: u64,
+    is_changed: bool,
+}
+
+impl<S: Shared> Replica<S> {
+    #[must_use]
+    pub fn new(me: Member) -> Self {
+        Self {
+            me,
+            shared: S::default(),
+            standing: Standing::Outside,
+            rules: 0,
+            heartbeats: Heartbeats::default(),
+            confirmed: 0,
+            is_changed: false,
+        }
+    }
+
+    #[must_use]
+    pub const fn shared(&self) -> &S {
+        &self.shared
+    }
+
+    /// Whether the last snapshot is outdated.
+    #[must_use]
+    pub const fn is_changed(&self) -> bool {
+        self.is_changed
+    }
+
+    /// Copies the state for the main loop. `is_open` is whether the strict mode can send now.
+    pub fn snapshot(&mut self, is_open: bool) -> Snapshot<S> {
+        self.is_changed = false;
+        let mut shared = self.shared.clone();
+        shared.show_unresponsive(self.heartbeats.unresponsive());
+        let waits = self.standing == Standing::Acting && !is_open;
+        let standing = if waits { Standing::Outside } else { self.standing };
+        Snapshot { state: State { shared: Arc::new(shared), standing }, confirmed: self.confirmed }
+    }
+
+    /// Applies an event. `is_left_out` is whether this member has missed a flush timeout.
+    ///
+    /// # Errors
+    /// The state that another member has sent cannot be decoded.
+    pub fn on_event(&mut self, event: &Event, is_left_out: bool) -> Result<Option<Action>, Error> {
+        self.is_changed |= !matches!(event, Event::Message(..));
+        match event {
+            Event::Message(from, message) => self.on_message(*from, message),
+            Event::View(view) => self.on_view(&view.members),
+            Event::Wanted => return Ok(Some(Action::Give(encode(&self.shared)))),
+            Event::State(state) => {
+                let text = || format!("a state of {} bytes that cannot be decoded", state.len());
+                self.shared = serde_json::from_slice(state).map_err(|_| Error::Protocol(text()))?;
+                self.shared.on_rules(self.rules);
+            }
+            Event::Suspended if is_left_out => {
+                self.standing = Standing::Outside;
+                // The outdated state would continue if all other managers ended.
+                let is_kept = planted!(LeftOutKeepsState);
+                if S::HAS_HEARTBEAT && !is_kept {
+                    self.shared = S::default();
+                    return Ok(Some(Action::DiscardState));
+                }
+            }
+            Event::Suspended => self.standing = Standing::Lost,
+        }
+        Ok(None)
+    }
+
+    fn on_message(&mut self, from: Member, message: &[u8]) {
+        if let Some(hangs) = heartbeat::decode(message) {
+            self.is_changed |= self.heartbeats.on_heartbeat(from, from == self.me);
+            if from == self.me && hangs > self.confirmed {
+                (self.confirmed, self.is_changed) = (hangs, true);
+            }
+            return;
+        }
+        self.is_changed = true;
+        // Commands of a newer version that cannot be parsed are ignored.
+        if let Ok(command) = serde_json::from_slice(message) {
+            self.shared.on_command(from.node, command);
+        }
+    }
+
+    fn on_view(&mut self, members: &[Member]) {
+        self.standing = Standing::Acting;
+        self.rules = common_rules(members.iter().map(|it| it.pid));
+        let first = S::RULES.min(MAX_HEARTBEAT_RULES);
+        let sends = |it: &Member| S::HAS_HEARTBEAT && common_rules([it.pid]) >= first;
+        self.heartbeats.on_view(members, sends);
+        self.shared.on_rules(self.rules);
+        self.shared.on_view(members.iter().map(|it| (it.node, it.pid)));
+    }
+}
