@@ -2,6 +2,8 @@
 //! release.
 
 pub use crate::event_log::{EventLog, FENCING_LOG, LogEntry, SERVICE_LOG, added, read_events};
+use crate::locks::agent::Agent;
+use crate::locks::table::Command;
 pub use crate::power::trust::Trust;
 pub use crate::tools::lock::program::cluster_lock;
 pub use crate::tools::node::verdict::Verdict;
@@ -10,4 +12,10 @@ pub use crate::tools::node::verdict::Verdict;
 #[must_use]
 pub fn unresponsive(domain: &crate::domain::Domain) -> &[u32] {
     &domain.unresponsive
+}
+
+/// Adds the Unix time in milliseconds to the commands of a step of the lock agent.
+#[must_use]
+pub fn stamp_lock_commands(agent: &Agent, commands: Vec<Command>, unix: u64) -> Vec<Command> {
+    agent.stamp(commands, unix)
 }

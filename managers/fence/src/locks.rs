@@ -26,8 +26,6 @@ pub mod control;
 pub(crate) mod processes;
 pub(crate) mod record;
 mod service;
-#[cfg(test)]
-mod simulation;
 pub mod table;
 
 pub(crate) use self::service::{KILL_DELAY, Locks, MAX_COMMAND_LEN};

@@ -146,10 +146,7 @@ impl World {
             clones: BTreeMap::from([(CLONE.to_owned(), clone)]),
             ..self.policies.clone()
         };
-        (self.calm, self.hangs, self.crashes) = (true, false, false);
-        (self.sloppy, self.lame, self.dead) = (None, None, None);
-        (self.watchdogs, self.power) = (None, None);
-        self.hosts.values_mut().for_each(|host| host.old = false);
+        self.disable_faults();
         let ids = self.hosts.keys().copied();
         let release_0_4: BTreeSet<u32> = ids
             .clone()
@@ -400,7 +397,7 @@ impl World {
         for message in promotions.take_messages() {
             self.log(format_args!("manager {id} says {message:?}"));
             let at = self.now + self.rng.u64(1..200);
-            self.services.send(id, at, message);
+            self.services.send(id, at, &message);
         }
     }
 

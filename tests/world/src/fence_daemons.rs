@@ -57,7 +57,7 @@ impl World {
         }
         (host.fenced.node_agent, host.fenced.leaving, host.look) =
             (Some(node_agent), false, now + 1);
-        self.fences.join(id, old);
+        self.fences.join(now, id, old);
         self.start_watchdog(id);
         self.log(format_args!("fenced of host {id} joins"));
     }
@@ -117,7 +117,7 @@ impl World {
         node_agent.set_between_views(manager.standing == Standing::Outside);
         for action in node_agent.step(time, &manager.copy, acting, input) {
             match action {
-                Action::Send(command) => self.send_fence(id, command),
+                Action::Send(command) => self.send_fence(id, &command),
                 Action::Call { shooting, device, action, .. } => {
                     let device = (device.name, action);
                     self.fence(id, shooting.victim, Caller::Fenced(shooting), Some(device));
@@ -151,7 +151,7 @@ impl World {
         }
     }
 
-    pub(crate) fn send_fence(&mut self, id: u32, command: Command) {
+    pub(crate) fn send_fence(&mut self, id: u32, command: &Command) {
         self.log(format_args!("fenced {id} says {command:?}"));
         let at = self.now + self.rng.u64(1..40);
         self.fences.send(id, at, command);
@@ -168,8 +168,8 @@ impl World {
     /// From then on, such a host may be fenced only after it is lost again.
     pub(crate) fn joined(&mut self) {
         let split = self.hosts.values().any(|host| host.side == 1);
-        for (id, command) in std::mem::take(&mut self.fences.delivered) {
-            if matches!(command, Command::Join(_)) && !split {
+        for (id, message) in std::mem::take(&mut self.fences.observed.delivered) {
+            if !split && matches!(serde_json::from_slice(&message), Ok(Command::Join(_))) {
                 let host = self.hosts.get_mut(&id).expect("it exists");
                 (host.suspect, host.refused) = (false, None);
             }

@@ -1,121 +1,101 @@
-//! A process group of managers in strict mode: its members see the same views and commands in the
-//! same order, and joining members receive the state first.
+//! A process group as the cluster daemons provide it: each ring delivers views and messages to its
+//! members in one order. This is the only model of the replication: the members run the production
+//! code (`group/manager.rs`).
+//!
+//! Views and commands take time, but flushes and snapshots do not, and no message is transitional.
+//! The unit tests of `client::strict` cover those cases.
+
+mod manager;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::rc::Rc;
 
-use common::replica::{Shared, Standing, announce, common_rules};
-use serde_json::Value;
+use client::internal::strict::Input;
+use client::{GroupEvent, GroupMessage, Guarantee, Member, View, Why};
+use common::internal::replica::encode;
+use common::replica::{Shared, announce};
 
+pub(crate) use self::manager::Manager;
 use crate::ring::Ring;
 
-/// Fields that managers with the old rules do not support, and drop.
-const NEW_FIELDS: [&str; 12] = [
-    "rules",
-    "daemons",
-    "weighed",
-    "outside",
-    "ended",
-    "blamed",
-    "fencer",
-    "former_fencer",
-    "restart_grace",
-    "standby",
-    "maintenance",
-    "clones",
-];
-
-/// Fields that managers of release 0.4 drop as well.
-const FIELDS_AFTER_0_4: [&str; 2] = ["evidence", "health"];
-
-/// Identifies the last view that used a state. The default value means "no state".
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-struct Age {
-    since: u64,
-    /// Lowest member of the view.
-    first: u32,
+/// A connection to the group. Process ids may repeat, but the number does not.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Session {
+    member: Member,
+    number: u32,
 }
 
-/// A manager as a member of its group.
-pub(crate) struct Manager<S: Shared> {
-    pid: u32,
-    /// State of the group. Managers with the same rules share one copy. If the rules are mixed,
-    /// each manager has its own copy, and all copies are compared after each command.
-    pub(crate) copy: Rc<S>,
-    pub(crate) standing: Standing,
-    age: Age,
-    view: BTreeMap<u32, u32>,
-    /// Commands in transit, with their arrival times.
-    in_transit: Vec<(u64, S::Command)>,
-    /// The manager has not processed the current state yet.
-    pub(crate) changed: bool,
-    /// A view was installed since the manager last checked.
-    pub(crate) viewed: bool,
-    /// The cluster daemon of the manager runs.
-    connected: bool,
-    /// The manager hangs, and the views continue without it. It keeps its last state.
-    is_left_out: bool,
-    /// A view was installed without it, so it will discard that state.
-    has_missed_view: bool,
+/// The last ring on which the daemon of a host has announced the members.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Announced {
+    /// [`Ring::generation`]. It returns to an earlier value if a partition heals before one side
+    /// has noticed it.
+    ring: u64,
+    /// The sequence number that the members see, which only increases.
+    generation: u64,
 }
 
-pub(crate) struct Group<S: Shared> {
-    pub(crate) managers: BTreeMap<u32, Manager<S>>,
-    /// For each network partition: the time of the next view, and its members.
-    pending: [Option<(u64, BTreeMap<u32, u32>)>; 2],
-    /// Commands that all members of a ring have received since the last check.
-    pub(crate) delivered: Vec<(u32, S::Command)>,
+/// Events in the group that the properties depend on.
+pub(crate) struct Observed {
+    /// Messages that have returned to their sender in the last [`Group::advance`].
+    pub(crate) delivered: Vec<(u32, Vec<u8>)>,
     /// A new state was created, and the previous one is lost.
     pub(crate) recreated: bool,
     /// Managers with the old rules have joined or left, and some fields of the state were dropped.
     pub(crate) dropped: bool,
     /// Version of the rules in the last view.
     rules: u32,
-    pids: u32,
+    /// A view was installed since the replicas were last compared.
+    has_new_view: bool,
+}
+
+pub(crate) struct Group<S: Shared> {
+    pub(crate) managers: BTreeMap<u32, Manager<S>>,
+    pub(crate) observed: Observed,
+    announced: BTreeMap<u32, Announced>,
+    /// For each network partition: when the daemons announce a change of the members.
+    pending: [Option<u64>; 2],
+    /// Last time at which a view waited for a manager that hangs.
+    waited_at: Option<u64>,
+    generation: u64,
+    sessions: u32,
 }
 
 impl<S: Shared> Default for Group<S> {
     fn default() -> Self {
-        Self {
-            managers: BTreeMap::new(),
-            pending: [None, None],
+        let observed = Observed {
             delivered: Vec::new(),
             recreated: false,
             dropped: false,
             rules: S::RULES,
-            pids: 0,
+            has_new_view: false,
+        };
+        Self {
+            managers: BTreeMap::new(),
+            observed,
+            announced: BTreeMap::new(),
+            pending: [None, None],
+            waited_at: None,
+            generation: 0,
+            sessions: 0,
         }
     }
 }
 
-impl<S: Shared + PartialEq + Debug> Group<S>
-where
-    S::Command: Clone + Debug,
-{
-    pub(crate) fn join(&mut self, host: u32, old: bool) {
-        self.join_with(host, if old { 0 } else { S::RULES });
+impl<S: Shared + PartialEq + Debug> Group<S> {
+    /// Starts a manager with the current rules, or with the `old` ones of release 0.2.
+    pub(crate) fn join(&mut self, now: u64, host: u32, old: bool) {
+        self.join_with(now, host, if old { 0 } else { S::RULES });
     }
 
-    pub(crate) fn join_with(&mut self, host: u32, rules: u32) {
-        self.pids += 1;
-        let pid = announce(self.pids, rules);
-        let (copy, view, in_transit) = (Rc::default(), BTreeMap::new(), Vec::new());
-        let standing = Standing::Outside;
-        let manager = Manager {
-            pid,
-            copy,
-            standing,
-            age: Age::default(),
-            view,
-            in_transit,
-            changed: true,
-            viewed: true,
-            connected: true,
-            is_left_out: false,
-            has_missed_view: false,
-        };
-        self.managers.insert(host, manager);
+    pub(crate) fn join_with(&mut self, now: u64, host: u32, rules: u32) {
+        self.join_as(now, Member { node: host, pid: announce(self.sessions + 1, rules) });
+    }
+
+    pub(crate) fn join_as(&mut self, now: u64, member: Member) {
+        self.sessions += 1;
+        let session = Session { member, number: self.sessions };
+        self.managers.insert(member.node, Manager::new(now, session));
     }
 
     pub(crate) fn leave(&mut self, host: u32) {
@@ -125,231 +105,218 @@ where
     /// Separates a manager from the group, because its cluster daemon has crashed. It keeps the
     /// last state.
     pub(crate) fn disconnect(&mut self, host: u32) {
+        self.managers.get_mut(&host).into_iter().for_each(Manager::disconnect);
+    }
+
+    /// Stops the process of a manager. Its daemon queues the notices for it.
+    pub(crate) fn hang(&mut self, host: u32) {
+        self.managers.entry(host).and_modify(|manager| manager.hangs = true);
+    }
+
+    /// Continues the process. It reads most of its notices only in the next [`Group::advance`].
+    pub(crate) fn resume(&mut self, now: u64, host: u32) {
         if let Some(manager) = self.managers.get_mut(&host) {
-            (manager.connected, manager.standing) = (false, Standing::Lost);
-            manager.in_transit.clear();
+            manager.resume(now, &mut self.observed);
         }
     }
 
     pub(crate) fn pid(&self, host: u32) -> Option<u32> {
-        self.managers.get(&host).map(|manager| manager.pid)
+        self.managers.get(&host).map(|manager| manager.session.member.pid)
     }
 
+    /// Whether other managers continue without the one of this host.
     pub(crate) fn is_left_out(&self, host: u32) -> bool {
-        self.managers.get(&host).is_some_and(|manager| manager.is_left_out)
+        self.managers.get(&host).is_some_and(|manager| {
+            self.managers.values().any(|other| other.core.hung().contains(&manager.session.member))
+        })
     }
 
-    pub(crate) fn leave_out(&mut self, host: u32) {
-        self.managers.entry(host).and_modify(|manager| manager.is_left_out = true);
+    /// Whether a view waits for a manager that hangs. No command can be sent during that time.
+    pub(crate) fn waits(&self) -> bool {
+        self.managers.values().any(|it| it.is_connected && it.core.flush_deadline().is_some())
     }
 
-    /// A manager that was left out notices that. Its commands until now are dropped.
-    pub(crate) fn rejoin(&mut self, host: u32) {
-        if let Some(manager) = self.managers.get_mut(&host).filter(|it| it.is_left_out) {
-            if manager.standing == Standing::Acting {
-                manager.standing = Standing::Outside;
-            }
-            (manager.is_left_out, manager.changed) = (false, true);
-            manager.in_transit.clear();
-            if std::mem::take(&mut manager.has_missed_view) && S::HAS_HEARTBEAT {
-                (manager.copy, manager.age) = (Rc::default(), Age::default());
-            }
-        }
+    /// Whether [`Group::waits`] is true, or was at some time after `since`.
+    pub(crate) fn has_waited(&self, since: u64) -> bool {
+        self.waits() || self.waited_at.is_some_and(|at| at > since)
     }
 
-    pub(crate) fn send(&mut self, host: u32, at: u64, command: S::Command) {
+    /// Sends a command that arrives at the given time, unless the manager has no view.
+    pub(crate) fn send(&mut self, host: u32, at: u64, command: &S::Command) {
         if let Some(manager) = self.managers.get_mut(&host) {
-            // Commands of one member keep their order.
-            let last = manager.in_transit.last().map_or(0, |(at, _)| *at);
-            manager.in_transit.push((at.max(last), command));
+            manager.send(at, &encode(command));
         }
     }
 
     /// Times of the next events in this group.
     pub(crate) fn event_times(&self) -> impl Iterator<Item = u64> {
-        let arrivals = self
-            .managers
-            .values()
-            .flat_map(|manager| manager.in_transit.first())
-            .map(|(at, _)| *at);
-        arrivals.chain(self.pending.iter().flatten().map(|(at, _)| *at))
+        let managers = self.managers.values().flat_map(Manager::event_times);
+        managers.chain(self.pending).flatten()
     }
 
-    /// Installs views and delivers commands in complete rings. Both are safe messages, which every
-    /// member of the ring has to receive.
-    pub(crate) fn advance(&mut self, now: u64, rings: &[Ring], mut pause: impl FnMut() -> u64) {
-        for (index, ring) in rings.iter().enumerate().filter(|(_, ring)| ring.whole) {
-            let is_there = |(id, manager): &(&u32, &Manager<S>)| {
-                manager.connected && !manager.is_left_out && ring.members.contains(id)
-            };
-            let there = self.managers.iter().filter(is_there);
-            let there: BTreeMap<u32, u32> = there.map(|(id, manager)| (*id, manager.pid)).collect();
-            // A manager that hangs with the newest state is not left out.
-            let newest = there.keys().map(|id| self.managers[id].age).max();
-            let blocks = |it: &Manager<S>| it.is_left_out && Some(it.age) > newest;
-            if ring.members.iter().filter_map(|id| self.managers.get(id)).any(blocks) {
+    /// Runs the managers, and delivers views and messages in complete rings. Both are safe
+    /// messages, which every member of the ring has to receive. `runs` is false for paused hosts,
+    /// and `delay` returns the time until a change of the members is announced.
+    pub(crate) fn advance(
+        &mut self,
+        now: u64,
+        rings: &[Ring; 2],
+        runs: impl Fn(u32) -> bool,
+        mut delay: impl FnMut() -> u64,
+    ) {
+        if self.waits() {
+            self.waited_at = Some(now);
+        }
+        for (host, manager) in &mut self.managers {
+            manager.is_running = manager.is_connected && !manager.hangs && runs(*host);
+            manager.wake(now);
+            manager.read(now, &mut self.observed);
+        }
+        // The messages that a manager has read after a hang were delivered long ago.
+        self.observed.delivered.clear();
+        for (side, ring) in rings.iter().enumerate() {
+            if !ring.whole {
+                self.pending[side] = None;
                 continue;
             }
-            let wanted = if ring.acts { Standing::Acting } else { Standing::Lost };
-            let settled = |id: &u32| {
-                let manager = &self.managers[id];
-                manager.standing == wanted && (manager.view == there || !ring.acts)
-            };
-            if there.keys().all(settled) {
-                self.pending[index] = None;
-                self.deliver(now, &there);
-                continue;
+            let mut has_delivered = false;
+            while self.settle(now, side, ring, &mut delay) && self.deliver(now, ring) {
+                has_delivered = true;
             }
-            let pending = self.pending[index].take().filter(|(_, next)| *next == there);
-            match pending {
-                Some((at, next)) if at <= now => {
-                    self.install(now, &next, ring.acts);
-                    for (_, it) in self.managers.iter_mut().filter(|it| ring.members.contains(it.0))
-                    {
-                        it.has_missed_view |= it.is_left_out && ring.acts && !next.is_empty();
-                    }
-                }
-                Some(pending) => self.pending[index] = Some(pending),
-                None => self.pending[index] = Some((now + pause(), there)),
+            if has_delivered {
+                self.compare(ring);
             }
         }
+        self.managers.values_mut().for_each(Manager::publish);
     }
 
-    fn install(&mut self, now: u64, members: &BTreeMap<u32, u32>, acts: bool) {
-        let age = |id: &u32| self.managers[id].age;
-        let highest = members.keys().map(age).max().unwrap_or_default();
-        let source = members.keys().copied().find(|id| age(id) == highest);
-        let first = members.keys().next().copied().unwrap_or_default();
-        self.recreated |= acts && highest == Age::default();
-        if acts {
-            // Late messages of the previous view are delivered to the members that have its state.
-            let has_state = |id: &u32| highest != Age::default() && age(id) == highest;
-            let holders = members.iter().filter(|(id, _)| has_state(id));
-            let holders = holders.map(|(id, pid)| (*id, *pid)).collect();
-            self.deliver(now, &holders);
-        }
-        for id in members.keys() {
-            let manager = self.managers.get_mut(id).expect("it is a member");
-            (manager.changed, manager.viewed, manager.view) = (true, true, members.clone());
-            manager.in_transit.clear();
-            manager.standing = if acts { Standing::Acting } else { Standing::Lost };
-        }
-        if let Some(source) = source.filter(|_| acts) {
-            self.share(members, source, highest);
-            for id in members.keys() {
-                self.managers.get_mut(id).expect("it is a member").age = Age { since: now, first };
+    /// Announces the changes that are due. Returns whether none is left.
+    fn settle(
+        &mut self,
+        now: u64,
+        side: usize,
+        ring: &Ring,
+        mut delay: impl FnMut() -> u64,
+    ) -> bool {
+        while !self.is_settled(ring) {
+            if *self.pending[side].get_or_insert_with(|| now + delay()) > now {
+                return false;
+            }
+            self.pending[side] = None;
+            self.announce(ring);
+            for manager in self.managers.values_mut() {
+                manager.read(now, &mut self.observed);
             }
         }
+        self.pending[side] = None;
+        true
     }
 
-    /// Copies the state of one member to the joining ones.
-    fn share(&mut self, members: &BTreeMap<u32, u32>, source: u32, highest: Age) {
-        let rules = common_rules(members.values().copied());
-        let before = std::mem::replace(&mut self.rules, rules);
-        self.dropped |= rules.min(before) == 0;
-        let view = || members.iter().map(|(id, pid)| (*id, *pid));
-        let mut state = (*self.managers[&source].copy).clone();
-        state.on_rules(rules);
-        state.on_view(view());
-        let state = Rc::new(state);
-        let mixed = rules < S::RULES;
-        // A sender with older rules lacks the new fields.
-        let given = match common_rules([self.managers[&source].pid]) {
-            0 => without(&*state, &[&NEW_FIELDS[..], &FIELDS_AFTER_0_4].concat()),
-            rules if rules < S::RULES => without(&*state, &FIELDS_AFTER_0_4),
-            _ => (*state).clone(),
+    fn is_settled(&self, ring: &Ring) -> bool {
+        let members = self.members(ring);
+        let is_current =
+            |it: &Manager<S>| if it.is_joined { it.view == members } else { it.view.is_empty() };
+        let mut managers = self.managers.values().filter(|it| it.is_on(ring));
+        self.is_announced(ring) && managers.all(is_current)
+    }
+
+    fn is_announced(&self, ring: &Ring) -> bool {
+        let Some(first) = ring.members.first() else { return true };
+        let first = self.announced.get(first).filter(|it| it.ring == ring.generation);
+        first.is_some() && ring.members.iter().all(|host| self.announced.get(host) == first)
+    }
+
+    fn members(&self, ring: &Ring) -> Vec<Session> {
+        let members = self.managers.values().filter(|it| it.is_on(ring) && it.is_joined);
+        members.map(|it| it.session).collect()
+    }
+
+    /// Queues the notices about a changed ring or group. Like the daemon, it first removes the
+    /// members that come from another ring, and then adds them again.
+    fn announce(&mut self, ring: &Ring) {
+        let Some(&representative) = ring.members.first() else { return };
+        let (before, is_new_ring) = (self.announced.clone(), !self.is_announced(ring));
+        if is_new_ring {
+            self.generation += 1;
+            let announced = Announced { ring: ring.generation, generation: self.generation };
+            self.announced.extend(ring.members.iter().map(|host| (*host, announced)));
+        }
+        let generation = self.announced[&representative].generation;
+        let members = self.members(ring);
+        let view = |sessions: &[Session], joined, left| {
+            let (group, members) = ("".into(), sessions.iter().map(|it| it.member).collect());
+            let view = View { group, members, joined, left, generation, representative };
+            Input::Group(GroupEvent::View(view))
         };
-        for id in members.keys().filter(|id| **id != source) {
-            let manager = self.managers.get_mut(id).expect("it is a member");
-            manager.copy = if !mixed {
-                Rc::clone(&state)
-            } else if highest != Age::default() && manager.age == highest {
-                let mut copy = (*manager.copy).clone();
-                copy.on_rules(rules);
-                copy.on_view(view());
-                Rc::new(copy)
-            } else {
-                let mut copy = given.clone();
-                copy.on_rules(rules);
-                Rc::new(copy)
+        for (host, manager) in self.managers.iter_mut().filter(|(_, it)| it.is_on(ring)) {
+            manager.inbox.push_back(Input::Quorum(ring.acts));
+            let known = std::mem::take(&mut manager.view);
+            if !manager.is_joined {
+                let left = vec![(manager.session.member, Why::Leave)];
+                manager.inbox.extend((!known.is_empty()).then(|| view(&members, Vec::new(), left)));
+                continue;
+            }
+            let is_along = |it: &Session| {
+                let node = &it.member.node;
+                ring.members.contains(node) && before.get(node) == before.get(host)
             };
+            let (stayed, gone): (Vec<Session>, Vec<Session>) =
+                known.into_iter().partition(|it| members.contains(it) && is_along(it));
+            if !gone.is_empty() {
+                let why =
+                    |it: &Session| if is_along(it) { Why::ProcessDown } else { Why::NodeDown };
+                let left = gone.iter().map(|it| (it.member, why(it))).collect();
+                manager.inbox.push_back(view(&stayed, Vec::new(), left));
+            }
+            if stayed != members {
+                let why = |it: &Session| if is_along(it) { Why::Join } else { Why::NodeUp };
+                let joined = members.iter().filter(|it| !stayed.contains(it));
+                let joined = joined.map(|it| (it.member, why(it))).collect();
+                manager.inbox.push_back(view(&members, joined, Vec::new()));
+            }
+            manager.view.clone_from(&members);
+            if is_new_ring {
+                let members = ring.members.iter().copied().collect();
+                let notice = client::Ring { generation, representative, members };
+                manager.inbox.push_back(Input::Group(GroupEvent::Ring(notice)));
+            }
         }
-        self.managers.get_mut(&source).expect("it is a member").copy = state;
-        self.compare(members);
     }
 
-    fn deliver(&mut self, now: u64, members: &BTreeMap<u32, u32>) {
-        let mut commands: Vec<(u64, u32, S::Command)> = Vec::new();
-        for id in members.keys() {
-            let manager = self.managers.get_mut(id).expect("it is a member");
-            let due = manager.in_transit.iter().take_while(|(at, _)| *at <= now).count();
-            commands
-                .extend(manager.in_transit.drain(..due).map(|(at, command)| (at, *id, command)));
+    /// Delivers the messages that are due. Returns whether there were any.
+    fn deliver(&mut self, now: u64, ring: &Ring) -> bool {
+        let mut messages: Vec<(u64, GroupMessage)> = Vec::new();
+        for manager in self.managers.values_mut().filter(|it| it.is_on(ring) && it.is_joined) {
+            let (from, guarantee) = (manager.session.member, Guarantee::Safe);
+            let due = manager.outbox.iter().take_while(|(at, _)| *at <= now).count();
+            for (at, bytes) in manager.outbox.drain(..due) {
+                let payload = bytes.into();
+                messages.push((at, GroupMessage { from, guarantee, payload, transitional: false }));
+            }
         }
-        if commands.is_empty() {
+        if messages.is_empty() {
+            return false;
+        }
+        messages.sort_by_key(|(at, _)| *at);
+        for manager in self.managers.values_mut().filter(|it| it.is_on(ring) && it.is_joined) {
+            let events = messages.iter().map(|(_, message)| GroupEvent::Message(message.clone()));
+            manager.inbox.extend(events.map(Input::Group));
+            manager.read(now, &mut self.observed);
+        }
+        true
+    }
+
+    /// Checks that all members of a view have the same state. While all have the same rules, once
+    /// for each view is enough, and saves time.
+    fn compare(&mut self, ring: &Ring) {
+        if !std::mem::take(&mut self.observed.has_new_view) && self.observed.rules == S::RULES {
             return;
         }
-        commands.sort_by_key(|(at, id, _)| (*at, *id));
-        for mut sharers in self.sharers(members) {
-            let one = sharers.pop().expect("each copy has a holder");
-            let mut copy =
-                std::mem::take(&mut self.managers.get_mut(&one).expect("it exists").copy);
-            for id in &sharers {
-                self.managers.get_mut(id).expect("it exists").copy = Rc::default();
-            }
-            let state = Rc::make_mut(&mut copy);
-            for (_, from, command) in &commands {
-                state.on_command(*from, command.clone());
-            }
-            for id in sharers.into_iter().chain([one]) {
-                let manager = self.managers.get_mut(&id).expect("it exists");
-                (manager.copy, manager.changed) = (Rc::clone(&copy), true);
-            }
-        }
-        self.delivered.extend(commands.into_iter().map(|(_, from, command)| (from, command)));
-        self.compare(members);
-    }
-
-    /// Groups the members of a view by the copy that they share.
-    fn sharers(&self, members: &BTreeMap<u32, u32>) -> Vec<Vec<u32>> {
-        let mut groups: Vec<Vec<u32>> = Vec::new();
-        for id in members.keys() {
-            let same = |group: &&mut Vec<u32>| {
-                Rc::ptr_eq(&self.managers[&group[0]].copy, &self.managers[id].copy)
-            };
-            match groups.iter_mut().find(same) {
-                Some(group) => group.push(*id),
-                None => groups.push(vec![*id]),
-            }
-        }
-        groups
-    }
-
-    /// Checks that all members of a view have the same state, as far as their common rules define
-    /// it.
-    fn compare(&self, members: &BTreeMap<u32, u32>) {
-        let mut copies = members.keys().map(|id| &self.managers[id].copy);
-        let Some(first) = copies.next() else { return };
-        for other in copies {
-            let same = Rc::ptr_eq(first, other) || first == other;
-            assert!(same, "copies differ:\n{first:?}\n{other:?}");
+        let is_current = |it: &&Manager<S>| it.is_on(ring) && it.is_running && it.core.is_open();
+        let mut states = self.managers.values().filter(is_current).map(|it| it.replica.shared());
+        let Some(first) = states.next() else { return };
+        for other in states {
+            assert!(first == other, "copies differ:\n{first:?}\n{other:?}");
         }
     }
-}
-
-/// Returns a state as a manager with older rules sends it: without these fields.
-fn without<S: Shared>(state: &S, unknown: &[&str]) -> S {
-    fn strip(value: &mut Value, unknown: &[&str]) {
-        match value {
-            Value::Object(fields) => {
-                fields.retain(|name, _| !unknown.contains(&name.as_str()));
-                fields.values_mut().for_each(|it| strip(it, unknown));
-            }
-            Value::Array(values) => values.iter_mut().for_each(|it| strip(it, unknown)),
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-        }
-    }
-    let mut value = serde_json::to_value(state).expect("a state is always JSON");
-    strip(&mut value, unknown);
-    serde_json::from_value(value).expect("each field has a default")
 }

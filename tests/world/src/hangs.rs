@@ -1,8 +1,6 @@
-//! A `fenced` or `rgmanager` whose process hangs while its host stays a member. The views leave it
-//! out. Its agents and services continue. When it resumes, it does not act on its old state.
-//!
-//! Real views leave a process out only under the conditions in `client::strict`. Here that can
-//! happen whenever another member has a state that is as new, which includes all real cases.
+//! A `fenced` or `rgmanager` whose process hangs while its host stays a member. Its agents and
+//! services continue. The production code decides whether the views wait for it or leave it out,
+//! and when it may act again.
 
 use fence::node_agent::Input;
 
@@ -14,7 +12,7 @@ pub(crate) const fn are_used(seed: u64) -> bool {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Program {
+pub(crate) enum Program {
     Fenced,
     Manager,
 }
@@ -27,15 +25,15 @@ pub(crate) struct Hang {
     pid: u32,
     /// When the `rgmanager` of the host notices a `fenced` that hangs.
     noticed_at: u64,
-    left_out_at: u64,
     until: u64,
+    is_left_out: bool,
     /// Events that `fenced` has missed.
     missed: Vec<Input>,
 }
 
 impl Hang {
-    pub(crate) const fn event_times(&self) -> [u64; 3] {
-        [self.noticed_at, self.left_out_at, self.until]
+    pub(crate) const fn event_times(&self) -> [u64; 2] {
+        [self.noticed_at, self.until]
     }
 }
 
@@ -43,17 +41,27 @@ impl World {
     pub(crate) fn begin_hang(&mut self) {
         let host = *self.rng.choice(self.hosts.keys()).expect("there are some");
         let program = if self.rng.bool() { Program::Fenced } else { Program::Manager };
-        let is_possible = self.hang.is_none() && self.stall.is_none() && self.is_new();
-        let Some(pid) = self.pid(host, program).filter(|_| is_possible) else { return };
-        let left_out_at = self.now + self.rng.u64(1..12_000);
-        let until = self.now + self.rng.u64(1000..80_000);
+        if self.hang.is_none() && self.stall.is_none() && self.is_new() {
+            let until = self.now + self.rng.u64(1000..80_000);
+            self.hang_program(host, program, until);
+        }
+    }
+
+    pub(crate) fn hang_program(&mut self, host: u32, program: Program, until: u64) {
+        let Some(pid) = self.pid(host, program) else { return };
         self.log(format_args!("{program:?} of host {host} hangs until {until}"));
-        let noticed_at = self.now + 4000;
-        self.hang =
-            Some(Hang { host, program, pid, noticed_at, left_out_at, until, missed: Vec::new() });
-        if program == Program::Manager {
-            let host = self.hosts.get_mut(&host).expect("it exists");
-            (host.stalled, host.lost) = (Some(Vec::new()), None);
+        let (noticed_at, is_left_out, missed) = (self.now + 4000, false, Vec::new());
+        self.hang = Some(Hang { host, program, pid, noticed_at, until, is_left_out, missed });
+        match program {
+            Program::Fenced => {
+                self.fences.hang(host);
+                self.watchdogs.iter_mut().for_each(|it| it.table.hang(host));
+            }
+            Program::Manager => {
+                self.services.hang(host);
+                let host = self.hosts.get_mut(&host).expect("it exists");
+                (host.stalled, host.lost) = (Some(Vec::new()), None);
+            }
         }
     }
 
@@ -84,9 +92,16 @@ impl World {
     }
 
     pub(crate) fn continue_hang(&mut self) {
-        let Some(&Hang { host, program, pid, left_out_at, until, .. }) = self.hang.as_ref() else {
+        let Some(&Hang { host, program, pid, until, is_left_out, .. }) = self.hang.as_ref() else {
             return;
         };
+        if self.services.waits() {
+            // Reports of failures are delayed until the next view.
+            self.ledger.regroup(self.now);
+        }
+        if !is_left_out {
+            self.check_left_out(host, program);
+        }
         if self.distrusts_fenced(host) && self.hosts[&host].manages(self.now) {
             self.fences_of(host);
         }
@@ -94,20 +109,18 @@ impl World {
             self.hang = None;
         } else if self.now >= until && self.hosts[&host].paused <= self.now {
             self.end_hang();
-        } else if self.now == left_out_at {
-            self.log(format_args!("{program:?} of host {host} is left out"));
-            match program {
-                Program::Fenced => {
-                    self.fences.leave_out(host);
-                    self.watchdogs.iter_mut().for_each(|it| it.table.leave_out(host));
-                    self.forget_results(host);
-                }
-                Program::Manager => {
-                    self.services.leave_out(host);
-                    self.ledger.regroup(self.now);
-                }
-            }
         }
+    }
+
+    /// Discards the expectations that depend on a process, once the others continue without it.
+    fn check_left_out(&mut self, host: u32, program: Program) {
+        match program {
+            Program::Fenced if self.fences.is_left_out(host) => self.forget_results(host),
+            Program::Manager if self.services.is_left_out(host) => self.ledger.regroup(self.now),
+            Program::Fenced | Program::Manager => return,
+        }
+        self.log(format_args!("{program:?} of host {host} is left out"));
+        self.hang.iter_mut().for_each(|hang| hang.is_left_out = true);
     }
 
     pub(crate) fn end_hang(&mut self) {
@@ -116,16 +129,17 @@ impl World {
             return;
         }
         self.log(format_args!("{program:?} of host {host} resumes"));
+        let now = self.now;
         match program {
             Program::Fenced => {
-                self.fences.rejoin(host);
+                self.fences.resume(now, host);
                 for input in [Input::Nothing].into_iter().chain(missed) {
                     self.step_fenced(host, input);
                 }
-                self.watchdogs.iter_mut().for_each(|it| it.table.rejoin(host));
+                self.watchdogs.iter_mut().for_each(|it| it.table.resume(now, host));
             }
             Program::Manager => {
-                self.services.rejoin(host);
+                self.services.resume(now, host);
                 self.resume_manager(host);
             }
         }

@@ -4,7 +4,7 @@
 //! Fence devices and resource agents fail, respond late, or
 //! report a wrong result. Operators join and leave the fence domain, confirm that nodes are off,
 //! change the configuration, relocate services, and follow the advice of the managers. The
-//! simulation runs the production code of both managers.
+//! simulation runs the production code of both managers, and of their replication (`group.rs`).
 //!
 //! Properties: no service ever runs on two hosts; every service that can run does so within a
 //! bound, and none without quorum; every recommended command works at the moment when it is
@@ -15,7 +15,8 @@
 //! the only fence devices, and often fire late. In two of eleven worlds, services run together or
 //! apart. In some, the fence devices have `trust_status`, and answer late or lie (`power.rs`).
 //! Worlds of their own have a promotable clone, and hosts that return with old data
-//! (`databases.rs`), some with a witness (`witness.rs`).
+//! (`databases.rs`), some with a witness (`witness.rs`). Others leave a manager out whose state
+//! must not continue (`left_out.rs`). `locks.rs` simulates `cluster-lock` on the same group.
 //!
 //! `SEEDS=0..20000 cargo test -p world worlds` simulates more clusters, and
 //! `SEEDS=7` a single one.
@@ -40,6 +41,10 @@ mod group;
 mod hangs;
 #[cfg(test)]
 mod hosts;
+#[cfg(test)]
+mod left_out;
+#[cfg(test)]
+mod locks;
 #[cfg(test)]
 mod managers;
 #[cfg(test)]

@@ -34,9 +34,9 @@ impl World {
             fenced.set_weight(1);
         }
         if is_0_4 {
-            self.services.join_with(id, <Services as Shared>::RULES);
+            self.services.join_with(now, id, <Services as Shared>::RULES);
         } else {
-            self.services.join(id, old);
+            self.services.join(now, id, old);
         }
         self.log(format_args!("the manager of host {id} starts"));
         self.configure(id);
@@ -88,7 +88,7 @@ impl World {
                         self.log(format_args!("manager {id} says {command:?}"));
                     }
                     let at = now + self.rng.u64(1..200);
-                    self.services.send(id, at, Message::Command(command));
+                    self.services.send(id, at, &Message::Command(command));
                 }
                 Action::Run { service, job } => self.run(id, &service, job),
                 Action::Abort(service) => {
@@ -155,7 +155,7 @@ impl World {
             self.step_fenced(id, fence::node_agent::Input::Nothing);
         }
         for (node, boot) in nodes.into_iter().filter(|_| guards) {
-            self.send_fence(id, fence::domain::Command::Guard { node, boot });
+            self.send_fence(id, &fence::domain::Command::Guard { node, boot });
         }
         if changed {
             self.log(format_args!("manager {id} knows {found:?}"));

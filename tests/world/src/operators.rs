@@ -101,6 +101,8 @@ impl World {
         let fresh = self.is_member(victim) || self.now < self.hosts[&id].changed + 1000;
         // Without a complete ring, `fenced` cannot join the domain, and reports that.
         let fresh = fresh || !self.ring_of(id).whole;
+        // The domain learns of no loss while its view waits for a `fenced` that hangs.
+        let fresh = fresh || self.fences.has_waited(self.now.saturating_sub(1000));
         self.require(
             !refused || fresh,
             format_args!("a recommended fence_tool confirm is refused"),

@@ -187,7 +187,7 @@ impl World {
         // A start that was decided just before the lock is completed, and a repair is no start.
         let requested =
             self.ledger.services.get(service).is_some_and(|it| self.now < it.requested + LATE);
-        if !requested && copy.nodes()[&id].locked && self.now > self.hosts[&id].locked + LATE {
+        if !requested && copy.nodes()[&id].locked && !self.may_be_newly_locked(id) {
             fail("it starts on a locked node");
         }
         if is_outside(policies, policy, id) {
@@ -236,6 +236,13 @@ impl World {
             // Restarts are counted per host.
             (account.restarts, account.blurred) = (Vec::new(), false);
         }
+    }
+
+    /// Whether the lock of a host may have just taken effect. It is delayed while the view waits
+    /// for a manager that hangs.
+    fn may_be_newly_locked(&self, id: u32) -> bool {
+        self.now <= self.hosts[&id].locked + LATE
+            || self.services.has_waited(self.now.saturating_sub(LATE))
     }
 
     /// Whether a host can run a service. Shortly after a membership change, the answer is `false`.

@@ -11,7 +11,7 @@ use common::planted::plant;
 
 use crate::databases::FIRST_SEED;
 use crate::world::World;
-use crate::{watchdogs, witness};
+use crate::{left_out, watchdogs, witness};
 
 fn fails(seed: u64) -> bool {
     catch_unwind(|| World::play(seed, false)).is_err()
@@ -78,6 +78,20 @@ fn no_instance_with_old_data_is_promoted_with_a_witness() {
 #[test]
 fn a_primary_that_only_seems_to_run_makes_no_secondary_current() {
     expect_none(&failures(FIRST_SEED + 341..FIRST_SEED + 342));
+}
+
+#[test]
+fn the_state_of_a_manager_that_was_left_out_does_not_continue() {
+    let seeds = kit::seeds(0..4);
+    expect_none(&failures(left_out::FIRST_SEED + seeds.start..left_out::FIRST_SEED + seeds.end));
+}
+
+#[test]
+fn a_service_runs_twice_if_a_manager_that_was_left_out_keeps_its_state() {
+    plant(Some("LeftOutKeepsState"));
+    let found = violation(left_out::FIRST_SEED);
+    plant(None);
+    assert!(found.as_ref().is_some_and(|why| why.contains(", and runs on Some(")), "{found:?}");
 }
 
 fn expect_none(failed: &BTreeMap<u64, String>) {
@@ -155,7 +169,7 @@ const PROMOTION_BUGS: [(&str, u64); 3] =
 /// The same with a witness, with the seeds after [`witness::FIRST_SEED`].
 const WITNESS_BUGS: [(&str, u64); 1] = [("PromotedBeforeGrant", 0)];
 
-/// Number of simulations for each bug.
+/// Number of simulations for each bug. `SEEDS=0..9000` searches longer for the seed of a rare one.
 const SIMULATIONS: u64 = 1000;
 
 #[test]
@@ -166,8 +180,9 @@ fn every_planted_bug_is_found() {
         let is_similar = |seed: &u64| {
             first >= FIRST_SEED || !watchdogs::are_used(first) || watchdogs::are_used(*seed)
         };
-        let from = first - first % FIRST_SEED;
-        let others = (from..).filter(is_similar).zip(0..SIMULATIONS).map(|(seed, _)| seed);
+        let seeds = kit::seeds(0..SIMULATIONS);
+        let from = first - first % FIRST_SEED + seeds.start;
+        let others = (from..).filter(is_similar).zip(seeds).map(|(seed, _)| seed);
         let found = std::iter::once(first).chain(others).find(|seed| fails(*seed));
         plant(None);
         // A simulation that also fails without the bug proves nothing.
@@ -196,8 +211,5 @@ fn every_planted_bug_is_found() {
         let missed = workers.into_iter().map(|worker| worker.join().expect("it does not panic"));
         missed.flatten().collect()
     });
-    assert!(
-        missed.is_empty(),
-        "not found in {SIMULATIONS} worlds, or only where all fails: {missed:?}"
-    );
+    assert!(missed.is_empty(), "not found, or only where all fails: {missed:?}");
 }

@@ -1,6 +1,7 @@
 //! A resource manager whose main loop stalls while another host fails, is fenced, boots, runs a
 //! service and is lost again. The manager then acts on the newest state of the services, and still
-//! has the fencing proof of the earlier boot.
+//! has the fencing proof of the earlier boot. Its heartbeats continue, because they would hide
+//! mistakes in the handling of proofs.
 
 use services::machine::{Operation, Phase, Services};
 use services::node_agent::Input;

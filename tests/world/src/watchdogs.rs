@@ -93,7 +93,7 @@ impl World {
         let Some(watchdogs) = &mut self.watchdogs else { return };
         watchdogs.end(id, now);
         watchdogs.services.insert(id, Service::new(id, boot, now));
-        watchdogs.table.join(id, false);
+        watchdogs.table.join(now, id, false);
     }
 
     /// Ends the watchdog service of a `fenced`. If `fenced` was killed, the watchdog itself
@@ -132,8 +132,8 @@ impl World {
     pub(crate) fn watch(&mut self) {
         let Some(mut watchdogs) = self.watchdogs.take() else { return };
         let mut rng = self.rng.fork();
-        watchdogs.table.advance(self.now, &self.rings, || rng.u64(2..60));
-        watchdogs.table.delivered.clear();
+        let runs = |id: u32| self.hosts[&id].paused <= self.now;
+        watchdogs.table.advance(self.now, &self.rings, runs, || rng.u64(2..60));
         for id in watchdogs.services.keys().copied().collect::<Vec<_>>() {
             if self.hosts[&id].runs(self.now) && !self.fenced_hangs(id) {
                 self.step_watchdog(id, &mut watchdogs);
@@ -193,7 +193,7 @@ impl World {
         commands: impl IntoIterator<Item = Command>,
     ) {
         for command in commands {
-            table.send(id, self.now + self.rng.u64(1..40), command);
+            table.send(id, self.now + self.rng.u64(1..40), &command);
         }
     }
 

@@ -18,6 +18,7 @@ use crate::faults::Theme;
 use crate::group::Group;
 use crate::hangs::{self, Hang};
 use crate::hosts::Host;
+use crate::left_out;
 use crate::managers::SETTLED;
 use crate::oracle::Ledger;
 use crate::power::PowerStates;
@@ -97,8 +98,9 @@ impl World {
         let theme = Theme::of(seed);
         let quiet = theme == Theme::Quiet;
         let watchdogs = watchdogs::are_used(seed).then(Watchdogs::default);
-        // Watchdogs need a third vote.
-        let nodes = rng.u32(2..=4).max(if watchdogs.is_some() { 3 } else { 2 });
+        // Watchdogs need a third vote, and a view without a manager needs two others.
+        let needs_three = watchdogs.is_some() || seed >= left_out::FIRST_SEED;
+        let nodes = rng.u32(2..=4).max(if needs_three { 3 } else { 2 });
         let lame = !quiet && rng.u32(0..5) == 0;
         let lame = lame.then(|| (rng.u32(1..=nodes), "service:a".to_owned()));
         let mut policies = configurations::policies(&mut rng, nodes, 1, lame.is_some());
@@ -156,9 +158,20 @@ impl World {
         }
     }
 
+    /// Turns off the faults that the seed has chosen, for worlds with faults of their own.
+    pub(crate) fn disable_faults(&mut self) {
+        (self.calm, self.hangs, self.crashes) = (true, false, false);
+        (self.sloppy, self.lame, self.dead) = (None, None, None);
+        (self.watchdogs, self.power) = (None, None);
+        self.hosts.values_mut().for_each(|host| host.old = false);
+    }
+
     /// Runs the simulation for a seed. With `logs`, a failure report contains all events.
     pub(crate) fn play(seed: u64, logs: bool) {
         let mut world = Self::new(seed, logs);
+        if seed >= left_out::FIRST_SEED {
+            return world.play_left_out();
+        }
         if seed >= databases::FIRST_SEED {
             return world.play_database(seed);
         }
@@ -217,17 +230,18 @@ impl World {
         self.close();
         self.look();
         let mut rng = self.rng.fork();
-        self.fences.advance(self.now, &self.rings, || rng.u64(2..60));
-        self.services.advance(self.now, &self.rings, || rng.u64(2..60));
-        self.services.delivered.clear();
+        let (now, hosts) = (self.now, &self.hosts);
+        let runs = |id: u32| hosts[&id].paused <= now;
+        self.fences.advance(now, &self.rings, runs, || rng.u64(2..60));
+        self.services.advance(now, &self.rings, runs, || rng.u64(2..60));
         self.watch();
         self.joined();
-        let dropped = std::mem::take(&mut self.fences.dropped);
-        if std::mem::take(&mut self.fences.recreated) || dropped {
+        let dropped = std::mem::take(&mut self.fences.observed.dropped);
+        if std::mem::take(&mut self.fences.observed.recreated) || dropped {
             // The record of stopped nodes is lost, so any host may be fenced.
             self.hosts.values_mut().for_each(|host| host.suspect = true);
         }
-        if std::mem::take(&mut self.services.recreated) {
+        if std::mem::take(&mut self.services.observed.recreated) {
             self.ledger.forget();
             self.forget_attempts();
             self.forgotten |= self.now > START / 6;

@@ -207,7 +207,7 @@ impl Agent {
 
     /// Adds the Unix time in milliseconds to the commands of a step. Commands that end the wait for
     /// an absent node get a report before them, because its numbers are unknown.
-    pub(super) fn stamp(&self, mut commands: Vec<Command>, unix: u64) -> Vec<Command> {
+    pub(crate) fn stamp(&self, mut commands: Vec<Command>, unix: u64) -> Vec<Command> {
         let frees = |it: &Command| matches!(it, Command::Stopped { .. } | Command::Nodes(_));
         if commands.iter().any(frees) && !matches!(commands.first(), Some(Command::Report(_))) {
             commands.insert(0, Command::Report(self.report()));

@@ -3,13 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use common::replica::Shared;
+use client::Member;
+use common::replica::{Shared, Standing, announce};
+use fence::internal::stamp_lock_commands;
+use fence::locks::agent::{Agent, Cluster, Status};
+use fence::locks::table::{Request, Table};
 
-use crate::locks::agent::{Agent, Cluster, Status};
-use crate::locks::table::{Command, Request, Table};
+use crate::group::Group;
+use crate::ring::Ring;
 
-/// Steps of 100 ms with disturbances, and the maximum number until all requests are served after
-/// them.
+/// Length of a step, in milliseconds.
+const STEP: u64 = 100;
+
+/// Steps with disturbances, and the maximum number until all requests are served after them.
 const DISTURBED: u64 = 1000;
 const CALM: u64 = 3000;
 
@@ -23,10 +29,9 @@ pub(super) struct World {
     now: u64,
     hosts: BTreeMap<u32, Host>,
     names: BTreeMap<u32, String>,
-    /// Messages between the daemons: time of delivery, view, sender, command.
-    messages: Vec<(u64, u64, u32, Command)>,
-    /// Number of views so far.
-    views: u64,
+    group: Group<Table>,
+    /// The ring of each side.
+    rings: [Ring; 2],
     requests: u64,
     /// The clocks of all hosts are stuck, so that only stored numbers increase.
     no_clock: bool,
@@ -42,7 +47,7 @@ struct Host {
     boot: u64,
     /// Hosts reach only others with the same number.
     side: u32,
-    daemon: Option<Daemon>,
+    daemon: Option<Agent>,
     /// When the daemon starts again.
     restart: u64,
     /// The daemon is leaving cleanly.
@@ -55,17 +60,6 @@ struct Host {
     stored: u64,
     /// Ended boots, and when the fence domain has the proof.
     ended: BTreeMap<u64, u64>,
-}
-
-struct Daemon {
-    pid: u32,
-    agent: Agent,
-    table: Table,
-    /// Number of the last view that used the table; 0: none.
-    state: u64,
-    /// Installed view.
-    view: Option<u64>,
-    members: Vec<(u32, u32)>,
 }
 
 struct Client {
@@ -85,8 +79,8 @@ impl World {
             now: 1,
             hosts: (1..=count).map(host).collect(),
             names: (1..=count).map(|id| (id, format!("node{id}"))).collect(),
-            messages: Vec::new(),
-            views: 0,
+            group: Group::default(),
+            rings: <[Ring; 2]>::default(),
             requests: 0,
             highest: BTreeMap::new(),
             story: Vec::new(),
@@ -214,8 +208,8 @@ impl World {
     fn step(&mut self) -> Found {
         self.now += 1;
         self.start_daemons();
-        self.install_views();
-        self.deliver();
+        self.form_rings();
+        self.group.advance(self.now * STEP, &self.rings, |_| true, || 0);
         let proofs = self.proofs();
         for id in self.hosts.keys().copied().collect::<Vec<_>>() {
             self.work(id, &proofs);
@@ -228,6 +222,9 @@ impl World {
     fn start_daemons(&mut self) {
         let now = self.now;
         for (id, host) in &mut self.hosts {
+            if host.daemon.is_none() {
+                self.group.leave(*id);
+            }
             if host.daemon.is_some() || !host.up || host.restart > now || host.leaving {
                 continue;
             }
@@ -237,94 +234,53 @@ impl World {
                 agent.adopt(client.request.clone(), number);
             }
             // Process ids repeat after a reboot.
-            let pid = 100 + u32::try_from(now % 3).expect("small");
-            host.left = None;
-            host.daemon = Some(Daemon {
-                pid,
-                agent,
-                table: Table::default(),
-                state: 0,
-                view: None,
-                members: Vec::new(),
-            });
+            let pid = announce(100 + u32::try_from(now % 3).expect("small"), Table::RULES);
+            (host.left, host.daemon) = (None, Some(agent));
+            self.group.join_as(now * STEP, Member { node: *id, pid });
         }
     }
 
-    /// Installs the same view and the newest table on all daemons of each quorate side.
-    fn install_views(&mut self) {
-        let sides: BTreeSet<u32> = self.hosts.values().map(|host| host.side).collect();
-        for side in sides {
-            let there = |host: &&Host| host.up && host.side == side;
-            let count = self.hosts.values().filter(there).count();
-            let quorate = self.hosts.len() == 2 || 2 * count > self.hosts.len();
-            let mut daemons: Vec<(u32, &mut Daemon)> = Vec::new();
-            for (id, host) in self.hosts.iter_mut().filter(|(_, host)| there(&&**host)) {
-                daemons.extend(host.daemon.as_mut().map(|daemon| (*id, daemon)));
-            }
-            let members: Vec<(u32, u32)> = daemons.iter().map(|(id, it)| (*id, it.pid)).collect();
-            if !quorate {
-                daemons.into_iter().for_each(|(_, daemon)| daemon.view = None);
-                continue;
-            }
-            let view = daemons.first().and_then(|(_, daemon)| daemon.view);
-            let same = |(_, it): &(u32, &mut Daemon)| it.members == members && it.view == view;
-            if daemons.is_empty() || view.is_some() && daemons.iter().all(same) {
-                continue;
-            }
-            self.views += 1;
-            let newest = daemons.iter().max_by_key(|(id, it)| (it.state, u32::MAX - *id));
-            let mut table = newest.expect("not empty").1.table.clone();
-            table.on_rules(Table::RULES);
-            table.on_view(members.iter().copied());
-            for (_, daemon) in daemons {
-                (daemon.table, daemon.state) = (table.clone(), self.views);
-                (daemon.view, daemon.members) = (Some(self.views), members.clone());
+    /// Forms a ring of the running hosts of each side, without a delay.
+    fn form_rings(&mut self) {
+        let count = self.hosts.len();
+        for (side, ring) in (0_u32..).zip(&mut self.rings) {
+            let there = self.hosts.iter().filter(|(_, host)| host.up && host.side == side);
+            let members: BTreeSet<u32> = there.map(|(id, _)| *id).collect();
+            if members != ring.members {
+                ring.acts = count == 2 || 2 * members.len() > count;
+                (ring.members, ring.generation, ring.whole) = (members, self.now, true);
             }
         }
-    }
-
-    fn deliver(&mut self) {
-        let (now, mut later) = (self.now, Vec::new());
-        for (at, view, from, command) in std::mem::take(&mut self.messages) {
-            if at > now {
-                later.push((at, view, from, command));
-                continue;
-            }
-            // The messages of an ended view are lost.
-            let daemons = self.hosts.values_mut().filter_map(|host| host.daemon.as_mut());
-            for daemon in daemons.filter(|daemon| daemon.view == Some(view)) {
-                daemon.table.on_command(from, command.clone());
-            }
-        }
-        self.messages = later;
     }
 
     /// One step of the daemon on a host.
     fn work(&mut self, id: u32, proofs: &Proofs) {
-        let now = Duration::from_millis(self.now * 100);
-        let at = self.now + 1;
         let Some(host) = self.hosts.get_mut(&id) else { return };
-        let Some(daemon) = &mut host.daemon else { return };
-        if host.leaving {
-            daemon.agent.lose_all("the node leaves");
-        }
-        let Some(view) = daemon.view else {
-            daemon.agent.lose_held("no quorum");
+        let Some((agent, manager)) = host.daemon.as_mut().zip(self.group.managers.get(&id)) else {
             return;
         };
-        for client in host.clients.values().filter(|_| !host.leaving) {
-            daemon.agent.request(client.request.clone());
+        if host.leaving {
+            agent.lose_all("the node leaves");
         }
-        host.stored = host.stored.max(daemon.table.number());
+        match manager.standing {
+            Standing::Acting => {}
+            Standing::Outside => return,
+            Standing::Lost => return agent.lose_held("no quorum"),
+        }
+        for client in host.clients.values().filter(|_| !host.leaving) {
+            agent.request(client.request.clone());
+        }
+        host.stored = host.stored.max(manager.copy.number());
         let is_stopped = |id: u32, boot: &str, settled: bool| {
             proofs.get(&(id, boot.to_owned())).is_some_and(|needs_time| settled || !needs_time)
         };
-        let cluster = Cluster { table: &daemon.table, names: &self.names, is_stopped };
-        let commands = daemon.agent.step(now, &cluster);
-        for command in daemon.agent.stamp(commands, if self.no_clock { 0 } else { self.now }) {
+        let cluster = Cluster { table: &manager.copy, names: &self.names, is_stopped };
+        let commands = agent.step(Duration::from_millis(self.now * STEP), &cluster);
+        let unix = if self.no_clock { 0 } else { self.now };
+        for command in stamp_lock_commands(agent, commands, unix) {
             // Some messages are lost.
             if self.random.u32(0..10) > 0 {
-                self.messages.push((at, view, id, command));
+                self.group.send(id, (self.now + 1) * STEP, &command);
             }
         }
     }
@@ -356,12 +312,12 @@ impl World {
         let mut started = Vec::new();
         let mut ended = Vec::new();
         for (name, client) in &mut host.clients {
-            let daemon = host.daemon.as_ref();
-            let quorate = daemon.is_some_and(|it| it.view.is_some());
-            let status = daemon.and_then(|it| it.agent.status(name, &it.table));
+            let daemon = host.daemon.as_ref().zip(self.group.managers.get(&id));
+            let quorate = daemon.is_some_and(|(_, it)| it.standing == Standing::Acting);
+            let status = daemon.and_then(|(agent, it)| agent.status(name, &it.copy));
             match (status, client.runs) {
                 (Some(Status::Held(number)), None) if quorate => {
-                    if daemon.is_some_and(|it| is_overtaking(&it.table, &client.request)) {
+                    if daemon.is_some_and(|(_, it)| is_overtaking(&it.copy, &client.request)) {
                         return Err(format!("{:?} has overtaken another one", client.request));
                     }
                     client.runs = Some((number, now + lasts));
@@ -380,8 +336,8 @@ impl World {
         }
         for name in ended {
             host.clients.remove(&name);
-            if let Some(daemon) = &mut host.daemon {
-                daemon.agent.end(&name);
+            if let Some(agent) = &mut host.daemon {
+                agent.end(&name);
             }
         }
         if host.leaving && host.clients.is_empty() {

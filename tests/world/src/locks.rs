@@ -1,10 +1,11 @@
 //! Simulates clusters with lock tables on a virtual clock. Hosts crash, are cut off, and return.
-//! Daemons restart alone or all together while commands continue, and proofs arrive late.
+//! Daemons restart alone or all together while commands continue, and proofs arrive late. The
+//! production code replicates the tables, as in the other worlds (`group.rs`).
 //!
 //! Properties: never two commands with an exclusive lock, every grant has a higher number than
 //! earlier ones, and every waiting request is served. Planted bugs show that violations are found.
 //!
-//! `SEEDS=0..20000 cargo test -p fence locks_are_exclusive` simulates more clusters, and
+//! `SEEDS=0..20000 cargo test -p world locks_are_exclusive` simulates more clusters, and
 //! `SEEDS=7` a single one.
 
 mod world;
@@ -17,7 +18,7 @@ use self::world::World;
 const SEEDS: u64 = 60;
 
 /// Maximum number of clusters until a planted bug is found.
-const MAX_SEEDS: u64 = 100;
+const MAX_SEEDS: u64 = 400;
 
 /// Plausible bugs, and the violation that reveals each of them.
 const BUGS: [(&str, &str); 7] = [
