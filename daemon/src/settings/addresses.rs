@@ -72,6 +72,27 @@ pub(super) fn distinct(
     notes
 }
 
+/// Removes the addresses from `new` answers that other nodes hold by their `known` names. Otherwise
+/// [`distinct`] would choose by the order of the nodes, and an outdated name could undo a takeover.
+pub(crate) fn prefer_known(
+    new: &mut BTreeMap<String, Vec<IpAddr>>,
+    cluster: &Cluster,
+    known: &BTreeMap<String, Vec<IpAddr>>,
+) {
+    let ports = node_ports(cluster, None);
+    let port_of = |node: &ClusterNode| ports.get(&node_id(node.id)).copied().flatten();
+    let mut held = BTreeSet::new();
+    for node in &cluster.nodes {
+        held.extend(known.get(node.host()).into_iter().flatten().map(|it| (*it, port_of(node))));
+    }
+    for node in cluster.nodes.iter().filter(|node| node.host().parse::<IpAddr>().is_err()) {
+        if let Some(addresses) = new.get_mut(node.host()) {
+            addresses.retain(|it| !held.contains(&(*it, port_of(node))));
+        }
+    }
+    new.retain(|_, addresses| !addresses.is_empty());
+}
+
 /// All addresses in a configuration, with or without the length of a prefix.
 pub(super) fn assigned(tree: &Tree) -> BTreeSet<IpAddr> {
     let mut found = BTreeSet::new();

@@ -121,6 +121,10 @@ impl Lookup {
         self.hosts.clone_from(&settings.hosts);
         self.links = settings.further.0.iter().map(|link| link.names.clone()).collect();
         self.set_nodes(settings.nodes.clone(), settings.unresolved.clone());
+        // An answer that is not in use must not prevail in the next configuration.
+        for node in settings.nodes.iter().filter(|node| node.addresses.is_empty()) {
+            self.forget(node.id);
+        }
     }
 
     /// Sets the address of this node on a new first link. Call this before [`Lookup::follow`].
@@ -380,7 +384,10 @@ impl Lookup {
                     node = id.get(),
                     "resolved node {id} ({host}): {address}"
                 );
-                self.known.names.insert(host.clone(), all.clone());
+                // The next configuration takes the first one.
+                let mut all = all.clone();
+                all.sort_by_key(|it| *it != address);
+                self.known.names.insert(host.clone(), all);
                 node.addresses.push(address);
                 taken.insert((address, port));
                 found = true;

@@ -1,6 +1,8 @@
+use confdb::cluster::local::LocalNode;
 use totem::NodeId;
 
 use super::*;
+use crate::settings::{Overrides, settings};
 
 fn node(id: u32, name: &str, addresses: &[&str]) -> NodeEntry {
     let addresses = addresses.iter().map(|text| text.parse().expect("an address")).collect();
@@ -151,4 +153,21 @@ async fn a_node_that_moves_or_sends_packets_prevails_over_an_outdated_name() {
 async fn two_pinned_nodes_swap_their_addresses() {
     let mut lookup = reusing(Some(7001), &["127.0.0.2"], &[2, 3]);
     assert_eq!(resolve(&mut lookup, Some("127.0.0.2")), [REUSED, "127.0.0.2"]);
+}
+
+#[tokio::test]
+async fn only_the_holder_of_an_address_is_known_by_it() {
+    let text = r#"<cluster name="c" config_version="1"><clusternodes>
+        <clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/>
+        <clusternode name="c" nodeid="3"/></clusternodes></cluster>"#;
+    let cluster = confdb::load::configuration("test", text.as_bytes()).expect("valid").cluster;
+    let [own, reused, other] = [1, 2, 3].map(|last| IpAddr::from([192, 0, 2, last]));
+    let names = [("a", own), ("b", reused), ("c", reused)];
+    let names: Answers = names.map(|(name, address)| (name.to_owned(), vec![address])).into();
+    let me = LocalNode { id: cluster.nodes[0].id, name: "a".to_owned(), address: own };
+    let settings = settings(&cluster, &me, &names, &Overrides::default()).expect("valid");
+    let mut lookup = Lookup::new(&settings, names);
+    assert!(lookup.known.names.keys().eq(["a", "b"]), "{:?}", lookup.known);
+    lookup.take_in(&[("c".to_owned(), vec![reused, other])].into());
+    assert_eq!(lookup.known.names["c"], [other, reused]);
 }

@@ -15,6 +15,7 @@ use nix::ifaddrs::getifaddrs;
 
 use crate::names::{Answers, Known};
 use crate::net::errors::socket_address;
+use crate::settings::addresses::prefer_known;
 
 /// Timeouts for name resolution: at startup, and in a running node. Names that take longer are
 /// resolved later.
@@ -30,6 +31,7 @@ pub(super) fn resolve(cluster: &Cluster, known: Option<&Known>) -> Answers {
     let (old, new): (Vec<String>, Vec<String>) =
         names.partition(|name| known.names.contains_key(name));
     let mut resolved = look_up_within(new, RUNTIME_TIMEOUT);
+    prefer_known(&mut resolved, cluster, &known.names);
     let own = known.own().map(|own| own.is_ipv4());
     for addresses in resolved.values_mut() {
         addresses.sort_by_key(|address| Some(address.is_ipv4()) != own);

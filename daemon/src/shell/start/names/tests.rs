@@ -43,6 +43,27 @@ fn a_running_node_looks_up_new_names_only() {
 }
 
 #[test]
+fn an_outdated_name_does_not_take_an_address_back() {
+    let [own, reused] = [9, 1].map(|last| IpAddr::from([127, 0, 0, last]));
+    let names = [("a..a".to_owned(), vec![own]), ("b..b".to_owned(), vec![reused])];
+    let known = Known { me: "a..a".to_owned(), names: names.into() };
+    let has_reused = |cluster: &Cluster, name: &str| {
+        resolve(cluster, Some(&known)).get(name).is_some_and(|all| all.contains(&reused))
+    };
+    let plain = cluster(&["a..a", "localhost", "b..b"]);
+    assert!(has_reused(&plain, "b..b") && !has_reused(&plain, "localhost"));
+    // A duplicate in the configuration itself stays, so that it is refused.
+    assert!(has_reused(&cluster(&["a..a", "127.0.0.1", "b..b"]), "127.0.0.1"));
+    for (name, is_shared) in [("localhost:7001", false), ("localhost:7003", true)] {
+        let mut pinned = plain.clone();
+        for (node, name) in pinned.nodes.iter_mut().skip(1).zip([name, "b..b:7001"]) {
+            node.address = Some(std::mem::replace(&mut node.name, name.to_owned()));
+        }
+        assert_eq!(has_reused(&pinned, "localhost"), is_shared, "{name}");
+    }
+}
+
+#[test]
 fn a_name_with_ipv4_and_ipv6_addresses_is_reported() {
     let addresses = ["fd00::11", "192.0.2.11"].map(|text| text.parse().expect("an address"));
     let resolved = BTreeMap::from([("a".to_owned(), addresses.to_vec())]);
