@@ -26,7 +26,12 @@ impl Lookup {
             self.known.names.remove(&host);
         }
         self.nodes.iter_mut().filter(|it| it.id == node).for_each(|it| it.addresses.clear());
+        let was_idle = self.pace.is_none();
         self.set_pace();
+        // A new interval ticks at once, and the name server would repeat its last answer.
+        if was_idle && let Some(pace) = &mut self.pace {
+            pace.reset();
+        }
     }
 
     /// The names of the silent nodes, while a pinned node may need one of their addresses.

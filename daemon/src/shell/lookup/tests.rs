@@ -171,3 +171,14 @@ async fn only_the_holder_of_an_address_is_known_by_it() {
     lookup.take_in(&[("c".to_owned(), vec![reused, other])].into());
     assert_eq!(lookup.known.names["c"], [other, reused]);
 }
+
+#[tokio::test]
+async fn the_lookup_for_an_unusable_address_is_repeated_after_the_interval() {
+    let nodes = vec![node(1, "own", &["127.0.0.9"]), node(2, "localhost", &[])];
+    let mut lookup = lookup(nodes, Vec::new());
+    assert!(lookup.found().await.nodes.is_some());
+    let start = std::time::Instant::now();
+    lookup.forget(id(2));
+    assert!(lookup.found().await.nodes.is_some());
+    assert!(start.elapsed() >= LOOKUP_INTERVAL);
+}
