@@ -16,7 +16,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::futures::Notified;
-use tokio::sync::{Notify, OwnedMutexGuard, RwLock, mpsc, oneshot};
+use tokio::sync::{Notify, OwnedMutexGuard, RwLock, RwLockReadGuard, mpsc, oneshot};
 use tokio::time::timeout_at;
 use tracing::error;
 
@@ -208,17 +208,22 @@ impl<M: Machine> Replica<M> {
     /// replica stops or takes over a snapshot. [`Error::Invalid`] above 512 KiB.
     pub async fn submit(&self, command: M::Command) -> Result<M::Reply, Error> {
         let encoded = Self::encode_command(&command)?;
-        self.request(false, |reply| Request::Submit(Some(encoded), reply))
-            .await?
-            .ok_or(Error::OutcomeUnknown)
+        self.write(|reply| Request::Submit(Some(encoded), reply)).await
     }
 
     /// Like [`Replica::submit`], for a command that release 0.4 cannot decode.
     pub(crate) async fn submit_new(&self, command: M::Command) -> Result<M::Reply, Error> {
         let encoded = Self::encode_command(&command)?;
-        self.request(false, |reply| Request::SubmitNew(encoded, reply))
-            .await?
-            .ok_or(Error::OutcomeUnknown)
+        self.write(|reply| Request::SubmitNew(encoded, reply)).await
+    }
+
+    async fn write(
+        &self,
+        request: impl FnOnce(Caller<M::Reply>) -> Request<M::Reply>,
+    ) -> Result<M::Reply, Error> {
+        let start = self.host.now();
+        let result = self.request(false, request).await;
+        self.record(false, start, result.and_then(|reply| reply.ok_or(Error::OutcomeUnknown)))
     }
 
     fn encode_command(command: &M::Command) -> Result<Bytes, Error> {
@@ -245,17 +250,20 @@ impl<M: Machine> Replica<M> {
     /// [`Error::Unavailable`] after 5 seconds, or the error that has stopped the replica.
     pub async fn read<T>(&self, read: impl FnOnce(&M) -> T) -> Result<T, Error> {
         let start = self.host.now();
+        let result = self.access_latest(start + REQUEST_TIMEOUT).await;
+        let _access = self.record(true, start, result)?;
+        Ok(self.read_local(read))
+    }
+
+    /// Waits until the state is up to date, and no job has it.
+    async fn access_latest(&self, deadline: Duration) -> Result<RwLockReadGuard<'_, ()>, Error> {
         self.request(true, |reply| Request::Submit(None, reply)).await?;
         // A job can have the state for any time, also one that began after the reply.
-        let _access = match self.shared.access.try_read() {
-            Ok(access) => access,
-            Err(_) => {
-                timeout_at(self.host.instant(start + REQUEST_TIMEOUT), self.shared.access.read())
-                    .await
-                    .map_err(|_| Error::Unavailable(Wait::CatchUp))?
-            }
-        };
-        Ok(self.read_local(read))
+        if let Ok(access) = self.shared.access.try_read() {
+            return Ok(access);
+        }
+        let access = timeout_at(self.host.instant(deadline), self.shared.access.read()).await;
+        access.map_err(|_| Error::Unavailable(Wait::CatchUp))
     }
 
     /// Reads the state of this replica at once. It contains only committed commands, but may be of
@@ -339,12 +347,19 @@ impl<M: Machine> Replica<M> {
         request: impl FnOnce(Caller<M::Reply>) -> Request<M::Reply>,
     ) -> Result<Option<M::Reply>, Error> {
         let stopped = || self.check().err().unwrap_or(Error::Stopped);
-        let ((reply, result), start) = (oneshot::channel(), self.host.now());
-        let result = async {
-            self.requests.send(request(reply)).await.map_err(|_| stopped())?;
-            result.await.map_err(|_| if is_read { stopped() } else { Error::OutcomeUnknown })?
-        };
-        let (result, time) = (result.await, self.host.now().saturating_sub(start));
+        let (reply, result) = oneshot::channel();
+        self.requests.send(request(reply)).await.map_err(|_| stopped())?;
+        result.await.map_err(|_| if is_read { stopped() } else { Error::OutcomeUnknown })?
+    }
+
+    /// Adds the final result of a call to the metrics, and returns it.
+    fn record<T>(
+        &self,
+        is_read: bool,
+        start: Duration,
+        result: Result<T, Error>,
+    ) -> Result<T, Error> {
+        let time = self.host.now().saturating_sub(start);
         self.shared.listing.instruments.on_result(is_read, result.as_ref().err(), time);
         result
     }

@@ -250,3 +250,23 @@ fn the_metrics_follow_the_status_and_count_the_requests() {
         assert_eq!(recorder.gauges(), [0.0; 3]);
     });
 }
+
+#[test]
+fn a_read_that_times_out_behind_a_snapshot_counts_as_failed() {
+    let recorder = Recorder::default();
+    let _installed = metrics::set_default_local_recorder(&recorder);
+    let counts = || ["ok", "failed"].map(|it| recorder.count(&format!("requests_total read {it}")));
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 10).await.unwrap();
+        cluster.set_snapshot_time(1, 20 * SECOND);
+        let read = async {
+            sleep(2 * SECOND).await;
+            let [ok, failed] = counts();
+            assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::CatchUp)));
+            assert_eq!(counts(), [ok, failed + 1]);
+        };
+        let (node, mut bytes) = (cluster.node(1), Vec::new());
+        tokio::join!(node.backup(&mut bytes), read).0.unwrap();
+    });
+}
