@@ -149,4 +149,9 @@ pub enum Wait {
          others, or restart the guest with the current list"
     )]
     OtherVoters,
+    /// [`Node::try_lead`](crate::Node::try_lead) with [`Safety::Fenced`](crate::Safety::Fenced)
+    /// gets no lock, because an earlier leader may run on a node that is not fenced. This node may
+    /// also lack quorum, or be outside of the fence domain. The log has the reason.
+    #[error("fenced grants no lock now: a node is not fenced yet, or this one cannot take part")]
+    Fencing,
 }

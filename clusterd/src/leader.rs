@@ -154,14 +154,10 @@ pub(crate) async fn acquire(
         return Err(Error::Invalid(text));
     }
     match safety {
-        // The reply of fenced does not tell a holder from other reasons to wait.
-        Safety::Fenced if patience == Patience::Try => Err(Error::Invalid(
-            "try_lead needs Safety::Lease: with Safety::Fenced, give lead a timeout".to_owned(),
-        )),
         Safety::Fenced => {
             let text = "Safety::Fenced needs the daemon and fenced: use Node::connect";
             let run_dir = run_dir.ok_or_else(|| Error::Invalid(text.to_owned()))?;
-            let leader = fenced::acquire(&leases.table().host, run_dir, name).await?;
+            let leader = fenced::acquire(&leases.table().host, run_dir, name, patience).await?;
             Ok(Leader { name: name.into(), ..leader })
         }
         Safety::Lease(duration) if (MIN_LEASE..=MAX_LEASE).contains(&duration) => {

@@ -221,9 +221,11 @@ impl Node {
     /// expiry. A dropped holder counts until its release is stored: [`Leader::resign`] waits for
     /// that. The call takes at most 15 seconds. Cancel safe.
     ///
+    /// With [`Safety::Fenced`], it returns `None` if the lock has a holder, even a paused one.
+    ///
     /// # Errors
     /// [`Error::Unavailable`] without a majority. It has [`Wait::Expiry`] if the wait for a renewal
-    /// or an expiry takes more than 5 seconds. [`Error::Invalid`] for [`Safety::Fenced`].
+    /// or an expiry takes more than 5 seconds, and [`Wait::Fencing`] while `fenced` grants no lock.
     /// Those of [`Node::lead`].
     pub async fn try_lead(&self, name: &str, safety: Safety) -> Result<Option<Leader>, Error> {
         match timeout(3 * REQUEST_TIMEOUT, self.acquire(name, safety, Patience::Try)).await {

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use clusterd::{Error, Leader, Node, Safety};
+use clusterd::{Error, Leader, Node, Safety, Wait};
 use lab::power::Rack;
 use lab::{Lab, Setup, TIMEOUT};
 use tokio::time::timeout;
@@ -99,14 +99,16 @@ async fn the_next_leader_waits_for_the_proof_of_fenced() {
     lead(&first, TIMEOUT).await.unwrap().resign().await;
     let old = lead(&third, TIMEOUT).await.unwrap();
     assert_eq!(lab.run(0, "cluster-lock --nowait job -- true").code, Some(1));
-    assert!(matches!(first.try_lead("job", Safety::Fenced).await, Err(Error::Invalid(_))));
-    let other = first.lead("other", Safety::Fenced).await.unwrap();
+    assert!(first.try_lead("job", Safety::Fenced).await.unwrap().is_none());
+    let other = first.try_lead("other", Safety::Fenced).await.unwrap().unwrap();
     assert!(matches!(other.announce("here").await, Err(Error::Invalid(_))));
 
     rack.set_device(Some("fails=1"));
     let _ = rack.crash(2);
     until_printed(&lab, 0, "cman_tool status", "Total votes: 2");
     assert!(lead(&first, Duration::from_secs(2)).await.is_none());
+    let refusal = first.try_lead("job", Safety::Fenced).await.unwrap_err();
+    assert_eq!(refusal, Error::Unavailable(Wait::Fencing));
     assert_eq!(lab.run(0, "fence_tool confirm iscsi3").code, Some(0));
     assert!(lead(&first, TIMEOUT).await.unwrap().token() > old.token());
 }

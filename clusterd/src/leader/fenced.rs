@@ -19,10 +19,10 @@ use tokio::net::UnixStream;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use super::{Leader, Term};
-use crate::Error;
+use super::{Leader, Patience, Term};
 use crate::host::Host;
 use crate::replication::REQUEST_TIMEOUT;
+use crate::{Error, Wait};
 
 const SOCKET: &str = "locks.sock";
 
@@ -44,6 +44,22 @@ enum State {
     Waiting(String),
     Granted(u64),
     Lost(String),
+}
+
+/// The reply to a request for all locks.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Listing {
+    /// The `obstacles` are the reasons why no lock can be granted now.
+    List { locks: Vec<Lock>, obstacles: Vec<String> },
+    Refused(String),
+}
+
+#[derive(Deserialize)]
+struct Lock {
+    name: String,
+    /// The token; `None` while the request waits.
+    number: Option<u64>,
 }
 
 type Replies = Lines<BufReader<UnixStream>>;
@@ -82,7 +98,44 @@ pub(super) async fn acquire(
     host: &Arc<dyn Host>,
     run_dir: &Path,
     name: &str,
+    patience: Patience,
 ) -> Result<Leader, Error> {
+    loop {
+        if let Some(leader) = attempt(host, run_dir, name, patience).await? {
+            return Ok(leader);
+        }
+        // A reply has the reason to wait only as a text, and that reason may have ended.
+        check_free(&run_dir.join(SOCKET), name).await?;
+        sleep(RETRY_DELAY).await;
+    }
+}
+
+/// Fails if the name has a holder, or if `fenced` grants no lock.
+async fn check_free(socket: &Path, name: &str) -> Result<(), Error> {
+    let ask = async { send(socket, &json!("list")).await?.next_line().await };
+    let line = ask.await.map_err(|why| unreachable(socket, &why))?;
+    // `fenced` restarts. The next attempt finds out more.
+    let Some(line) = line else { return Ok(()) };
+    match serde_json::from_str::<Listing>(&line).map_err(|why| invalid(&why))? {
+        Listing::Refused(why) => Err(Error::Io(format!("fenced does not list its locks: {why}"))),
+        Listing::List { locks, obstacles } => {
+            if let Some(why) = obstacles.first() {
+                info!(name, "no lock is granted: {}", text::printable(why));
+                return Err(Error::Unavailable(Wait::Fencing));
+            }
+            let is_held = locks.iter().any(|it| it.name == name && it.number.is_some());
+            if is_held { Err(Error::Conflict) } else { Ok(()) }
+        }
+    }
+}
+
+/// Requests the lock. With [`Patience::Try`], withdraws a request that waits, and returns `None`.
+async fn attempt(
+    host: &Arc<dyn Host>,
+    run_dir: &Path,
+    name: &str,
+    patience: Patience,
+) -> Result<Option<Leader>, Error> {
     let id = format!("{}-{}", std::process::id(), host.random()?);
     let command = std::env::args_os().next().unwrap_or_default();
     let at = u64::try_from(host.wall().as_millis()).unwrap_or(0);
@@ -97,6 +150,11 @@ pub(super) async fn acquire(
     let token = loop {
         match request.next().await? {
             State::Pending => {}
+            State::Waiting(_) if patience == Patience::Try => {
+                drop(record);
+                request.unlock().await;
+                return Ok(None);
+            }
             State::Waiting(why) => info!(name, "waiting for the lock: {}", text::printable(&why)),
             State::Granted(token) => break token,
             State::Lost(_) => return Err(Error::Lost),
@@ -106,7 +164,7 @@ pub(super) async fn acquire(
     // The leader owns the file, so that it stays locked even if the runtime shuts down.
     let leader = Leader { _record: Some(Box::new(record)), ..leader };
     host.spawn(Box::pin(request.keep(term)));
-    Ok(leader)
+    Ok(Some(leader))
 }
 
 impl Request {
@@ -120,7 +178,7 @@ impl Request {
                 return match serde_json::from_str(&line) {
                     Ok(Reply::State(state)) => Ok(state),
                     Ok(Reply::Refused(why)) => Err(Error::Invalid(why)),
-                    Err(why) => Err(Error::Io(format!("fenced has sent an invalid reply: {why}"))),
+                    Err(why) => Err(invalid(&why)),
                 };
             }
             self.replies = None;
@@ -154,6 +212,11 @@ impl Request {
             () = term.abandoned() => {}
             () = follow => {}
         }
+        self.unlock().await;
+    }
+
+    /// Releases the lock or withdraws the request, and waits until all nodes have received that.
+    async fn unlock(&self) {
         let unlock = json!({"unlock": {"id": self.id}});
         // Without this request, `fenced` finds the unlocked file by itself.
         let release = async { send(&self.socket, &unlock).await?.next_line().await };
@@ -169,4 +232,8 @@ async fn send(socket: &Path, message: &Value) -> io::Result<Replies> {
 
 fn unreachable(socket: &Path, why: &io::Error) -> Error {
     Error::Io(format!("fenced does not answer on {}: {why}", socket.display()))
+}
+
+fn invalid(why: &serde_json::Error) -> Error {
+    Error::Io(format!("fenced has sent an invalid reply: {why}"))
 }
