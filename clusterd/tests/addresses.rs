@@ -2,15 +2,15 @@
 //! containers need root and `CLUSTER_LIVE=1`.
 #![cfg(test)]
 
-use std::fs::File;
+#[path = "namespace/thread.rs"]
+mod namespace;
+
 use std::net::{Ipv4Addr, Ipv6Addr};
-use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::Duration;
 
 use clusterd::{Builder, Error, Map, Node, Wait};
 use lab::{Lab, Setup, TIMEOUT};
-use rustix::thread::move_into_link_name_space;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -199,17 +199,7 @@ struct Contained {
 }
 
 async fn start_in(lab: &Lab, host: usize, builder: Builder, id: u32) -> Contained {
-    let space = File::open(lab.network(host)).unwrap();
-    let ((started, handles), (_stop, stopped)) = (oneshot::channel(), oneshot::channel());
-    std::thread::spawn(move || {
-        move_into_link_name_space(space.as_fd(), None).unwrap();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(async {
-            drop(started.send(start(builder, id).await));
-            let _ = stopped.await;
-        });
-    });
-    let (node, map) = limited(handles).await.unwrap();
+    let ((node, map), _stop) = namespace::run_in(lab, host, move || start(builder, id)).await;
     Contained { node, map, _stop }
 }
 

@@ -1,5 +1,7 @@
 //! Items for the tests of this workspace. They may change in any release.
 
+pub mod keys;
+
 use std::path::Path;
 
 use crate::file_watch::FileWatch;
