@@ -1,5 +1,5 @@
-//! A rolling upgrade: processes of release 0.4.0 and nodes of this release share one lease, and
-//! fetch snapshots from each other. Needs `CLUSTER_LIVE=1`.
+//! A rolling upgrade: processes of release 0.4.0 and nodes of this release share a lease and a
+//! map, and fetch snapshots from each other. Needs `CLUSTER_LIVE=1`.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -154,4 +154,110 @@ async fn a_voter_with_a_port_is_refused_beside_an_old_node() {
     };
     let error = timeout(TIMEOUT, add).await.unwrap().unwrap_err().to_string();
     assert!(error.ends_with("needs release 0.5.0: upgrade node 2 first"), "{error}");
+}
+
+#[cfg(test)]
+mod long {
+    use std::path::Path;
+
+    use clusterd::Map;
+    use tokio::io::{AsyncWriteExt, Lines};
+    use tokio::process::ChildStdout;
+
+    use super::*;
+
+    type Words = Map<String, String>;
+
+    /// As in `release-0.4/map.rs`.
+    const FAILURE_TIMEOUT: Duration = Duration::from_secs(3);
+
+    fn voters() -> impl Iterator<Item = String> {
+        hosts().map(|host| host + "1")
+    }
+
+    /// A process of `release-0.4/map.rs`.
+    struct OldNode {
+        process: Child,
+        replies: Lines<BufReader<ChildStdout>>,
+    }
+
+    impl OldNode {
+        fn start(programs: &Path, id: u32) -> Self {
+            let mut command = Command::new(programs.join("examples/map"));
+            command.arg(id.to_string()).args(voters()).env("KEY", KEY).kill_on_drop(true);
+            let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+            let replies = BufReader::new(process.stdout.take().unwrap()).lines();
+            Self { process, replies }
+        }
+
+        async fn ask(&mut self, line: &str) -> String {
+            let input = self.process.stdin.as_mut().unwrap();
+            input.write_all(format!("{line}\n").as_bytes()).await.unwrap();
+            self.replies.next_line().await.unwrap().expect("the old node has failed")
+        }
+
+        /// Compares the keys, the values and the revisions.
+        async fn expect_entries_of(&mut self, map: &Words) {
+            let entries = map.entries().await.unwrap().into_iter();
+            let rows: Vec<_> = entries.map(|(key, it)| (key, it.value, it.revision)).collect();
+            let (old, new) = (self.ask("list").await, format!("{rows:?}"));
+            assert!(old == new, "old: {old:.300}\nnew: {new:.300}");
+        }
+
+        async fn leave(mut self) {
+            // This closes the input.
+            assert!(self.process.wait().await.unwrap().success());
+        }
+    }
+
+    /// Starts an empty node, and waits until it has installed a snapshot. Its log then lacks the
+    /// first entries, so it can pass its state on only as a snapshot, too.
+    async fn join(id: u32) -> (Node, Words) {
+        let builder = Node::builder("shop", KEY).voters((1..).zip(voters())).join_only();
+        let node = builder.failure_timeout(FAILURE_TIMEOUT).start(id).await.unwrap();
+        let map: Words = node.map("words").await.unwrap();
+        node.ready().await.unwrap();
+        until(&node, |it| it.replicas.get("map/words").is_some_and(|it| it.snapshot_bytes > 0))
+            .await;
+        (node, map)
+    }
+
+    async fn exchange_snapshots(programs: &Path) {
+        let [mut first, mut second, mut third] = [1, 2, 3].map(|id| OldNode::start(programs, id));
+        for node in [&mut first, &mut second, &mut third] {
+            node.ask("ready").await;
+        }
+        third.ask("put a tea").await;
+        third.ask("put b milk").await;
+        // The second compaction, after 8 MiB, drops the start of the logs.
+        let large = format!("put large {}", "x".repeat(400_000));
+        for _ in 0..24 {
+            third.ask(&large).await;
+        }
+        // No entry has the latest revision.
+        assert_eq!(third.ask("remove b").await, "true");
+
+        first.leave().await;
+        let (_first, map) = join(1).await;
+        assert_eq!(map.get(&"a".to_owned()).await.unwrap().unwrap().value, "tea");
+        map.put("c".to_owned(), "rice".to_owned()).await.unwrap();
+        third.expect_entries_of(&map).await;
+
+        second.leave().await;
+        let _second = join(2).await;
+        third.leave().await;
+        map.put("d".to_owned(), "salt".to_owned()).await.unwrap();
+        assert!(map.remove("a".to_owned()).await.unwrap());
+        let mut third = OldNode::start(programs, 3);
+        third.ask("ready").await;
+        third.ask("put e oil").await;
+        third.expect_entries_of(&map).await;
+    }
+
+    #[tokio::test]
+    async fn snapshots_of_a_map_pass_between_old_and_new_nodes() {
+        let old = lab::programs().and_then(|_| lab::old_release::built("0.4.0"));
+        let Some(old) = old else { return };
+        timeout(TIMEOUT, exchange_snapshots(&old.programs)).await.unwrap();
+    }
 }
