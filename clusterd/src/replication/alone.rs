@@ -420,3 +420,7 @@ impl<S: State> Core<S> {
         }
     }
 }
+
+#[cfg(test)]
+#[cfg(feature = "testing")]
+mod fingerprint;

@@ -409,4 +409,7 @@ impl<S: State> Core<S> {
 }
 
 #[cfg(test)]
+#[cfg(feature = "testing")]
+mod fingerprint;
+#[cfg(test)]
 mod tests;

@@ -409,3 +409,7 @@ mod tests {
         assert_eq!([2, 3].map(is_removable), [false, true]);
     }
 }
+
+#[cfg(test)]
+#[cfg(feature = "testing")]
+mod fingerprint;

@@ -188,4 +188,7 @@ impl Queue {
 }
 
 #[cfg(test)]
+#[cfg(feature = "testing")]
+mod fingerprint;
+#[cfg(test)]
 mod tests;

@@ -13,6 +13,7 @@ mod traffic;
 
 use std::collections::BTreeSet;
 
+pub(super) use self::fingerprint::Digest;
 use self::model::{Fault, Model, Step};
 use self::register::Service;
 use self::traffic::{Network, Tear};
@@ -136,7 +137,10 @@ impl Scope {
                 for step in steps.iter().filter(|step| model.allows(step)) {
                     let (mut next, history) = (model.clone(), [&history[..], &[step]].concat());
                     next.take(step).map_err(|why| format!("{why} after {history:?}"))?;
-                    if seen.insert(next.fingerprint()) && !is_last {
+                    // Without a write, this was a `Step::Ring` that has used up a fault.
+                    let is_redundant =
+                        matches!(next.service, Service::LateWrite | Service::LostReply);
+                    if !is_redundant && seen.insert(next.fingerprint()) && !is_last {
                         level.push((next, history));
                     }
                 }
@@ -243,7 +247,7 @@ fn all_faults_together() {
     Scope { voters: 0, depth: 2, ..ALL_FAULTS }.expect_safety();
 }
 
-/// The scopes that `docs/tests.md` lists.
+/// The scopes that `docs/tests.md` lists. They need the optimised build of `tests/campaign`.
 mod long {
     use super::{ALL_FAULTS, DIRECT, PAIR, Scope};
 

@@ -56,7 +56,7 @@ pub(super) struct Connection {
     /// Time without a frame while a ping was open and this replica was running.
     pub(super) silence: Duration,
     pub(super) counted_at: Duration,
-    round_trips: VecDeque<Duration>,
+    pub(super) round_trips: VecDeque<Duration>,
     /// Until this time, the peer agrees to another sequencer.
     pub(super) votes_until: Duration,
     /// The round-trip time from the peer to its nearest majority.
@@ -89,9 +89,9 @@ impl Connection {
 pub(super) struct Peers {
     /// The last announcement of each member, this one included.
     pub(super) tickets: BTreeMap<u32, Ticket>,
-    announce_at: Option<Duration>,
+    pub(super) announce_at: Option<Duration>,
     /// The nodes for which the caller has an [`Action::Connect`].
-    wanted: BTreeSet<u32>,
+    pub(super) wanted: BTreeSet<u32>,
     pub(super) connections: BTreeMap<u32, Connection>,
 }
 

@@ -105,7 +105,7 @@ pub(super) struct Config {
 pub(super) struct Replica {
     pub(super) core: Core<Leases>,
     pub(super) config: Config,
-    disk: Stored,
+    pub(super) disk: Stored,
     pub(super) arbiter: Arbiter,
     /// When the candidate has submitted the command that has no result yet.
     pub(super) request: Option<Duration>,
@@ -123,7 +123,7 @@ pub(super) struct Model {
     pub(super) scope: Scope,
     pub(super) hosts: Vec<Rc<Host>>,
     pub(super) now: Duration,
-    boots: u64,
+    pub(super) boots: u64,
     /// Number of changes, disk faults, tears and faults of the witness so far.
     pub(super) used: [u8; 4],
     pub(super) register: Register,

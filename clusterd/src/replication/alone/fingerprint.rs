@@ -1,0 +1,35 @@
+//! The part of the state for the witness that the exhaustive search compares.
+
+use super::{Attempt, Wanted, Witnessed};
+use crate::replication::search::Digest;
+use crate::replication::wire::Ballot;
+
+impl Witnessed {
+    /// `lasting` is the promised ballot, if that can outlast a step.
+    pub(in crate::replication) fn add_to(&self, digest: &mut Digest, lasting: Option<Ballot>) {
+        #[rustfmt::skip]
+        let Self {
+            claimed, attempt, lag, timeouts, has_given_up, written_at, presence, proposed, started,
+            // Constant in a search.
+            address: _, is_failing: _, lacks_room: _, delay: _,
+            // Taken from the arbiter before each use.
+            memory: _, standing: _,
+        } = self;
+        digest.add((timeouts, has_given_up, claimed.is_some(), attempt.is_some()));
+        // The arbiter has the claim and its term, and `checks` follows from a timer.
+        if let Some(Wanted { claim: _, overwrites, is_peer_listed, raises_generation, checks: _ }) =
+            claimed
+        {
+            digest.add((overwrites, is_peer_listed, raises_generation));
+        }
+        if let Some(Attempt { term: _, lineage }) = attempt {
+            digest.add_number(*lineage);
+        }
+        if let Some(ballot) = lasting {
+            let listed = presence.filter(|(it, _)| *it == ballot).map(|(_, it)| it.is_listed);
+            let has_proposed = proposed.is_some_and(|(it, _)| it == ballot);
+            digest.add((listed, has_proposed, *started == ballot));
+            digest.add((lag.is_some(), written_at.is_some()));
+        }
+    }
+}
