@@ -60,6 +60,8 @@ pub struct Simulation {
     time_limit: Duration,
     failure_timeout: Option<Duration>,
     pub(crate) limits: Limits,
+    /// Whether the nodes assume that a host may run a daemon without the program.
+    pub(crate) has_daemons: bool,
 }
 
 impl Simulation {
@@ -73,6 +75,7 @@ impl Simulation {
             time_limit: TIME_LIMIT,
             failure_timeout: None,
             limits: Limits::default(),
+            has_daemons: false,
         }
     }
 

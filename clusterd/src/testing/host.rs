@@ -193,6 +193,10 @@ impl Host for SimulatedHost {
         })
     }
 
+    fn has_daemons(&self) -> bool {
+        self.shared.peek().settings.has_daemons
+    }
+
     fn limits(&self) -> Limits {
         self.shared.peek().settings.limits
     }

@@ -6,7 +6,7 @@ use tokio::time::{sleep, timeout};
 
 use super::returns::{grow, lead, try_lead};
 use super::{Numbers, open, open_all, restart, value};
-use crate::testing::Simulation;
+use crate::testing::{Cluster, Simulation};
 use crate::{Error, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -118,4 +118,76 @@ fn a_voter_with_an_old_list_is_never_refused() {
             assert_eq!(node.status().waiting, None);
         });
     }
+}
+
+fn among_daemons() -> Simulation {
+    let mut simulation = Simulation::new(3).durable().time_limit(120 * SECOND);
+    simulation.has_daemons = true;
+    simulation
+}
+
+/// Sets key 1 to 11, and wipes nodes 2 and 3. Returns the map of node 1.
+async fn only_copy(cluster: &Cluster) -> Numbers {
+    let [a, _b, _c] = open_all(cluster).await;
+    a.put(1, 11).await.unwrap();
+    sleep(SECOND).await;
+    (2..=3).for_each(|id| cluster.wipe(id));
+    a
+}
+
+/// Gives the consent, and requires that it has no effect yet.
+async fn consent_and_wait(map: &Numbers) {
+    sleep(4 * SECOND).await;
+    map.accept_loss().await;
+    assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::Majority)));
+}
+
+#[test]
+fn a_consent_to_a_loss_waits_for_a_daemon_whose_disk_fails() {
+    among_daemons().run(async |cluster| {
+        let a = only_copy(cluster).await;
+        cluster.set_disk_full(1, true);
+        for id in 2..=3 {
+            cluster.join(id).await;
+        }
+        let maps = [open(cluster, 2).await, open(cluster, 3).await];
+        consent_and_wait(&maps[0]).await;
+        assert_eq!(a.status().waiting, Some(Wait::Disk));
+        cluster.set_disk_full(1, false);
+        a.ready().await.unwrap();
+        assert_eq!(value(&maps[1], 1).await, Some(11));
+    });
+}
+
+#[test]
+fn a_first_start_without_a_running_daemon_does_not_replace_its_state() {
+    among_daemons().run(async |cluster| {
+        let a = only_copy(cluster).await;
+        cluster.set_disk_full(1, true);
+        let maps = [restart(cluster, 2).await, restart(cluster, 3).await];
+        sleep(4 * SECOND).await;
+        maps[0].accept_loss().await;
+        assert_eq!(value(&maps[0], 1).await, None);
+        cluster.set_disk_full(1, false);
+        sleep(12 * SECOND).await;
+        assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
+        // The remedy in the guide.
+        (2..=3).for_each(|id| cluster.wipe(id));
+        let maps = [restart(cluster, 2).await, restart(cluster, 3).await];
+        sleep(4 * SECOND).await;
+        maps[0].accept_loss().await;
+        assert_eq!(value(&maps[0], 1).await, Some(11));
+    });
+}
+
+#[test]
+fn a_program_that_has_dropped_its_node_waits_for_all_daemons() {
+    among_daemons().run(async |cluster| {
+        drop(only_copy(cluster).await);
+        let maps = [restart(cluster, 2).await, restart(cluster, 3).await];
+        (2..=3).for_each(|id| cluster.drop_node(id));
+        consent_and_wait(&maps[0]).await;
+        let late = open(cluster, 1).await;
+        assert_eq!([value(&late, 1).await, value(&maps[1], 1).await], [Some(11); 2]);
+    });
 }
