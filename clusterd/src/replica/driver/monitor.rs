@@ -73,7 +73,7 @@ impl<M: Machine> Driver<M> {
     }
 
     /// The members that may be daemons without this program: they have no replica of the lease
-    /// table.
+    /// table. That is no proof, because a replica also leaves its group while its disk fails.
     fn bare_daemons(&self) -> Vec<u32> {
         let members = self.view.iter().flat_map(|view| &view.members).map(|it| it.id);
         let mut nodes: Vec<u32> = members.filter(|it| !self.members.contains(it)).collect();
