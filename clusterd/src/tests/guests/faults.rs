@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{GUEST, LEASE, SECOND, small_parts, start, start_at};
 use crate::planted::{Bug, PLANTED};
 use crate::testing::Simulation;
-use crate::tests::{open_all, value};
+use crate::tests::{open, open_all, value};
 use crate::{Error, Wait};
 
 #[test]
@@ -104,6 +104,50 @@ fn a_voter_that_returns_does_not_apply_the_command_of_a_guest_that_has_left() {
             assert_eq!(value(&a, 1).await, Some(11));
         });
     }
+}
+
+#[test]
+fn a_command_with_an_unknown_outcome_does_not_follow_later_calls_of_its_guest() {
+    for reopens in [false, true] {
+        Simulation::new(3).run(async |cluster| {
+            let [a, _b, _c] = open_all(cluster).await;
+            let (_guest, mut map) = start_at(cluster, GUEST, 2).await;
+            sleep(3 * SECOND).await;
+            // The command waits on its way to the sequencer. So short a stall ends no epoch.
+            cluster.set_connection_cut(1, 2, true);
+            let mut put = Box::pin(map.put(1, 10));
+            assert!(timeout(SECOND / 20, &mut put).await.is_err());
+            cluster.set_connection_cut(GUEST, 2, true);
+            if !reopens {
+                assert_eq!(put.as_mut().await, Err(Error::OutcomeUnknown));
+            }
+            drop(put);
+            if reopens {
+                drop(map);
+                map = open(cluster, GUEST).await;
+            }
+            assert_eq!((value(&map, 1).await, map.put(1, 11).await), (None, Ok(1)));
+            cluster.set_connection_cut(1, 2, false);
+            sleep(SECOND).await;
+            assert_eq!((value(&a, 1).await, a.status().sequencer), (Some(11), Some(1)));
+        });
+    }
+}
+
+#[test]
+fn a_guest_continues_on_the_ring_after_an_unknown_outcome() {
+    Simulation::new(1).run(async |cluster| {
+        let _own = open(cluster, 1).await;
+        let (_guest, map) = start(cluster, GUEST).await;
+        map.ready().await.unwrap();
+        cluster.set_latency(GUEST, SECOND / 20);
+        let reset = async {
+            sleep(SECOND / 100).await;
+            cluster.reset_connections(GUEST);
+        };
+        assert_eq!(tokio::join!(map.put(1, 10), reset).0, Err(Error::OutcomeUnknown));
+        map.put(1, 11).await.unwrap();
+    });
 }
 
 #[test]
