@@ -12,10 +12,6 @@ pub enum Error {
     Unavailable(Wait),
     /// The command was sent and has no result. It may have been applied, may be applied later, or
     /// never. It is applied at most once.
-    ///
-    /// On a [guest](crate::Builder::start_guest), it can even be applied **after later reads and
-    /// writes of that guest**, and overwrite them. So a read does not show that it is safe to
-    /// repeat. Use compare-and-set, and repeat it with the same revision.
     #[error("the outcome is unknown: the command was sent, and no result arrived")]
     OutcomeUnknown,
     /// The key does not have the expected revision.

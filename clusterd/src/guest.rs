@@ -15,9 +15,9 @@
 //!
 //! **Requests** with a result have the guarantees of the voter. If the connection ends first, a
 //! read is sent again, and a command has an unknown outcome. Such a command can enter the log only
-//! in the epoch that the guest had seen, so a voter that returns in a later one drops it. Within
-//! that epoch, it can follow later calls of the guest through another voter. To exclude that, each
-//! lost connection would have to end the epoch of all voters.
+//! in the epoch that the guest had seen, so a voter that returns in a later one drops it. The next
+//! voter ends that epoch before it serves the guest (fencing), so the command follows no later
+//! call. On one connection, the voter keeps that order itself: no call overtakes a command.
 //!
 //! **Leases** belong to tokens, and not to node ids. A guest sees each version later than its
 //! voter, which only makes it wait longer (`leader::table`).

@@ -10,6 +10,7 @@ use crate::backup::capture::Sources;
 use crate::founding::Founding;
 use crate::guest::Relays;
 use crate::replication::Seating;
+use crate::replication::wire::Ballot;
 use crate::status::listing::Rows;
 use crate::{Error, Status, lock};
 
@@ -35,6 +36,9 @@ pub(crate) struct Overview {
     pub(crate) rows: watch::Sender<Rows>,
     pub(crate) relays: Relays,
     pub(crate) sources: Sources,
+    /// On a guest: the epoch in which a closed replica has left a command without a result, by
+    /// group. The next replica under that name waits for its end.
+    pub(crate) unsettled: Mutex<BTreeMap<String, Ballot>>,
     /// The running replicas, by group.
     replicas: watch::Sender<BTreeMap<String, Summary>>,
     /// The status of each replica that has stopped. It exists while the program has a handle.
@@ -43,8 +47,8 @@ pub(crate) struct Overview {
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        let (rows, relays, sources, replicas, stopped) = Default::default();
-        Self { founding, rows, relays, sources, replicas, stopped }
+        let (rows, relays, sources, unsettled, replicas, stopped) = Default::default();
+        Self { founding, rows, relays, sources, unsettled, replicas, stopped }
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {

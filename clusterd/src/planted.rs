@@ -45,6 +45,7 @@ pub(crate) enum Bug {
     GuestSkipsCheck,
     GuestCommandOutlastsEpoch,
     GuestJoinsAnyCluster,
+    GuestKeepsEpoch,
     GuestResendsCommands,
     GuestResultOvertakes,
     BallotOutlastsConnection,

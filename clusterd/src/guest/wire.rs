@@ -66,6 +66,9 @@ pub(crate) struct Hello {
     /// The voters in the last view of the guest, or in its settings.
     #[prost(uint32, repeated, tag = "4")]
     pub(crate) voters: Vec<u32>,
+    /// An earlier connection may still bring a command into this epoch, so the voter must end it.
+    #[prost(message, optional, tag = "5")]
+    pub(crate) unsettled: Option<Ballot>,
 }
 
 /// Each further message of a guest.

@@ -230,8 +230,7 @@ impl Task {
         self.is_leaving.has_changed().is_ok() && !*self.is_leaving.borrow()
     }
 
-    /// Returns the token, if a command with an unknown outcome has taken effect. On a guest, it can
-    /// take effect after this read. That grant has no leader, and expires.
+    /// Returns the token, if a command with an unknown outcome has taken effect.
     async fn find_grant(&self, claim: u64) -> Option<u64> {
         loop {
             match self.shared.table.read(|table| table.granted_to(&self.name, claim)).await {

@@ -89,10 +89,11 @@ impl<M: Machine> Follower<M> {
         requests: mpsc::Receiver<Request<M::Reply>>,
         failure_timeout: Duration,
     ) -> Self {
+        let unsettled = lock(&place.overview.unsettled).remove(&place.group);
         let mut follower = Self {
             shared,
             requests,
-            calls: Queue::new(Arc::clone(&place.host)),
+            calls: Queue::new(Arc::clone(&place.host), unsettled),
             views: place.host.views().subscribe(),
             failure_timeout,
             applied: Position::default(),
@@ -163,7 +164,8 @@ impl<M: Machine> Follower<M> {
         let ((outbox, outgoing), (signals, mut frames)) = (queue(), mpsc::channel(FRAMES));
         let (group, history) = (self.place.group.clone(), self.history.clone());
         let voters = host.views().voters().into_iter().collect();
-        let hello = Hello { group, applied: self.applied, history, voters };
+        let unsettled = self.calls.unsettled();
+        let hello = Hello { group, applied: self.applied, history, voters, unsettled };
         outbox.push(checksum::encode(&hello).into());
         let start = host.now() + MAX_DELAY.min(DELAY_STEP * self.failures);
         let mut pipe = std::pin::pin!(async {
@@ -310,5 +312,9 @@ impl<M: Machine> Follower<M> {
 impl<M: Machine> Drop for Follower<M> {
     fn drop(&mut self) {
         self.shared.on_end(&self.place, self.requests.is_closed());
+        self.calls.on_disconnect();
+        if let Some(epoch) = self.calls.unsettled() {
+            lock(&self.place.overview.unsettled).insert(self.place.group.clone(), epoch);
+        }
     }
 }

@@ -14,7 +14,7 @@ use crate::guest::wire::{
 use crate::guest::{Event, QUEUE};
 use crate::host::pipe::Outbox;
 use crate::planted::{Bug, planted};
-use crate::replication::wire::Position;
+use crate::replication::wire::{Ballot, Position};
 use crate::replication::{Core, Outcome, State};
 use crate::status::listing::Listing;
 use crate::{Error, Member, View, Wait, checksum};
@@ -60,6 +60,8 @@ struct Guest {
     stage: Stage,
     /// The last entry that was sent.
     cursor: Position,
+    /// The guest is not ready in this epoch, and so makes no call.
+    unsettled: Option<Ballot>,
     /// The id of each call whose result is not sent, by the id of its request.
     calls: BTreeMap<u64, u64>,
     /// Each result, with the index that must be sent first and the id of its request or 0.
@@ -115,6 +117,9 @@ impl Relay {
         let has_room = |it: &Guest| it.calls.len().max(it.results.len()) <= 4 * MAX_CALLS;
         self.guests.retain(|_, it| !it.outbox.is_closed() && has_room(it));
         for (number, guest) in &mut self.guests {
+            if let Some(epoch) = guest.unsettled {
+                core.end_epoch(epoch);
+            }
             if matches!(guest.stage, Stage::New(_)) && core.wait().is_none() && guest.is_own(core) {
                 let id = core.read();
                 guest.stage = Stage::Reading;
@@ -223,9 +228,10 @@ impl Update {
 
 impl Guest {
     fn new(hello: Box<Hello>, outbox: Outbox) -> Self {
+        let unsettled = hello.unsettled.filter(|_| !planted(Bug::GuestKeepsEpoch));
         let (cursor, stage) = (hello.applied, Stage::New(hello));
         let (calls, results, sent, received, shown) = Default::default();
-        Self { outbox, stage, cursor, calls, results, sent, received, shown }
+        Self { outbox, stage, cursor, unsettled, calls, results, sent, received, shown }
     }
 
     /// Whether the guest belongs to the cluster of this replica.
@@ -277,7 +283,7 @@ impl Guest {
         let call = |id| self.calls.get(&id).copied().unwrap_or(0);
         update.entries = core.feed(&mut self.cursor, call);
         let has_all = self.cursor.index >= core.applied().index;
-        if has_all {
+        if has_all && self.unsettled != Some(self.cursor.epoch) {
             self.stage = Stage::Current;
         }
         while let Some(&(index, ..)) = self.results.front()

@@ -8,7 +8,7 @@
 //! | a replica proposes a direct ballot | if |
 //! |---|---|
 //! | the lowest voter of an epoch on the ring | it is connected with all members |
-//! | the sequencer | a connected member is not in its ballot |
+//! | the sequencer | a connected member is not in its ballot, or a guest needs a new epoch |
 //! | a follower | a majority has lost the sequencer ([`failover`]), or that is far away |
 //!
 //! # The ring as the fallback
@@ -45,7 +45,7 @@ use self::peers::{Connection, Peers};
 use self::urgency::Kind;
 use super::election::RETRY_INTERVAL;
 use super::epoch::is_majority;
-use super::wire::{Ack, Ballot, Body, Content, Frame, Ordered};
+use super::wire::{Ack, Ballot, Body, Content, Frame, Ordered, Purpose};
 use super::{Core, Output, Role, State, encode};
 use crate::planted::{Bug, planted};
 use crate::{Error, Wait};
@@ -60,6 +60,9 @@ const ADMISSION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Time for which a change to a direct ballot does not show in the readiness of a replica.
 const HANDOVER_TIME: Duration = Duration::from_millis(200);
+
+/// Minimum time between two attempts to end an epoch for guests (rate limit).
+const END_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Direct {
@@ -82,6 +85,8 @@ pub(super) struct Direct {
     is_falling_back: bool,
     /// The end of [`HANDOVER_TIME`], since the last direct ballot or the last epoch on the ring.
     handover_until: Duration,
+    /// The end of [`END_INTERVAL`].
+    may_end_at: Duration,
 }
 
 impl<S: State> Core<S> {
@@ -277,6 +282,25 @@ impl<S: State> Core<S> {
         }
         // A replica whose connection breaks now would otherwise stay in its last epoch.
         self.outputs.push_back(Output::Send(encode(ballot, Body::Moved(()))));
+    }
+
+    /// Requests the next epoch on the same path, if this replica still follows that of `ballot`.
+    /// The caller repeats the call until the epoch has ended.
+    pub(crate) fn end_epoch(&mut self, ballot: Ballot) {
+        let is_current = self.followed().is_some_and(|epoch| epoch.ballot == ballot);
+        if !is_current || self.direct.is_falling_back || self.now < self.direct.may_end_at {
+            return;
+        }
+        self.direct.may_end_at = self.now + END_INTERVAL;
+        match self.sequencer() {
+            None => self.prepare_on_ring(false),
+            Some(node) if node == self.node => {
+                // A backoff that a guest has raised would delay the return of a voter.
+                self.reset_backoff();
+                self.prepare_direct();
+            }
+            Some(node) => self.send_probe(node, Purpose::End),
+        }
     }
 
     /// Keeps the connections, and changes the path when that is due.

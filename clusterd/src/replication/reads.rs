@@ -92,7 +92,7 @@ impl<S: State> Core<S> {
             self.finish_reads(barrier.last_read);
         }
         let Barriers { last_read, is_in_transit, .. } = &mut self.barriers;
-        if let Some(&id) = self.requests.reads().last().filter(|id| *id > last_read)
+        if let Some(id) = self.requests.last_due_read().filter(|id| *id > *last_read)
             && !*is_in_transit
         {
             (*last_read, *is_in_transit) = (id, true);

@@ -100,6 +100,15 @@ impl Queue {
         &self.reads
     }
 
+    /// The last read that no unsent command of a guest precedes. The guest may have given up that
+    /// command, and the read must then show whether it takes effect.
+    pub(super) fn last_due_read(&self) -> Option<u64> {
+        let last = *self.reads.last()?;
+        let is_bound = |id: &&u64| self.pending.get(*id).is_some_and(|it| it.only_in.is_some());
+        let end = self.unsent.range(..last).find(is_bound).map_or(last, |id| *id);
+        self.reads.range(..=end).next_back().copied()
+    }
+
     /// Removes the first read if its id is at most `last`, and returns that id.
     pub(super) fn next_read(&mut self, last: u64) -> Option<u64> {
         let id = *self.reads.first().filter(|id| **id <= last)?;

@@ -261,6 +261,8 @@ pub(super) enum Purpose {
     Pong = 2,
     /// The sequencer is late or lost. The reply is a notice.
     Doubt = 3,
+    /// Asks the sequencer to end the epoch of this ballot, for a guest.
+    End = 4,
 }
 
 /// Starts an epoch in which the sender commits alone. It has the grant of the witness.

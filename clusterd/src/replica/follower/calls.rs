@@ -46,11 +46,20 @@ pub(super) struct Queue<R> {
     sent: BTreeMap<u64, Pending<R>>,
     /// The last epoch for which the voter has refused a command, because it has left that epoch.
     ended: Option<Ballot>,
+    /// The epoch for the next commands. Those of earlier epochs can no longer take effect.
+    epoch: Ballot,
+    /// The last epoch in which a command has ended with an unknown outcome.
+    unsettled: Option<Ballot>,
 }
 
 impl<R> Queue<R> {
-    pub(super) fn new(host: Arc<dyn Host>) -> Self {
-        Self { host, last_id: 0, unsent: BTreeMap::new(), sent: BTreeMap::new(), ended: None }
+    pub(super) fn new(host: Arc<dyn Host>, unsettled: Option<Ballot>) -> Self {
+        let (unsent, sent, epoch) = (BTreeMap::new(), BTreeMap::new(), Ballot::default());
+        Self { host, last_id: 0, unsent, sent, ended: None, epoch, unsettled }
+    }
+
+    pub(super) const fn unsettled(&self) -> Option<Ballot> {
+        self.unsettled
     }
 
     pub(super) fn len(&self) -> usize {
@@ -78,6 +87,7 @@ impl<R> Queue<R> {
 
     /// Returns the calls for the next message, and withdraws those that are cancelled.
     pub(super) fn take_unsent(&mut self, epoch: Ballot) -> Vec<Call> {
+        self.epoch = epoch;
         let (mut calls, mut size) = (Vec::new(), self.sent.values().map(Pending::size).sum());
         while MAX_IN_FLIGHT > size
             && self.sent.len() < MAX_CALLS
@@ -110,7 +120,10 @@ impl<R> Queue<R> {
                 return;
             }
             Some(wait) => Err(Error::Unavailable(wait)),
-            None if !done.is_applied => Err(Error::OutcomeUnknown),
+            None if !done.is_applied => {
+                self.unsettled = Some(self.epoch);
+                Err(Error::OutcomeUnknown)
+            }
             None if pending.call.command.is_none() => Ok(None),
             // There is no reply if a snapshot has replaced the entry.
             None => {
@@ -131,8 +144,12 @@ impl<R> Queue<R> {
         for (is_sent, all) in [(false, &mut self.unsent), (true, &mut self.sent)] {
             while let Some(first) = all.first_entry().filter(|it| it.get().deadline <= now) {
                 let is_unknown = is_sent && first.get().call.command.is_some();
-                let why =
-                    if is_unknown { Error::OutcomeUnknown } else { Error::Unavailable(reason) };
+                let why = if is_unknown {
+                    self.unsettled = Some(self.epoch);
+                    Error::OutcomeUnknown
+                } else {
+                    Error::Unavailable(reason)
+                };
                 first.remove().finish(Err(why));
             }
         }
@@ -145,6 +162,7 @@ impl<R> Queue<R> {
             if pending.call.command.is_none() || planted(Bug::GuestResendsCommands) {
                 self.unsent.insert(id, pending);
             } else {
+                self.unsettled = Some(self.epoch);
                 pending.finish(Err(Error::OutcomeUnknown));
             }
         }

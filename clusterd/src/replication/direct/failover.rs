@@ -155,7 +155,7 @@ impl<S: State> Core<S> {
         self.send_probe(to, Purpose::Notice);
     }
 
-    fn send_probe(&mut self, to: u32, purpose: Purpose) {
+    pub(super) fn send_probe(&mut self, to: u32, purpose: Purpose) {
         let sequencer = self.sequencer();
         // An empty replica cannot promise in a direct election.
         let is_free = sequencer.is_none() && self.epoch.is_none() && !self.is_empty();
@@ -191,7 +191,8 @@ impl<S: State> Core<S> {
                 self.direct.asked_until = self.now + SEQUENCER_TIMEOUT;
                 self.send_notice(from);
             }
-            Purpose::Pong | Purpose::Notice => {}
+            Purpose::End if self.is_sequencer() => self.end_epoch(ballot),
+            Purpose::Pong | Purpose::Notice | Purpose::End => {}
         }
     }
 

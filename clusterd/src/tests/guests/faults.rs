@@ -207,6 +207,10 @@ mod long {
                 Bug::GuestCommandOutlastsEpoch,
                 a_voter_that_returns_does_not_apply_the_command_of_a_guest_that_has_left,
             ),
+            (
+                Bug::GuestKeepsEpoch,
+                a_command_with_an_unknown_outcome_does_not_follow_later_calls_of_its_guest,
+            ),
         ];
         for (bug, test) in cases {
             PLANTED.set(Some(bug));
