@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Numbers, open, open_all, restart, value};
-use crate::Safety;
 use crate::testing::{Cluster, Simulation};
+use crate::{Safety, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MILLISECOND: Duration = Duration::from_millis(1);
@@ -72,6 +72,28 @@ fn a_lost_sequencer_costs_200_ms_whatever_the_token_timeout() {
                 assert_eq!(value(map, 2).await, Some(20));
             });
         }
+    }
+}
+
+#[test]
+fn a_removed_voter_that_runs_does_not_bring_the_pause_of_the_ring_back() {
+    for lost in [4, 3, 1] {
+        Simulation::new(4).durable().failure_timeout(2 * SECOND).run(async |cluster| {
+            let _fourth = open(cluster, 4).await;
+            let maps = open_all(cluster).await;
+            cluster.crash(4);
+            sleep(5 * SECOND).await;
+            cluster.node(1).remove_voter(4).await.unwrap();
+            let removed = restart(cluster, 4).await;
+            sleep(10 * SECOND).await;
+            assert_eq!(sequencers(&maps), [Some(1); 3]);
+            assert_eq!(removed.status().waiting, Some(Wait::Refused));
+            cluster.crash(lost);
+            let longest = longest_write(&maps[1], 5 * SECOND).await;
+            assert!(longest < SECOND, "node {lost}: {longest:?}");
+            assert!(maps[1].status().sequencer.is_some());
+            assert!(lost == 4 || removed.status().waiting == Some(Wait::Refused));
+        });
     }
 }
 
