@@ -359,6 +359,9 @@ impl<S: State> Core<S> {
         let Ok(Envelope { epoch, body: Some(body) }) = Envelope::decode(message) else {
             return Ok(());
         };
+        if is_on_ring {
+            self.note_refusal(from, &body);
+        }
         match body {
             Body::Prepare(it) if is_on_ring => self.on_ring_prepare(from, epoch, it.is_tentative),
             Body::Announce(ref ticket) if is_on_ring => self.on_announce(from, ticket),

@@ -16,6 +16,7 @@
 //! A direct election only continues a history that a majority of the voters has. First starts,
 //! losses, rival histories, strangers and the grant of a witness are decided on the ring. Only
 //! members of the group are connected, so the ring also decides which nodes take part.
+//! An unlisted member keeps all on the ring until it has reported that the cluster refuses it.
 //!
 //! A replica without an epoch prepares on the ring, as in release 0.4. It marks its first `Prepare`
 //! as tentative. Replicas in a direct ballot ignore that one, because their sequencer is about to
@@ -144,6 +145,11 @@ impl<S: State> Core<S> {
 
     pub(super) fn on_ring_prepare(&mut self, from: u32, ballot: Ballot, is_tentative: bool) {
         self.direct.is_falling_back &= from != self.node || is_tentative;
+        // A direct epoch would not reply, and this node would lose the reason for its exclusion.
+        if is_tentative && self.is_shut_out() {
+            self.must_report = true;
+            return;
+        }
         let is_new = ballot > self.meta.promised;
         if self.sequencer().is_some() && (is_tentative || !is_new) {
             self.last_prepared = self.last_prepared.max(ballot.number);
@@ -363,7 +369,7 @@ impl<S: State> Core<S> {
     fn has_admission_timed_out(&mut self) -> bool {
         self.direct.admission_until.take_if(|until| *until <= self.now).is_some()
             && self.sequencer() == Some(self.node)
-            && self.direct.peers.receivers().count() + 1 < self.members.len()
+            && self.direct.peers.receivers().count() + 1 < self.listed_count()
     }
 
     fn should_order(&self) -> bool {
@@ -411,7 +417,8 @@ impl<S: State> Core<S> {
             obstacle.filter(|_| has_started)
         } else {
             let is_shared = self.epoch.as_ref().is_some_and(|epoch| epoch.alone.is_none());
-            let is_announced = self.direct.peers.tickets.len() == self.members.len();
+            let has_ticket = |node: &u32| self.direct.peers.tickets.contains_key(node);
+            let is_announced = self.listed_members().iter().all(has_ticket);
             obstacle.or((is_shared && is_announced && self.may_connect()).then_some(Wait::CatchUp))
         }
     }

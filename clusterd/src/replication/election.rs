@@ -233,7 +233,8 @@ impl<S: State> Core<S> {
     /// Whether the members that the configuration does not list have replied. They may be the
     /// cluster whose newer configuration this node is about to receive.
     fn have_strangers_replied(&self) -> bool {
-        self.members.iter().all(|node| self.roster.lists(*node) || self.reports.has_replied(*node))
+        let has_replied = |node: u32| self.reports.has_replied(node) || self.is_refused(node);
+        self.members.iter().all(|node| self.roster.lists(*node) || has_replied(*node))
     }
 
     /// Whether a majority has reported, and all other members have reported or timed out.

@@ -125,6 +125,13 @@ impl<S: State> Core<S> {
         }
     }
 
+    /// Whether this node has the reason for its refusal, and no other replica lists it.
+    pub(super) fn is_shut_out(&self) -> bool {
+        !self.roster.is_admitted
+            && self.reports.about(self.node).next().is_none()
+            && self.exclusion().is_some()
+    }
+
     /// The last voters in the log, committed or not.
     pub(super) fn latest_voters(&self) -> &Voters {
         self.followed().map_or_else(|| self.log.voters_at(self.log.last().index), |it| &it.voters)

@@ -114,7 +114,7 @@ impl<M: Machine> Driver<M> {
         }
     }
 
-    /// A refused node keeps the group on the ring, where rival lists and histories are decided.
+    /// Each start of a refused node costs an election on the ring, which decides on its list.
     fn warn_of_refused(&mut self, now: Duration) {
         let Some(view) = &self.view else { return };
         let is_refused = |node: &u32| view.members.iter().all(|it| it.id != *node);
@@ -125,7 +125,7 @@ impl<M: Machine> Driver<M> {
                 group,
                 node,
                 "node {node} is running, but was removed, was never added or has other settings: \
-                 stop it. Until then, the failure of any node stops all calls for failure_timeout"
+                 stop it"
             );
         }
     }

@@ -93,6 +93,8 @@ pub(super) struct Peers {
     /// The nodes for which the caller has an [`Action::Connect`].
     pub(super) wanted: BTreeSet<u32>,
     pub(super) connections: BTreeMap<u32, Connection>,
+    /// The members whose last report on the ring says that the cluster refuses them.
+    refused: BTreeSet<u32>,
 }
 
 impl Peers {
@@ -118,16 +120,36 @@ impl<S: State> Core<S> {
     pub(super) fn may_connect(&self) -> bool {
         self.direct.is_enabled
             && self.roster.is_admitted
-            && (2..=MAX_MEMBERS).contains(&self.members.len())
-            && self.members.iter().all(|node| self.roster.lists(*node))
+            && (2..=MAX_MEMBERS).contains(&self.listed_count())
+            && self.members.iter().all(|node| self.roster.lists(*node) || self.is_refused(*node))
             && is_majority(&self.roster.voters, |node| self.members.contains(node))
+    }
+
+    /// Number of the members that take part in a direct ballot.
+    pub(super) fn listed_count(&self) -> usize {
+        self.members.iter().filter(|node| self.roster.lists(**node)).count()
+    }
+
+    /// Whether a member has reported its refusal, in any ballot. It takes no part until it sends
+    /// another report. Release 0.4 sends none, and so is never refused.
+    pub(in crate::replication) fn is_refused(&self, node: u32) -> bool {
+        self.direct.peers.refused.contains(&node)
+    }
+
+    /// Notes whether a message on the ring shows that the cluster refuses its sender.
+    pub(in crate::replication) fn note_refusal(&mut self, from: u32, body: &Body) {
+        if matches!(body, Body::Report(report) if !report.lists(from)) {
+            self.direct.peers.refused.insert(from);
+        } else if matches!(body, Body::Report(_) | Body::Prepare(_) | Body::Promise(_)) {
+            self.direct.peers.refused.remove(&from);
+        }
     }
 
     /// Whether all other members respond on their connections.
     pub(super) fn reaches_all(&self) -> bool {
         let all = &self.direct.peers.connections;
         !all.is_empty()
-            && all.len() + 1 == self.members.len()
+            && all.len() + 1 == self.listed_count()
             && all.values().all(Connection::responds)
     }
 
@@ -151,8 +173,9 @@ impl<S: State> Core<S> {
     pub(super) fn drop_peers(&mut self) {
         let (may_connect, peers) = (self.may_connect(), &mut self.direct.peers);
         peers.tickets.retain(|node, _| self.members.contains(node));
-        let gone =
-            peers.wanted.iter().filter(|it| !may_connect || !peers.tickets.contains_key(*it));
+        peers.refused.retain(|node| self.members.contains(node));
+        let is_allowed = |node: u32| peers.tickets.contains_key(&node) && self.roster.lists(node);
+        let gone = peers.wanted.iter().filter(|it| !may_connect || !is_allowed(**it));
         for node in gone.copied().collect::<Vec<_>>() {
             self.reset_connection(node);
         }
@@ -173,7 +196,7 @@ impl<S: State> Core<S> {
         }
         let Some(own) = tickets.get(&self.node) else { return };
         for (&node, ticket) in &*tickets {
-            if node != self.node && wanted.insert(node) {
+            if node != self.node && self.roster.lists(node) && wanted.insert(node) {
                 let tickets = Box::new([own.clone(), ticket.clone()]);
                 self.outputs.push_back(Output::Direct(Action::Connect(node, tickets)));
             }

@@ -1,7 +1,7 @@
 //! One replica between scripted peers: which path it takes, and which messages it ignores.
 
 use super::super::tests::{MILLISECOND, Replica, ballot, history, report};
-use super::super::wire::{Prepare, Probe, Purpose, Requests, Ticket};
+use super::super::wire::{Prepare, Probe, Purpose, Report, Requests, Ticket};
 use super::*;
 
 fn receive(replica: &mut Replica, from: u32, epoch: Ballot, content: Content) {
@@ -162,6 +162,38 @@ fn a_group_of_more_than_16_replicas_stays_on_the_ring() {
         replica.set_members((1..=count).collect());
         assert_eq!(replica.may_connect(), connects);
     }
+}
+
+#[test]
+fn an_unlisted_member_keeps_all_on_the_ring_unless_it_reports_its_refusal() {
+    let admitted = Report { voters: vec![1, 2, 3, 4], ..report(4, 1, history(7)) };
+    // Release 0.4 prepares and promises without a report.
+    let (prepare, promise) = (Prepare::default(), admitted.log.clone());
+    for body in [Body::Prepare(prepare), Body::Promise(promise), Body::Report(admitted)] {
+        let mut replica = connected(&[1, 3]);
+        replica.set_members(vec![1, 2, 3, 4]);
+        assert!(!replica.may_connect());
+        for (body, connects) in [(Body::Report(Report::default()), true), (body, false)] {
+            replica.on_message(4, encode(ballot(1), body)).unwrap();
+            assert_eq!(replica.may_connect(), connects);
+        }
+    }
+}
+
+#[test]
+fn a_refused_node_keeps_its_reason_after_a_tentative_prepare() {
+    let mut replica = Replica::with_log(1, history(7));
+    replica.roster.is_admitted = false;
+    let without_it = |node| {
+        let mut voters = history(7);
+        voters.current.remove(&2);
+        (node, Report { voters: vec![1, 3], ..report(node, 1, voters) })
+    };
+    replica.begin_election(&[1, 3].map(without_it));
+    replica.sent();
+    let prepare = Body::Prepare(Prepare { is_tentative: true });
+    replica.on_message(1, encode(ballot(30), prepare)).unwrap();
+    assert_eq!((replica.sent_kinds().as_str(), replica.wait()), ("Report", Some(Wait::Refused)));
 }
 
 #[test]
