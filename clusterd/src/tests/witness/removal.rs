@@ -261,6 +261,31 @@ fn a_node_that_has_lost_its_list_removes_a_voter_after_adding_it() {
 }
 
 #[test]
+fn a_node_with_the_list_of_its_program_confirms_no_removal_before_its_seats_are_stable() {
+    Simulation::new(1).witness().run(async |cluster| {
+        cluster.node(1).ready().await.unwrap();
+        cluster.set_disk_delay(1, SECOND);
+        let node = cluster.start(1).await;
+        assert_eq!(node.remove_voter(2).await, Err(Error::Unavailable(Wait::Change)));
+        node.ready().await.unwrap();
+        assert_eq!(node.remove_voter(2).await, Ok(()));
+    });
+}
+
+#[test]
+fn an_outdated_node_that_has_lost_its_list_names_the_other_voter() {
+    Simulation::new(1).witness().run(async |cluster| {
+        let [_first, second] = grow(cluster).await;
+        cluster.delete_voters(1);
+        second.put(1, 11).await.unwrap();
+        cluster.crash(2);
+        let map = restart(cluster, 1).await;
+        sleep(4 * SECOND).await;
+        assert_eq!((map.status().waiting, map.status().ahead), (Some(Wait::Outdated), Some(2)));
+    });
+}
+
+#[test]
 fn ready_waits_for_the_witness_although_it_lists_a_stranger() {
     durable().run(async |cluster| {
         pair(cluster, 1, 2).await;
