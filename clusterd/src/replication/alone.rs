@@ -391,9 +391,14 @@ impl<S: State> Core<S> {
 
     /// The reason to wait, if the witness explains an election better than `obstacle`.
     pub(super) fn witness_obstacle(&self, obstacle: Wait) -> Option<Wait> {
-        self.peer().filter(|_| self.may_claim())?;
+        let peer = self.peer().filter(|_| self.may_claim())?;
+        // A list of the program that lacks the peer makes this node a majority by itself.
+        let is_unlisted = self.keeps_seats && !self.roster.lists(peer);
         match (self.standing(), obstacle) {
             (Standing::Outdated(_) | Standing::Superseded, Wait::Majority) => Some(Wait::Outdated),
+            (Standing::Outdated(_) | Standing::Superseded, Wait::StateLost) if is_unlisted => {
+                Some(Wait::Outdated)
+            }
             (Standing::Pending | Standing::Granted, Wait::StateLost) => Some(Wait::Witness),
             (_, Wait::Majority) => self.witness.attempt.map(|_| Wait::Witness),
             (_, _) => None,
