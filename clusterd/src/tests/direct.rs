@@ -84,6 +84,7 @@ fn a_removed_voter_that_runs_does_not_bring_the_pause_of_the_ring_back() {
             cluster.crash(4);
             sleep(5 * SECOND).await;
             cluster.node(1).remove_voter(4).await.unwrap();
+            sleep(SECOND).await;
             let removed = restart(cluster, 4).await;
             sleep(10 * SECOND).await;
             assert_eq!(sequencers(&maps), [Some(1); 3]);
