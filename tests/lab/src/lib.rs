@@ -14,6 +14,8 @@
 //! - [`differential`] compares `clusterd` with Corosync on generated files and histories.
 //! - [`record`] prints a measurement as a line and as JSON.
 //!
+//! All hosts except the virtual machines are of one type, `Host` in `host.rs`.
+//!
 //! | variable | meaning |
 //! |---|---|
 //! | `CLUSTER_LIVE` | `1`: run live tests, and fail if namespaces cannot be created |
@@ -22,6 +24,7 @@
 pub mod differential;
 mod file_watch;
 pub mod groups;
+mod host;
 #[doc(hidden)]
 pub mod internal;
 pub mod kills;
@@ -48,11 +51,12 @@ use std::time::{Duration, Instant};
 
 use client::{Connection, Error, Status};
 use testbed::home::{self, Home};
-use testbed::lan::{ETHERNET_MTU, Lan};
+use testbed::lan::ETHERNET_MTU;
 use testbed::process::{self, Process};
 use testbed::scratch::Scratch;
 
 use self::file_watch::FileWatch;
+use self::host::{Host, Mounts};
 pub use self::pause::Pause;
 pub use self::watch::{Watch, id};
 
@@ -64,6 +68,9 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Client name in the connections to the daemons.
 const NAME: &str = "lab";
+
+/// Name of `clusterd` among the processes of a host.
+const DAEMON: &str = "daemon";
 
 /// Only one lab exists at a time, because tests measure times.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -111,21 +118,20 @@ impl Setup {
 /// Hosts on a bridge, with one daemon each.
 #[derive(Debug)]
 pub struct Lab {
-    /// Must precede the network: daemons are stopped while they still have one.
-    hosts: Vec<Host>,
-    lan: Lan,
+    /// Must precede the directory, because programs write to it.
+    nodes: Vec<Node>,
     scratch: Scratch,
     variables: Vec<(String, String)>,
     _alone: MutexGuard<'static, ()>,
 }
 
+/// A host with the files of its daemon.
 #[derive(Debug)]
-struct Host {
-    name: String,
+struct Node {
+    host: Host,
     home: Home,
     /// Directory of the programs that the host runs.
     programs: PathBuf,
-    process: Option<Process>,
 }
 
 /// Result of a command.
@@ -176,40 +182,36 @@ impl Lab {
         let programs = programs()?;
         let alone = alone();
         let scratch = Scratch::new("cluster-lab").expect("the temporary directory is writable");
-        let widened =
-            |mut lan: Lan| (1..setup.networks).try_for_each(|_| lan.widen(setup.mtu)).map(|()| lan);
-        let lan = Lan::new(&setup.hosts, setup.mtu, &scratch.path().join("hosts"));
-        let lan = match lan.and_then(widened) {
-            Ok(lan) => lan,
+        let Setup { hosts: names, networks, mtu, .. } = setup;
+        let hosts = match Host::create_all(scratch.path(), names, Mounts::Shared, *networks, *mtu) {
+            Ok(hosts) => hosts,
             Err(why) => panic!("live tests need root, or unshare --map-root-user: {why}"),
         };
-        let host = |name: &String| {
-            let dir = scratch.path().join(name);
-            fs::create_dir(&dir).expect("the directory is writable");
-            let config = dir.join("cluster.conf");
+        let node = |host: Host| {
+            let config = host.dir.join("cluster.conf");
             fs::write(&config, &setup.conf).expect("the directory is writable");
-            let home = Home::new(dir, config).expect("the directory is writable");
-            Host { name: name.clone(), home, programs: programs.clone(), process: None }
+            let home = Home::new(host.dir.clone(), config).expect("the directory is writable");
+            Node { host, home, programs: programs.clone() }
         };
-        let hosts = setup.hosts.iter().map(host).collect();
+        let nodes = hosts.into_iter().map(node).collect();
         let variables = setup.variables.clone();
-        Some(Self { hosts, lan, scratch, variables, _alone: alone })
+        Some(Self { nodes, scratch, variables, _alone: alone })
     }
 
     #[must_use]
     pub fn len(&self) -> usize {
-        self.hosts.len()
+        self.nodes.len()
     }
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.hosts.is_empty()
+        self.nodes.is_empty()
     }
 
     /// Index of the host with this name.
     #[must_use]
     pub fn host(&self, name: &str) -> Option<usize> {
-        self.hosts.iter().position(|host| host.name == name)
+        self.nodes.iter().position(|node| node.host.name == name)
     }
 
     /// Directory for temporary files of the lab.
@@ -232,7 +234,7 @@ impl Lab {
     /// # Panics
     /// If the host does not exist.
     pub fn install(&mut self, host: usize, programs: &Path) {
-        programs.clone_into(&mut self.hosts[host].programs);
+        programs.clone_into(&mut self.nodes[host].programs);
     }
 
     /// Starts the daemons of all hosts and waits until they form one synchronized ring.
@@ -253,10 +255,9 @@ impl Lab {
     /// If it does not start.
     pub fn start(&mut self, host: usize, words: &[&str]) {
         self.launch(host, words);
-        let process = self.hosts[host].process.as_mut().expect("the daemon was just started");
-        let pipe = process.take_stdout().expect("its output is a pipe");
+        let pipe = self.daemon(host).take_stdout().expect("its output is a pipe");
         if let Err(why) = home::ready(pipe) {
-            panic!("{} does not start: {why}\n{}", self.at(host).name, self.log(host));
+            panic!("{} does not start: {why}\n{}", self.at(host).host.name, self.log(host));
         }
     }
 
@@ -265,12 +266,12 @@ impl Lab {
     /// # Panics
     /// If the program is missing.
     pub fn launch(&mut self, host: usize, words: &[&str]) {
-        let Host { home, programs, .. } = self.at(host);
+        let Node { home, programs, .. } = self.at(host);
         let mut command =
             home.daemon(&programs.join("clusterd"), &[]).expect("the directory is writable");
         command.args(words).envs(self.variables.iter().cloned());
-        let process = self.lan.spawn(host, &mut command).expect("the program exists");
-        self.hosts[host].process = Some(process);
+        let process = self.spawn(host, &mut command);
+        self.nodes[host].host.processes.insert(DAEMON, process);
     }
 
     /// Kills the daemon of a host, even if the lab did not start it. Returns the time before the
@@ -281,7 +282,7 @@ impl Lab {
     pub fn kill(&mut self, host: usize) -> Instant {
         let before =
             process::kill(self.pid(host), Instant::now() + TIMEOUT).expect("the test owns it");
-        self.hosts[host].process = None;
+        self.nodes[host].host.processes.remove(DAEMON);
         before
     }
 
@@ -290,8 +291,7 @@ impl Lab {
     /// # Panics
     /// If no daemon is running.
     pub fn terminate(&mut self, host: usize) -> Instant {
-        let process = self.hosts[host].process.as_mut().expect("the test has started the daemon");
-        process.terminate().expect("the test owns it")
+        self.daemon(host).terminate().expect("the test owns it")
     }
 
     /// Waits until the daemon that the lab started on a host has ended.
@@ -299,7 +299,7 @@ impl Lab {
     /// # Panics
     /// If no daemon is running, or after a timeout.
     pub fn ended(&mut self, host: usize) -> ExitStatus {
-        let mut process = self.hosts[host].process.take().expect("the test has started the daemon");
+        let mut process = self.nodes[host].host.take(DAEMON).expect("the test has started it");
         let status = process.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
         status.unwrap_or_else(|| panic!("the daemon does not end\n{}", self.log(host)))
     }
@@ -309,9 +309,7 @@ impl Lab {
     /// # Panics
     /// If the kernel refuses.
     pub fn cut(&self, host: usize) -> Instant {
-        let before = Instant::now();
-        self.lan.cut(host).expect("the kernel accepts the change of the bridge");
-        before
+        self.at(host).host.cut().expect("the kernel accepts the change of the bridge")
     }
 
     /// Reconnects a host to the network. Returns the time before that.
@@ -319,9 +317,7 @@ impl Lab {
     /// # Panics
     /// If the kernel refuses.
     pub fn heal(&self, host: usize) -> Instant {
-        let before = Instant::now();
-        self.lan.heal(host).expect("the kernel accepts the change of the bridge");
-        before
+        self.at(host).host.heal().expect("the kernel accepts the change of the bridge")
     }
 
     /// Connects or disconnects a host on one of its networks, counted from 0.
@@ -329,8 +325,8 @@ impl Lab {
     /// # Panics
     /// If the kernel refuses.
     pub fn plug(&self, host: usize, network: u8, plugged: bool) {
-        let change = if plugged { Lan::heal_in } else { Lan::cut_in };
-        change(&self.lan, network, host).expect("the kernel accepts the change of the bridge");
+        let changed = self.at(host).host.plug(network, plugged);
+        changed.expect("the kernel accepts the change of the bridge");
     }
 
     /// Path of the host's network namespace, for other programs.
@@ -339,7 +335,7 @@ impl Lab {
     /// If the host does not exist.
     #[must_use]
     pub fn network(&self, host: usize) -> PathBuf {
-        let [network, ..] = self.lan.entries(host).expect("there is such a host");
+        let [network, ..] = self.at(host).host.namespaces();
         network
     }
 
@@ -351,7 +347,7 @@ impl Lab {
     #[must_use]
     pub fn run(&self, host: usize, line: &str) -> Ran {
         let mut command = Command::new("timeout");
-        let Host { home, programs, .. } = self.at(host);
+        let Node { home, programs, .. } = self.at(host);
         home.settle(&mut command);
         let path = std::env::var("PATH").unwrap_or_default();
         command
@@ -359,7 +355,7 @@ impl Lab {
             .env("PATH", format!("{}:{path}", programs.display()))
             .envs(self.variables.iter().cloned())
             .stdin(Stdio::null());
-        self.output(host, &mut command)
+        self.at(host).host.run(&mut command, None).expect("every system has timeout")
     }
 
     /// Starts a program on a host. It ends when the returned process is dropped.
@@ -367,7 +363,7 @@ impl Lab {
     /// # Panics
     /// If it does not start.
     pub fn spawn(&self, host: usize, command: &mut Command) -> Process {
-        self.lan.spawn(host, command).expect("the program exists")
+        self.at(host).host.spawn(command).expect("the program exists")
     }
 
     /// Connects to the daemon of a host.
@@ -473,33 +469,22 @@ impl Lab {
     /// The last log lines of a host's daemons.
     #[must_use]
     pub fn log(&self, host: usize) -> String {
-        let Host { name, home, .. } = self.at(host);
+        let Node { host: Host { name, .. }, home, .. } = self.at(host);
         let lines = home.last_words(60);
         lines.iter().map(|line| format!("{name}: {line}\n")).collect()
     }
 
-    fn at(&self, host: usize) -> &Host {
-        self.hosts.get(host).unwrap_or_else(|| panic!("no host {host}"))
+    fn at(&self, host: usize) -> &Node {
+        self.nodes.get(host).unwrap_or_else(|| panic!("no host {host}"))
+    }
+
+    fn daemon(&mut self, host: usize) -> &mut Process {
+        self.nodes[host].host.processes.get_mut(DAEMON).expect("the test has started the daemon")
     }
 
     fn pid(&self, host: usize) -> rustix::process::Pid {
         let stream =
             UnixStream::connect(self.at(host).home.socket()).expect("the daemon is running");
         rustix::net::sockopt::socket_peercred(&stream).expect("the socket has a peer").pid
-    }
-
-    fn output(&self, host: usize, command: &mut Command) -> Ran {
-        let files = ["stdout", "stderr"].map(|name| self.scratch().join(name));
-        let [out, err] =
-            files.each_ref().map(|path| fs::File::create(path).expect("the test owns it"));
-        // Uses files instead of pipes, because a daemon started by the command may keep them open.
-        command.stdout(out).stderr(err);
-        let mut process = self.lan.spawn(host, command).expect("every system has timeout");
-        let status = process.wait(None).expect("the test owns it").expect("no deadline was given");
-        let [stdout, stderr] = files.map(|path| {
-            String::from_utf8_lossy(&fs::read(path).expect("the file was just written"))
-                .into_owned()
-        });
-        Ran { code: status.code(), stdout, stderr }
     }
 }

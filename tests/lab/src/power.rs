@@ -80,7 +80,7 @@ impl<'l> Rack<'l> {
 
     fn wire(&self, host: usize) {
         let home = self.lab.home(host);
-        let [net, uts, hub] = self.lab.lan.entries(host).expect("there is such a host");
+        let [net, uts, hub] = self.lab.at(host).host.namespaces();
         let (net, uts, hub) = (net.display(), uts.display(), hub.display());
         let entries = format!("net={net} uts={uts} hub={hub} port=port{host}\n");
         let mut settled = Command::new("none");

@@ -9,6 +9,8 @@ use testbed::lan::{self, Lan, own_user_namespace};
 use testbed::process::Process;
 use testbed::scratch::Scratch;
 
+use crate::host::{Host, Mounts};
+
 /// Runs a command with real-time priority, if that is permitted.
 const FIRST: &str = "chrt -r 30 true 2>/dev/null && exec chrt -r 30 \"$@\"; exec \"$@\"";
 
@@ -33,10 +35,9 @@ pub fn ordinary(program: &Path) -> Command {
 #[derive(Debug)]
 pub struct TestHosts {
     /// Must precede the directory, because programs write to it.
-    lan: Lan,
+    hosts: Vec<Host>,
     scratch: Scratch,
     clusterd: PathBuf,
-    hosts: usize,
     networks: u8,
 }
 
@@ -58,12 +59,7 @@ impl TestHosts {
     /// # Errors
     /// The kernel refuses, or `clusterd` is missing.
     pub fn new(hosts: usize, mtu: u32) -> Result<Self, String> {
-        let clusterd = clusterd()?;
-        let scratch = Scratch::new("cluster-bench").map_err(|error| error.to_string())?;
-        scratch.go_on_panic();
-        let lan = Lan::new(&names(hosts), mtu, &scratch.path().join("hosts"))
-            .map_err(|error| format!("cannot make hosts: {error}"))?;
-        Ok(Self { lan, scratch, clusterd, hosts, networks: 1 })
+        Self::with_networks(hosts, 1, mtu)
     }
 
     /// Creates hosts with two networks.
@@ -71,10 +67,16 @@ impl TestHosts {
     /// # Errors
     /// The same as [`TestHosts::new`].
     pub fn with_two_networks(hosts: usize, mtu: u32) -> Result<Self, String> {
-        let mut site = Self::new(hosts, mtu)?;
-        site.lan.widen(mtu).map_err(|error| format!("cannot make a second network: {error}"))?;
-        site.networks = 2;
-        Ok(site)
+        Self::with_networks(hosts, 2, mtu)
+    }
+
+    fn with_networks(hosts: usize, networks: u8, mtu: u32) -> Result<Self, String> {
+        let clusterd = clusterd()?;
+        let scratch = Scratch::new("cluster-bench").map_err(|error| error.to_string())?;
+        scratch.go_on_panic();
+        let names: Vec<String> = (1..=hosts).map(|n| format!("iscsi{n}")).collect();
+        let hosts = Host::create_all(scratch.path(), &names, Mounts::Shared, networks, mtu)?;
+        Ok(Self { hosts, scratch, clusterd, networks })
     }
 
     /// Addresses of a host, one per network.
@@ -85,17 +87,21 @@ impl TestHosts {
 
     #[must_use]
     pub const fn hosts(&self) -> usize {
-        self.hosts
+        self.hosts.len()
     }
 
+    /// The network of the hosts.
+    ///
+    /// # Panics
+    /// If there is no host.
     #[must_use]
-    pub const fn lan(&self) -> &Lan {
-        &self.lan
+    pub fn lan(&self) -> &Lan {
+        self.hosts[0].lan()
     }
 
     #[must_use]
     pub fn names(&self) -> Vec<String> {
-        names(self.hosts)
+        self.hosts.iter().map(|host| host.name.clone()).collect()
     }
 
     /// Path of `clusterd`.
@@ -127,13 +133,8 @@ impl TestHosts {
     /// # Errors
     /// The program does not start.
     pub fn spawn(&self, host: usize, command: &mut Command) -> Result<Process, String> {
-        let what = command.get_program().to_string_lossy().into_owned();
-        self.lan.spawn(host, command).map_err(|error| format!("{what}: {error}"))
+        self.hosts.get(host).ok_or("no such host")?.spawn(command)
     }
-}
-
-fn names(hosts: usize) -> Vec<String> {
-    (1..=hosts).map(|n| format!("iscsi{n}")).collect()
 }
 
 /// Path of `clusterd`.

@@ -9,7 +9,7 @@ pub(crate) mod power;
 mod tree;
 
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt;
@@ -20,9 +20,7 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{Mode, OFlags, mkfifoat};
-use rustix::process::Pid;
-use testbed::lan::{self, ETHERNET_MTU, Lan};
-use testbed::process::Process;
+use testbed::lan::ETHERNET_MTU;
 use testbed::scratch::Scratch;
 
 use self::disk::Disk;
@@ -30,6 +28,7 @@ pub use self::disk::Frozen;
 use self::tree::{Trees, script};
 use super::{Ran, TIMEOUT};
 use crate::file_watch::FileWatch;
+use crate::host::{HOSTS_FILE, Host, Mounts, append_output};
 use crate::managers::place::Remover;
 
 /// Script that turns a process into a host.
@@ -120,9 +119,8 @@ impl Image {
 
 #[derive(Debug)]
 pub struct Machines {
-    /// The fields are dropped in this order: hosts, network, files.
+    /// The fields are dropped in this order: hosts, disks, files.
     hosts: Vec<Host>,
-    lan: Lan,
     _disks: Vec<Disk>,
     _remover: Remover,
     scratch: Scratch,
@@ -130,15 +128,6 @@ pub struct Machines {
     /// Whether the hosts may change their addresses.
     addresses: bool,
     _alone: Option<MutexGuard<'static, ()>>,
-}
-
-#[derive(Debug)]
-struct Host {
-    name: String,
-    dir: PathBuf,
-    /// The container process and the process id of the host's first process, both outside of the
-    /// container.
-    life: Option<(Process, u32)>,
 }
 
 impl Machines {
@@ -162,30 +151,26 @@ impl Machines {
         let scratch = Scratch::new("cluster-machines")?;
         let remover = Remover::new(scratch.path()).map_err(io::Error::other)?;
         let names: Vec<String> = (1..=hosts).map(|n| format!("iscsi{n}")).collect();
-        let known = scratch.path().join("hosts");
         // Hosts have the mounts that exist when their network is created.
         let with_disk = names.iter().filter(|_| image.disks);
         let disks = with_disk.map(|name| Disk::new(&scratch.path().join(name)));
         let disks = disks.collect::<io::Result<Vec<Disk>>>()?;
-        let lan = Lan::new(&names, ETHERNET_MTU, &known).map_err(io::Error::other)?;
+        let hosts = Host::create_all(scratch.path(), &names, Mounts::Private, 1, ETHERNET_MTU)
+            .map_err(io::Error::other)?;
         let installed = scratch.path().join("installed");
         image.install(&installed)?;
         write(&installed.join("etc/systemd/system/up.service"), UP.as_bytes(), 0o644)?;
         let wants = installed.join("etc/systemd/system/basic.target.wants");
         fs::create_dir_all(&wants)?;
         std::os::unix::fs::symlink("../up.service", wants.join("up.service"))?;
-        fs::copy(&known, installed.join("etc/hosts"))?;
-        let mut made = Vec::new();
-        for (index, name) in names.into_iter().enumerate() {
-            let dir = scratch.path().join(&name);
-            identify(&dir, &name, index + 1)?;
+        fs::copy(scratch.path().join(HOSTS_FILE), installed.join("etc/hosts"))?;
+        for Host { index, name, dir, .. } in &hosts {
+            identify(dir, name, index + 1)?;
             mkfifoat(rustix::fs::CWD, dir.join("up"), Mode::RUSR | Mode::WUSR)?;
-            made.push(Host { name, dir, life: None });
         }
         let layers = format!("{}:{layers}", installed.display());
         Ok(Self {
-            hosts: made,
-            lan,
+            hosts,
             _disks: disks,
             _remover: remover,
             scratch,
@@ -213,12 +198,12 @@ impl Machines {
     /// If the file cannot be written.
     pub fn write(&self, host: usize, path: &str, content: &str) {
         let path = below(path);
-        match &self.hosts[host].life {
+        match self.hosts[host].init_pid().ok() {
             None => write(&self.hosts[host].dir.join("own").join(path), content.as_bytes(), 0o644)
                 .expect("the test owns it"),
             // Writes through the host's root directory, because the layers below a mounted overlay
             // must not change.
-            Some((_, first)) => {
+            Some(first) => {
                 let path = format!("/proc/{first}/root/{path}");
                 write(Path::new(&path), content.as_bytes(), 0o644).expect("the test owns it");
             }
@@ -240,21 +225,19 @@ impl Machines {
         let dir = &self.hosts[host].dir;
         let flags = OFlags::RDWR | OFlags::NONBLOCK | OFlags::CLOEXEC;
         let up = rustix::fs::open(dir.join("up"), flags, Mode::empty())?;
-        let console = File::options().create(true).append(true).open(dir.join("console"))?;
         let mut command = script(BOOT);
         command
             .arg(self.control_group(host))
             .args([dir.as_os_str(), self.layers.as_ref()])
             .args(self.addresses.then_some("--capability=CAP_NET_ADMIN"))
             .args(words)
-            .stdin(Stdio::null())
-            .stdout(console.try_clone()?)
-            .stderr(console);
-        let process = self.lan.spawn(host, &mut command).map_err(io::Error::other)?;
-        wait_until_up(&up)?;
-        let first = first_process(process.pid())?;
-        self.hosts[host].life = Some((process, first));
-        Ok(())
+            .stdin(Stdio::null());
+        append_output(&mut command, &dir.join("console")).map_err(io::Error::other)?;
+        let booted = self.hosts[host].boot(&mut command, |process| {
+            let first = wait_until_up(&up).and_then(|()| first_process(process.pid()));
+            first.map_err(|error| error.to_string())
+        });
+        booted.map_err(io::Error::other)
     }
 
     /// Reboots a host as an operator does, and waits until its service manager is ready again.
@@ -291,14 +274,10 @@ impl Machines {
     /// If the host does not end.
     pub fn replace(&mut self, host: usize) {
         let number = self.hosts.len() + host + 1;
-        let Host { name, dir, life } = &mut self.hosts[host];
-        if let Some((mut process, first)) = life.take() {
-            let first = i32::try_from(first).ok().and_then(Pid::from_raw).expect("it is an id");
-            let deadline = Instant::now() + TIMEOUT;
-            testbed::process::kill(first, deadline).expect("the test owns it");
-            let ended = process.wait(Some(deadline)).expect("the test owns it");
-            assert!(ended.is_some(), "{name} does not end");
+        if self.hosts[host].init_pid().is_ok() {
+            self.hosts[host].crash().expect("the test owns it");
         }
+        let Host { name, dir, .. } = &self.hosts[host];
         for part in ["own", "work"] {
             fs::remove_dir_all(dir.join(part)).expect("the test owns it");
         }
@@ -307,10 +286,9 @@ impl Machines {
 
     /// Waits until a host has shut down.
     fn ended(&mut self, host: usize) -> ExitStatus {
-        let (mut process, _) = self.hosts[host].life.take().expect("the host is on");
-        let ended = process.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
+        let ended = self.hosts[host].until_off(TIMEOUT).expect("the host is on");
         if self.addresses {
-            let [network, ..] = self.lan.entries(host).expect("the host exists");
+            let [network, ..] = self.hosts[host].namespaces();
             power::drop_service_addresses(&network);
         }
         ended.unwrap_or_else(|| panic!("the host does not shut down\n{}", self.console(host)))
@@ -331,25 +309,13 @@ impl Machines {
     /// If the host is off.
     #[must_use]
     pub fn run_within(&self, host: usize, line: &str, limit: Duration) -> Ran {
-        let Host { dir, life, .. } = &self.hosts[host];
-        let (_, first) = life.as_ref().expect("the host is on");
-        let files = ["stdout", "stderr"].map(|name| dir.join(name));
-        let [out, err] = files.each_ref().map(|path| File::create(path).expect("the test owns it"));
         let mut command = Command::new("/usr/bin/timeout");
         command
             .args([&limit.as_secs().to_string(), "/bin/sh", "-c", line])
             .env_clear()
             .env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin")
-            .stdin(Stdio::null())
-            .stdout(out)
-            .stderr(err);
-        let mut process = lan::beside(*first, &mut command).expect("the host is on");
-        let status = process.wait(None).expect("the test owns it").expect("no deadline was given");
-        let [stdout, stderr] = files.map(|path| {
-            String::from_utf8_lossy(&fs::read(path).expect("the file was just written"))
-                .into_owned()
-        });
-        Ran { code: status.code(), stdout, stderr }
+            .stdin(Stdio::null());
+        self.hosts[host].run(&mut command, None).expect("the host is on")
     }
 
     /// Runs a shell command that must succeed. Returns its output.
@@ -402,7 +368,7 @@ impl Machines {
     /// # Panics
     /// If the kernel refuses.
     pub fn cut(&self, host: usize) {
-        self.lan.cut(host).expect("the kernel accepts the change of the bridge");
+        self.hosts[host].cut().expect("the kernel accepts the change of the bridge");
     }
 
     /// Reconnects a host to the network.
@@ -410,7 +376,7 @@ impl Machines {
     /// # Panics
     /// If the kernel refuses.
     pub fn heal(&self, host: usize) {
-        self.lan.heal(host).expect("the kernel accepts the change of the bridge");
+        self.hosts[host].heal().expect("the kernel accepts the change of the bridge");
     }
 
     /// Output of a host's console.
@@ -424,7 +390,7 @@ impl Machines {
 impl Drop for Machines {
     fn drop(&mut self) {
         let names: Vec<String> = (0..self.hosts.len()).map(|it| self.control_group(it)).collect();
-        self.hosts.clear();
+        self.hosts.iter_mut().for_each(Host::kill_boot_command);
         tree::forget(&names);
     }
 }

@@ -231,9 +231,7 @@ impl Witnessed {
     }
 
     fn on_bridge(&self, rules: &str) {
-        let [.., hub] = self.lab.lan.entries(0).expect("there is such a host");
-        let mut nft = Command::new("nsenter");
-        let ran = nft.arg(format!("--net={}", hub.display())).args(["nft", rules]).output();
+        let ran = self.lab.at(0).host.at_bridges("nft").arg(rules).output();
         assert!(ran.as_ref().is_ok_and(|it| it.status.success()), "{ran:?}");
     }
 

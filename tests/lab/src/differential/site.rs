@@ -1,7 +1,6 @@
 //! Hosts that run one of the two engines. Each has three networks, and its own `/etc/corosync`,
 //! `/run` and `/var/lib`.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -10,13 +9,13 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Signal, kill_process};
 use testbed::home;
-use testbed::lan::{self, ETHERNET_MTU, Lan};
-use testbed::process::Process;
+use testbed::lan::ETHERNET_MTU;
 use testbed::scratch::Scratch;
 
 use super::Engines;
+use crate::host::{HOSTS_FILE, Host, Mounts, append_output, to_pid};
 use crate::{Ran, TIMEOUT};
 
 /// Number of networks. Partitions leave the last one connected, for the witness.
@@ -62,10 +61,8 @@ pub(super) fn ipv4_name(host: usize, network: u8) -> String {
 /// Hosts named `node1` and so on.
 #[derive(Debug)]
 pub(super) struct Site<'e> {
-    /// The fields are dropped in this order: programs, hosts, network, files.
-    programs: BTreeMap<(usize, &'static str), Process>,
-    hosts: Vec<Process>,
-    lan: Lan,
+    /// Must precede the directory, because programs write to it.
+    hosts: Vec<Host>,
     scratch: Scratch,
     engines: &'e Engines,
     pub(super) is_corosync: bool,
@@ -80,18 +77,16 @@ impl<'e> Site<'e> {
     fn new(engines: &'e Engines, count: usize, is_corosync: bool) -> Result<Self, String> {
         let scratch = Scratch::new("cluster-differential").map_err(text)?;
         let names: Vec<String> = (1..=count).map(|n| format!("node{n}")).collect();
-        let hosts_file = scratch.path().join("hosts");
-        let mut lan = Lan::new(&names, ETHERNET_MTU, &hosts_file).map_err(text)?;
-        (1..NETWORKS).try_for_each(|_| lan.widen(ETHERNET_MTU)).map_err(text)?;
-        let mut file = File::options().append(true).open(&hosts_file).map_err(text)?;
+        let dir = scratch.path();
+        let hosts = Host::create_all(dir, &names, Mounts::Private, NETWORKS, ETHERNET_MTU)?;
+        let mut file = File::options().append(true).open(dir.join(HOSTS_FILE)).map_err(text)?;
         for (host, network) in (0..9).flat_map(|host| (0..NETWORKS).map(move |it| (host, it))) {
             let (four, six) = (address(host, network), address6(host, network));
             let name = dual_name(host, network);
             writeln!(file, "{four} {name}\n{six} {name}").map_err(text)?;
             writeln!(file, "{four} {}", ipv4_name(host, network)).map_err(text)?;
         }
-        let (programs, hosts) = (BTreeMap::new(), Vec::new());
-        let mut site = Self { programs, hosts, lan, scratch, engines, is_corosync };
+        let mut site = Self { hosts, scratch, engines, is_corosync };
         (0..count).try_for_each(|host| site.boot(host))?;
         let bridge = |it| format!("link add side{it} up type bridge mcast_snooping 0\n");
         site.at_bridge(&(0..NETWORKS).map(bridge).collect::<String>())?;
@@ -105,11 +100,11 @@ impl<'e> Site<'e> {
         command.args(["--mount", "--ipc", "sh", "-c", include_str!("host.sh"), "sh"]).arg(etc);
         command.arg(self.engines.root.clone().unwrap_or_default()).env("PATH", PATH);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
-        let mut process = self.lan.spawn(host, &mut command).map_err(text)?;
-        let pipe = process.take_stdout().ok_or("the host has no output")?;
-        home::ready(pipe).map_err(|why| format!("the host does not boot: {why}"))?;
-        self.hosts.push(process);
-        Ok(())
+        self.hosts[host].boot(&mut command, |process| {
+            let pipe = process.take_stdout().ok_or("the host has no output")?;
+            home::ready(pipe).map_err(|why| format!("the host does not boot: {why}"))?;
+            Ok(process.pid())
+        })
     }
 
     /// Gives a host its IPv6 addresses.
@@ -121,7 +116,7 @@ impl<'e> Site<'e> {
 
     /// Lets the names of [`ipv4_name`] resolve to addresses that no host has.
     pub(super) fn move_names(&self) -> Result<(), String> {
-        let path = self.scratch.path().join("hosts");
+        let path = self.scratch.path().join(HOSTS_FILE);
         let moved = |line: &str| {
             line.replacen("192.168.1", "192.168.2", usize::from(line.contains(" four"))) + "\n"
         };
@@ -183,21 +178,13 @@ impl<'e> Site<'e> {
         command
     }
 
-    fn enter(&self, host: usize, command: &mut Command) -> Result<Process, String> {
-        lan::beside(self.hosts.get(host).ok_or("no such host")?.pid(), command).map_err(text)
+    fn host(&self, host: usize) -> Result<&Host, String> {
+        self.hosts.get(host).ok_or_else(|| format!("no host {host}"))
     }
 
     /// Runs a shell command on a host.
     pub(super) fn run(&self, host: usize, line: &str) -> Result<Ran, String> {
-        let files = ["stdout", "stderr"].map(|name| self.scratch.path().join(name));
-        let [out, err] = files.each_ref().map(File::create);
-        let mut command = self.command(line);
-        command.stdout(out.map_err(text)?).stderr(err.map_err(text)?);
-        let ended = self.enter(host, &mut command)?.wait(Some(Instant::now() + TIMEOUT));
-        let status = ended.map_err(text)?.ok_or_else(|| format!("{line} does not end"))?;
-        let [stdout, stderr] =
-            files.map(|path| String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into());
-        Ok(Ran { code: status.code(), stdout, stderr })
+        self.host(host)?.run(&mut self.command(line), Some(TIMEOUT))
     }
 
     /// Starts a program in the background.
@@ -207,12 +194,10 @@ impl<'e> Site<'e> {
         name: &'static str,
         line: &str,
     ) -> Result<(), String> {
-        let log =
-            File::options().create(true).append(true).open(self.log_file(host)).map_err(text)?;
         let mut command = self.command(&format!("{UNPRIVILEGED} {line}"));
-        command.stdout(log.try_clone().map_err(text)?).stderr(log);
-        let process = self.enter(host, &mut command)?;
-        self.programs.insert((host, name), process);
+        append_output(&mut command, &self.log_file(host))?;
+        let process = self.host(host)?.spawn(&mut command)?;
+        self.hosts[host].processes.insert(name, process);
         Ok(())
     }
 
@@ -226,7 +211,7 @@ impl<'e> Site<'e> {
     pub(super) fn is_up(&mut self, host: usize) -> Result<bool, String> {
         let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
-            let engine = self.programs.get_mut(&(host, "engine")).ok_or("it was not started")?;
+            let engine = self.hosts[host].processes.get_mut("engine").ok_or("it was not started")?;
             if engine.wait(Some(Instant::now() + POLL_INTERVAL / 2)).map_err(text)?.is_some() {
                 return Ok(false);
             }
@@ -240,10 +225,8 @@ impl<'e> Site<'e> {
     /// Stops the programs of a host cleanly, the engine last.
     pub(super) fn stop(&mut self, host: usize) -> Result<(), String> {
         for name in ["device", "engine"] {
-            if let Some(mut process) = self.programs.remove(&(host, name)) {
-                let before = process.terminate().map_err(text)?;
-                let ended = process.wait(Some(before + TIMEOUT)).map_err(text)?;
-                ended.ok_or_else(|| format!("the {name} of node{} does not stop", host + 1))?;
+            if self.hosts[host].processes.contains_key(name) {
+                self.hosts[host].stop(name, TIMEOUT)?;
             }
         }
         Ok(())
@@ -251,15 +234,14 @@ impl<'e> Site<'e> {
 
     /// Kills the programs of a host.
     pub(super) fn kill(&mut self, host: usize) {
-        self.programs.retain(|(at, _), _| *at != host);
+        self.hosts[host].processes.clear();
     }
 
     /// Pauses or resumes the programs of a host.
     pub(super) fn pause(&self, host: usize, is_paused: bool) -> Result<(), String> {
         let signal = if is_paused { Signal::STOP } else { Signal::CONT };
-        for (_, process) in self.programs.iter().filter(|((at, _), _)| *at == host) {
-            let pid = i32::try_from(process.pid()).ok().and_then(Pid::from_raw);
-            kill_process(pid.ok_or("no process id")?, signal).map_err(text)?;
+        for process in self.host(host)?.processes.values() {
+            kill_process(to_pid(process.pid())?, signal).map_err(text)?;
         }
         Ok(())
     }
@@ -279,12 +261,10 @@ impl<'e> Site<'e> {
     }
 
     fn at_bridge(&self, script: &str) -> Result<(), String> {
-        let [_, _, hub] = self.lan.entries(0).map_err(text)?;
         let file = self.scratch.path().join("script");
         fs::write(&file, script).map_err(text)?;
-        let mut command = Command::new("nsenter");
-        command.arg(format!("--net={}", hub.display())).args(["ip", "-batch"]).arg(file);
-        let ran = command.env("PATH", PATH).output().map_err(text)?;
+        let mut command = self.host(0)?.at_bridges("ip");
+        let ran = command.arg("-batch").arg(file).env("PATH", PATH).output().map_err(text)?;
         if ran.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&ran.stderr).into()) }
     }
 }

@@ -10,14 +10,14 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use testbed::lan::{ETHERNET_MTU, Lan};
-use testbed::process::Process;
+use testbed::lan::ETHERNET_MTU;
 use testbed::scratch::Scratch;
 
 use super::Setup;
 use super::engine::{self, ClusterShape, Engine};
 use super::machine::VirtualHost;
 use crate::file_watch::FileWatch;
+use crate::host::{Host, Mounts};
 
 /// Timeout for a single step of a scenario.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
@@ -30,10 +30,8 @@ const REMOVE: &str = "read -r _; n=0; until rm -rf -- \"$1\" 2>/dev/null || [ $n
 /// Hosts on a bridge, with the programs on them.
 #[derive(Debug)]
 pub struct Hosts {
-    /// The fields are dropped in this order: programs, hosts, network, files.
-    programs: Vec<(usize, &'static str, Process)>,
+    /// Must precede the directory, because programs write to it.
     pub machines: Vec<VirtualHost>,
-    lan: Lan,
     setup: Setup,
     _remover: Remover,
     scratch: Scratch,
@@ -49,18 +47,16 @@ impl Hosts {
         let scratch = Scratch::new("cluster-managers").map_err(|error| error.to_string())?;
         let remover = Remover::new(scratch.path())?;
         let names = shape.names();
-        let lan = Lan::new(&names, ETHERNET_MTU, &scratch.path().join("hosts"))
-            .map_err(|error| format!("cannot make hosts: {error}"))?;
+        let hosts = Host::create_all(scratch.path(), &names, Mounts::Private, 1, ETHERNET_MTU)?;
         let files = engine::files(setup, shape)?;
         let mut machines = Vec::new();
-        for (index, name) in names.iter().enumerate() {
-            let dir = scratch.path().join(name);
-            let mut machine = VirtualHost::new(name, index, dir, &files)?;
-            machine.boot(&lan, setup)?;
+        for host in hosts {
+            let mut machine = VirtualHost::new(host, &files)?;
+            machine.boot(setup)?;
             machines.push(machine);
         }
         let setup = setup.clone();
-        Ok(Self { programs: Vec::new(), machines, lan, setup, _remover: remover, scratch })
+        Ok(Self { machines, setup, _remover: remover, scratch })
     }
 
     #[must_use]
@@ -80,17 +76,18 @@ impl Hosts {
     /// The daemon does not start.
     pub fn engine(&mut self, host: usize) -> Result<(), String> {
         let started = engine::start(&self.setup, &self.machines[host])?;
-        self.programs.extend(started.map(|process| (host, "engine", process)));
+        self.machines[host].host.processes.extend(started.map(|process| ("engine", process)));
         Ok(())
     }
 
     /// Starts a program on a host without waiting for its end, as [`VirtualHost::start`] does.
+    /// It replaces an earlier program with this name.
     ///
     /// # Errors
     /// The program does not start.
     pub fn start(&mut self, host: usize, name: &'static str, line: &str) -> Result<(), String> {
         let process = self.machines[host].start(name, line)?;
-        self.programs.push((host, name, process));
+        self.machines[host].host.processes.insert(name, process);
         Ok(())
     }
 
@@ -100,11 +97,7 @@ impl Hosts {
     /// # Errors
     /// The program is not running, or does not end.
     pub fn stop(&mut self, host: usize, name: &'static str) -> Result<Instant, String> {
-        let mut process = self.take(host, name)?;
-        let failed = |error: std::io::Error| format!("{name}: {error}");
-        let before = process.terminate().map_err(failed)?;
-        let ended = process.wait(Some(before + TIMEOUT)).map_err(failed)?;
-        ended.map(|_| before).ok_or_else(|| format!("{name} does not end"))
+        self.machines[host].host.stop(name, TIMEOUT)
     }
 
     /// Waits until the program with this name has ended by itself.
@@ -112,7 +105,7 @@ impl Hosts {
     /// # Errors
     /// The program is not running, does not end, or fails.
     pub fn finish(&mut self, host: usize, name: &'static str) -> Result<(), String> {
-        let mut process = self.take(host, name)?;
+        let mut process = self.machines[host].host.take(name)?;
         let ended = process.wait(Some(Instant::now() + TIMEOUT));
         let ended = ended.map_err(|error| format!("{name}: {error}"))?;
         let text = || self.machines[host].printed(name);
@@ -123,19 +116,13 @@ impl Hosts {
         }
     }
 
-    fn take(&mut self, host: usize, name: &'static str) -> Result<Process, String> {
-        let at = self.programs.iter().position(|(at, what, _)| *at == host && *what == name);
-        let at = at.ok_or_else(|| format!("no {name} was started on host {host}"))?;
-        Ok(self.programs.remove(at).2)
-    }
-
     /// Kills all programs of a host. Returns the time before that.
     ///
     /// # Errors
     /// The host is off.
     pub fn kill_all(&mut self, host: usize) -> Result<Instant, String> {
         let before = self.machines[host].kill_all()?;
-        self.programs.retain(|(at, _, _)| *at != host);
+        self.machines[host].host.processes.clear();
         Ok(before)
     }
 
@@ -151,7 +138,7 @@ impl Hosts {
                 if ran.fine() { Ok(before) } else { Err(ran.output) }
             }
             Engine::Clusterd => {
-                let mut process = self.take(host, "engine")?;
+                let mut process = self.machines[host].host.take("engine")?;
                 process.kill().map_err(|error| error.to_string())
             }
         }
@@ -164,11 +151,7 @@ impl Hosts {
     /// The host is already off.
     pub fn crash(&mut self, host: usize) -> Result<Instant, String> {
         let before = self.cut(host)?;
-        let (there, elsewhere) = self.programs.drain(..).partition(|(at, _, _)| *at == host);
-        self.programs = elsewhere;
-        let there: Vec<(usize, &str, Process)> = there;
-        let there = there.into_iter().map(|(_, _, process)| process).collect();
-        self.machines[host].crash(there).map(|()| before)
+        self.machines[host].host.crash().map(|()| before)
     }
 
     /// Switches a host on again.
@@ -177,7 +160,7 @@ impl Hosts {
     /// The kernel refuses.
     pub fn boot(&mut self, host: usize) -> Result<(), String> {
         self.heal(host)?;
-        self.machines[host].boot(&self.lan, &self.setup)
+        self.machines[host].boot(&self.setup)
     }
 
     /// Disconnects a host from the network. Returns the time before that.
@@ -185,8 +168,7 @@ impl Hosts {
     /// # Errors
     /// The kernel refuses.
     pub fn cut(&self, host: usize) -> Result<Instant, String> {
-        let before = Instant::now();
-        self.lan.cut(host).map_err(|error| error.to_string()).map(|()| before)
+        self.machines[host].host.cut()
     }
 
     /// Reconnects a host to the network. Returns the time before that.
@@ -194,8 +176,7 @@ impl Hosts {
     /// # Errors
     /// The kernel refuses.
     pub fn heal(&self, host: usize) -> Result<Instant, String> {
-        let before = Instant::now();
-        self.lan.heal(host).map_err(|error| error.to_string()).map(|()| before)
+        self.machines[host].host.heal()
     }
 
     /// Waits until a condition is met, and checks it whenever a host writes to a log. Returns the

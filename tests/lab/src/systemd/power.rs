@@ -4,15 +4,16 @@ use std::fs;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+use rustix::process::{PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use testbed::lan;
 
 use super::tree::{run, script};
 use super::{Image, Machines};
 use crate::TIMEOUT;
+use crate::host::{in_network, to_pid};
 
 /// Script that copies the disk of a host, which is frozen during the copy.
 const SNAPSHOT: &str = include_str!("snapshot.sh");
@@ -51,9 +52,7 @@ pub(super) fn drop_service_addresses(network: &Path) {
 }
 
 fn ip(network: &Path, line: &str) {
-    let mut command = Command::new("nsenter");
-    command.arg(format!("--net={}", network.display())).arg("ip").args(line.split(' '));
-    run(&mut command).expect("the test owns the network");
+    run(in_network(network, "ip").args(line.split(' '))).expect("the test owns the network");
 }
 
 /// A disk from which any thread can create hosts, so that packages are installed only once.
@@ -119,19 +118,15 @@ pub trait Hardware {
 
 impl Hardware for Machines {
     fn plug(&self, host: usize) -> Plug {
-        let (_, first) = self.hosts[host].life.as_ref().expect("the host is on");
-        let first = i32::try_from(*first).ok().and_then(Pid::from_raw).expect("it is an id");
+        let first = self.hosts[host].init_pid().and_then(to_pid).expect("the host is on");
         let first = pidfd_open(first, PidfdFlags::empty()).expect("the host is on");
-        let [own, _, bridge] = self.lan.entries(host).expect("the host exists");
+        let [own, _, bridge] = self.hosts[host].namespaces();
         Plug { host, first, networks: [own, bridge] }
     }
 
     fn ends_within(&mut self, host: usize, limit: Duration) -> bool {
-        let life = &mut self.hosts[host].life;
-        life.take_if(|(process, _)| {
-            process.wait(Some(Instant::now() + limit)).expect("the test owns it").is_some()
-        });
-        life.is_none()
+        let host = &mut self.hosts[host];
+        host.init_pid().is_err() || host.until_off(limit).expect("the test owns it").is_some()
     }
 
     fn disk(&self, host: usize) -> PathBuf {
