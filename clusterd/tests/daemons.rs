@@ -181,6 +181,10 @@ async fn return_with_another_address(hosts: [&str; 2]) {
     let names = std::fs::read_to_string(&file).unwrap();
     let mut first = None;
     for (host, name) in [(1, "iscsi2"), (2, "iscsi3")] {
+        if first.is_some() {
+            // The example prints a line only for a new lease, and nothing when the old one expires.
+            tokio::time::sleep(Duration::from_secs(2)).await;
+        }
         std::fs::write(&file, names.replace(name, &format!("{name} moving"))).unwrap();
         let since = std::time::UNIX_EPOCH.elapsed().unwrap().as_micros();
         first.get_or_insert_with(|| start(0, "1"));
@@ -189,7 +193,5 @@ async fn return_with_another_address(hosts: [&str; 2]) {
         let is_led = async { while tokens.recv().await.unwrap() < since {} };
         timeout(TIMEOUT, is_led).await.expect(name);
         drop(second);
-        // The lease expires, so that the next one is a new line.
-        tokio::time::sleep(Duration::from_secs(2)).await;
     }
 }
