@@ -37,6 +37,7 @@
 //! the application has saved what it needs and calls [`Strict::discard_state`].
 
 pub(crate) mod core;
+pub(crate) mod fuzz;
 mod message;
 
 use std::collections::VecDeque;

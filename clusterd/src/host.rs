@@ -10,6 +10,8 @@ pub(crate) mod database;
 #[cfg(target_os = "linux")]
 mod files;
 #[cfg(target_os = "linux")]
+pub(crate) mod fuzz;
+#[cfg(target_os = "linux")]
 mod gate;
 #[cfg(target_os = "linux")]
 mod journal;

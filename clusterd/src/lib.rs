@@ -35,6 +35,9 @@ mod error;
 mod founding;
 mod guest;
 mod host;
+#[cfg(target_os = "linux")]
+#[doc(hidden)]
+pub mod internal;
 mod large;
 mod leader;
 mod map;

@@ -16,6 +16,7 @@
 pub mod connection_limits;
 pub mod credentials;
 pub mod flow;
+pub(crate) mod fuzz;
 pub mod listener;
 mod log_limit;
 mod naming;

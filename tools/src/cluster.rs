@@ -37,6 +37,7 @@ mod external;
 mod fence;
 mod finding;
 mod flags;
+pub(crate) mod fuzz;
 pub(crate) mod gate;
 mod host_report;
 mod inspect;

@@ -15,6 +15,8 @@ pub mod dump;
 mod getopt;
 #[cfg(test)]
 mod growth;
+#[doc(hidden)]
+pub mod internal;
 pub mod keygen;
 pub mod ldif;
 mod loader;

@@ -15,7 +15,7 @@
 //! | 1 | failed, refused, or usage error |
 
 mod change;
-mod file;
+pub(crate) mod file;
 mod list;
 mod track;
 

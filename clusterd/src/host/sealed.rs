@@ -29,7 +29,7 @@ const BATCH: usize = 64 << 10;
 
 const SALT_SIZE: usize = 32;
 
-struct Direction {
+pub(super) struct Direction {
     key: LessSafeKey,
     count: u64,
 }
@@ -44,7 +44,7 @@ fn failed(_: Unspecified) -> io::Error {
 
 impl Direction {
     /// The arguments name the sender first.
-    fn new(keys: [&[u8]; 2], salts: [[u8; SALT_SIZE]; 2]) -> io::Result<Self> {
+    pub(super) fn new(keys: [&[u8]; 2], salts: [[u8; SALT_SIZE]; 2]) -> io::Result<Self> {
         let secret = Salt::new(HKDF_SHA256, &salts.concat()).extract(&keys.concat());
         let label: [&[u8]; 1] = [b"clusterd direct 1"];
         let key = secret.expand(&label, &AES_256_GCM).map_err(failed)?;
@@ -59,7 +59,7 @@ impl Direction {
     }
 
     /// Appends a frame to the buffer.
-    fn seal(&mut self, frame: &[u8], buffer: &mut Vec<u8>) -> io::Result<()> {
+    pub(super) fn seal(&mut self, frame: &[u8], buffer: &mut Vec<u8>) -> io::Result<()> {
         buffer.extend(u32::try_from(frame.len()).map_err(io::Error::other)?.to_be_bytes());
         let (start, nonce) = (buffer.len(), self.next_nonce());
         buffer.extend_from_slice(frame);
@@ -69,7 +69,7 @@ impl Direction {
     }
 
     /// Reads a frame of at most `max` bytes. It has its own memory, because the log may keep it.
-    async fn read(
+    pub(super) async fn read(
         &mut self,
         from: &mut (impl AsyncRead + Unpin),
         max: usize,

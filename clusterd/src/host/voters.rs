@@ -26,7 +26,7 @@ const FILE: &str = "voters.json";
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Content {
+pub(super) struct Content {
     version: u32,
     voters: BTreeMap<u32, String>,
     /// CRC-32 of the other fields as compact JSON. Release 0.4 wrote none.
@@ -35,12 +35,12 @@ struct Content {
 }
 
 impl Content {
-    fn encode(mut self) -> io::Result<Vec<u8>> {
+    pub(super) fn encode(mut self) -> io::Result<Vec<u8>> {
         self.checksum = Some(crc32fast::hash(&serde_json::to_vec(&self)?));
         Ok(serde_json::to_vec_pretty(&self)?)
     }
 
-    fn decode(text: &[u8]) -> io::Result<Self> {
+    pub(super) fn decode(text: &[u8]) -> io::Result<Self> {
         let mut content: Self = serde_json::from_slice(text)?;
         let stored = content.checksum.take();
         let sum = crc32fast::hash(&serde_json::to_vec(&content)?);

@@ -139,7 +139,7 @@ pub(crate) struct Meta {
 
 /// A message to the group. Field 31 is its [`checksum`](crate::checksum).
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Envelope {
+pub(crate) struct Envelope {
     #[prost(message, required, tag = "1")]
     pub(super) epoch: Ballot,
     #[prost(
@@ -207,7 +207,7 @@ pub(super) struct Prepare {
 
 /// A message on a direct connection.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Frame {
+pub(crate) struct Frame {
     /// The ballot that the sender has promised.
     #[prost(message, required, tag = "1")]
     pub(super) epoch: Ballot,

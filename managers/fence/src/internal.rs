@@ -4,6 +4,7 @@
 pub use crate::event_log::{EventLog, FENCING_LOG, LogEntry, SERVICE_LOG, added, read_events};
 use crate::locks::agent::Agent;
 use crate::locks::table::Command;
+pub use crate::power::fuzz::is_usable_cib;
 pub use crate::power::trust::Trust;
 pub use crate::tools::lock::program::cluster_lock;
 pub use crate::tools::node::verdict::Verdict;

@@ -9,6 +9,7 @@
 //! no power are asked (`trust.rs`).
 
 mod cib;
+pub(crate) mod fuzz;
 pub mod pacemaker;
 pub(crate) mod trust;
 

@@ -32,6 +32,8 @@ pub mod entry;
 mod history;
 pub mod hosts;
 pub mod index;
+#[doc(hidden)]
+pub mod internal;
 mod lineage;
 pub mod manifest;
 mod member;

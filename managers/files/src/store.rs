@@ -12,6 +12,7 @@
 
 mod commit;
 mod compare;
+pub(crate) mod fuzz;
 mod hold;
 mod journal;
 mod prepare;

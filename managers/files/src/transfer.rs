@@ -51,7 +51,7 @@ const SEND_BUFFER: usize = 128 << 10;
 
 /// A request to another node.
 #[derive(Clone, PartialEq, Eq, Message)]
-struct Request {
+pub(crate) struct Request {
     #[prost(string, tag = "1")]
     group: String,
     #[prost(oneof = "Query", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
@@ -144,7 +144,7 @@ impl Part {
 
 /// One message of a reply. The last one has `is_last`.
 #[derive(Clone, PartialEq, Eq, Message)]
-struct Reply {
+pub(crate) struct Reply {
     #[prost(message, repeated, tag = "1")]
     entries: Vec<Entry>,
     #[prost(message, repeated, tag = "2")]

@@ -4,6 +4,7 @@
 //! the number of connections is limited. The server itself has no permissions. It forwards the
 //! actions of operators to [`crate::action_service`].
 
+pub(crate) mod fuzz;
 mod local_user;
 mod operators;
 mod visit;

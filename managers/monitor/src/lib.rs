@@ -34,6 +34,8 @@ mod event;
 pub mod fence_events;
 pub mod hooks;
 pub mod http_server;
+#[doc(hidden)]
+pub mod internal;
 pub mod judgement;
 pub mod metric_table;
 pub mod metrics;

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
+pub use crate::serve::fuzz::cluster_of_write;
 use crate::{proof, serve, vote};
 
 /// Gives a cluster of two hosts a third vote, from a bucket or a small server.

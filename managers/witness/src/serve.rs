@@ -5,6 +5,7 @@
 
 mod connections;
 mod directory;
+pub(crate) mod fuzz;
 mod log;
 mod requests;
 

@@ -212,7 +212,7 @@ fn receive(
 }
 
 /// Kind and sender of a packet of this test; `None` for other traffic.
-fn parse_packet(plan: &ProbePlan, packet: &[u8]) -> Option<(Kind, String)> {
+pub(super) fn parse_packet(plan: &ProbePlan, packet: &[u8]) -> Option<(Kind, String)> {
     let line = packet.split(|byte| *byte == b'\n').next()?;
     let line = std::str::from_utf8(line).ok()?.strip_prefix(plan.token.as_str())?.trim_start();
     let (kind, name) = line.split_once(' ')?;

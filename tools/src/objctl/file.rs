@@ -18,7 +18,7 @@ pub(super) fn read(path: &Path) -> Result<Vec<(String, String)>, Failure> {
 }
 
 /// Skips comments and empty lines. An error has the line number.
-pub(super) fn parse(text: &str) -> Result<Vec<(String, String)>, (usize, String)> {
+pub(crate) fn parse(text: &str) -> Result<Vec<(String, String)>, (usize, String)> {
     let mut found = Vec::new();
     for (number, line) in (1..).zip(text.lines()) {
         let line = line.trim();

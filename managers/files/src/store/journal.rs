@@ -165,7 +165,7 @@ impl Journal {
         })
     }
 
-    fn read(path: &Path) -> io::Result<Option<Self>> {
+    pub(super) fn read(path: &Path) -> io::Result<Option<Self>> {
         let mut journal = Self::default();
         let exists = disk::read_records(path, |tag, field| {
             match u32::try_from(tag) {

@@ -372,7 +372,7 @@ impl Peer {
     }
 }
 
-fn decompress(data: &[u8]) -> io::Result<Vec<u8>> {
+pub(crate) fn decompress(data: &[u8]) -> io::Result<Vec<u8>> {
     if data == *super::HOLE {
         return Ok(super::ZEROS.to_vec());
     }

@@ -57,14 +57,14 @@ async fn execute(
     }
 }
 
-fn entry(path: &str) -> Option<Entry> {
+pub(super) fn entry(path: &str) -> Option<Entry> {
     let (name, object) = path.strip_prefix('/')?.split_once('/')?;
     let object = [Object::Record, Object::Test].into_iter().find(|it| it.name() == object)?;
     (is_name(name) && name.len() <= MAX_NAME).then(|| Entry { name: name.to_owned(), object })
 }
 
 /// The hash of the content that a write replaces; `None` for a creation.
-fn condition(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
+pub(super) fn condition(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
     match [IF_MATCH, IF_NONE_MATCH].map(|name| headers.get(name).and_then(|it| it.to_str().ok())) {
         [Some(etag), None] => Ok(Some(etag.trim_matches('"').to_owned())),
         [None, Some("*")] => Ok(None),

@@ -125,7 +125,7 @@ impl Survey {
         in_parallel(hosts, survey).into_iter().flatten().collect()
     }
 
-    pub(super) fn parse(output: String) -> Self {
+    pub(in crate::cluster) fn parse(output: String) -> Self {
         let output = Output(output);
         let [authorized, known] =
             ["authorized", "known"].map(|it| output.all(it).filter_map(parse_line).collect());
@@ -134,7 +134,7 @@ impl Survey {
     }
 
     /// Whether the host has taken part in an exchange of keys.
-    pub(super) fn is_used(&self) -> bool {
+    pub(in crate::cluster) fn is_used(&self) -> bool {
         !self.authorized.is_empty() || !self.known.is_empty()
     }
 

@@ -100,13 +100,13 @@ pub(in crate::cluster) struct Message {
 const HEADER: usize = 5;
 
 impl Message {
-    fn encode(kind: Kind, number: u32, content: &[u8]) -> Vec<u8> {
+    pub(in crate::cluster) fn encode(kind: Kind, number: u32, content: &[u8]) -> Vec<u8> {
         let place = Kind::ALL.iter().position(|it| *it == kind).unwrap_or(Kind::ALL.len());
         let place = u8::try_from(place).unwrap_or(u8::MAX);
         [&[place], &number.to_be_bytes()[..], content].concat()
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
+    pub(in crate::cluster) fn decode(bytes: &[u8]) -> Option<Self> {
         let (kind, rest) = bytes.split_first()?;
         let (number, content) = rest.split_first_chunk()?;
         let kind = *Kind::ALL.get(usize::from(*kind))?;

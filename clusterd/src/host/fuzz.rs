@@ -1,0 +1,50 @@
+//! Entry points for the fuzz targets of the journal, the list of voters and encrypted frames.
+
+use std::io;
+use std::path::Path;
+
+use bytes::Bytes;
+
+use super::files::{Directory, StateDir};
+use super::journal::{self, Journal, NO_GENERATION};
+use super::sealed::Direction;
+use super::voters::Content;
+
+const GENERATION: u64 = 5;
+
+/// Writes the file `journal` with one record of up to 3 KiB.
+pub fn write_journal(dir: &Path, payload: &[u8]) -> io::Result<()> {
+    let file = StateDir(dir.to_owned()).open("journal")?;
+    let mut journal = Journal::new(Box::new(file), 8 << 10, NO_GENERATION)?;
+    journal.restart(GENERATION)?;
+    journal.append(payload)
+}
+
+/// The payloads in a journal: by the present format, and by that of release 0.4.
+#[must_use]
+pub fn read_journal(content: &[u8]) -> [Vec<Bytes>; 2] {
+    let old = journal::release_0_4::recover(content, GENERATION, true);
+    [journal::recover(content, content.len(), GENERATION).0, old.0]
+}
+
+/// Decodes `voters.json`, and encodes it again.
+#[must_use]
+pub fn voters(text: &[u8]) -> Option<Vec<u8>> {
+    Content::decode(text).and_then(Content::encode).ok()
+}
+
+fn direction() -> io::Result<Direction> {
+    Direction::new([b"one", b"two"], [[0; 32]; 2])
+}
+
+/// Encrypts the first frame of a connection with a fixed key.
+pub fn seal_frame(frame: &[u8]) -> io::Result<Vec<u8>> {
+    let mut sealed = Vec::new();
+    direction()?.seal(frame, &mut sealed)?;
+    Ok(sealed)
+}
+
+/// Decrypts a result of `seal_frame`.
+pub async fn open_frame(mut stream: &[u8]) -> io::Result<Bytes> {
+    direction()?.read(&mut stream, 64 << 10, None).await
+}
