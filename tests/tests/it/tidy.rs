@@ -41,7 +41,7 @@ fn sources() -> Vec<Source> {
     let root = root();
     let mut files = Vec::new();
     for Crate { directory, .. } in crates() {
-        for part in ["src", "tests", "benches", "examples", "fuzz/fuzz_targets"] {
+        for part in ["src", "tests", "benches", "examples", "program/src"] {
             walk(&root.join(directory).join(part), &mut files);
         }
     }

@@ -50,6 +50,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("races", &["daemon", "lab"]),
     ("kernel", &["fence", "lab"]),
     ("failover", &["cluster-witness", "daemon"]),
+    ("fuzz", &["cluster-witness", "clusterd", "monitor", "qdisk", "simulator", "tools"]),
     ("world", &[]),
     ("tests", &["races", "simulator"]),
 ];
