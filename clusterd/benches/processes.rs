@@ -3,9 +3,12 @@
 //!
 //! - `etcd [SECONDS] [ROW…]` measures writes, reads and pauses, beside etcd. The rows are `write`,
 //!   `read`, `writers`, `follower`, `sequencer`, `distance` and `snapshot`; by default all.
+//!   If `HIQLITE_NODE` names the program of `tests/hiqlite`, the first three include hiqlite.
 //! - `faults [SECONDS]` kills and stops processes, and checks the history for linearizability.
 //! - `steady [SECONDS]` checks that the leader stays on a loaded machine.
 
+#[path = "processes/calls.rs"]
+mod calls;
 #[path = "processes/distance.rs"]
 mod distance;
 #[path = "processes/etcd.rs"]
@@ -14,6 +17,8 @@ mod etcd;
 mod faults;
 #[path = "processes/floor.rs"]
 mod floor;
+#[path = "processes/hiqlite.rs"]
+mod hiqlite;
 #[path = "../src/tests/history.rs"]
 mod history;
 #[path = "processes/load.rs"]

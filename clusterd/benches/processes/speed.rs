@@ -1,24 +1,23 @@
-//! Durable writes and linearizable reads of 100 bytes: the library, etcd and the floor. All three
-//! acknowledge a write after two of three processes have synced it, and the first two encrypt
-//! between the nodes. The systems take turns, and each node is the client once.
+//! Durable writes and linearizable reads of 100 bytes: the library, etcd, hiqlite and the floor.
+//! All acknowledge a write after two of three processes have synced it, and all except the floor
+//! encrypt between the nodes. The systems take turns, and each node is the client once.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clusterd::{Map, Node};
 use rustix::process::Signal;
-use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::Child;
-use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use crate::calls::{self, Caller, Request, Row, spread};
 use crate::distance::{self, Site};
 use crate::floor::Floor;
 use crate::load::Probe;
-use crate::{IDS, etcd, network, scratch, signal, snapshot, start_node_with};
+use crate::{IDS, etcd, hiqlite, network, scratch, signal, snapshot, start_node_with};
 
 /// After a failure, a write to etcd is repeated after this time, because a lost one would wait 7 s.
 const ETCD_RETRY: Duration = Duration::from_millis(100);
@@ -29,17 +28,6 @@ const RECOVERY: Duration = Duration::from_secs(2);
 /// A process is stopped this long after the writes have begun. They end after the second time.
 const STOP_AFTER: Duration = Duration::from_millis(200);
 const STOP_WINDOW: Duration = Duration::from_millis(1200);
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum Row {
-    Write,
-    Read,
-    Writers,
-    LostFollower,
-    LostSequencer,
-    Distance,
-    Snapshot,
-}
 
 /// Each row with its argument and its title.
 const ROWS: [(Row, &str, &str); 7] = [
@@ -52,14 +40,6 @@ const ROWS: [(Row, &str, &str); 7] = [
     (Row::Snapshot, "snapshot", "a snapshot of 1 GB: longest write on another node, ms"),
 ];
 
-#[derive(Serialize, Deserialize)]
-enum Request {
-    /// The reply is the figure of the row.
-    Measure(Row, Duration),
-    /// The reply is 1 if this node orders the writes, and otherwise 0.
-    Orders,
-}
-
 pub(crate) enum Client {
     Library(u32, Map<String, String>),
     Etcd(String, Option<etcd::Client>),
@@ -71,9 +51,32 @@ impl Client {
         Self::Library(node.id(), node.map("speed").await.expect("the map opens"))
     }
 
-    /// Repeats one call until it has succeeded.
+    async fn reply(&self, request: Request) -> f64 {
+        match (request, self) {
+            (Request::Measure(row, time), _) => calls::measure(self, row, time).await,
+            (Request::Orders, Self::Library(id, map)) => {
+                (map.status().sequencer == Some(*id)).into()
+            }
+            (Request::Orders, Self::Etcd(host, _)) => {
+                let is_leader = async { etcd::Client::connect(host).await?.is_leader().await };
+                is_leader.await.unwrap_or(false).into()
+            }
+            (Request::Orders, Self::Floor(_)) => 0.0,
+        }
+    }
+
+    /// Replies inside a node, to each line of standard input.
+    pub(crate) async fn serve(self) {
+        let read = || std::io::stdin().lines().next();
+        while let Ok(Some(Ok(line))) = tokio::task::spawn_blocking(read).await {
+            println!("{}", self.reply(serde_json::from_str(&line).expect("a request")).await);
+        }
+    }
+}
+
+impl Caller for Client {
     async fn call(&mut self, row: Row, key: String) {
-        let value = (row != Row::Read).then(|| "x".repeat(100));
+        let value = row.value();
         let is_loss = matches!(row, Row::LostFollower | Row::LostSequencer);
         let limit = if is_loss { ETCD_RETRY } else { Duration::from_secs(10) };
         loop {
@@ -104,63 +107,9 @@ impl Client {
             Self::Floor(floor) => Self::Floor(Arc::clone(floor)),
         }
     }
-
-    /// Returns calls per second, or the median or the longest latency in milliseconds.
-    async fn measure(&self, row: Row, time: Duration) -> f64 {
-        let (start, mut tasks) = (Instant::now(), JoinSet::new());
-        for number in 0..if row == Row::Writers { 64 } else { 1 } {
-            let mut client = self.another();
-            tasks.spawn(async move {
-                let mut latencies = Vec::new();
-                while latencies.is_empty() || start.elapsed() < time {
-                    let before = Instant::now();
-                    client.call(row, format!("{number}/{}", latencies.len() % 100)).await;
-                    latencies.push(before.elapsed().as_secs_f64() * 1e3);
-                }
-                latencies
-            });
-        }
-        let latencies = tasks.join_all().await.concat();
-        let count = f64::from(u32::try_from(latencies.len()).unwrap_or(u32::MAX));
-        let rate = count / start.elapsed().as_secs_f64();
-        let [_, median, longest] = spread(latencies);
-        match row {
-            Row::Write | Row::Read => median,
-            Row::Writers => rate,
-            Row::LostFollower | Row::LostSequencer | Row::Distance | Row::Snapshot => longest,
-        }
-    }
-
-    async fn reply(&self, request: Request) -> f64 {
-        match (request, self) {
-            (Request::Measure(row, time), _) => self.measure(row, time).await,
-            (Request::Orders, Self::Library(id, map)) => {
-                (map.status().sequencer == Some(*id)).into()
-            }
-            (Request::Orders, Self::Etcd(host, _)) => {
-                let is_leader = async { etcd::Client::connect(host).await?.is_leader().await };
-                is_leader.await.unwrap_or(false).into()
-            }
-            (Request::Orders, Self::Floor(_)) => 0.0,
-        }
-    }
-
-    /// Replies inside a node, to each line of standard input.
-    pub(crate) async fn serve(self) {
-        let read = || std::io::stdin().lines().next();
-        while let Ok(Some(Ok(line))) = tokio::task::spawn_blocking(read).await {
-            println!("{}", self.reply(serde_json::from_str(&line).expect("a request")).await);
-        }
-    }
 }
 
-/// The lowest value, the median and the highest value.
-fn spread(mut values: Vec<f64>) -> [f64; 3] {
-    values.sort_by(f64::total_cmp);
-    [0, values.len() / 2, values.len() - 1].map(|index| values[index])
-}
-
-/// A node of the library or of the floor, which is its own client, or a server of etcd.
+/// A node that is its own client, or a server of etcd.
 struct Process {
     child: Child,
     host: String,
@@ -185,9 +134,10 @@ enum Kind {
     Library,
     Daemon,
     Etcd,
+    Hiqlite,
 }
 
-const KINDS: [Kind; 4] = [Kind::Floor, Kind::Library, Kind::Daemon, Kind::Etcd];
+const KINDS: [Kind; 5] = [Kind::Floor, Kind::Library, Kind::Daemon, Kind::Etcd, Kind::Hiqlite];
 
 impl Kind {
     const fn role(self) -> &'static str {
@@ -196,6 +146,7 @@ impl Kind {
             Self::Library => "speed",
             Self::Daemon => "daemon",
             Self::Etcd => "etcd",
+            Self::Hiqlite => "hiqlite",
         }
     }
 
@@ -204,6 +155,9 @@ impl Kind {
             Self::Floor => row == Row::Write,
             Self::Daemon => row != Row::Distance,
             Self::Library | Self::Etcd => true,
+            Self::Hiqlite => {
+                matches!(row, Row::Write | Row::Read | Row::Writers) && hiqlite::program().is_some()
+            }
         }
     }
 }
@@ -218,10 +172,12 @@ impl System {
         let dir = dir.join(kind.role());
         std::fs::create_dir(&dir).expect("the directory is writable");
         let mut processes = IDS.map(|id| {
-            let child = if kind == Kind::Etcd {
-                etcd::start(id, &dir, site)
-            } else {
-                start_node_with(kind.role(), id, &dir, site)
+            let child = match kind {
+                Kind::Etcd => etcd::start(id, &dir, site),
+                Kind::Hiqlite => hiqlite::start(id, &dir),
+                Kind::Floor | Kind::Library | Kind::Daemon => {
+                    start_node_with(kind.role(), id, &dir, site)
+                }
             };
             Process { child, host: format!("{}.{id}", network(site)) }
         });
@@ -337,6 +293,7 @@ fn title(row: Row) -> &'static str {
 pub(crate) async fn compare(time: Duration, names: &[&str]) {
     let all = ROWS.map(|it| it.1);
     assert!(names.iter().all(|name| all.contains(name)), "the rows are {all:?}");
+    let hiqlite = hiqlite::describe();
     // A read is compared with a write.
     let is_wanted = |name: &str| {
         names.is_empty() || names.contains(&name) || (name == "write" && names.contains(&"read"))
@@ -349,14 +306,17 @@ pub(crate) async fn compare(time: Duration, names: &[&str]) {
     }
     let (dir, mut table) = (scratch(), Table::default());
     let probe = Probe::start(dir.path());
-    println!("| median (span) | floor | library | behind a daemon | etcd | ratio of the library |");
-    println!("|---|---|---|---|---|---|");
+    let systems = "floor | library | behind a daemon | etcd | hiqlite";
+    println!("| median (span) | {systems} | ratio of the library |");
+    println!("|---|---|---|---|---|---|---|");
     table.measure(&rows, time, None).await;
     if has_distance {
         table.measure(&[Row::Distance], time, Some(&Site::create().await)).await;
     }
     if has_snapshot {
-        println!("| {} | | {} | | | |", title(Row::Snapshot), snapshot::measure(dir.path()).await);
+        let result = snapshot::measure(dir.path()).await;
+        println!("| {} | | {result} | | | | |", title(Row::Snapshot));
     }
+    println!("{hiqlite}");
     println!("{}", probe.report());
 }
