@@ -6,12 +6,12 @@ pub(super) mod volatile;
 
 use std::fs::{DirBuilder, File, OpenOptions, Permissions};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use redb::StorageBackend;
 use redb::backends::FileBackend;
-use rustix::fs::{Advice, fadvise};
+use rustix::fs::{Advice, Mode, OFlags, fadvise};
 use tracing::warn;
 
 /// Mode of all state files.
@@ -22,6 +22,10 @@ const PREFIXES: [&str; 4] = ["replicas.", "voters.", "ringid_", "boot"];
 
 /// A damaged file gets this suffix and a number.
 const DAMAGED: &str = ".damaged-";
+
+/// A removed file is freed in parts of this size, bytes. With 1 GB at once, the journal would wait
+/// for the disk for 0.2 to 0.4 s.
+const FREE_STEP: u64 = 4 << 20;
 
 /// A new name survives a power failure only after [`Directory::sync`].
 pub(super) trait Directory {
@@ -58,6 +62,16 @@ fn is_own(name: &str) -> bool {
     PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
+fn free_in_steps(file: &File) -> io::Result<()> {
+    let mut size = file.metadata()?.len();
+    while size > 0 {
+        size = size.saturating_sub(FREE_STEP);
+        file.set_len(size)?;
+        file.sync_data()?;
+    }
+    Ok(())
+}
+
 /// A directory of the file system.
 #[derive(Debug)]
 pub(super) struct StateDir(pub(super) PathBuf);
@@ -85,6 +99,15 @@ impl StateDir {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(PRIVATE);
         options.open(self.0.join(name))
+    }
+
+    /// Removes a name. Returns the file if it is large and has no other name, as after `cp -l`.
+    fn unlink(&self, name: &str) -> io::Result<Option<File>> {
+        let path = self.0.join(name);
+        let flags = OFlags::WRONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        let file = rustix::fs::open(&path, flags, Mode::empty()).ok().map(File::from);
+        std::fs::remove_file(path)?;
+        Ok(file.filter(|it| it.metadata().is_ok_and(|it| it.nlink() == 0 && it.len() > FREE_STEP)))
     }
 
     /// Removes a file from the page cache. After an access to a whole file, Linux caches it in
@@ -115,10 +138,33 @@ impl Directory for StateDir {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        std::fs::remove_file(self.0.join(name))
+        if let Some(file) = self.unlink(name)? {
+            // After a failure, the rest is freed at once.
+            let _ = std::thread::Builder::new().spawn(move || free_in_steps(&file));
+        }
+        Ok(())
     }
 
     fn sync(&self) -> io::Result<()> {
         File::open(&self.0)?.sync_all()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_removal_of_a_large_file_spares_its_other_names() {
+        let temporary = tempfile::tempdir().unwrap();
+        let (dir, size) = (StateDir(temporary.path().to_owned()), 2 * FREE_STEP + 1);
+        let file = dir.open_file("own").unwrap();
+        file.set_len(size).unwrap();
+        std::fs::hard_link(dir.0.join("own"), dir.0.join("copy")).unwrap();
+        assert!(dir.unlink("own").unwrap().is_none());
+        let last = dir.unlink("copy").unwrap().unwrap();
+        assert_eq!((dir.names().unwrap().len(), file.metadata().unwrap().len()), (0, size));
+        free_in_steps(&last).unwrap();
+        assert_eq!(file.metadata().unwrap().len(), 0);
     }
 }
