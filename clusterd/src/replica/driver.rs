@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::yield_now;
 use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 
@@ -219,7 +218,7 @@ impl<M: Machine> Driver<M> {
                 let Some(request) = request.take().or_else(ready) else { break };
                 self.on_request(request);
             }
-            self.flush_and_send().await?;
+            self.flush()?;
             if let Some(deadline) = self.core.deadline().filter(|at| *at < tick_at) {
                 tick_at = deadline;
                 tick.as_mut().reset(host.instant(tick_at));
@@ -320,16 +319,6 @@ impl<M: Machine> Driver<M> {
         // The replica would miss a new configuration.
         self.mesh.forget_ticket();
         self.core.disconnect();
-    }
-
-    /// The followers have the longer path, so their frames leave before the sequencer writes.
-    async fn flush_and_send(&mut self) -> Result<(), Error> {
-        let was_writing = self.write.is_some();
-        self.flush()?;
-        if !was_writing && self.write.is_some() && self.core.is_sequencer() {
-            yield_now().await;
-        }
-        Ok(())
     }
 
     fn flush(&mut self) -> Result<(), Error> {

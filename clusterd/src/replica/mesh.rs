@@ -30,7 +30,8 @@ const MAX_DELAY: Duration = Duration::from_millis(500);
 const LOG_DELAY: Duration = Duration::from_secs(4);
 
 /// Time that a deferred frame waits for the next one. Watches on idle nodes are this much later.
-const DEFER_DELAY: Duration = Duration::from_millis(2);
+/// With 2 ms, the syncs of the third node made a write 5 % slower on a shared disk.
+const DEFER_DELAY: Duration = Duration::from_millis(5);
 
 struct Peer {
     /// Identifies the signals of the task.

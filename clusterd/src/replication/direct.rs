@@ -101,7 +101,7 @@ impl<S: State> Core<S> {
         self.direct.sequencer
     }
 
-    pub(crate) fn is_sequencer(&self) -> bool {
+    fn is_sequencer(&self) -> bool {
         self.sequencer() == Some(self.node)
     }
 
