@@ -193,7 +193,7 @@ pub(super) fn recover(content: &[u8], capacity: usize, generation: u64) -> Recov
     let damage = loop {
         match record_at(content, end, generation) {
             Ok(Some(payload)) => {
-                end += record_size(payload.len());
+                end += record_size(payload.len().max(1));
                 payloads.push(payload.into());
             }
             _ if content.len() != capacity => {
