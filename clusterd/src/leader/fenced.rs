@@ -51,7 +51,10 @@ enum State {
 #[serde(rename_all = "snake_case")]
 enum Listing {
     /// The `obstacles` are the reasons why no lock can be granted now.
-    List { locks: Vec<Lock>, obstacles: Vec<String> },
+    List {
+        locks: Vec<Lock>,
+        obstacles: Vec<String>,
+    },
     Refused(String),
 }
 

@@ -211,7 +211,8 @@ impl<'e> Site<'e> {
     pub(super) fn is_up(&mut self, host: usize) -> Result<bool, String> {
         let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
-            let engine = self.hosts[host].processes.get_mut("engine").ok_or("it was not started")?;
+            let engine =
+                self.hosts[host].processes.get_mut("engine").ok_or("it was not started")?;
             if engine.wait(Some(Instant::now() + POLL_INTERVAL / 2)).map_err(text)?.is_some() {
                 return Ok(false);
             }
