@@ -377,7 +377,7 @@ fn evidence_changes_nothing_else_while_a_manager_of_release_0_4_is_a_member() {
 
 #[test]
 fn random_faults_never_cause_two_primaries_and_end_with_one() {
-    for seed in 0..200_u64 {
+    for seed in kit::seeds(0..200) {
         // A linear congruential generator (Knuth, MMIX).
         let mut state = seed;
         let mut below = |limit: usize| {
