@@ -1,7 +1,8 @@
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use kit::Network;
 use quorum::Votes;
 use totem::{Evidence, Guarantee, Identity, Limits, NodeId, NodeSet, RingSeq, Timing};
 
@@ -13,9 +14,6 @@ use super::lookup::Shown;
 use super::reconfigure::Reconfiguration;
 use super::wire::HEADER;
 use super::*;
-
-/// One-way packet latency.
-const LATENCY: Duration = Duration::from_micros(100);
 
 fn node(id: u32) -> NodeId {
     NodeId::new(id).expect("not zero")
@@ -46,7 +44,7 @@ const THREE: File =
 struct World {
     now: Instant,
     stacks: BTreeMap<NodeId, Stack>,
-    flying: VecDeque<(Instant, NodeId, NodeId, Bytes)>,
+    network: Network<Instant, NodeId, Input>,
     /// Effects of every node except sends, stores and waits.
     effects: BTreeMap<NodeId, Vec<Effect>>,
     deadlines: BTreeMap<NodeId, Instant>,
@@ -68,7 +66,7 @@ impl World {
         Self {
             now: Instant::from_nanos(1_000_000_000),
             stacks: BTreeMap::new(),
-            flying: VecDeque::new(),
+            network: Network::default(),
             effects: BTreeMap::new(),
             deadlines: BTreeMap::new(),
             disks: BTreeMap::new(),
@@ -108,9 +106,10 @@ impl World {
                     let is_old = self.old == Some(me);
                     let packet = if is_old { links::as_the_first_release(packet) } else { packet };
                     let others = self.stacks.keys().copied().filter(|&other| other != me);
-                    let at = self.now + LATENCY;
-                    let meant = others.filter(|&other| to.node().is_none_or(|node| node == other));
-                    self.flying.extend(meant.map(|other| (at, me, other, packet.clone())));
+                    for to in others.filter(|&other| to.node().is_none_or(|node| node == other)) {
+                        let input = Input::Packet { from: me, bytes: packet.clone() };
+                        self.network.send(self.now, me, to, input);
+                    }
                 }
                 Effect::Store(seq) => {
                     self.disks.insert(me, seq);
@@ -158,23 +157,11 @@ impl World {
     /// Advances to the next event.
     fn step(&mut self) {
         let timer = self.deadlines.iter().map(|(&id, &at)| (at, id)).min();
-        let packet = self.flying.front().map(|&(at, ..)| at);
-        match (packet, timer) {
-            (Some(at), timer) if timer.is_none_or(|(due, _)| at <= due) => {
-                let (_, from, to, bytes) = self.flying.pop_front().expect("it is there");
-                self.now = self.now.max(at);
-                if let Some(stack) = self.stacks.get_mut(&to) {
-                    stack.handle(self.now, Input::Packet { from, bytes }).expect("well-formed");
-                    self.drain(to);
-                }
-            }
-            (_, Some((due, id))) => {
-                self.now = self.now.max(due);
-                let stack = self.stacks.get_mut(&id).expect("the dead have no deadlines");
-                stack.handle(self.now, Input::Timeout).expect("no packet");
-                self.drain(id);
-            }
-            (_, None) => panic!("nothing will ever happen again"),
+        let next = self.network.step(&mut self.now, Instant::from_nanos(u64::MAX), timer);
+        let (id, input) = next.expect("nothing will ever happen again");
+        if let Some(stack) = self.stacks.get_mut(&id) {
+            stack.handle(self.now, input.unwrap_or(Input::Timeout)).expect("well-formed");
+            self.drain(id);
         }
     }
 

@@ -4,11 +4,10 @@
 //! one. They do not predict the speed of real machines, because latency and processing times are
 //! the assumptions below.
 
-use core::cmp::Reverse;
 use core::time::Duration;
-use std::collections::BinaryHeap;
 
 use bytes::Bytes;
+use kit::EventQueue;
 use totem::wire::Packet;
 use totem::{
     Config, Destination, Event, Guarantee, Identity, Input, Instant, Kind, Lane, Limits, NodeId,
@@ -48,9 +47,6 @@ const PACKET: usize = 1428;
 /// Measured periods, in their order.
 const PERIODS: [&str; 6] =
     ["form", "idle second", "busy second", "lose one", "a quarter is down", "a quarter returns"];
-
-/// An event: time, order of scheduling, node, and index of its description.
-type Entry = Reverse<(Instant, u64, usize, usize)>;
 
 #[derive(Debug)]
 enum EventKind {
@@ -92,10 +88,7 @@ struct Cluster {
     now: Instant,
     /// Start of the measured period.
     began: Instant,
-    order: u64,
-    heap: BinaryHeap<Entry>,
-    plans: Vec<Option<EventKind>>,
-    spare: Vec<usize>,
+    queue: EventQueue<Instant, (usize, EventKind)>,
     nodes: Vec<Node>,
     sent: Traffic,
 }
@@ -141,10 +134,7 @@ impl Cluster {
         let mut swarm = Self {
             now: Instant::default(),
             began: Instant::default(),
-            order: 0,
-            heap: BinaryHeap::new(),
-            plans: Vec::new(),
-            spare: Vec::new(),
+            queue: EventQueue::default(),
             nodes: (0..count).map(node).collect(),
             sent: Traffic::default(),
         };
@@ -193,13 +183,7 @@ impl Cluster {
     }
 
     fn plan(&mut self, at: Instant, node: usize, what: EventKind) {
-        let place = self.spare.pop().unwrap_or_else(|| {
-            self.plans.push(None);
-            self.plans.len() - 1
-        });
-        self.plans[place] = Some(what);
-        self.order += 1;
-        self.heap.push(Reverse((at, self.order, node, place)));
+        self.queue.push(at, (node, what));
     }
 
     /// Runs until the first `count` nodes are on one ring.
@@ -216,7 +200,7 @@ impl Cluster {
     }
 
     fn go(&mut self, end: Instant) {
-        while self.heap.peek().is_some_and(|Reverse((at, ..))| *at <= end) {
+        while self.queue.next_time().is_some_and(|at| at <= end) {
             self.step();
         }
         self.now = end;
@@ -224,9 +208,7 @@ impl Cluster {
 
     /// Processes the next event; false if there is none.
     fn step(&mut self) -> bool {
-        let Some(Reverse((at, _, index, place))) = self.heap.pop() else { return false };
-        let Some(what) = self.plans[place].take() else { return true };
-        self.spare.push(place);
+        let Some((at, (index, what))) = self.queue.pop() else { return false };
         self.now = self.now.max(at);
         let node = &mut self.nodes[index];
         let (busy, started) = (node.free > at, node.ring.is_some());

@@ -32,12 +32,11 @@ mod verdict;
 mod versions;
 pub mod witness;
 
-use core::cmp::Ordering;
 use core::time::Duration;
-use std::collections::BinaryHeap;
 
 use daemon::stack::command::SessionId;
 use daemon::stack::effect::Effect;
+use kit::EventQueue;
 use totem::{Cause, ConfigError, Input, Instant, NodeId, RingId, Tuning};
 
 use crate::check::history::{Seen, What};
@@ -140,41 +139,12 @@ enum ScheduledEvent {
     Verifier,
 }
 
-#[derive(Debug)]
-struct Entry {
-    at: Instant,
-    order: u64,
-    what: ScheduledEvent,
-}
-
-impl PartialEq for Entry {
-    fn eq(&self, other: &Self) -> bool {
-        self.order == other.order
-    }
-}
-
-impl Eq for Entry {}
-
-impl PartialOrd for Entry {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Entry {
-    /// The binary heap returns its greatest entry first, so the earliest event is the greatest.
-    fn cmp(&self, other: &Self) -> Ordering {
-        (other.at, other.order).cmp(&(self.at, self.order))
-    }
-}
-
 /// A simulated cluster with its network, clients and checkers.
 #[derive(Debug)]
 pub struct World {
     plan: Plan,
     now: Instant,
-    order: u64,
-    heap: BinaryHeap<Entry>,
+    queue: EventQueue<Instant, ScheduledEvent>,
     nodes: Vec<Node>,
     processors: Vec<Processor>,
     network: Network,
@@ -221,8 +191,7 @@ impl World {
         let votes = plan.machines.iter().map(|machine| machine.votes.get()).collect();
         let mut world = Self {
             now: Instant::ORIGIN,
-            order: 0,
-            heap: BinaryHeap::new(),
+            queue: EventQueue::default(),
             nodes,
             processors: vec![Processor::new(); count],
             network,
@@ -346,7 +315,7 @@ impl World {
     /// The violation.
     pub fn advance(&mut self, span: Duration) -> Result<(), Box<Violation>> {
         let until = self.now + span;
-        while self.heap.peek().is_some_and(|entry| entry.at <= until) {
+        while self.queue.next_time().is_some_and(|at| at <= until) {
             self.step()?;
         }
         self.now = until;
@@ -359,14 +328,14 @@ impl World {
     /// # Errors
     /// The violation.
     pub fn step(&mut self) -> Result<bool, Box<Violation>> {
-        let Some(entry) = self.heap.pop() else { return Ok(false) };
-        self.now = self.now.max(entry.at);
+        let Some((at, event)) = self.queue.pop() else { return Ok(false) };
+        self.now = self.now.max(at);
         self.figures.nanos = self.now.as_nanos();
         self.figures.happenings += 1;
         if self.figures.happenings > MAX_EVENTS {
             self.fail("bounded work", &Breach::default(), "the run does not end");
         }
-        match entry.what {
+        match event {
             ScheduledEvent::Arrive { to, socket, parcel } => self.arrive(to, socket, &parcel),
             ScheduledEvent::Read { node } => self.read(node),
             ScheduledEvent::Alarm { node, boot, deadline } => self.alarm(node, boot, deadline),
@@ -391,9 +360,7 @@ impl World {
     }
 
     fn schedule(&mut self, after: Duration, what: ScheduledEvent) {
-        let entry = Entry { at: self.now + after, order: self.order, what };
-        self.order += 1;
-        self.heap.push(entry);
+        self.queue.push(self.now + after, what);
     }
 
     fn schedule_at(&mut self, at: Instant, what: ScheduledEvent) {

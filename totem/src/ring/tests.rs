@@ -6,6 +6,8 @@ use alloc::vec::Vec;
 use std::format;
 use std::string::String;
 
+use kit::{LATENCY, Network};
+
 use super::*;
 use crate::config::{Identity, Limits, Timing, Tuning};
 use crate::configuration::Kind;
@@ -18,27 +20,15 @@ mod latency;
 mod relays;
 mod timeouts;
 
-const DELAY: Duration = Duration::from_micros(100);
-
 fn node(id: u32) -> NodeId {
     NodeId::new(id).expect("not zero")
-}
-
-/// An event in the network at a certain time.
-enum Due {
-    Packet { from: NodeId, to: NodeId, bytes: Bytes },
-    Stored(NodeId, RingSeq),
-    Refused { from: NodeId, by: NodeId },
 }
 
 #[derive(Default)]
 struct Net {
     now: Instant,
     rings: BTreeMap<NodeId, Ring>,
-    due: BTreeMap<(Instant, u64), Due>,
-    order: u64,
-    /// Directed links that lose all packets.
-    cut: BTreeSet<(NodeId, NodeId)>,
+    network: Network<Instant, NodeId, Input>,
     /// Directed links that lose multicast packets.
     unheard: BTreeSet<(NodeId, NodeId)>,
     delivered: BTreeMap<NodeId, Vec<String>>,
@@ -71,36 +61,31 @@ impl Net {
         self.left.insert(node(id));
     }
 
-    fn push(&mut self, at: Instant, due: Due) {
-        self.order += 1;
-        self.due.insert((at, self.order), due);
-    }
-
     fn drain(&mut self, id: NodeId) {
         loop {
             let ring = self.rings.get_mut(&id).expect("known");
             match ring.poll() {
-                Output::Send { to, packet } => {
-                    if id == node(1) && packet.first() == Some(&KIND_TOKEN) {
-                        self.tokens.push((self.now, to));
-                    }
-                    let all = self.rings.keys().copied();
-                    let meant = all.filter(|&it| to.node().is_none_or(|node| it == node));
-                    let lost = |node| to.node().is_none() && self.unheard.contains(&(id, node));
-                    for to in meant.filter(|&to| to != id && !lost(to)).collect::<Vec<_>>() {
-                        let due = Due::Packet { from: id, to, bytes: packet.clone() };
-                        self.push(self.now + DELAY, due);
-                        let unicast = matches!(packet.first(), Some(1 | 4 | 6));
-                        let gone = self.left.contains(&to) && !self.cut.contains(&(id, to));
-                        if self.refusals && gone && unicast {
-                            let due = Due::Refused { from: id, by: to };
-                            self.push(self.now + DELAY, due);
-                        }
-                    }
+                Output::Send { to, packet } => self.send(id, to, &packet),
+                Output::Store(seq) => {
+                    self.network.schedule(self.now + 10 * LATENCY, id, Input::Stored(seq));
                 }
-                Output::Store(seq) => self.push(self.now + 10 * DELAY, Due::Stored(id, seq)),
                 Output::Event(event) => self.on_event(id, event),
                 Output::Wait(_) => return,
+            }
+        }
+    }
+
+    fn send(&mut self, from: NodeId, to: Destination, packet: &Bytes) {
+        if from == node(1) && packet.first() == Some(&KIND_TOKEN) {
+            self.tokens.push((self.now, to));
+        }
+        let receives = |id| to.node().map_or(!self.unheard.contains(&(from, id)), |it| it == id);
+        for to in self.rings.keys().copied().filter(|&id| id != from && receives(id)) {
+            self.network.send(self.now, from, to, Input::Packet { from, bytes: packet.clone() });
+            let unicast = matches!(packet.first(), Some(1 | 4 | 6));
+            let gone = self.left.contains(&to) && !self.network.cuts.contains(&(from, to));
+            if self.refusals && gone && unicast {
+                self.network.schedule(self.now + LATENCY, from, Input::Unreachable(to));
             }
         }
     }
@@ -138,33 +123,13 @@ impl Net {
     fn run(&mut self, span: Duration) {
         let end = self.now + span;
         loop {
-            let packet = self.due.first_key_value().map(|(&(at, _), _)| at);
             let timer = self.rings.iter().filter(|(id, _)| !self.left.contains(id));
             let timer = timer.filter_map(|(&id, ring)| Some((ring.local.timers.next()?.at, id)));
             let timer = timer.min();
-            let next = packet.into_iter().chain(timer.map(|(at, _)| at)).min();
-            let Some(next) = next.filter(|&next| next <= end) else { break };
-            self.now = self.now.max(next);
-            if packet == Some(next) {
-                let (_, due) = self.due.pop_first().expect("peeked");
-                self.happen(due);
-            } else if let Some((_, id)) = timer {
-                self.input(id, Input::Timeout);
-            }
+            let Some((id, input)) = self.network.step(&mut self.now, end, timer) else { break };
+            self.input(id, input.unwrap_or(Input::Timeout));
         }
         self.now = end;
-    }
-
-    fn happen(&mut self, due: Due) {
-        match due {
-            Due::Packet { from, to, bytes } => {
-                if !self.cut.contains(&(from, to)) {
-                    self.input(to, Input::Packet { from, bytes });
-                }
-            }
-            Due::Stored(id, seq) => self.input(id, Input::Stored(seq)),
-            Due::Refused { from, by } => self.input(from, Input::Unreachable(by)),
-        }
     }
 
     fn input(&mut self, id: NodeId, input: Input) {
@@ -275,7 +240,7 @@ fn the_last_sender_holds_the_token_of_an_idle_ring() {
         net.run(milliseconds(500));
         net.delivered(1 + id % 3);
         net.multicast(id, Guarantee::Agreed, b"next");
-        net.run(DELAY);
+        net.run(LATENCY);
         assert_eq!(net.delivered(1 + id % 3), [format!("{id}:next")], "sent at once");
     }
 }
@@ -379,16 +344,14 @@ fn a_joining_node_costs_one_configuration() {
 fn partitions_separate_and_merge() {
     let mut net = Net::with(&[1, 2, 3, 4]);
     net.until_one_ring(milliseconds(300));
-    for (a, b) in [(1, 3), (1, 4), (2, 3), (2, 4)] {
-        net.cut.extend([(node(a), node(b)), (node(b), node(a))]);
-    }
+    net.network.partition(&[node(1), node(2)], [node(3), node(4)]);
     net.run(milliseconds(11_000));
     for id in 1..=4 {
         let delivered = net.delivered(id);
         let side = if id < 3 { "[1, 2]" } else { "[3, 4]" };
         assert_eq!(delivered[1..], [format!("Transitional {side}"), format!("Regular {side}")]);
     }
-    net.cut.clear();
+    net.network.cuts.clear();
     let took = net.until_one_ring(milliseconds(2_000));
     assert!(took < milliseconds(1_000), "{took:?}");
 }
@@ -397,12 +360,12 @@ fn partitions_separate_and_merge() {
 fn a_broken_link_costs_one_configuration() {
     let mut net = Net::with(&[1, 2, 3]);
     net.until_one_ring(milliseconds(300));
-    net.cut.extend([(node(1), node(3)), (node(3), node(1))]);
+    net.network.cuts.extend([(node(1), node(3)), (node(3), node(1))]);
     net.run(milliseconds(87_000));
     assert_eq!(net.delivered(1)[1..], ["Transitional [1, 2]", "Regular [1, 2]"]);
     assert_eq!(net.delivered(2)[1..], ["Transitional [1, 2]", "Regular [1, 2]"]);
     assert_eq!(net.delivered(3)[1..], ["Transitional [3]", "Regular [3]"]);
-    net.cut.clear();
+    net.network.cuts.clear();
     net.until_one_ring(milliseconds(2_000));
 }
 
@@ -410,7 +373,7 @@ fn a_broken_link_costs_one_configuration() {
 fn a_one_way_fault_costs_one_configuration() {
     let mut net = Net::with(&[1, 2, 3]);
     net.until_one_ring(milliseconds(300));
-    net.cut.extend([(node(3), node(1))]);
+    net.network.cuts.extend([(node(3), node(1))]);
     net.run(milliseconds(60_000));
     assert_eq!(net.delivered(1)[1..], ["Transitional [1, 2]", "Regular [1, 2]"]);
     assert_eq!(net.delivered(3)[1..], ["Transitional [3]", "Regular [3]"]);
@@ -442,9 +405,7 @@ impl Net {
     }
 
     fn isolate(&mut self, id: u32) {
-        for other in self.rings.keys().copied().filter(|&other| other != node(id)) {
-            self.cut.extend([(node(id), other), (other, node(id))]);
-        }
+        self.network.partition(&[node(id)], self.rings.keys().copied());
     }
 }
 

@@ -24,12 +24,12 @@ impl World {
     /// Partitions these nodes from the others for `span`: packets between the two sides are
     /// dropped.
     fn apart(&mut self, ids: &[u32], span: Duration) {
-        let here = set(ids);
+        self.network.partition(&Vec::from_iter(set(ids)), self.stacks.keys().copied());
         let end = self.now + span;
         while self.now < end {
-            self.flying.retain(|&(_, from, to, _)| here.contains(&from) == here.contains(&to));
             self.step();
         }
+        self.network.cuts.clear();
     }
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use kit::{LATENCY, Network};
 use totem::wire::Packet;
 use totem::{
     Config, Destination, Event, Guarantee, Identity, Input, Instant, Kind, Lane, Limits, NodeId,
@@ -14,8 +15,6 @@ use totem::{
 
 use super::choices::Choices;
 use super::forge::{forge, node};
-
-const DELAY: Duration = Duration::from_micros(100);
 
 /// Maximum number of events in one run of the network.
 const MAX_COUNT: usize = 2_000;
@@ -45,17 +44,11 @@ pub fn ring(bytes: &[u8]) {
     }
 }
 
-enum Due {
-    Packet { from: NodeId, to: NodeId, bytes: Bytes },
-    Stored(NodeId, RingSeq),
-}
-
 struct Play {
     now: Instant,
     rings: BTreeMap<NodeId, Ring>,
     victim: NodeId,
-    due: BTreeMap<(Instant, u64), Due>,
-    order: u64,
+    network: Network<Instant, NodeId, Input>,
     /// The last genuine packet of each kind, as templates for forged ones.
     seen: BTreeMap<u8, Packet>,
     /// Nodes whose packets are dropped.
@@ -72,8 +65,7 @@ impl Play {
             now: Instant::from_nanos(1_000_000_000),
             rings: BTreeMap::new(),
             victim: NodeId::new(victim).expect("counted from one"),
-            due: BTreeMap::new(),
-            order: 0,
+            network: Network::default(),
             seen: BTreeMap::new(),
             cut: NodeSet::new(),
             left: NodeSet::new(),
@@ -113,6 +105,10 @@ impl Play {
                 if !self.cut.remove(&node) {
                     self.cut.insert(node);
                 }
+                self.network.cuts.clear();
+                for &node in &self.cut {
+                    self.network.partition(&[node], self.rings.keys().copied());
+                }
             }
             7 if choices.byte().is_multiple_of(8) => {
                 let (now, node) = (self.now, self.genuine(choices));
@@ -150,11 +146,6 @@ impl Play {
         self.drain(from);
     }
 
-    fn push(&mut self, delay: Duration, due: Due) {
-        self.order += 1;
-        self.due.insert((self.now + delay, self.order), due);
-    }
-
     fn input(&mut self, to: NodeId, input: Input) {
         if self.left.contains(&to) {
             return;
@@ -170,7 +161,9 @@ impl Play {
             assert!(outputs < MAX_OUTPUTS, "node {id} does not come to an end");
             match self.rings.get_mut(&id).expect("only genuine nodes are drained").poll() {
                 Output::Send { to, packet } => self.send(id, to, &packet),
-                Output::Store(seq) => self.push(10 * DELAY, Due::Stored(id, seq)),
+                Output::Store(seq) => {
+                    self.network.schedule(self.now + 10 * LATENCY, id, Input::Stored(seq));
+                }
                 Output::Event(Event::Configuration(change)) if change.kind == Kind::Regular => {
                     let now = self.now;
                     self.rings.get_mut(&id).expect("it was polled").open_data_lane(now);
@@ -189,26 +182,17 @@ impl Play {
             self.seen.insert(kind, decoded);
         }
         let meant = |id: NodeId| id != from && to.node().is_none_or(|node| id == node);
-        let receivers: Vec<NodeId> = self.rings.keys().copied().filter(|&id| meant(id)).collect();
-        for to in receivers {
-            self.push(DELAY, Due::Packet { from, to, bytes: packet.clone() });
+        for to in self.rings.keys().copied().filter(|&id| meant(id)) {
+            self.network.send(self.now, from, to, Input::Packet { from, bytes: packet.clone() });
         }
     }
 
     fn run(&mut self, span: Duration) {
         let end = self.now + span;
         for _ in 0..MAX_COUNT {
-            let packet = self.due.first_key_value().map(|(&(at, _), _)| at);
             let timer = self.timer();
-            let next = packet.into_iter().chain(timer.map(|(at, _)| at)).min();
-            let Some(next) = next.filter(|&next| next <= end) else { break };
-            self.now = self.now.max(next);
-            if packet == Some(next) {
-                let (_, due) = self.due.pop_first().expect("peeked");
-                self.happen(due);
-            } else if let Some((_, id)) = timer {
-                self.input(id, Input::Timeout);
-            }
+            let Some((id, input)) = self.network.step(&mut self.now, end, timer) else { break };
+            self.input(id, input.unwrap_or(Input::Timeout));
         }
         self.now = self.now.max(end);
     }
@@ -223,16 +207,5 @@ impl Play {
             }
         });
         due.min()
-    }
-
-    fn happen(&mut self, due: Due) {
-        match due {
-            Due::Packet { from, to, bytes } => {
-                if !(self.cut.contains(&from) || self.cut.contains(&to)) {
-                    self.input(to, Input::Packet { from, bytes });
-                }
-            }
-            Due::Stored(id, seq) => self.input(id, Input::Stored(seq)),
-        }
     }
 }

@@ -11,6 +11,7 @@ use daemon::stack::effect::{Effect, FileJob};
 use daemon::stack::lookup::Shown;
 use daemon::stack::reconfigure::Reconfiguration;
 use daemon::stack::{self, Stack, StoredConfiguration};
+use kit::Network;
 use quorum::Votes;
 use totem::{
     Config, Destination, Event, Guarantee, Identity, Input, Instant, Kind, Lane, Limits, NodeId,
@@ -18,8 +19,6 @@ use totem::{
 };
 
 use super::choices::Choices;
-
-const DELAY: Duration = Duration::from_micros(100);
 
 /// Maximum number of packets and timers in one run.
 const MAX_COUNT: usize = 1_000;
@@ -44,10 +43,9 @@ struct Play {
     now: Instant,
     stack: Stack,
     rogue: Ring,
-    flying: VecDeque<(Instant, NodeId, Bytes)>,
+    network: Network<Instant, NodeId, Input>,
     deadline: Option<Instant>,
     heard: VecDeque<Bytes>,
-    cut: bool,
     requests: u64,
     /// Reconfiguration of the stack for another version of the configuration.
     new: Reconfiguration,
@@ -116,10 +114,9 @@ impl Play {
             now,
             stack: Stack::new(config, now),
             rogue: Ring::new(self::config(2), RingSeq::new(0), now),
-            flying: VecDeque::new(),
+            network: Network::default(),
             deadline: None,
             heard: VecDeque::new(),
-            cut: false,
             requests: 0,
             new,
         };
@@ -132,7 +129,8 @@ impl Play {
             0 | 1 => self.run(Duration::from_millis(1)),
             2 => self.run(Duration::from_millis(300)),
             3 => self.run(Duration::from_secs(12)),
-            4 => self.cut = !self.cut,
+            4 if self.network.cuts.is_empty() => self.network.partition(&[id(1)], [id(2)]),
+            4 => self.network.cuts.clear(),
             5 | 6 => self.ask(choices),
             _ => self.send_message(choices),
         }
@@ -267,11 +265,10 @@ impl Play {
         }
     }
 
-    fn send(&mut self, from: u32, to: Destination, packet: Bytes) {
-        let receiver = id(3 - from);
-        let meant = to == Destination::Everyone || to == Destination::Node(receiver);
-        if meant && !self.cut {
-            self.flying.push_back((self.now + DELAY, receiver, packet));
+    fn send(&mut self, from: u32, to: Destination, bytes: Bytes) {
+        let (from, receiver) = (id(from), id(3 - from));
+        if to == Destination::Everyone || to == Destination::Node(receiver) {
+            self.network.send(self.now, from, receiver, Input::Packet { from, bytes });
         }
     }
 
@@ -286,24 +283,16 @@ impl Play {
     fn run(&mut self, span: Duration) {
         let end = self.now + span;
         for _ in 0..MAX_COUNT {
-            let rogue = self.rogue_deadline();
-            let packet = self.flying.front().map(|&(at, ..)| at);
-            let next = packet.into_iter().chain(self.deadline).chain(rogue).min();
-            let Some(next) = next.filter(|&next| next <= end) else { break };
-            self.now = self.now.max(next);
+            let timers = [(self.rogue_deadline(), id(2)), (self.deadline, id(1))];
+            let timer = timers.into_iter().filter_map(|(at, node)| Some((at?, node))).min();
+            let Some((to, input)) = self.network.step(&mut self.now, end, timer) else { break };
+            let input = input.unwrap_or(Input::Timeout);
             // Both nodes send valid packets. Only the contents of the rogue's messages are
             // malformed.
-            let _ = if packet == Some(next) {
-                let (_, to, bytes) = self.flying.pop_front().expect("peeked");
-                if to == id(1) {
-                    self.stack.handle(self.now, Input::Packet { from: id(2), bytes })
-                } else {
-                    self.rogue.handle(self.now, Input::Packet { from: id(1), bytes })
-                }
-            } else if self.deadline == Some(next) {
-                self.stack.handle(self.now, Input::Timeout)
+            let _ = if to == id(1) {
+                self.stack.handle(self.now, input)
             } else {
-                self.rogue.handle(self.now, Input::Timeout)
+                self.rogue.handle(self.now, input)
             };
             self.drain();
         }

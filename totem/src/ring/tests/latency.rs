@@ -17,7 +17,7 @@ fn idle_ring() -> Net {
 fn a_single_message_is_delivered_before_the_token_moves() {
     let mut net = idle_ring();
     net.multicast(1, Guarantee::Agreed, b"one");
-    net.run(5 * DELAY);
+    net.run(5 * LATENCY);
     assert_eq!([1, 2, 3].map(|id| net.delivered(id)), [["1:one"]; 3]);
     assert_eq!(net.tokens, []);
 }
@@ -38,7 +38,7 @@ fn further_messages_do_not_wait_for_a_lingering_token() {
         let mut net = idle_ring();
         net.multicast(1, Guarantee::Agreed, b"one");
         net.multicast(sender, Guarantee::Agreed, b"two");
-        net.run(hops * DELAY);
+        net.run(hops * LATENCY);
         assert_eq!(net.delivered(3), ["1:one".into(), format!("{sender}:two")]);
     }
 }

@@ -8,7 +8,7 @@ fn gathering_with_a_broken_path() -> Net {
     net.rings.values_mut().for_each(Ring::expect_relays);
     net.until_one_ring(milliseconds(500));
     net.delivered.clear();
-    net.cut.extend([(node(1), node(3)), (node(3), node(1))]);
+    net.network.cuts.extend([(node(1), node(3)), (node(3), node(1))]);
     let (now, leaving) = (net.now, net.rings.get_mut(&node(4)).expect("known"));
     leaving.leave(now);
     net.drain(node(4));
@@ -19,7 +19,7 @@ fn gathering_with_a_broken_path() -> Net {
 fn a_late_route_costs_no_member() {
     let mut net = gathering_with_a_broken_path();
     net.run(milliseconds(500));
-    net.cut.clear();
+    net.network.cuts.clear();
     net.until_one_ring(milliseconds(200));
     for id in 1..=3 {
         assert_eq!(net.delivered(id), ["Transitional [1, 2, 3]", "Regular [1, 2, 3]"]);
@@ -36,8 +36,8 @@ fn a_route_that_never_comes_is_not_waited_for_long() {
 #[test]
 fn a_node_that_receives_nobody_is_not_waited_for() {
     let mut net = gathering_with_a_broken_path();
-    net.run(DELAY);
-    net.cut = [(node(1), node(3)), (node(2), node(3))].into();
+    net.run(LATENCY);
+    net.network.cuts = [(node(1), node(3)), (node(2), node(3))].into();
     net.run(milliseconds(350));
     assert_eq!(net.rings[&node(1)].status().members, NodeSet::from([node(1), node(2)]));
 }

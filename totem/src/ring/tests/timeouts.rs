@@ -33,7 +33,7 @@ fn a_silent_member_stays_for_the_pause_grace() {
     for _ in 0..3 {
         net.isolate(3);
         net.run(milliseconds(2_500));
-        net.cut.clear();
+        net.network.cuts.clear();
         net.multicast(1, Guarantee::Safe, b"here");
         net.run(milliseconds(400));
         for id in 1..=3 {
@@ -55,7 +55,7 @@ fn a_silent_member_keeps_its_grace_if_another_one_dies() {
     net.run(milliseconds(200));
     net.kill(4);
     net.run(milliseconds(2_000));
-    net.cut.clear();
+    net.network.cuts.clear();
     net.until_one_ring(milliseconds(2_000));
     for id in 1..=3 {
         assert_eq!(net.delivered(id), ["Transitional [1, 2, 3]", "Regular [1, 2, 3]"], "at {id}");
@@ -82,7 +82,7 @@ fn a_silent_member_keeps_its_token_timeout_if_another_one_dies() {
     net.isolate(4);
     net.kill(2);
     net.run(milliseconds(8_000));
-    net.cut.clear();
+    net.network.cuts.clear();
     net.until_one_ring(milliseconds(1_000));
     for id in [1, 3, 4] {
         assert_eq!(net.delivered(id), ["Transitional [1, 3, 4]", "Regular [1, 3, 4]"], "at {id}");

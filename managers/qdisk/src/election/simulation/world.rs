@@ -1,8 +1,10 @@
 //! The disk, the hosts and their faults, driven by a queue of events. A run depends only on its
 //! seed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
+
+use kit::EventQueue;
 
 use super::cluster::{CONSENSUS, Cluster, Hosts, TOKEN};
 use crate::election::{Access, Action, Election, Ring, Role, Settings};
@@ -87,8 +89,7 @@ struct Host {
 pub(super) struct World {
     seed: u64,
     now: Duration,
-    events: BTreeMap<(Duration, u64), (usize, u32, Event)>,
-    count: u64,
+    events: EventQueue<Duration, (usize, u32, Event)>,
     hosts: Vec<Host>,
     apart: BTreeSet<usize>,
     cluster: Cluster,
@@ -147,8 +148,7 @@ impl World {
         let mut world = Self {
             seed: seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1,
             now: Duration::ZERO,
-            events: BTreeMap::new(),
-            count: 0,
+            events: EventQueue::default(),
             hosts: (0..nodes).map(host).collect(),
             apart: BTreeSet::new(),
             cluster: Cluster::new(nodes),
@@ -185,9 +185,8 @@ impl World {
     }
 
     fn schedule(&mut self, host: usize, delay: Duration, event: Event) {
-        self.count += 1;
         let start = self.hosts[host].start;
-        self.events.insert((self.now + delay, self.count), (host, start, event));
+        self.events.push(self.now + delay, (host, start, event));
     }
 
     fn state(&self) -> Hosts {
@@ -201,7 +200,7 @@ impl World {
     /// Processes all events until this time, and checks the votes after each that can change them.
     pub(super) fn run_until(&mut self, end: Duration) -> Result<(), String> {
         loop {
-            let next = self.events.first_key_value().map_or(end, |(key, _)| key.0);
+            let next = self.events.next_time().unwrap_or(end);
             if self.next_tick.min(next) >= end {
                 self.now = end;
                 return Ok(());
@@ -217,7 +216,7 @@ impl World {
                     let delay = self.millis(20);
                     self.schedule(host, delay, Event::Ring);
                 }
-            } else if let Some(((now, _), (host, start, event))) = self.events.pop_first() {
+            } else if let Some((now, (host, start, event))) = self.events.pop() {
                 self.now = now;
                 is_relevant = matches!(event, Event::Vote { .. });
                 self.dispatch(host, start, event);
@@ -345,10 +344,9 @@ impl World {
         let Some(election) = &self.hosts[host].election else { return };
         let deadline = election.deadline();
         if deadline != Duration::MAX && deadline != self.hosts[host].timer.1 {
-            self.count += 1;
-            self.hosts[host].timer = (self.count, deadline);
-            let timer = Event::Time(self.count);
-            self.schedule(host, deadline.saturating_sub(self.now), timer);
+            let timer = self.hosts[host].timer.0 + 1;
+            self.hosts[host].timer = (timer, deadline);
+            self.schedule(host, deadline.saturating_sub(self.now), Event::Time(timer));
         }
     }
 
