@@ -139,6 +139,8 @@ async fn a_manager_that_hangs_is_named_and_stays_a_member() {
     let mut hung = join_and_hang(&socket, 7).await.unwrap();
     let third = join_and_hang(&socket, 8);
     assert!(timeout(TIMEOUT, line).await.unwrap().unwrap().is_some());
+    let state = replica.next().await.unwrap();
+    assert_eq!(state.standing, Standing::Outside, "the state misses the dropped commands");
     let resumed = spawn_blocking(move || {
         while !matches!(hung.event(None).unwrap(), Some(Event::Wanted)) {}
         hung.give(b"state").unwrap();
