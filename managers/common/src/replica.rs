@@ -34,6 +34,9 @@
 //!   Both could start a service twice, so `rgmanager` and the fence domain exclude them
 //!   ([`Shared::HAS_HEARTBEAT`]).
 //!
+//! The waiting managers are [`Standing::Outside`] after a second. Their commands are dropped, so
+//! the state no longer describes the hosts, and proves nothing.
+//!
 //! A process is not left out before the next view, nor while only its main loop hangs. Heartbeats
 //! find it then, but only for the operator ([`Shared::show_unresponsive`]).
 //!
@@ -141,7 +144,7 @@ pub fn common_rules(pids: impl IntoIterator<Item = u32>) -> u32 {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Standing {
     /// Not yet a member of the group, joining it again after a hang, or waiting for the state
-    /// transfer.
+    /// transfer or for a slow flush.
     #[default]
     Outside,
     /// Member of the group with a current state.
@@ -282,6 +285,7 @@ impl<S: Shared> ReplicaThread<S> {
                 events += 1;
                 self.on_event(&event)?;
             }
+            self.replica.check_flush(Instant::now(), self.strict.is_open());
             if self.replica.is_changed() && Instant::now() >= self.next_snapshot {
                 self.next_snapshot = Instant::now() + self.replica.shared().snapshot_interval();
                 if self.publisher.send(self.replica.snapshot(self.strict.is_open())).is_err() {
@@ -369,9 +373,10 @@ impl<S: Shared> ReplicaThread<S> {
         let mut fds = [PollFd::new(&group, PollFlags::IN), PollFd::new(&self.wakes, PollFlags::IN)];
         let snapshot = self.next_snapshot.saturating_duration_since(Instant::now());
         let interval = self.strict.retry_interval().into_iter();
-        let log = self.delay.flatten().map(|at| at.saturating_duration_since(Instant::now()));
+        let timers = self.delay.flatten().into_iter().chain(self.replica.deadline());
+        let timers = timers.map(|at| at.saturating_duration_since(Instant::now()));
         let snapshot = self.replica.is_changed().then_some(snapshot);
-        let interval = interval.chain(snapshot).chain(log).min();
+        let interval = interval.chain(snapshot).chain(timers).min();
         let interval = interval.map(|it| Timespec::try_from(it).expect("milliseconds"));
         match poll(&mut fds, interval.as_ref()) {
             Ok(_) | Err(rustix::io::Errno::INTR) => {}

@@ -187,7 +187,7 @@ impl<S: Shared + PartialEq + Debug> Group<S> {
                 self.compare(ring);
             }
         }
-        self.managers.values_mut().for_each(Manager::publish);
+        self.managers.values_mut().for_each(|manager| manager.publish(now));
     }
 
     /// Announces the changes that are due. Returns whether none is left.

@@ -2,6 +2,7 @@
 //! and decides whether the manager may act on it. States and commands travel as JSON.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use client::strict::{Event, Options};
 use client::{Error, Member};
@@ -13,6 +14,10 @@ use crate::planted;
 
 /// All managers with this version of their rules, or a later one, send heartbeats.
 const MAX_HEARTBEAT_RULES: u32 = 3;
+
+/// Time for which a manager may act on its last snapshot during a flush. An ordinary flush takes
+/// milliseconds, and must not make the status flap.
+const FLUSH_GRACE: Duration = Duration::from_secs(1);
 
 /// The options with which a manager joins its group.
 #[must_use]
@@ -60,6 +65,10 @@ pub struct Replica<S> {
     /// See [`Snapshot::confirmed`].
     confirmed: u64,
     is_changed: bool,
+    /// The last snapshot is [`Standing::Acting`].
+    shows_acting: bool,
+    /// End of the [`FLUSH_GRACE`] of the last snapshot.
+    grace_end: Option<Instant>,
 }
 
 impl<S: Shared> Replica<S> {
@@ -73,6 +82,8 @@ impl<S: Shared> Replica<S> {
             heartbeats: Heartbeats::default(),
             confirmed: 0,
             is_changed: false,
+            shows_acting: false,
+            grace_end: None,
         }
     }
 
@@ -87,6 +98,20 @@ impl<S: Shared> Replica<S> {
         self.is_changed
     }
 
+    /// Outdates the last snapshot if a flush lasts, because commands are dropped during that time.
+    /// The start of a flush is no event, so call this whenever the strict mode has run.
+    pub fn check_flush(&mut self, now: Instant, is_open: bool) {
+        let waits = self.shows_acting && !is_open;
+        self.grace_end = waits.then_some(self.grace_end.unwrap_or(now + FLUSH_GRACE));
+        self.is_changed |= self.grace_end.is_some_and(|end| end <= now);
+    }
+
+    /// When [`Replica::check_flush`] is due.
+    #[must_use]
+    pub fn deadline(&self) -> Option<Instant> {
+        self.grace_end.filter(|_| !self.is_changed)
+    }
+
     /// Copies the state for the main loop. `is_open` is whether the strict mode can send now.
     pub fn snapshot(&mut self, is_open: bool) -> Snapshot<S> {
         self.is_changed = false;
@@ -94,6 +119,7 @@ impl<S: Shared> Replica<S> {
         shared.show_unresponsive(self.heartbeats.unresponsive());
         let waits = self.standing == Standing::Acting && !is_open;
         let standing = if waits { Standing::Outside } else { self.standing };
+        (self.shows_acting, self.grace_end) = (standing == Standing::Acting, None);
         Snapshot { state: State { shared: Arc::new(shared), standing }, confirmed: self.confirmed }
     }
 
@@ -149,5 +175,51 @@ impl<S: Shared> Replica<S> {
         self.heartbeats.on_view(members, sends);
         self.shared.on_rules(self.rules);
         self.shared.on_view(members.iter().map(|it| (it.node, it.pid)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use client::strict::StrictView;
+    use serde::Deserialize;
+
+    use super::*;
+
+    #[derive(Clone, Default, Serialize, Deserialize)]
+    struct Empty;
+
+    impl Shared for Empty {
+        type Command = ();
+        const RULES: u32 = 1;
+
+        fn on_rules(&mut self, _: u32) {}
+
+        fn on_view(&mut self, _: impl Iterator<Item = (u32, u32)>) {}
+
+        fn on_command(&mut self, _: u32, (): ()) {}
+    }
+
+    #[test]
+    fn only_a_flush_that_lasts_changes_the_standing() {
+        let (me, start) = (Member { node: 1, pid: 1 }, Instant::now());
+        let view = Event::View(StrictView { members: vec![me], newcomers: Vec::new() });
+        let mut replica = Replica::<Empty>::new(me);
+        let mut step = |millis: u64, event: Option<&Event>| {
+            if let Some(event) = event {
+                replica.on_event(event, false).unwrap();
+            }
+            let is_open = event.is_some();
+            replica.check_flush(start + Duration::from_millis(millis), is_open);
+            let standing = replica.is_changed().then(|| replica.snapshot(is_open).state.standing);
+            (standing, replica.deadline().map(|at| at.duration_since(start).as_millis()))
+        };
+        assert_eq!(step(0, Some(&view)), (Some(Standing::Acting), None));
+        assert_eq!(step(100, None), (None, Some(1100)));
+        assert_eq!(step(200, Some(&view)), (Some(Standing::Acting), None));
+        assert_eq!(step(2000, None), (None, Some(3000)));
+        assert_eq!(step(2999, None), (None, Some(3000)));
+        assert_eq!(step(3000, None), (Some(Standing::Outside), None));
+        assert_eq!(step(9000, None), (None, None));
+        assert_eq!(step(9100, Some(&view)), (Some(Standing::Acting), None));
     }
 }

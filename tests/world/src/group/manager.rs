@@ -113,9 +113,10 @@ impl<S: Shared> Manager<S> {
     }
 
     /// Times of the next events. Ordinary heartbeats wait for some other event, which saves time.
-    pub(super) fn event_times(&self) -> [Option<u64>; 3] {
+    pub(super) fn event_times(&self) -> [Option<u64>; 4] {
         let heartbeat = self.pulse.doubts(&self.snapshot).then(|| millis(self.pulse.deadline()));
-        [self.outbox.front().map(|(at, _)| *at), self.core.flush_deadline().map(millis), heartbeat]
+        let (flush, grace) = (self.core.flush_deadline(), self.replica.deadline());
+        [self.outbox.front().map(|(at, _)| *at), flush.map(millis), grace.map(millis), heartbeat]
     }
 
     /// Sends a command or a heartbeat, unless there is no view.
@@ -143,7 +144,7 @@ impl<S: Shared> Manager<S> {
         self.read(now, observed);
         self.inbox.extend(later);
         self.wake(now);
-        self.publish();
+        self.publish(now);
     }
 
     /// Runs the part of the main loop that detects hangs and sends heartbeats.
@@ -161,8 +162,12 @@ impl<S: Shared> Manager<S> {
     }
 
     /// Passes a changed state to the main loop.
-    pub(super) fn publish(&mut self) {
-        if self.is_running && self.replica.is_changed() {
+    pub(super) fn publish(&mut self, now: u64) {
+        if !self.is_running {
+            return;
+        }
+        self.replica.check_flush(instant(now), self.core.is_open());
+        if self.replica.is_changed() {
             self.snapshot = self.replica.snapshot(self.core.is_open());
             self.update_copy();
         }
