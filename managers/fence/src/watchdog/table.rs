@@ -120,3 +120,22 @@ impl Table {
         (!node.condemned || planted!(CondemnedNodeRenews)).then_some(node)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use confdb::cluster::fencing::watchdog::default_timeout_with_grace;
+
+    use super::*;
+    use crate::watchdog::interval;
+
+    #[test]
+    fn the_default_timeout_outlasts_a_lost_node_and_a_daemon_that_hangs() {
+        for (token, grace) in [(1000, 0), (3000, 0), (3333, 0), (10_000, 0), (3000, 15_000)] {
+            let [token, grace] = [token, grace].map(Duration::from_millis);
+            let timeout = default_timeout_with_grace(token, grace);
+            let outage = token.max(grace) + token + Table::FLUSH_TIMEOUT.unwrap();
+            // The last renewal precedes the outage by up to an interval, and the next follows it.
+            assert!(outage + 2 * interval(timeout) < timeout, "{token:?} {grace:?}");
+        }
+    }
+}
