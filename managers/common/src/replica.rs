@@ -84,7 +84,7 @@ const EVENT_BATCH: usize = 1024;
 /// A member that delays a view is logged after this time.
 const LOG_DELAY: Duration = Duration::from_secs(3);
 
-/// The [`Shared::FLUSH_TIMEOUT`] of our managers.
+/// The [`Shared::FLUSH_TIMEOUT`] of our managers, except for the table of the watchdogs.
 pub const HANG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Replicated state. Only views and commands may change it, and deterministically.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use common::planted;
-use common::replica::{HANG_TIMEOUT, Shared};
+use common::replica::Shared;
 use serde::{Deserialize, Serialize};
 
 /// State that all replicas share.
@@ -61,8 +61,9 @@ pub enum Command {
 impl Shared for Table {
     type Command = Command;
     const RULES: u32 = 1;
-    /// An absent daemon gets no renewal, so it cannot feed its watchdog.
-    const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
+    /// No node feeds its watchdog during a flush, so the wait must be short. A daemon that is left
+    /// out gets no renewal, so it cannot feed its watchdog. If it was only slow, it rejoins.
+    const FLUSH_TIMEOUT: Option<Duration> = Some(Duration::from_secs(1));
 
     fn on_rules(&mut self, _: u32) {}
 
