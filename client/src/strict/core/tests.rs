@@ -6,6 +6,7 @@ use super::*;
 use crate::evs::Guarantee;
 
 mod recovery;
+mod rings;
 
 fn member(node: u32) -> Member {
     Member { node, pid: 1 }
