@@ -35,6 +35,16 @@
 //! meet, a history without messages gives way. If both have messages, the newer one continues, but
 //! does not replace the other: that replica stays suspended with [`Strict::has_conflict`], until
 //! the application has saved what it needs and calls [`Strict::discard_state`].
+//!
+//! # Limits
+//!
+//! Within one history, the state that was installed on the newest ring continues. The other state
+//! is replaced without a conflict, which can lose delivered messages in two cases:
+//!
+//! - Two partitions are quorate one after the other, and no member of the group moves from the
+//!   first to the second. Run a member on every node that has a vote.
+//! - Quorum moves to another partition without a new ring, by a quorum device or by a change of the
+//!   votes. The partition that was quorate first may then win, even without messages of its own.
 
 pub(crate) mod core;
 pub(crate) mod fuzz;

@@ -57,6 +57,8 @@ pub struct Core {
     me: Member,
     options: Options,
     quorate: bool,
+    /// Sequence number of the last announced ring. It can be newer than the ring of the view.
+    ring: u64,
     /// The client has been notified of the suspension, or has not got a view yet.
     suspended: bool,
     /// The view of the group, and its members.
@@ -100,6 +102,7 @@ impl Core {
             me,
             options,
             quorate,
+            ring: 0,
             suspended: true,
             view: None,
             round: Round::default(),
@@ -159,9 +162,12 @@ impl Core {
                 self.on_view(&view)
             }
             Input::Group(GroupEvent::Message(message)) => self.on_message(message)?,
-            Input::Group(GroupEvent::Ring(_)) => {
+            Input::Group(GroupEvent::Ring(ring)) => {
                 self.flush_deadline = None;
-                self.on_ring()
+                // Other members may have received the transitional messages on the previous ring.
+                let actions = self.on_ring();
+                self.ring = ring.generation;
+                actions
             }
         };
         self.update_flush_deadline(now);
@@ -511,7 +517,7 @@ impl Core {
         // Two partitions can be quorate at the same time: in a cluster of two nodes, until one is
         // fenced. Their rings can have the same number, but not the same representative.
         let partition = (view_id.generation, view_id.representative, 0, 0);
-        self.state = Some(StateId { generation: view_id.generation, views, partition });
+        self.state = Some(StateId { generation: self.rank(view_id, highest), views, partition });
         (self.installed, self.last, self.suspended) = (Some(view_id), None, false);
         self.is_left_out = false;
         let wanted = provider == self.me && !newcomers.is_empty();
@@ -520,6 +526,14 @@ impl Core {
             done.push(Action::Emit(Event::Wanted));
         }
         done
+    }
+
+    /// The [`StateId::generation`] for a view that continues the state `highest`. Quorum can return
+    /// on a later ring than that of the view, and can be lost again before the flush arrives. A
+    /// member with a lower result, as before release 0.5, gets a snapshot in the next view.
+    fn rank(&self, view_id: ViewId, highest: Option<StateId>) -> u64 {
+        let ring = if self.quorate { self.ring } else { 0 };
+        view_id.generation.max(ring).max(highest.map_or(0, |state| state.generation))
     }
 }
 
