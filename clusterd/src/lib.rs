@@ -45,6 +45,7 @@ mod node;
 mod overview;
 mod planted;
 mod precedence;
+mod presence;
 mod replica;
 mod replication;
 mod status;

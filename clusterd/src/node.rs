@@ -24,7 +24,7 @@ use crate::replication::{REQUEST_TIMEOUT, Seating};
 use crate::witness::Access;
 use crate::{
     Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, View, Views,
-    Wait, configuration, guest, leader, lock,
+    Wait, configuration, guest, leader, lock, presence,
 };
 
 /// Maximum length of the name of an application, a map or a state machine, bytes.
@@ -153,6 +153,12 @@ impl Node {
         if !options.is_guest {
             leases.spawn(guest::admit(Arc::clone(&registry.host), Arc::clone(&overview)));
             leases.spawn(founding::record(leases.table().clone(), lease_group.clone(), overview));
+        }
+        if !options.is_guest && registry.host.storage(&lease_group).is_some() {
+            let name = group(&registry.application, "programs", "all")?;
+            let (host, overview) = (Arc::clone(&registry.host), Arc::clone(&registry.overview));
+            let task = presence::announce(host, name, overview, leases.closed());
+            registry.host.spawn(Box::pin(task));
         }
         if let Some(witness) = options.witness.clone() {
             let (table, overview) = (leases.table().clone(), Arc::clone(&registry.overview));

@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use crate::backup::capture::Sources;
 use crate::founding::Founding;
 use crate::guest::Relays;
+use crate::presence::Presence;
 use crate::replication::Seating;
 use crate::replication::wire::Ballot;
 use crate::status::listing::Rows;
@@ -32,6 +33,7 @@ pub(crate) struct Summary {
 #[derive(Debug)]
 pub(crate) struct Overview {
     pub(crate) founding: Founding,
+    pub(crate) presence: Presence,
     /// The open replicas, for the status of the node.
     pub(crate) rows: watch::Sender<Rows>,
     pub(crate) relays: Relays,
@@ -47,8 +49,8 @@ pub(crate) struct Overview {
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        let (rows, relays, sources, unsettled, replicas, stopped) = Default::default();
-        Self { founding, rows, relays, sources, unsettled, replicas, stopped }
+        let (presence, rows, relays, sources, unsettled, replicas, stopped) = Default::default();
+        Self { founding, presence, rows, relays, sources, unsettled, replicas, stopped }
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {

@@ -304,8 +304,8 @@ impl<M: Machine> Replica<M> {
     /// later. Call it only when the status names a loss. Cancel safe.
     ///
     /// With `state_dir`, each running voter may have the last writes. The others wait with
-    /// [`Wait::Majority`] until it has opened this name, or has stopped. Only a first start does
-    /// not wait for a daemon that seems to lack this program, and then replaces no state.
+    /// [`Wait::Majority`] until it has opened this name, or has stopped. A daemon without this
+    /// program counts only if another replica has a record of its vote.
     ///
     /// With a witness, it also ends [`Wait::Outdated`], and [`Wait::Witness`] if the record is
     /// lost. This replica then continues alone, so the other voter must have stopped.

@@ -275,9 +275,7 @@ impl<S: State> Core<S> {
         let (is_allowed, consented) = if obstacle == Wait::FirstStart {
             let is_complete = nodes.iter().chain(&self.listed_members()).all(has_promised);
             let has_listened = self.first_start.is_none_or(|at| at <= self.now);
-            // A daemon that seems to lack the program may have a state on a disk that fails.
-            let is_consented = (consents || self.any_report(|report| report.accepts_loss))
-                && !self.awaits_survivor();
+            let is_consented = consents || self.any_report(|report| report.accepts_loss);
             ((is_complete || consents || is_volatile) && has_listened, is_consented)
         } else {
             // The absent nodes with a seat must be too few to continue by themselves.
@@ -300,7 +298,7 @@ impl<S: State> Core<S> {
         } else if with_state().all(|(node, it)| it.log.voters.is_restored() && !abstains(node)) {
             // Without a consent, a first start waits for all voters anyway.
             let has_consent = self.accepts_loss || self.any_report(|report| report.accepts_loss);
-            if (has_consent || self.lacks_cluster()) && self.awaits_founder() {
+            if (has_consent || self.lacks_cluster()) && self.awaits_survivor() {
                 Wait::Majority
             } else if self.lacks_cluster() {
                 Wait::NoCluster

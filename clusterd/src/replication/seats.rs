@@ -68,23 +68,21 @@ impl<S: State> Core<S> {
         self.bare_daemons = nodes;
     }
 
-    /// The running voters whose replicas have not reported. The reports cannot rule out that their
-    /// disks have the last writes, or the only state.
-    fn silent_voters(&self) -> impl Iterator<Item = &u32> {
-        let silent = self.running.iter().filter(|node| !self.reports.has_replied(**node));
-        silent.filter(|node| self.is_durable && self.roster.voters.contains(node))
-    }
-
-    /// Whether an accepted loss could discard the state of a running voter.
+    /// Whether the replica of a running voter has not reported. Its disk may have the last writes,
+    /// or the only state, which an accepted loss would discard. The reports cannot rule that out.
+    ///
+    /// A host may run the daemon and never this program, so it counts only if it has had a seat.
     pub(super) fn awaits_survivor(&self) -> bool {
-        self.silent_voters().next().is_some()
-    }
-
-    /// Like [`Core::awaits_survivor`], if no report has a state. A host may run the daemon and
-    /// never this program, so a first start does not wait for it. That start replaces no state.
-    pub(super) fn awaits_founder(&self) -> bool {
-        let may_found = self.first_start.is_some() || !self.is_empty();
-        self.silent_voters().any(|node| !may_found || !self.bare_daemons.contains(node))
+        let is_silent =
+            |node: &&u32| self.roster.voters.contains(node) && !self.reports.has_replied(**node);
+        let has_had_seat = |node: &u32| {
+            self.any_report(|report| {
+                let Voters { current, next, .. } = &report.log.voters;
+                [current, next].iter().any(|seats| seats.get(node).is_some_and(|id| *id != 0))
+            })
+        };
+        let may_have_state = |node: &u32| !self.bare_daemons.contains(node) || has_had_seat(node);
+        self.is_durable && self.running.iter().filter(is_silent).any(may_have_state)
     }
 
     pub(crate) fn seating(&self) -> Seating {
@@ -206,16 +204,20 @@ mod tests {
     }
 
     #[test]
-    fn only_a_first_start_does_not_wait_for_a_daemon_without_the_program() {
-        for (bare_daemons, may_found, waits) in
-            [(vec![], true, true), (vec![3], true, false), (vec![3], false, true)]
+    fn a_daemon_without_the_program_delays_a_consent_only_if_it_has_had_a_seat() {
+        for (count, bare_daemons, waits) in
+            [(0, vec![], true), (0, vec![3], false), (1, vec![3], true)]
         {
             let mut replica = Replica::with_log(0, history(7));
             (replica.is_durable, replica.running) = (true, vec![1, 2, 3]);
             replica.set_bare_daemons(bare_daemons);
-            replica.set_first_start(may_found.then_some(replica.now));
-            replica.begin_election(&[(1, peers::empty_report()), (2, peers::empty_report())]);
-            assert_eq!((replica.awaits_founder(), replica.awaits_survivor()), (waits, true));
+            let peer = if count == 0 {
+                peers::empty_report()
+            } else {
+                peers::report(1, count, history(7))
+            };
+            replica.begin_election(&[(1, peer), (2, peers::empty_report())]);
+            assert_eq!(replica.awaits_survivor(), waits);
         }
     }
 

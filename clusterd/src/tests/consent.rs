@@ -144,39 +144,48 @@ async fn consent_and_wait(map: &Numbers) {
 
 #[test]
 fn a_consent_to_a_loss_waits_for_a_daemon_whose_disk_fails() {
-    among_daemons().run(async |cluster| {
-        let a = only_copy(cluster).await;
-        cluster.set_disk_full(1, true);
-        for id in 2..=3 {
-            cluster.join(id).await;
-        }
-        let maps = [open(cluster, 2).await, open(cluster, 3).await];
-        consent_and_wait(&maps[0]).await;
-        assert_eq!(a.status().waiting, Some(Wait::Disk));
-        cluster.set_disk_full(1, false);
-        a.ready().await.unwrap();
-        assert_eq!(value(&maps[1], 1).await, Some(11));
-    });
+    for (is_join_only, keeps_node) in [(true, true), (false, true), (false, false)] {
+        among_daemons().run(async |cluster| {
+            let a = only_copy(cluster).await;
+            cluster.set_disk_full(1, true);
+            if !keeps_node {
+                cluster.drop_node(1);
+            }
+            for id in 2..=3 {
+                if is_join_only {
+                    cluster.join(id).await;
+                } else {
+                    cluster.start(id).await;
+                }
+            }
+            let maps = [open(cluster, 2).await, open(cluster, 3).await];
+            consent_and_wait(&maps[0]).await;
+            assert_eq!(a.status().waiting, Some(Wait::Disk));
+            cluster.set_disk_full(1, false);
+            a.ready().await.unwrap();
+            assert_eq!(value(&maps[1], 1).await, Some(11));
+        });
+    }
 }
 
 #[test]
-fn a_first_start_without_a_running_daemon_does_not_replace_its_state() {
+fn a_consent_to_a_loss_does_not_wait_for_a_daemon_without_the_program() {
     among_daemons().run(async |cluster| {
-        let a = only_copy(cluster).await;
-        cluster.set_disk_full(1, true);
-        let maps = [restart(cluster, 2).await, restart(cluster, 3).await];
+        // The protocol stack of node 3 keeps running.
+        cluster.drop_node(3);
+        let (node, a, _old) = (cluster.node(1), open(cluster, 1).await, open(cluster, 2).await);
         sleep(4 * SECOND).await;
-        maps[0].accept_loss().await;
-        assert_eq!(value(&maps[0], 1).await, None);
-        cluster.set_disk_full(1, false);
-        sleep(12 * SECOND).await;
-        assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
-        // The remedy in the guide.
-        (2..=3).for_each(|id| cluster.wipe(id));
-        let maps = [restart(cluster, 2).await, restart(cluster, 3).await];
+        tokio::join!(node.accept_loss(), a.accept_loss());
+        a.put(1, 11).await.unwrap();
+        cluster.node(2).ready().await.unwrap();
+        sleep(SECOND).await;
+        cluster.wipe(2);
+        let b = restart(cluster, 2).await;
         sleep(4 * SECOND).await;
-        maps[0].accept_loss().await;
-        assert_eq!(value(&maps[0], 1).await, Some(11));
+        assert_eq!(b.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
+        tokio::join!(node.accept_loss(), a.accept_loss());
+        assert_eq!(value(&b, 1).await, Some(11));
+        cluster.node(2).ready().await.unwrap();
     });
 }
 

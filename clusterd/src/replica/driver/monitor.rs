@@ -73,11 +73,12 @@ impl<M: Machine> Driver<M> {
     }
 
     /// The members that may be daemons without this program: they have no replica of the lease
-    /// table. That is no proof, because a replica also leaves its group while its disk fails.
+    /// table, and are not in the group of [`crate::presence`].
     fn bare_daemons(&self) -> Vec<u32> {
         let members = self.view.iter().flat_map(|view| &view.members).map(|it| it.id);
         let mut nodes: Vec<u32> = members.filter(|it| !self.members.contains(it)).collect();
         nodes.retain(|node| self.shared.listing.lacks_leases(*node));
+        nodes.retain(|node| self.place.overview.presence.lacks(*node));
         if nodes.is_empty() || self.place.host.has_daemons() { nodes } else { Vec::new() }
     }
 
