@@ -290,10 +290,10 @@ impl<S: State> Core<S> {
         self.outputs.push_back(Output::Send(encode(ballot, Body::Moved(()))));
     }
 
-    /// Requests the next epoch on the same path, if this replica still follows that of `ballot`.
-    /// The caller repeats the call until the epoch has ended.
+    /// Requests the next epoch on the same path, if this replica is still in that of `ballot`. A
+    /// sequencer need not follow its epoch. The caller repeats the call until the epoch has ended.
     pub(crate) fn end_epoch(&mut self, ballot: Ballot) {
-        let is_current = self.followed().is_some_and(|epoch| epoch.ballot == ballot);
+        let is_current = self.epoch.as_ref().is_some_and(|epoch| epoch.ballot == ballot);
         if !is_current || self.direct.is_falling_back || self.now < self.direct.may_end_at {
             return;
         }

@@ -1,6 +1,6 @@
 //! One replica between scripted peers: which path it takes, and which messages it ignores.
 
-use super::super::tests::{MILLISECOND, Replica, ballot, history, report};
+use super::super::tests::{MILLISECOND, Replica, ballot, history, position, report};
 use super::super::wire::{Prepare, Probe, Purpose, Report, Requests, Ticket};
 use super::*;
 
@@ -303,6 +303,26 @@ fn a_sequencer_keeps_ordering_while_it_decodes_a_snapshot() {
     replica.next_job().unwrap();
     assert_eq!(woken_by(&mut replica, 1, command()), [1, 3]);
     assert_eq!((replica.acknowledged, replica.sequencer()), (4, Some(2)));
+}
+
+#[test]
+fn a_sequencer_that_does_not_follow_its_epoch_ends_it_for_a_guest() {
+    for is_excluded in [false, true] {
+        let mut replica = connected(&[1, 3]);
+        replica.prepare_direct();
+        for node in [1, 3] {
+            let (id, last) = (node.into(), position(10, 9));
+            let log = super::super::wire::Promise { id, last, ..replica.promise() };
+            woken_by(&mut replica, node, Body::Promise(log));
+        }
+        assert!(matches!(replica.role, Role::Behind(_)));
+        if is_excluded {
+            replica.role = Role::Excluded;
+        }
+        let (old, purpose) = (replica.meta.promised, Purpose::End.into());
+        probe(&mut replica, 3, Probe { purpose, sequencer: Some(2), ..Probe::default() });
+        assert!(replica.meta.promised > old && replica.is_sequencer());
+    }
 }
 
 #[test]
