@@ -31,7 +31,8 @@
 //! the absent ones having no majority. That does not stop a replica with a grant.
 //!
 //! **A consent** overwrites the record, too. The identity of a copy contains the lineage, so that
-//! grant is useless to a replica that restarts before it has stored the loss.
+//! grant is useless to a replica that restarts before it has stored the loss. A consent waits for a
+//! running peer that has not reported, and is not needed beside a peer that offers its state.
 //!
 //! **A removed voter** may still have a seat in its own log. The remaining nodes evict it from the
 //! record (`witness::eviction`).
@@ -271,12 +272,23 @@ impl<S: State> Core<S> {
             Standing::Pending if !planted(Bug::AloneWithoutGrant) => withholds,
             Standing::Pending | Standing::Granted => self.start_alone(lineage, waited),
             Standing::Outdated(_) | Standing::Superseded | Standing::Missing => {
-                if self.accepts_loss {
+                if self.accepts_loss && !self.awaits_survivor() && !self.has_peer_with_state() {
                     self.witness.attempt = Some(Attempt { term, lineage: self.nonce() });
                 }
                 false
             }
         }
+    }
+
+    /// Whether another voter offers its state in this election. An overwritten record could win the
+    /// race against that state.
+    fn has_peer_with_state(&self) -> bool {
+        self.reports.about(self.node).any(|(node, report)| {
+            node != self.node
+                && self.roster.voters.contains(&node)
+                && report.has_state()
+                && !self.reports.must_abstain(node)
+        })
     }
 
     fn start_alone(&mut self, lineage: u64, waited: Duration) -> bool {

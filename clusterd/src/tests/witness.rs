@@ -256,6 +256,24 @@ fn a_consent_replaces_the_record_and_the_state_of_the_other_voter() {
 }
 
 #[test]
+fn a_consent_waits_for_a_running_voter_whose_disk_fails() {
+    each_order(&durable(), async |cluster, a, b| {
+        let map = alone(cluster, a, b).await;
+        lead(cluster, a).await.resign().await;
+        cluster.set_disk_full(a, true);
+        let other = restart(cluster, b).await;
+        until(cluster, a, &map, |it| it.waiting == Some(Wait::Disk)).await;
+        sleep(3 * SECOND).await;
+        other.accept_loss().await;
+        assert_eq!(other.get(&1).await, Err(Error::Unavailable(Wait::Outdated)));
+        // The consent is still valid when the other voter returns.
+        cluster.set_disk_full(a, false);
+        until_safe(cluster, b, &other).await;
+        assert_eq!([value(&map, 1).await, value(&other, 1).await], [Some(11); 2]);
+    });
+}
+
+#[test]
 fn a_restored_disk_does_not_continue_alone() {
     durable().run(async |cluster| {
         let map = alone(cluster, 1, 2).await;
