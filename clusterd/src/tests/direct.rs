@@ -99,6 +99,20 @@ fn a_removed_voter_that_runs_does_not_bring_the_pause_of_the_ring_back() {
 }
 
 #[test]
+fn a_single_voter_pauses_when_a_refused_node_fails() {
+    Simulation::new(1).failure_timeout(2 * SECOND).run(async |cluster| {
+        let map = open(cluster, 1).await;
+        map.ready().await.unwrap();
+        let refused = restart(cluster, 2).await;
+        sleep(10 * SECOND).await;
+        assert_eq!((refused.status().waiting, map.status().sequencer), (Some(Wait::Refused), None));
+        cluster.crash(2);
+        let longest = longest_write(&map, 5 * SECOND).await;
+        assert!((SECOND..4 * SECOND).contains(&longest), "{longest:?}");
+    });
+}
+
+#[test]
 fn a_lease_outlasts_the_loss_of_the_sequencer_behind_a_daemon() {
     Simulation::new(3).durable().failure_timeout(DAEMON_TIMEOUT).run(async |cluster| {
         let node = cluster.node(2);
