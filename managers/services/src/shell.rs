@@ -99,8 +99,10 @@ pub struct Manager {
     fences: watch::Receiver<fence::shell::control::View>,
     /// Latest proofs of the fence domain.
     proofs: Vec<Proof>,
-    /// Time of the last change of the members or their managers.
+    /// Time of the last change of the members or their managers, or of the return of `fenced`.
     changed: Instant,
+    /// Whether `fenced` has a current state of the fence domain.
+    knows_domain: bool,
     /// Whether services are running here although this node is not in the fence domain.
     outside: bool,
     /// Warnings about settings that have no effect because of an old manager.
@@ -213,6 +215,7 @@ impl Manager {
             chores: JoinSet::new(),
             proofs: Vec::new(),
             changed: Instant::now(),
+            knows_domain: false,
             outside: false,
             ignored: Vec::new(),
             guard_at: None,

@@ -6,6 +6,7 @@ use services::node_agent::{Input, Proof};
 
 use crate::agents::{Agent, Running};
 use crate::devices::{Call, Caller};
+use crate::managers::SETTLED;
 use crate::world::World;
 
 /// Time of an event that is not scheduled.
@@ -32,6 +33,8 @@ pub(crate) struct Host {
     pub(crate) look: u64,
     /// Time of the last membership change, as the resource manager sees it.
     pub(crate) changed: u64,
+    /// Since when the resource manager has a current state of the fence domain.
+    pub(crate) domain_since: Option<u64>,
     pub(crate) fenced: Daemon<fence::node_agent::NodeAgent>,
     pub(crate) manager: Daemon<services::node_agent::NodeAgent>,
     /// Fencing proofs that `rgmanager` has received.
@@ -86,6 +89,11 @@ impl<D> Daemon<D> {
 }
 
 impl Host {
+    /// The time from which the resource manager trusts the reports of idle nodes.
+    pub(crate) fn settles_at(&self) -> u64 {
+        self.changed.max(self.domain_since.unwrap_or(0)).saturating_add(SETTLED)
+    }
+
     pub(crate) fn new(boot: u32, up: u64, delays: [u64; 2]) -> Self {
         Self {
             boot,
@@ -98,6 +106,7 @@ impl Host {
             left: false,
             look: NEVER,
             changed: up,
+            domain_since: None,
             fenced: Daemon::new(up + delays[0]),
             manager: Daemon::new(up + delays[0] + delays[1]),
             proofs: Vec::new(),

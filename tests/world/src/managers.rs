@@ -127,8 +127,9 @@ impl World {
         if host.stalled.is_some() {
             return;
         }
-        let settled = now >= host.changed + SETTLED;
         let domain = self.domain(id).filter(|_| !self.distrusts_fenced(id));
+        let domain_since = domain.map(|_| host.domain_since.unwrap_or(now));
+        let settled = host.domain_since.is_some() && now >= host.settles_at();
         let (found, nodes, gone) = match domain {
             Some(domain) => (proofs(domain, copy, settled), unguarded(domain, copy), lost(domain)),
             None => Default::default(),
@@ -138,6 +139,7 @@ impl World {
         let acts = self.standing(id) == Standing::Acting;
         let listens = !self.fenced_hangs(id);
         let host = self.hosts.get_mut(&id).expect("it exists");
+        host.domain_since = domain_since;
         let Some(node_agent) = &mut host.manager.node_agent else { return };
         node_agent.set_lost_nodes(gone);
         let weight = node_agent.weight();

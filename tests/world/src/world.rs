@@ -19,7 +19,6 @@ use crate::group::Group;
 use crate::hangs::{self, Hang};
 use crate::hosts::Host;
 use crate::left_out;
-use crate::managers::SETTLED;
 use crate::oracle::Ledger;
 use crate::power::PowerStates;
 use crate::ring::Ring;
@@ -277,7 +276,7 @@ impl World {
         let late = |at: Option<Duration>| at.is_some_and(|at| at <= span);
         let fenced = late(host.fenced.node_agent.as_ref().and_then(|it| it.deadline()));
         let manager = late(host.manager.node_agent.as_ref().and_then(|it| it.deadline()));
-        let settles = host.changed + SETTLED == self.now || host.guards == self.now;
+        let settles = host.settles_at() == self.now || host.guards == self.now;
         let news = self.fences.managers.get_mut(&id);
         let news = news.is_some_and(|manager| std::mem::take(&mut manager.changed));
         if news {
@@ -306,7 +305,7 @@ impl World {
                 host.look,
                 host.fenced.starts,
                 host.manager.starts,
-                host.changed.saturating_add(SETTLED),
+                host.settles_at(),
                 host.guards,
                 host.waits.unwrap_or(0),
             ];

@@ -14,9 +14,13 @@ const GUARD_AGAIN: Duration = Duration::from_secs(2);
 impl Manager {
     /// Passes new proofs of the fence domain to the node agent.
     pub(super) fn prove(&mut self) {
-        let settled = self.changed.elapsed() >= SETTLED;
         let view = self.fences.borrow();
         let known = view.joined && view.acting;
+        // The reports of the other nodes were dropped in the meantime, and are on their way.
+        if !std::mem::replace(&mut self.knows_domain, known) && known {
+            self.changed = Instant::now();
+        }
+        let settled = self.changed.elapsed() >= SETTLED;
         let found =
             if known { proofs(&view.domain, &self.state.shared, settled) } else { Vec::new() };
         let lost = if known { lost(&view.domain) } else { BTreeSet::new() };
