@@ -160,7 +160,7 @@ impl Host for SimulatedHost {
     fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>> {
         Box::pin(async move {
             self.check()?;
-            let result = self.shared.world().on_node(self.id, |node| node.propose(proposal));
+            let result = self.shared.world().on_node(self.id, |node| node.propose(&proposal));
             result.await.unwrap_or(Err(Error::OutcomeUnknown))
         })
     }

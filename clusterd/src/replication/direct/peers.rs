@@ -94,7 +94,7 @@ pub(super) struct Peers {
     pub(super) wanted: BTreeSet<u32>,
     pub(super) connections: BTreeMap<u32, Connection>,
     /// The members whose last report on the ring says that the cluster refuses them.
-    refused: BTreeSet<u32>,
+    pub(super) refused: BTreeSet<u32>,
 }
 
 impl Peers {

@@ -195,7 +195,7 @@ impl Running {
 
     pub(in crate::testing) fn propose(
         &mut self,
-        proposal: Proposal,
+        proposal: &Proposal,
     ) -> oneshot::Receiver<Result<(), Error>> {
         let (sender, result) = oneshot::channel();
         let text = proposal.configuration.text().expect("the library has checked the names");
