@@ -49,6 +49,7 @@ impl LinkedStack {
     /// deadline of stack and transport.
     #[inline]
     pub fn poll(&mut self, now: Instant, adapter: &mut impl Adapter) -> Effect {
+        adapter.transport().set_time(now);
         if !self.has_effects() {
             self.maintain(now, adapter);
         }
@@ -56,7 +57,6 @@ impl LinkedStack {
         match self.stack.outbox.peek() {
             None => return Effect::Wait(self.deadline(adapter)),
             Some(Effect::Send { to, packet }) => {
-                adapter.transport().set_time(now);
                 adapter.send_packet(*to, packet, self.stack.outbox.next_attempt());
             }
             Some(Effect::Report(Report::Installed(configuration))) => {
@@ -97,7 +97,6 @@ impl LinkedStack {
             return;
         }
         self.stack.expect_relays();
-        adapter.transport().set_time(now);
         while !self.has_effects() {
             let has_changed = adapter.run_timers(now);
             self.stack.set_path_mtu(adapter.transport().links.mtu());
