@@ -161,6 +161,14 @@ enum Own {
     Changed,
 }
 
+/// Opens the log that the configuration names, and records the start.
+async fn open_journal(daemon: &Daemon, paths: &HostPaths) -> Result<Journal, Error> {
+    let running = daemon.ask(client::Connection::running).await?;
+    let journal = Journal::open(&settings::log_file(&running.text, paths));
+    journal.log(&format!("rgmanager {} started", env!("CARGO_PKG_VERSION")));
+    Ok(journal)
+}
+
 impl Manager {
     /// Connects to the cluster daemon and reads its configuration.
     ///
@@ -170,9 +178,7 @@ impl Manager {
         let daemon = Daemon::open(&paths.socket, "rgmanager").await?;
         daemon.ask(|daemon| daemon.watch(true)).await?;
         let status = daemon.ask(client::Connection::status).await?;
-        let running = daemon.ask(client::Connection::running).await?;
-        let journal = Journal::open(&settings::log_file(&running.text, &paths));
-        journal.log(&format!("rgmanager {} started", env!("CARGO_PKG_VERSION")));
+        let journal = open_journal(&daemon, &paths).await?;
         let settings = Settings::read(text(&daemon).await?).await;
         let mut jobs = Jobs::new(runner(&paths, journal.clone()).await, journal.clone());
         let boot = boot_id()?;
