@@ -2,8 +2,14 @@
 //!
 //! A node applies nothing during its own snapshot. So the figure is the longest time in which two
 //! nodes both waited for one write: the delay of a write on another node.
+//!
+//! The nodes share one disk. A second figure leaves out the time in which that disk has delayed an
+//! unrelated sync, too.
 
+use std::fs::File;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use clusterd::{Map, Node, Safety};
@@ -27,6 +33,12 @@ const TIMEOUT: Duration = Duration::from_secs(400);
 
 /// The measurement continues this long after the last snapshot.
 const AFTERMATH: Duration = Duration::from_secs(2);
+
+/// A sync of 4 KiB that takes longer is a stall of the disk, milliseconds.
+const STALL: f64 = 50.0;
+
+/// The start and the end of a wait.
+type Interval = [f64; 2];
 
 /// Unix time in milliseconds.
 fn now() -> f64 {
@@ -66,15 +78,45 @@ pub(crate) async fn serve(node: Node) {
     }
 }
 
-/// The longest time that is part of an interval in each of two lists.
-fn longest_overlap(one: &[[f64; 2]], other: &[[f64; 2]]) -> f64 {
-    let overlap = |a: &[f64; 2], b: &[f64; 2]| a[1].min(b[1]) - a[0].max(b[0]);
-    one.iter().flat_map(|a| other.iter().map(move |b| overlap(a, b))).fold(0.0, f64::max)
+/// Syncs a file of its own, and records the stalls.
+async fn find_stalls(file: File, stalls: Arc<Mutex<Vec<Interval>>>) {
+    let file = Arc::new(file);
+    loop {
+        let (start, file) = (now(), Arc::clone(&file));
+        let write = move || file.write_all_at(&[1; 4096], 0).and_then(|()| file.sync_data());
+        let Ok(result) = tokio::task::spawn_blocking(write).await else { return };
+        result.expect("the directory is writable");
+        stalls.lock().expect("no panic").extend((now() - start > STALL).then(|| [start, now()]));
+        sleep(PAUSE).await;
+    }
+}
+
+fn overlap(one: &Interval, other: &Interval) -> Option<Interval> {
+    Some([one[0].max(other[0]), one[1].min(other[1])]).filter(|[start, end]| start < end)
+}
+
+/// The longest time in which two nodes have both waited, without the `stalls`.
+fn longest_wait(writes: &[Vec<Interval>; 3], stalls: &[Interval]) -> f64 {
+    let length = |[start, end]: Interval| end - start;
+    let net = |wait: Interval| {
+        length(wait) - stalls.iter().filter_map(|it| overlap(&wait, it)).map(length).sum::<f64>()
+    };
+    let mut longest = 0.0;
+    for [one, other] in [[0, 1], [0, 2], [1, 2]] {
+        for write in &writes[one] {
+            let waits = writes[other].iter().filter_map(|it| overlap(write, it));
+            longest = waits.map(net).fold(longest, f64::max);
+        }
+    }
+    longest
 }
 
 /// Returns the text for the table.
 pub(crate) async fn measure(dir: &Path) -> String {
     let (sender, mut lines) = mpsc::channel(1 << 16);
+    let (file, stalls) = (File::create(dir.join("stalls")), Arc::default());
+    let probe = find_stalls(file.expect("the directory is writable"), Arc::clone(&stalls));
+    let probe = tokio::spawn(probe);
     let mut processes = IDS.map(|id| start_node("snapshot", id, dir));
     for (index, process) in processes.iter_mut().enumerate() {
         let mut output = BufReader::new(process.stdout.take().expect("a pipe")).lines();
@@ -98,12 +140,14 @@ pub(crate) async fn measure(dir: &Path) -> String {
             end = end.min(Instant::now() + AFTERMATH);
         }
     }
+    probe.abort();
     for process in &mut processes {
         process.kill().await.expect("the process is ours");
     }
     if are_done.contains(&false) {
         return format!("not finished after {TIMEOUT:?}");
     }
-    let pairs = [[0, 1], [0, 2], [1, 2]].map(|[a, b]| longest_overlap(&writes[a], &writes[b]));
-    format!("{:.0}; {lost} of 3 leases ended", pairs.into_iter().fold(0.0, f64::max))
+    let stalls = stalls.lock().expect("no panic");
+    let [all, net] = [&[], &stalls[..]].map(|stalls| longest_wait(&writes, stalls));
+    format!("{all:.0}; {net:.0} without stalls of the disk; {lost} of 3 leases ended")
 }
