@@ -108,6 +108,16 @@ fn run(kind: Kind) {
 }
 
 #[test]
+fn the_tutorial_alone_works_as_written() {
+    let page = tutorial(Kind::Witness);
+    let scratch = Scratch::new("cluster-tutorial").expect("the temporary directory is writable");
+    let Some(mut hosts) = prepared(Image::default(), &page, scratch.path()) else { return };
+    let (two_nodes, invitation) = page.split_once("\n## Add, remove").expect("it has the section");
+    play_with(&mut hosts, two_nodes, Expect::Output);
+    play_with(&mut hosts, invitation, Expect::Output);
+}
+
+#[test]
 fn the_tutorial_and_a_week_of_operation_work_as_written() {
     for Command { line, .. } in commands(&tutorial(Kind::Witness)) {
         let programs = ["cluster ", "apt install ", "curl ", "systemctl ", "sed "];
