@@ -186,9 +186,8 @@ fn a_disk_that_returns_revives_no_history() {
 }
 
 #[test]
-fn added_voters_form_no_second_majority() {
+fn seats_that_ignore_the_added_voters_are_found() {
     ADDED.expect_violation(Bug::SeatsIgnoreConfiguration, "token");
-    ADDED.expect_safety();
 }
 
 #[test]
@@ -249,9 +248,14 @@ fn all_faults_together() {
 
 /// The scopes that `docs/tests.md` lists. They need the optimised build of `tests/campaign`.
 mod long {
-    use super::{ALL_FAULTS, DIRECT, PAIR, Scope};
+    use super::{ADDED, ALL_FAULTS, DIRECT, PAIR, Scope};
 
     const IN_MEMORY: Scope = Scope { is_durable: false, is_join_only: false, ..ALL_FAULTS };
+
+    #[test]
+    fn added_voters_form_no_second_majority() {
+        ADDED.expect_safety();
+    }
 
     #[test]
     fn three_connected_nodes_change_their_path() {
