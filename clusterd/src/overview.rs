@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, Weak};
 
-use tokio::sync::watch;
+use witness::internal::watch;
 
 use crate::backup::capture::Sources;
 use crate::founding::Founding;

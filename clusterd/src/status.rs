@@ -9,7 +9,7 @@ pub(crate) mod listing;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use tokio::sync::watch;
+use witness::internal::watch;
 
 use self::listing::{LEASES, Rows};
 use crate::{Error, Risk, Status, Views, Wait};

@@ -7,6 +7,7 @@ pub mod seal;
 pub mod session;
 #[cfg(feature = "stores")]
 pub mod store;
+pub mod watch;
 
 pub use confdb::internal::witness::{Address, AddressError, Kind};
 pub use quorum::internal::witness as rule;

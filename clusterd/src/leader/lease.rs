@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep_until, timeout};
+use witness::internal::watch;
 
 use super::announcements::remove_obsolete;
 use super::table::{Command, Table, Version};
@@ -79,7 +80,7 @@ impl Leases {
     /// Completes when the node leaves or is dropped.
     pub(crate) fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut is_leaving = self.is_leaving.subscribe();
-        async move { drop(is_leaving.wait_for(|it| *it).await) }
+        async move { is_leaving.wait_for(|it| *it).await.unwrap_or_default() }
     }
 
     /// Runs a task until the node leaves or is dropped.
@@ -88,7 +89,7 @@ impl Leases {
         self.table().host.spawn(Box::pin(async move {
             tokio::select! {
                 biased;
-                () = async { drop(is_leaving.wait_for(|it| *it).await) } => {}
+                _ = is_leaving.wait_for(|it| *it) => {}
                 () = task => {}
             }
         }));

@@ -6,8 +6,8 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tokio::sync::watch;
 use tokio::time::sleep_until;
+use witness::internal::watch;
 
 use crate::host::{Host, Storage, Task};
 use crate::replication::wire::Snapshot;
@@ -93,7 +93,7 @@ impl Retrying {
             let mut is_closed = self.is_closed.subscribe();
             tokio::select! {
                 biased;
-                () = async { drop(is_closed.wait_for(|it| *it).await) } => break,
+                _ = is_closed.wait_for(|it| *it) => break,
                 () = sleep_until(self.host.instant(self.host.now() + delay)) => {}
             }
             delay = MAX_DELAY.min(2 * delay);

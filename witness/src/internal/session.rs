@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tokio::sync::{Notify, watch};
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{info, warn};
 
@@ -23,6 +23,7 @@ pub use self::split::{Detector, Stamp};
 use super::register::{Register, StoreError, Version};
 use super::rule::{Arbiter, Claim, Memory, Record, Request};
 use super::seal::{self, Key};
+use super::watch;
 
 /// Time after which a request has failed.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);

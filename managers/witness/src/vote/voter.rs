@@ -28,7 +28,7 @@ const GRANT: &str = "witness.grant";
 pub(super) struct Voter {
     address: Address,
     pub(super) session: Session,
-    pub(super) changes: watch::Receiver<()>,
+    pub(super) changes: witness::internal::watch::Receiver<()>,
     pub(super) policy: Policy,
     pub(super) requests: Requests,
     client: watch::Sender<Client>,
