@@ -237,6 +237,7 @@ impl Node {
         match timeout(3 * REQUEST_TIMEOUT, self.acquire(name, safety, Patience::Try)).await {
             Ok(Err(Error::Conflict)) => Ok(None),
             Ok(result) => result.map(Some),
+            Err(_) if safety == Safety::Fenced => Err(Error::Unavailable(Wait::Fencing)),
             Err(_) => Err(Error::Unavailable(self.status().waiting.unwrap_or(Wait::Majority))),
         }
     }

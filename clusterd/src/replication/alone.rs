@@ -267,12 +267,17 @@ impl<S: State> Core<S> {
         if is_needed && is_in_turn {
             self.witness.attempt.get_or_insert(Attempt { term, lineage: voters.lineage });
         }
+        // The other voter may return while the witness is out of reach.
+        let may_consent = !self.awaits_survivor() && !self.has_peer_with_state();
+        if !may_consent && *self.standing() != Standing::Granted {
+            self.witness.attempt.iter_mut().for_each(|it| it.lineage = voters.lineage);
+        }
         let Some(Attempt { lineage, .. }) = self.witness.attempt else { return withholds };
         match self.standing() {
             Standing::Pending if !planted(Bug::AloneWithoutGrant) => withholds,
             Standing::Pending | Standing::Granted => self.start_alone(lineage, waited),
             Standing::Outdated(_) | Standing::Superseded | Standing::Missing => {
-                if self.accepts_loss && !self.awaits_survivor() && !self.has_peer_with_state() {
+                if self.accepts_loss && may_consent {
                     self.witness.attempt = Some(Attempt { term, lineage: self.nonce() });
                 }
                 false

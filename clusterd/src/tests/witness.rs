@@ -274,6 +274,25 @@ fn a_consent_waits_for_a_running_voter_whose_disk_fails() {
 }
 
 #[test]
+fn a_consent_that_waits_for_the_witness_spares_a_voter_that_has_returned() {
+    each_order(&durable(), async |cluster, a, b| {
+        alone(cluster, a, b).await;
+        cluster.crash(a);
+        let map = restart(cluster, b).await;
+        until(cluster, b, &map, |it| it.ahead == Some(a)).await;
+        cluster.set_witness_cut(b, true);
+        map.accept_loss().await;
+        // The node runs, and has not opened the map.
+        cluster.start(a).await;
+        sleep(3 * SECOND).await;
+        cluster.set_witness_cut(b, false);
+        sleep(20 * SECOND).await;
+        let other = open(cluster, a).await;
+        assert_eq!([value(&other, 1).await, value(&map, 1).await], [Some(11); 2]);
+    });
+}
+
+#[test]
 fn a_restored_disk_does_not_continue_alone() {
     durable().run(async |cluster| {
         let map = alone(cluster, 1, 2).await;
