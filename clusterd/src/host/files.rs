@@ -23,10 +23,6 @@ const PREFIXES: [&str; 4] = ["replicas.", "voters.", "ringid_", "boot"];
 /// A damaged file gets this suffix and a number.
 const DAMAGED: &str = ".damaged-";
 
-/// A removed file is freed in parts of this size, bytes. With 1 GB at once, the journal would wait
-/// for the disk for 0.2 to 0.4 s.
-const FREE_STEP: u64 = 4 << 20;
-
 /// A new name survives a power failure only after [`Directory::sync`].
 pub(super) trait Directory {
     type File: StorageBackend;
@@ -38,6 +34,11 @@ pub(super) trait Directory {
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
     fn remove(&self, name: &str) -> io::Result<()>;
     fn sync(&self) -> io::Result<()>;
+
+    /// Removes a name. Returns the open file unless it has another name, as after `cp -l`.
+    fn unlink(&self, name: &str) -> io::Result<Option<File>> {
+        self.remove(name).map(|()| None)
+    }
 
     fn contains(&self, name: &str) -> io::Result<bool> {
         Ok(self.names()?.iter().any(|it| it == name))
@@ -60,16 +61,6 @@ pub(super) trait Directory {
 
 fn is_own(name: &str) -> bool {
     PREFIXES.iter().any(|prefix| name.starts_with(prefix))
-}
-
-fn free_in_steps(file: &File) -> io::Result<()> {
-    let mut size = file.metadata()?.len();
-    while size > 0 {
-        size = size.saturating_sub(FREE_STEP);
-        file.set_len(size)?;
-        file.sync_data()?;
-    }
-    Ok(())
 }
 
 /// A directory of the file system.
@@ -101,15 +92,6 @@ impl StateDir {
         options.open(self.0.join(name))
     }
 
-    /// Removes a name. Returns the file if it is large and has no other name, as after `cp -l`.
-    fn unlink(&self, name: &str) -> io::Result<Option<File>> {
-        let path = self.0.join(name);
-        let flags = OFlags::WRONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-        let file = rustix::fs::open(&path, flags, Mode::empty()).ok().map(File::from);
-        std::fs::remove_file(path)?;
-        Ok(file.filter(|it| it.metadata().is_ok_and(|it| it.nlink() == 0 && it.len() > FREE_STEP)))
-    }
-
     /// Removes a file from the page cache. After an access to a whole file, Linux caches it in
     /// folios of up to 2 MiB, and each write or sync of one block walks all blocks of its folio.
     pub(super) fn evict_from_cache(&self, name: &str) {
@@ -138,11 +120,14 @@ impl Directory for StateDir {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        if let Some(file) = self.unlink(name)? {
-            // After a failure, the rest is freed at once.
-            let _ = std::thread::Builder::new().spawn(move || free_in_steps(&file));
-        }
-        Ok(())
+        std::fs::remove_file(self.0.join(name))
+    }
+
+    fn unlink(&self, name: &str) -> io::Result<Option<File>> {
+        let flags = OFlags::WRONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        let file = rustix::fs::open(self.0.join(name), flags, Mode::empty()).ok().map(File::from);
+        self.remove(name)?;
+        Ok(file.filter(|it| it.metadata().is_ok_and(|it| it.nlink() == 0)))
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -155,16 +140,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_removal_of_a_large_file_spares_its_other_names() {
+    fn only_a_file_without_another_name_is_returned() {
         let temporary = tempfile::tempdir().unwrap();
-        let (dir, size) = (StateDir(temporary.path().to_owned()), 2 * FREE_STEP + 1);
-        let file = dir.open_file("own").unwrap();
-        file.set_len(size).unwrap();
+        let dir = StateDir(temporary.path().to_owned());
+        dir.open_file("own").unwrap();
         std::fs::hard_link(dir.0.join("own"), dir.0.join("copy")).unwrap();
-        assert!(dir.unlink("own").unwrap().is_none());
-        let last = dir.unlink("copy").unwrap().unwrap();
-        assert_eq!((dir.names().unwrap().len(), file.metadata().unwrap().len()), (0, size));
-        free_in_steps(&last).unwrap();
-        assert_eq!(file.metadata().unwrap().len(), 0);
+        std::os::unix::fs::symlink("own", dir.0.join("link")).unwrap();
+        let are_returned = ["link", "own", "copy"].map(|it| dir.unlink(it).unwrap().is_some());
+        assert_eq!((are_returned, dir.names().unwrap().len()), ([false, false, true], 0));
     }
 }

@@ -5,11 +5,13 @@
 //! is removed after the next snapshot of its group, or at the next start.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::sync::Mutex;
 
 use redb::StorageBackend;
 use tracing::warn;
 
+use super::freeing::Freeing;
 use super::{Damaged, Failure};
 use crate::host::files::Directory;
 use crate::host::system::random;
@@ -32,10 +34,12 @@ fn ids(dir: &impl Directory) -> Result<Vec<u64>, Failure> {
     Ok(dir.names()?.iter().filter_map(id).collect())
 }
 
-fn remove(dir: &impl Directory, id: u64) {
-    if let Err(why) = dir.remove(&name(id)) {
-        warn!("cannot remove {}: {why}", dir.path().join(name(id)).display());
-    }
+/// The blocks are freed when the result is dropped.
+fn remove(dir: &impl Directory, id: u64) -> Option<File> {
+    let path = dir.path().join(name(id));
+    dir.unlink(&name(id))
+        .inspect_err(|why| warn!("cannot remove {}: {why}", path.display()))
+        .ok()?
 }
 
 /// Keeps all files beside a damaged database.
@@ -68,9 +72,12 @@ pub(super) fn read(
     if hasher.finalize() == file.checksum { Ok(()) } else { damaged("has the wrong checksum") }
 }
 
-/// The ids of the files of each group.
 #[derive(Debug)]
-pub(super) struct Snapshots(Mutex<BTreeMap<String, Vec<u64>>>);
+pub(super) struct Snapshots {
+    /// The ids of the files of each group.
+    ids: Mutex<BTreeMap<String, Vec<u64>>>,
+    freeing: Freeing,
+}
 
 impl Snapshots {
     /// Removes all files except those that are `used`.
@@ -79,8 +86,9 @@ impl Snapshots {
         used: BTreeMap<String, SnapshotFile>,
     ) -> Result<Self, Failure> {
         let is_unused = |id: &u64| used.values().all(|file| file.id != *id);
-        ids(dir)?.into_iter().filter(is_unused).for_each(|id| remove(dir, id));
-        Ok(Self(Mutex::new(used.into_iter().map(|(group, it)| (group, vec![it.id])).collect())))
+        ids(dir)?.into_iter().filter(is_unused).for_each(|id| drop(remove(dir, id)));
+        let ids = used.into_iter().map(|(group, it)| (group, vec![it.id])).collect();
+        Ok(Self { ids: Mutex::new(ids), freeing: Freeing::default() })
     }
 
     /// Returns when the new file would survive a power failure.
@@ -99,15 +107,16 @@ impl Snapshots {
             }
             Ok(dir.sync()?)
         };
-        write().inspect_err(|_| remove(dir, id))?;
-        lock(&self.0).entry(group.to_owned()).or_default().push(id);
+        write().inspect_err(|_| drop(remove(dir, id)))?;
+        lock(&self.ids).entry(group.to_owned()).or_default().push(id);
         Ok(SnapshotFile { id, size, checksum: crc32fast::hash(state) })
     }
 
     /// Removes the other files of a group, after the database has stored its snapshot.
     pub(super) fn keep_only(&self, dir: &impl Directory, group: &str, file: Option<SnapshotFile>) {
         let kept = file.map(|it| it.id);
-        let all = lock(&self.0).insert(group.to_owned(), kept.into_iter().collect());
-        all.into_iter().flatten().filter(|id| Some(*id) != kept).for_each(|id| remove(dir, id));
+        let all = lock(&self.ids).insert(group.to_owned(), kept.into_iter().collect());
+        let obsolete = all.into_iter().flatten().filter(|id| Some(*id) != kept);
+        obsolete.filter_map(|id| remove(dir, id)).for_each(|file| self.freeing.add(file));
     }
 }
