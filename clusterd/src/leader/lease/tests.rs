@@ -15,7 +15,8 @@ async fn lead(cluster: &Cluster) -> Leader {
 
 /// A task of node 1 that has not started, and the sender of its `is_leaving`.
 fn task(cluster: &Cluster) -> (Task, watch::Sender<bool>) {
-    let (sender, is_leaving) = watch::channel(false);
+    let sender = watch::Sender::new(false);
+    let is_leaving = sender.subscribe();
     let shared = Arc::clone(&cluster.node(1).leases().shared);
     (Task { shared, is_leaving, name: "job".to_owned(), duration: LEASE }, sender)
 }

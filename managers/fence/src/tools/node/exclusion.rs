@@ -2,13 +2,14 @@
 //! this process waits for that result.
 
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::note::Note;
 use super::{AGENT_OUTPUT, HostPaths};
 use crate::domain::{Record, Work};
 use crate::shell::control::{Answer, Asker, ControlRequest, View};
+use crate::tools::connect;
 
 /// Time for the domain to accept the fencing by this process.
 const ACCEPTANCE: Duration = Duration::from_secs(3);
@@ -27,7 +28,7 @@ pub(super) enum Exclusion {
 
 /// A fencing that another process has begun.
 pub(super) struct UnderWay {
-    run_dir: PathBuf,
+    paths: HostPaths,
     /// State of the domain at the time of the request.
     before: View,
     node: u32,
@@ -42,7 +43,7 @@ impl Exclusion {
             return Self::Own(None, None);
         };
         let known = before.domain.nodes().get(&node);
-        let Some(known) = known.filter(|_| before.joined && before.acting) else {
+        let Some(known) = known.filter(|_| before.joined && is_current(paths, &before)) else {
             return Self::Own(Some(fenced), None);
         };
         let incarnation = known.incarnation;
@@ -68,8 +69,7 @@ impl UnderWay {
             if had(before).is_none() && work.by == view.me {
                 return None;
             }
-            let (run_dir, before) = (paths.run_dir.clone(), before.clone());
-            return Some(Self { run_dir, before, node, work });
+            return Some(Self { paths: paths.clone(), before: before.clone(), node, work });
         }
     }
 
@@ -85,7 +85,7 @@ impl UnderWay {
         let by = self.before.domain.nodes().get(&self.work.by);
         let by = by.map_or("another process", |by| by.name.as_str());
         writeln!(err, "fence {name}: {by} is already fencing it, waiting for the result")?;
-        let mut domain = Domain::follow(&self.run_dir, Instant::now() + limit + MARGIN);
+        let mut domain = Domain::follow(&self.paths.run_dir, Instant::now() + limit + MARGIN);
         let mut last = self.work;
         while let Some(view) = domain.next() {
             if let Some(Record { stopped, words, .. }) = self.record(&view) {
@@ -96,7 +96,9 @@ impl UnderWay {
             }
             let work = view.domain.nodes().get(&self.node).and_then(|node| node.work);
             let same = |it: &Work| (it.by, it.shooting) == (last.by, last.shooting);
-            let Some(work) = work.filter(same).filter(|_| view.acting) else { break };
+            let Some(work) = work.filter(same).filter(|_| is_current(&self.paths, &view)) else {
+                break;
+            };
             if work.call != last.call {
                 domain.end = Instant::now() + limit + MARGIN;
             }
@@ -111,6 +113,13 @@ impl UnderWay {
         let mut new = view.domain.history().iter().filter(|record| !known.contains(record));
         new.rfind(|record| record.victim == self.node)
     }
+}
+
+/// Whether the fencing that a view shows is still under way. On a quorate node, `fenced` stops
+/// acting only to wait for a peer, and the agents keep running in the meantime.
+fn is_current(paths: &HostPaths, view: &View) -> bool {
+    let status = || connect(paths, "fence_node")?.status();
+    view.acting || status().is_ok_and(|it| it.quorum.quorate)
 }
 
 /// Subscription to the state of the fence domain, with a deadline.

@@ -5,8 +5,11 @@ use std::fs::{self, OpenOptions};
 use std::io::Write;
 
 use fence::domain::{Domain, Node};
+use fence::shell::control::{Answer, Asker, ControlRequest, SOCKET};
 use lab::power::Rack;
+use rustix::process::{Signal, kill_process};
 
+use super::super::locks::server;
 use super::{QUICK, SWITCH, all_in, conf, is_safe, lab, method, until};
 
 /// Runs each line that the test writes into the pipe "do".
@@ -78,4 +81,27 @@ fn fence_node_succeeds_after_failed_attempts() {
     let history = lab.run(0, "fence_tool history").stdout;
     let asked = "iscsi2 was to be stopped on request: NOT stopped by iscsi1, method fence_node in ";
     assert_eq!(history.matches(asked).count(), 2, "{history}");
+}
+
+#[test]
+fn a_request_joins_a_fencing_while_fenced_waits_for_a_peer() {
+    let slow = method("switch", "port=\"iscsi4\" action=\"off\" waits=\"8\"");
+    let [a, b, c] = [1, 2, 3].map(|id| method("switch", &format!("port=\"iscsi{id}\"")));
+    let Some(lab) = lab(&conf(&[a, b, c, slow], SWITCH, QUICK)) else { return };
+    let rack = Rack::new(&lab);
+    rack.on(&[0, 1, 2, 3]);
+    all_in(&lab, 4);
+    rack.crash(3);
+    let has_begun = |domain: &Domain| domain.nodes()[&4].work.is_some();
+    let _ = until(&lab, 0, "the fencing begins", has_begun);
+    let mut fenced = Asker::open(lab.home(0).dir()).unwrap();
+    fenced.ask(&ControlRequest::Follow).unwrap();
+    kill_process(server(&lab, 2, SOCKET), Signal::STOP).unwrap();
+    kill_process(server(&lab, 1, SOCKET), Signal::KILL).unwrap();
+    while !matches!(fenced.next_answer().unwrap(), Answer::Domain(view) if !view.acting) {}
+
+    let environment = lab.home(0).dir().join("environment");
+    let ran = lab.run(0, &format!(". {} && fence_node iscsi4", environment.display()));
+    assert!(ran.code == Some(0) && ran.stderr.contains("is already fencing it"), "{ran:?}");
+    assert_eq!(rack.stopped_by(3), ["switch"], "by one, once");
 }
