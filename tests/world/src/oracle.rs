@@ -69,7 +69,14 @@ impl Ledger {
     /// services.
     pub(crate) fn configured(&mut self, policies: &ClusterPolicy, now: u64) {
         self.configured = now;
-        self.services.retain(|name, _| policies.services.contains_key(name));
+        let is_removed = |name: &str| !policies.services.contains_key(name);
+        self.services.retain(|name, account| {
+            !is_removed(name) || account.blurred || !account.restarts.is_empty()
+        });
+        // A service that returns before its stop has ended keeps its restarts.
+        for (_, account) in self.services.iter_mut().filter(|(name, _)| is_removed(name)) {
+            *account = Account { host: account.host, blurred: true, ..Account::default() };
+        }
         self.services.values_mut().for_each(|account| account.expects = None);
     }
 
