@@ -267,21 +267,29 @@ impl<S: State> Core<S> {
         if is_needed && is_in_turn {
             self.witness.attempt.get_or_insert(Attempt { term, lineage: voters.lineage });
         }
-        // The other voter may return while the witness is out of reach.
-        let may_consent = !self.awaits_survivor() && !self.has_peer_with_state();
-        if !may_consent && *self.standing() != Standing::Granted {
-            self.witness.attempt.iter_mut().for_each(|it| it.lineage = voters.lineage);
+        if self.has_peer_with_state() {
+            self.withdraw_overwrite();
         }
         let Some(Attempt { lineage, .. }) = self.witness.attempt else { return withholds };
         match self.standing() {
             Standing::Pending if !planted(Bug::AloneWithoutGrant) => withholds,
             Standing::Pending | Standing::Granted => self.start_alone(lineage, waited),
             Standing::Outdated(_) | Standing::Superseded | Standing::Missing => {
-                if self.accepts_loss && may_consent {
+                if self.accepts_loss && !self.awaits_survivor() && !self.has_peer_with_state() {
                     self.witness.attempt = Some(Attempt { term, lineage: self.nonce() });
                 }
                 false
             }
+        }
+    }
+
+    /// Gives up the new lineage of a consent, unless its epoch is about to start. The other voter
+    /// may return while the witness is out of reach, and the consent must then wait for its state.
+    pub(super) fn withdraw_overwrite(&mut self) {
+        let lineage = self.latest_voters().lineage;
+        let is_starting = self.witness.started == self.meta.promised;
+        if let Some(attempt) = self.witness.attempt.as_mut().filter(|_| !is_starting) {
+            attempt.lineage = lineage;
         }
     }
 

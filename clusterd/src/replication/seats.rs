@@ -60,6 +60,9 @@ impl<S: State> Core<S> {
 
     /// Sets the members of the cluster, with or without a replica.
     pub(crate) fn set_running(&mut self, nodes: Vec<u32>) {
+        if nodes.iter().any(|node| *node != self.node && !self.running.contains(node)) {
+            self.withdraw_overwrite();
+        }
         self.running = nodes;
     }
 

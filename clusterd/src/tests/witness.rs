@@ -1,5 +1,6 @@
 //! Two voters and a witness: each loss, and each order of return.
 
+mod consent;
 mod removal;
 
 use std::time::Duration;
@@ -252,43 +253,6 @@ fn a_consent_replaces_the_record_and_the_state_of_the_other_voter() {
         let _map = restart(cluster, b).await;
         until_safe(cluster, a, &other).await;
         assert_eq!(value(&other, 1).await, Some(10));
-    });
-}
-
-#[test]
-fn a_consent_waits_for_a_running_voter_whose_disk_fails() {
-    each_order(&durable(), async |cluster, a, b| {
-        let map = alone(cluster, a, b).await;
-        lead(cluster, a).await.resign().await;
-        cluster.set_disk_full(a, true);
-        let other = restart(cluster, b).await;
-        until(cluster, a, &map, |it| it.waiting == Some(Wait::Disk)).await;
-        sleep(3 * SECOND).await;
-        other.accept_loss().await;
-        assert_eq!(other.get(&1).await, Err(Error::Unavailable(Wait::Outdated)));
-        // The consent is still valid when the other voter returns.
-        cluster.set_disk_full(a, false);
-        until_safe(cluster, b, &other).await;
-        assert_eq!([value(&map, 1).await, value(&other, 1).await], [Some(11); 2]);
-    });
-}
-
-#[test]
-fn a_consent_that_waits_for_the_witness_spares_a_voter_that_has_returned() {
-    each_order(&durable(), async |cluster, a, b| {
-        alone(cluster, a, b).await;
-        cluster.crash(a);
-        let map = restart(cluster, b).await;
-        until(cluster, b, &map, |it| it.ahead == Some(a)).await;
-        cluster.set_witness_cut(b, true);
-        map.accept_loss().await;
-        // The node runs, and has not opened the map.
-        cluster.start(a).await;
-        sleep(3 * SECOND).await;
-        cluster.set_witness_cut(b, false);
-        sleep(20 * SECOND).await;
-        let other = open(cluster, a).await;
-        assert_eq!([value(&other, 1).await, value(&map, 1).await], [Some(11); 2]);
     });
 }
 
