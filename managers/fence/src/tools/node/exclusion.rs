@@ -109,9 +109,13 @@ impl UnderWay {
 
     /// The result that the domain has recorded since the request.
     fn record<'v>(&self, view: &'v View) -> Option<&'v Record> {
+        // After a partition, the history may have the fencing of an earlier incarnation.
+        let node = view.domain.nodes().get(&self.node)?;
+        let is_same = node.incarnation == self.work.shooting.incarnation;
+        let is_valid = is_same || node.is_safe() || self.before.acting;
         let known = self.before.domain.history();
         let mut new = view.domain.history().iter().filter(|record| !known.contains(record));
-        new.rfind(|record| record.victim == self.node)
+        new.rfind(|record| record.victim == self.node && is_valid)
     }
 }
 
