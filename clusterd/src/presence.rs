@@ -17,18 +17,39 @@ use crate::overview::Overview;
 /// Delay before the next attempt to join the group.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// The nodes that run this program; `None` while this node is not in the group.
+/// A node that has left the group still counts for this time. Its daemon may only have restarted.
+const GRACE_TIME: Duration = Duration::from_secs(3);
+
 #[derive(Debug, Default)]
-pub(crate) struct Presence(Mutex<Option<Vec<u32>>>);
+pub(crate) struct Presence(Mutex<Members>);
+
+#[derive(Debug, Default)]
+struct Members {
+    /// The nodes that run this program; `None` while this node is not in the group.
+    current: Option<Vec<u32>>,
+    /// The end of the grace time of earlier members.
+    former: BTreeMap<u32, Duration>,
+}
 
 impl Presence {
-    /// Whether a node is known to be outside of the group.
-    pub(crate) fn lacks(&self, node: u32) -> bool {
-        lock(&self.0).as_ref().is_some_and(|nodes| !nodes.contains(&node))
+    /// The nodes that are known to run this program, or have done so just now.
+    pub(crate) fn recent(&self, now: Duration) -> Vec<u32> {
+        let Members { current, former } = &*lock(&self.0);
+        let former = former.iter().filter(|(_, until)| now < **until).map(|(node, _)| node);
+        current.iter().flatten().chain(former).copied().collect()
     }
 
-    fn set(&self, nodes: Option<Vec<u32>>) {
-        *lock(&self.0) = nodes;
+    /// Whether a node is known not to run this program.
+    pub(crate) fn lacks(&self, node: u32, now: Duration) -> bool {
+        let is_known = lock(&self.0).current.is_some();
+        is_known && !self.recent(now).contains(&node)
+    }
+
+    fn set(&self, nodes: Option<Vec<u32>>, now: Duration) {
+        let Members { current, former } = &mut *lock(&self.0);
+        former.retain(|_, until| now < *until);
+        let old = std::mem::replace(current, nodes);
+        former.extend(old.into_iter().flatten().map(|node| (node, now + GRACE_TIME)));
     }
 
     async fn follow(&self, host: &dyn Host, group: &str) {
@@ -38,10 +59,10 @@ impl Presence {
                 let mut link = host.join(group);
                 while let Some(event) = link.events.recv().await {
                     if let Event::Members(nodes) = event {
-                        self.set(Some(nodes));
+                        self.set(Some(nodes), host.now());
                     }
                 }
-                self.set(None);
+                self.set(None, host.now());
             }
             sleep_until(host.instant(host.now() + RETRY_DELAY)).await;
         }
@@ -65,7 +86,7 @@ pub(crate) async fn announce(
         () = ended => {}
         () = overview.presence.follow(&*host, &group) => {}
     }
-    overview.presence.set(None);
+    overview.presence.set(None, host.now());
 }
 
 #[cfg(test)]
@@ -73,10 +94,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_node_is_absent_before_the_members_are_known() {
-        let presence = Presence::default();
-        assert!(!presence.lacks(3));
-        presence.set(Some(vec![1, 2]));
-        assert_eq!([presence.lacks(2), presence.lacks(3)], [false, true]);
+    fn a_node_is_absent_only_if_the_members_are_known_and_its_grace_time_is_over() {
+        let (presence, now) = (Presence::default(), Duration::ZERO);
+        assert!(!presence.lacks(3, now));
+        presence.set(Some(vec![1, 2]), now);
+        presence.set(Some(vec![1]), now);
+        let absent = |now| [1, 2, 3].map(|node| presence.lacks(node, now));
+        assert_eq!([now, GRACE_TIME].map(absent), [[false, false, true], [false, true, true]]);
     }
 }

@@ -229,10 +229,10 @@ impl<M: Machine> Driver<M> {
 
     fn on_view(&mut self, view: View) {
         self.core.set_roster(view.roster(self.place.node));
-        self.core.set_running(view.members.iter().map(|it| it.id).collect());
         let is_proof = self.place.host.views().proves_removals(&view.voter_ids());
         self.core.keep_seats(self.place.witness.is_some() && !is_proof);
         self.view = Some(view);
+        self.set_running();
     }
 
     /// Keeps the replica in its group, except while its disk fails.

@@ -160,6 +160,9 @@ fn a_consent_to_a_loss_waits_for_a_daemon_whose_disk_fails() {
             }
             let maps = [open(cluster, 2).await, open(cluster, 3).await];
             consent_and_wait(&maps[0]).await;
+            // Like a restart of its daemon.
+            cluster.disconnect(1);
+            sleep(4 * SECOND).await;
             assert_eq!(a.status().waiting, Some(Wait::Disk));
             cluster.set_disk_full(1, false);
             a.ready().await.unwrap();

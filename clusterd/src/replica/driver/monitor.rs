@@ -59,6 +59,7 @@ impl<M: Machine> Driver<M> {
             self.warn_of_refused(now);
         }
         let is_needed = status.waiting.is_some() && self.storage.is_some();
+        self.set_running();
         self.core.set_bare_daemons(if is_needed { self.bare_daemons() } else { Vec::new() });
         let replica = ReplicaStatus {
             status: status.clone(),
@@ -72,13 +73,20 @@ impl<M: Machine> Driver<M> {
         self.shared.listing.publish(replica, conditions);
     }
 
+    /// Tells the protocol for which nodes a consent must wait.
+    pub(super) fn set_running(&mut self) {
+        let mut nodes = self.place.overview.presence.recent(self.place.host.now());
+        nodes.extend(self.view.iter().flat_map(|view| &view.members).map(|it| it.id));
+        self.core.set_running(nodes);
+    }
+
     /// The members that may be daemons without this program: they have no replica of the lease
     /// table, and are not in the group of [`crate::presence`].
     fn bare_daemons(&self) -> Vec<u32> {
         let members = self.view.iter().flat_map(|view| &view.members).map(|it| it.id);
         let mut nodes: Vec<u32> = members.filter(|it| !self.members.contains(it)).collect();
         nodes.retain(|node| self.shared.listing.lacks_leases(*node));
-        nodes.retain(|node| self.place.overview.presence.lacks(*node));
+        nodes.retain(|node| self.place.overview.presence.lacks(*node, self.place.host.now()));
         if nodes.is_empty() || self.place.host.has_daemons() { nodes } else { Vec::new() }
     }
 
