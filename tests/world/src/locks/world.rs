@@ -296,9 +296,10 @@ impl World {
                     proofs.insert((*id, String::new()), true);
                 }
             }
+            // The fence domain records a clean departure, and is lost together with the table.
+            // So a table without a report of the host gets no proof.
             if let Some(boot) = host.left {
                 proofs.insert((*id, boot.to_string()), true);
-                proofs.insert((*id, String::new()), true);
             }
         }
         proofs
