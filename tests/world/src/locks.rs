@@ -3,7 +3,8 @@
 //! production code replicates the tables, as in the other worlds (`group.rs`).
 //!
 //! Properties: never two commands with an exclusive lock, every grant has a higher number than
-//! earlier ones, and every waiting request is served. Planted bugs show that violations are found.
+//! earlier ones, and every waiting request is served. With stuck clocks, a number may be lost if
+//! all hosts that have stored it are off. Planted bugs show that violations are found.
 //!
 //! `SEEDS=0..20000 cargo test -p world locks_are_exclusive` simulates more clusters, and
 //! `SEEDS=7` a single one.

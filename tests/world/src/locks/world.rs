@@ -210,6 +210,7 @@ impl World {
         self.start_daemons();
         self.form_rings();
         self.group.advance(self.now * STEP, &self.rings, |_| true, || 0);
+        self.forget_unavailable_numbers();
         let proofs = self.proofs();
         for id in self.hosts.keys().copied().collect::<Vec<_>>() {
             self.work(id, &proofs);
@@ -350,6 +351,26 @@ impl World {
             self.numbered(&request, number)?;
         }
         Ok(())
+    }
+
+    /// Allows the decrease that `docs/locks.md` describes: the clocks are behind, and a new table
+    /// continues without hosts that are off. The numbers that other hosts have stored still count.
+    /// This must run before the hosts store the grants of the new table.
+    fn forget_unavailable_numbers(&mut self) {
+        if !self.no_clock {
+            return;
+        }
+        for manager in self.group.managers.values().filter(|it| it.standing == Standing::Acting) {
+            let nodes = manager.copy.nodes();
+            // Without a report, only a host that is off has a proof: see `proofs`.
+            let is_off =
+                |id: u32| nodes.get(&id).is_some_and(|it| it.stopped && it.boot.is_empty());
+            let others = self.hosts.iter().filter(|(id, _)| !is_off(**id));
+            let stored = others.map(|(_, host)| host.stored).max().unwrap_or(0);
+            for highest in self.highest.values_mut() {
+                *highest = (highest.0.min(stored), highest.1.min(stored));
+            }
+        }
     }
 
     fn numbered(&mut self, request: &Request, number: u64) -> Found {
