@@ -278,7 +278,7 @@ impl NodeAgent {
                 self.abort(&mut actions);
             }
             self.outbox.clear();
-            let late = self.claims.give_up(now);
+            let late = self.claims.give_up(now, self.seen.as_ref());
             actions.extend(late.into_iter().map(|(node, claimed)| Action::Claimed(node, claimed)));
             self.plan_next(now);
             return actions;
@@ -473,8 +473,7 @@ impl NodeAgent {
     /// Sends the commands that the domain state does not reflect yet.
     fn send_commands(&mut self, now: Now, domain: &Domain, actions: &mut Vec<Action>) {
         let mut wanted = self.wanted(now, domain);
-        let seen = self.seen.as_ref().filter(|_| domain.duty(self.me).report);
-        wanted.extend(self.claims.wanted(now.elapsed, self.me, domain, seen));
+        wanted.extend(self.claims.wanted(now.elapsed, self.me, domain, self.seen.as_ref()));
         let same = |one: &Command, other: &Command| one.timeless() == other.timeless();
         let due = self.outbox.due(now.elapsed, wanted, same);
         actions.extend(due.into_iter().map(Action::Send));

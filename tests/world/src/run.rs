@@ -80,6 +80,12 @@ fn a_primary_that_only_seems_to_run_makes_no_secondary_current() {
     expect_none(&failures(FIRST_SEED + 341..FIRST_SEED + 342));
 }
 
+/// `fence_node` uses the wrong device for a node that has returned, while the domain has no view.
+#[test]
+fn a_false_success_does_not_count_after_a_long_flush() {
+    expect_none(&failures(4700..4701));
+}
+
 #[test]
 fn the_state_of_a_manager_that_was_left_out_does_not_continue() {
     let seeds = kit::seeds(0..4);

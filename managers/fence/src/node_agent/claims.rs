@@ -3,6 +3,9 @@
 //! A successful run of `fence_node` counts only if the cluster loses the node. The report uses safe
 //! delivery: it is delivered when every ring member has received it. If the node is still a member
 //! shortly afterwards, it has received the report too, and so is alive.
+//!
+//! The membership in the domain is out of date after a time without quorum or without a view. So a
+//! report is also checked against the membership of the local cluster daemon.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,7 +20,8 @@ use crate::domain::{Command, Domain, Proof, Record, Report};
 /// Also the time that a new `fenced` has to receive the state of the domain.
 const NOTICE: Duration = Duration::from_secs(3);
 
-/// Upper bound for the detection of a failed node by a daemon that uses the old rules.
+/// Upper bound for the detection of a failed node. It applies if the domain cannot refute a report,
+/// because it uses the old rules or does not act.
 const TOKEN_LOSS: Duration = Duration::from_secs(30);
 
 /// Timeout after which the client gets a reply in any case.
@@ -30,7 +34,8 @@ pub enum Claimed {
     Stopped,
     /// The node is still a member: the fencing had no effect.
     StillMember,
-    /// The cluster cannot decide now, for example without quorum. The report is repeated later.
+    /// The cluster cannot decide now, for example without quorum. The report is repeated later,
+    /// unless the node is a member.
     Undecided,
 }
 
@@ -97,19 +102,23 @@ impl Claims {
         settled
     }
 
-    /// Returns the reports that have timed out while the cluster is not quorate.
-    pub(super) fn give_up(&mut self, now: Duration) -> Vec<(u32, Claimed)> {
-        let late = |claim: &&mut PendingClaim| !claim.answered && now >= claim.since + MAX_WAIT;
-        let late = self.claims.iter_mut().filter(|(_, claim)| late(claim));
-        late.map(|(&id, claim)| {
-            claim.answered = true;
-            (id, Claimed::Undecided)
-        })
-        .collect()
+    /// Returns the reports that have timed out while this node does not act. An old success of
+    /// `fence_node` for a member is dropped, because it is no proof for a later loss of that node.
+    pub(super) fn give_up(&mut self, now: Duration, seen: Option<&Report>) -> Vec<(u32, Claimed)> {
+        let mut late = Vec::new();
+        self.claims.retain(|&id, claim| {
+            let is_old = claim.how == Proof::External && now >= claim.since + TOKEN_LOSS;
+            let is_expired = is_old && is_member(seen, id);
+            if !claim.answered && (is_expired || now >= claim.since + MAX_WAIT) {
+                claim.answered = true;
+                late.push((id, Claimed::Undecided));
+            }
+            !is_expired
+        });
+        late
     }
 
-    /// Commands to send to the fence domain. `seen` is the membership as seen by this node, if this
-    /// is the node that reports it.
+    /// Commands to send to the fence domain. `seen` is the membership as seen by this node.
     pub(super) fn wanted(
         &mut self,
         now: Duration,
@@ -120,7 +129,14 @@ impl Claims {
         let command = |(&node, claim): (&u32, &PendingClaim)| {
             let known = domain.nodes().get(&node)?;
             let (how, at, incarnation) = (claim.how, claim.at, claim.incarnation);
-            let due = !known.member || domain.is_new() && known.stopped.is_none();
+            let due = if known.member {
+                domain.is_new() && known.stopped.is_none()
+            } else {
+                // The domain would accept the success without a check, so it must first learn that
+                // the node has returned.
+                let is_back = is_member(seen, node) || domain.present().any(|id| id == node);
+                how != Proof::External || !is_back
+            };
             due.then_some(Command::Confirm { node, how, at, incarnation })
         };
         let mut wanted: Vec<Command> = self.claims.iter().filter_map(command).collect();
@@ -132,11 +148,10 @@ impl Claims {
         for node in domain.nodes().keys().filter(|node| doubtful(**node)) {
             self.doubtful.entry(*node).or_insert(now);
         }
-        let is_member = |id: u32| {
-            seen.is_some_and(|seen| seen.nodes.iter().any(|node| node.id == id && node.member))
-        };
+        // Only the node that reports the membership refutes a success for another node.
+        let reported = seen.filter(|_| domain.duty(me).report);
         let alive = |(&node, since): (&u32, &Duration)| {
-            let lives = node == me || is_member(node) && now >= *since + NOTICE;
+            let lives = node == me || is_member(reported, node) && now >= *since + NOTICE;
             let lives = lives && !planted!(FalseSuccessCounts);
             lives.then_some(Command::Alive { node })
         };
@@ -150,6 +165,10 @@ impl Claims {
         let claims = self.claims.values().flat_map(move |it| late.map(|after| it.since + after));
         claims.chain(self.doubtful.values().map(|since| *since + NOTICE))
     }
+}
+
+fn is_member(seen: Option<&Report>, id: u32) -> bool {
+    seen.is_some_and(|seen| seen.nodes.iter().any(|node| node.id == id && node.member))
 }
 
 impl PendingClaim {

@@ -3,7 +3,7 @@ use std::time::Duration;
 use common::now::Now;
 
 use super::{Action, Claim, Delays, Input, NodeAgent};
-use crate::domain::{Command, Domain, Host, Proof, RULES, Report, Seen};
+use crate::domain::{Command, Domain, Host, Proof, RULES, Report, STILL_MEMBER, Seen};
 use crate::plan::Plan;
 
 pub(super) const DELAYS: Delays = Delays {
@@ -144,6 +144,49 @@ fn a_report_that_waited_for_quorum_does_not_cover_a_later_boot() {
     at(90, &mut node_agent, &mut domain, Input::Seen(report(&[1])));
     at(91, &mut node_agent, &mut domain, Input::Nothing);
     assert!(!domain.nodes()[&2].is_safe(), "{domain:?}");
+}
+
+#[test]
+fn a_success_for_a_member_is_refuted_although_the_domain_has_missed_its_return() {
+    for has_fenced in [false, true] {
+        let (mut node_agent, mut domain) = two();
+        domain.on_rules(RULES);
+        domain.on_view([(1, 1)]);
+        domain.on_command(1, Command::Report(report(&[1])));
+        node_agent.claim(Claim { node: 2, how: Proof::External, incarnation: None }, now(1));
+        // Either the view or the cluster daemon shows the return first.
+        let first = if has_fenced {
+            domain.on_view([(1, 1), (2, 1)]);
+            Input::Nothing
+        } else {
+            Input::Seen(report(&[1, 2]))
+        };
+        node_agent.step(now(1), &domain, false, first);
+        at(2, &mut node_agent, &mut domain, Input::Nothing);
+        for second in 2..12 {
+            assert!(!domain.nodes()[&2].is_safe(), "{has_fenced}: {domain:?}");
+            at(second, &mut node_agent, &mut domain, Input::Seen(report(&[1, 2])));
+        }
+        let is_refuted = domain.history().iter().any(|it| it.words.contains(STILL_MEMBER));
+        assert!(is_refuted, "{has_fenced}: {domain:?}");
+    }
+}
+
+#[test]
+fn a_success_that_waited_for_the_domain_covers_only_a_prompt_loss() {
+    for (lost, counts) in [(10, true), (50, false)] {
+        let (mut node_agent, mut domain) = two();
+        domain.on_rules(RULES);
+        node_agent.claim(Claim { node: 2, how: Proof::External, incarnation: None }, now(1));
+        for second in 1..55 {
+            let members: &[u32] = if second < lost { &[1, 2] } else { &[1] };
+            node_agent.step(now(second), &domain, false, Input::Seen(report(members)));
+        }
+        domain.on_view([(1, 1)]);
+        at(55, &mut node_agent, &mut domain, Input::Seen(report(&[1])));
+        at(56, &mut node_agent, &mut domain, Input::Nothing);
+        assert_eq!(domain.nodes()[&2].is_safe(), counts, "{domain:?}");
+    }
 }
 
 #[test]
