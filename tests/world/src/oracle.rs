@@ -112,6 +112,8 @@ impl World {
         }
         let depends = self.stops_with_another(&policy);
         // The managers may apply another version of the configuration than the one read here.
+        // After a hang, a manager sends the version that it has missed before this failure.
+        let is_outdated = copy.policies().version < self.hosts[&id].version;
         let (new, configured) = (self.is_new(), self.ledger.configured);
         let (now, steady) = (self.now / 1000, self.ring_of(id).whole && self.is_member(id));
         let account = self.ledger.services.entry(service.to_owned()).or_default();
@@ -122,7 +124,8 @@ impl World {
         }
         // An operator request may reach the other nodes before the failure does. Without the other
         // nodes, the failure is not counted.
-        let unsure = !steady || depends || self.now < account.requested.max(configured) + LATE;
+        let is_recent = self.now < account.requested.max(configured) + LATE;
+        let unsure = !steady || depends || is_outdated || is_recent;
         account.blurred |= unsure || !new;
         let expires = policy.restart_expire;
         let blurs = |at: &u64| expires != 0 && (now - at).abs_diff(expires) < MARGIN;

@@ -86,6 +86,12 @@ fn a_false_success_does_not_count_after_a_long_flush() {
     expect_none(&failures(4700..4701));
 }
 
+/// The recovery of a service changes while the only manager hangs, and the service fails.
+#[test]
+fn a_failure_during_a_hang_may_be_handled_by_the_new_configuration() {
+    expect_none(&failures(2329..2330));
+}
+
 #[test]
 fn the_state_of_a_manager_that_was_left_out_does_not_continue() {
     let seeds = kit::seeds(0..4);
