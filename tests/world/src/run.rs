@@ -92,6 +92,12 @@ fn a_failure_during_a_hang_may_be_handled_by_the_new_configuration() {
     expect_none(&failures(2329..2330));
 }
 
+/// The host of the primary returns from a short pause, and is fenced a second later.
+#[test]
+fn the_records_do_not_diverge_after_a_pause_of_the_primary() {
+    expect_none(&failures(witness::FIRST_SEED + 511..witness::FIRST_SEED + 512));
+}
+
 #[test]
 fn the_state_of_a_manager_that_was_left_out_does_not_continue() {
     let seeds = kit::seeds(0..4);

@@ -43,6 +43,8 @@ pub struct Promotions {
     stored: Records,
     vetoes: Vetoes,
     observed: BTreeMap<String, Observed>,
+    /// The last generation in which each primary has run here. It outlasts the observations.
+    last_runs: BTreeMap<String, u64>,
     /// Time of the last observation.
     now: Duration,
     outbox: Outbox<Message>,
@@ -93,6 +95,7 @@ impl Promotions {
             stored,
             vetoes,
             observed,
+            last_runs: BTreeMap::new(),
             now,
             outbox,
             messages,
@@ -218,8 +221,7 @@ impl Promotions {
         let (me, now) = (self.me, self.now);
         let Observed { is_fresh, is_last, .. } = self.observed[name];
         if is_fresh && !is_last && services.is_seen_on(primary, me) {
-            // The primary was found running.
-            self.begin_term(services, name, me);
+            self.adopt(services, name, primary.generation);
         }
         let old_owner = primary.owner.filter(|id| services.presence(*id) == Presence::Old);
         if let Some(owner) = old_owner
@@ -250,6 +252,7 @@ impl Promotions {
         let runs = services.is_seen_on(primary, me);
         if runs {
             observed.has_run = true;
+            self.last_runs.insert(name.to_owned(), primary.generation);
             let follows = |id: &u32| *id != me && services.follows(name, *id);
             secondaries = nodes.iter().copied().filter(follows).collect();
         }
@@ -262,6 +265,17 @@ impl Promotions {
             (record.nodes, record.secondaries) = (nodes, secondaries);
             record.before.take_if(|_| runs);
             observed.ticked = (primary.generation, now);
+        }
+    }
+
+    /// Records a primary that was found running here. One that has run all the time keeps its term:
+    /// if this node is lost before it has reported a new one, the records diverge.
+    fn adopt(&mut self, services: &Services, name: &str, generation: u64) {
+        let is_own = self.records.get(name).is_some_and(|it| it.primary == self.me);
+        if is_own && self.last_runs.get(name) == Some(&generation) {
+            self.observed.entry(name.to_owned()).or_default().is_last = true;
+        } else {
+            self.begin_term(services, name, self.me);
         }
     }
 

@@ -281,6 +281,24 @@ fn a_long_pause_discards_the_observations() {
 }
 
 #[test]
+fn a_running_primary_gets_a_new_term_only_from_a_new_manager() {
+    let mut pair = Pair::new(RULES);
+    // The record of a failover that has missed all later reports of node 1.
+    let mut failover = pair.report(2).record.clone();
+    failover.promote(2);
+    pair.now += MAX_PAUSE;
+    pair.run([]);
+    assert_eq!(pair.are_current(), [true, true]);
+    assert!(failover.covers(&pair.report(1).record));
+
+    let agent = pair.agents.get_mut(&1).unwrap();
+    let records = Promotions::of(agent).unwrap().records.clone();
+    Promotions::attach(agent, records);
+    pair.run([]);
+    assert!(!failover.covers(&pair.report(1).record));
+}
+
+#[test]
 fn a_primary_under_an_old_manager_is_recorded() {
     assert_eq!(Pair::new(RULES_3).report(2).record.primary, 1);
 }
