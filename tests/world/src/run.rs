@@ -153,39 +153,39 @@ const BUGS: [(&str, u64); 51] = [
     ("LookSkipped", 0),
     ("LossIgnored", 3),
     ("LostForgotten", 224),
-    ("OffOfAnyBoot", 47),
-    ("OnBetweenOffs", 35),
-    ("OneRestartMore", 21),
-    ("OneSupplyIsEnough", 227),
-    ("OutsideIgnored", 163),
-    ("RelocatesInPlace", 1),
-    ("RemovedStays", 24),
+    ("OffOfAnyBoot", 95),
+    ("OnBetweenOffs", 243),
+    ("OneRestartMore", 33),
+    ("OneSupplyIsEnough", 183),
+    ("OutsideIgnored", 120),
+    ("RelocatesInPlace", 25),
+    ("RemovedStays", 49),
     ("RestartForEver", 71),
-    ("RestartsNeverExpire", 40),
-    ("RestrictedIgnored", 37),
-    ("ReturnedIsNotSpared", 4),
-    ("ReturnedIsShot", 0),
-    ("SafeOnFailure", 4),
-    ("SaidOnce", 399),
-    ("StaleReport", 773),
+    ("RestartsNeverExpire", 373),
+    ("RestrictedIgnored", 3),
+    ("ReturnedIsNotSpared", 3),
+    ("ReturnedIsShot", 2),
+    ("SafeOnFailure", 5),
+    ("SaidOnce", 932),
+    ("StaleReport", 215),
     ("StaleWeight", 1786),
     ("StartUnproven", 16),
-    ("StopFailureProves", 1),
-    ("StrayStays", 21),
-    ("StuckIsSpared", 45),
+    ("StopFailureProves", 16),
+    ("StrayStays", 10),
+    ("StuckIsSpared", 37),
     ("TriedForgotten", 0),
-    ("UnknownIsIdle", 676),
+    ("UnknownIsIdle", 316),
     ("WithIgnored", 41),
-    ("WorkForEver", 10),
+    ("WorkForEver", 3),
 ];
 
 /// The same for the promotion of clones, with the seeds after [`FIRST_SEED`]. The unit tests of
 /// `services` plant further ones, which are too rare in these worlds, or hidden by a second rule.
 const PROMOTION_BUGS: [(&str, u64); 3] =
-    [("AbsentIsOlder", 0), ("AnyRecordCounts", 8), ("PermitUnchecked", 35)];
+    [("AbsentIsOlder", 0), ("AnyRecordCounts", 26), ("PermitUnchecked", 35)];
 
 /// The same with a witness, with the seeds after [`witness::FIRST_SEED`].
-const WITNESS_BUGS: [(&str, u64); 1] = [("PromotedBeforeGrant", 0)];
+const WITNESS_BUGS: [(&str, u64); 1] = [("PromotedBeforeGrant", 2)];
 
 /// Number of simulations for each bug. `SEEDS=0..9000` searches longer for the seed of a rare one.
 const SIMULATIONS: u64 = 1000;
