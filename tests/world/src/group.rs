@@ -148,6 +148,13 @@ impl<S: Shared + PartialEq + Debug> Group<S> {
         }
     }
 
+    /// Sets the arrival time of all messages of a manager that are in transit.
+    pub(crate) fn set_arrival(&mut self, host: u32, at: u64) {
+        if let Some(manager) = self.managers.get_mut(&host) {
+            manager.outbox.iter_mut().for_each(|message| message.0 = at);
+        }
+    }
+
     /// Times of the next events in this group.
     pub(crate) fn event_times(&self) -> impl Iterator<Item = u64> {
         let managers = self.managers.values().flat_map(Manager::event_times);

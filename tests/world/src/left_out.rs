@@ -57,7 +57,7 @@ impl World {
         self.conclude();
     }
 
-    fn run_for(&mut self, millis: u64) {
+    pub(crate) fn run_for(&mut self, millis: u64) {
         let end = self.now + millis;
         self.process_events();
         while self.now < end {

@@ -16,7 +16,8 @@
 //! apart. In some, the fence devices have `trust_status`, and answer late or lie (`power.rs`).
 //! Worlds of their own have a promotable clone, and hosts that return with old data
 //! (`databases.rs`), some with a witness (`witness.rs`). Others leave a manager out whose state
-//! must not continue (`left_out.rs`). `locks.rs` simulates `cluster-lock` on the same group.
+//! must not continue (`left_out.rs`), or follow a script that exposes a rare planted bug
+//! (`scripts.rs`). `locks.rs` simulates `cluster-lock` on the same group.
 //!
 //! `SEEDS=0..20000 cargo test -p world worlds` simulates more clusters, and
 //! `SEEDS=7` a single one.
@@ -61,6 +62,8 @@ mod power;
 mod ring;
 #[cfg(test)]
 mod run;
+#[cfg(test)]
+mod scripts;
 #[cfg(test)]
 mod stalls;
 #[cfg(test)]

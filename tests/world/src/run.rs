@@ -10,6 +10,7 @@ use std::thread;
 use common::planted::plant;
 
 use crate::databases::FIRST_SEED;
+use crate::scripts::{self, SCRIPTS};
 use crate::world::World;
 use crate::{left_out, watchdogs, witness};
 
@@ -112,6 +113,21 @@ fn a_service_runs_twice_if_a_manager_that_was_left_out_keeps_its_state() {
     assert!(found.as_ref().is_some_and(|why| why.contains(", and runs on Some(")), "{found:?}");
 }
 
+#[test]
+fn scripted_worlds_violate_a_property_only_with_their_planted_bug() {
+    let mut missed = Vec::new();
+    for (script, seed) in SCRIPTS.iter().zip(scripts::FIRST_SEED..) {
+        expect_none(&failures(seed..seed + 1));
+        plant(Some(script.bug));
+        let found = violation(seed);
+        plant(None);
+        if !found.as_ref().is_some_and(|why| why.contains(script.property)) {
+            missed.push((script.bug, found));
+        }
+    }
+    assert!(missed.is_empty(), "not found, or by another property: {missed:?}");
+}
+
 fn expect_none(failed: &BTreeMap<u64, String>) {
     if let Some(first) = failed.keys().next() {
         let list = failed.iter().map(|(seed, why)| format!("seed {seed}: {why}\n"));
@@ -124,18 +140,15 @@ fn expect_none(failed: &BTreeMap<u64, String>) {
 ///
 /// Too rare for these worlds are `AdoptionForgotten`, `AnyBootOfWatchdog`, `ContestIgnored`,
 /// `NoPredecessor`, `OffIsProof`, `PauseForEver`, `ProofNeverExpires` and `SameBootProves`, which
-/// unit tests cover.
-const BUGS: [(&str, u64); 51] = [
+/// unit tests cover. Others have a scripted world: see [`SCRIPTS`].
+const BUGS: [(&str, u64); 47] = [
     ("AbortForgotten", 1031),
     ("AbortProves", 12),
-    ("AbsentForgotten", 2945),
     ("AbsentIsIdle", 10),
     ("ActWithoutQuorum", 311),
     ("AnyIncarnation", 159),
     ("ApartIgnored", 85),
     ("ArrivalProves", 5),
-    ("BeginUnchecked", 456),
-    ("CallBeforeBegun", 1839),
     ("CrashIsLoss", 23),
     ("DependIgnored", 4),
     ("EveryOffIsTrusted", 231),
@@ -152,14 +165,13 @@ const BUGS: [(&str, u64); 51] = [
     ("LockIgnored", 18),
     ("LookSkipped", 0),
     ("LossIgnored", 3),
-    ("LostForgotten", 224),
-    ("OffOfAnyBoot", 95),
-    ("OnBetweenOffs", 243),
-    ("OneRestartMore", 33),
-    ("OneSupplyIsEnough", 183),
-    ("OutsideIgnored", 120),
-    ("RelocatesInPlace", 25),
-    ("RemovedStays", 49),
+    ("OffOfAnyBoot", 47),
+    ("OnBetweenOffs", 35),
+    ("OneRestartMore", 21),
+    ("OneSupplyIsEnough", 227),
+    ("OutsideIgnored", 163),
+    ("RelocatesInPlace", 1),
+    ("RemovedStays", 24),
     ("RestartForEver", 71),
     ("RestartsNeverExpire", 373),
     ("RestrictedIgnored", 3),

@@ -22,6 +22,7 @@ use crate::left_out;
 use crate::oracle::Ledger;
 use crate::power::PowerStates;
 use crate::ring::Ring;
+use crate::scripts;
 use crate::stalls::Stall;
 use crate::watchdogs::{self, Watchdogs};
 
@@ -168,6 +169,9 @@ impl World {
     /// Runs the simulation for a seed. With `logs`, a failure report contains all events.
     pub(crate) fn play(seed: u64, logs: bool) {
         let mut world = Self::new(seed, logs);
+        if seed >= scripts::FIRST_SEED {
+            return world.play_script(seed);
+        }
         if seed >= left_out::FIRST_SEED {
             return world.play_left_out();
         }
