@@ -117,7 +117,7 @@ fn expect_none(failed: &BTreeMap<u64, String>) {
 /// Too rare for these worlds are `AdoptionForgotten`, `AnyBootOfWatchdog`, `ContestIgnored`,
 /// `NoPredecessor`, `OffIsProof`, `PauseForEver`, `ProofNeverExpires` and `SameBootProves`, which
 /// unit tests cover. Others have a scripted world: see [`SCRIPTS`].
-const BUGS: [(&str, u64); 47] = [
+const BUGS: [(&str, u64); 46] = [
     ("AbortForgotten", 1031),
     ("AbortProves", 12),
     ("AbsentIsIdle", 10),
@@ -141,13 +141,13 @@ const BUGS: [(&str, u64); 47] = [
     ("LockIgnored", 18),
     ("LookSkipped", 0),
     ("LossIgnored", 3),
-    ("OffOfAnyBoot", 47),
-    ("OnBetweenOffs", 35),
-    ("OneRestartMore", 21),
-    ("OneSupplyIsEnough", 227),
-    ("OutsideIgnored", 163),
-    ("RelocatesInPlace", 1),
-    ("RemovedStays", 24),
+    ("OffOfAnyBoot", 95),
+    ("OnBetweenOffs", 243),
+    ("OneRestartMore", 33),
+    ("OneSupplyIsEnough", 183),
+    ("OutsideIgnored", 120),
+    ("RelocatesInPlace", 25),
+    ("RemovedStays", 49),
     ("RestartForEver", 71),
     ("RestartsNeverExpire", 373),
     ("RestrictedIgnored", 3),
@@ -156,7 +156,6 @@ const BUGS: [(&str, u64); 47] = [
     ("SafeOnFailure", 5),
     ("SaidOnce", 932),
     ("StaleReport", 215),
-    ("StaleWeight", 1786),
     ("StartUnproven", 16),
     ("StopFailureProves", 16),
     ("StrayStays", 10),
