@@ -75,6 +75,24 @@ fn no_instance_with_old_data_is_promoted_with_a_witness() {
     expect_none(&failures(witness::FIRST_SEED + seeds.start..witness::FIRST_SEED + seeds.end));
 }
 
+/// `fence_node` uses the wrong device for a node that has returned, while the domain has no view.
+#[test]
+fn a_false_success_does_not_count_after_a_long_flush() {
+    expect_none(&failures(4700..4701));
+}
+
+/// The recovery of a service changes while the only manager hangs, and the service fails.
+#[test]
+fn a_failure_during_a_hang_may_be_handled_by_the_new_configuration() {
+    expect_none(&failures(2329..2330));
+}
+
+/// The host of the primary returns from a short pause, and is fenced a second later.
+#[test]
+fn the_records_do_not_diverge_after_a_pause_of_the_primary() {
+    expect_none(&failures(witness::FIRST_SEED + 511..witness::FIRST_SEED + 512));
+}
+
 #[test]
 fn the_state_of_a_manager_that_was_left_out_does_not_continue() {
     let seeds = kit::seeds(0..4);
