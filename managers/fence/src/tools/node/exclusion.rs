@@ -111,11 +111,10 @@ impl UnderWay {
     fn record<'v>(&self, view: &'v View) -> Option<&'v Record> {
         // After a partition, the history may have the fencing of an earlier incarnation.
         let node = view.domain.nodes().get(&self.node)?;
-        let is_same = node.incarnation == self.work.shooting.incarnation;
-        let is_valid = is_same || node.is_safe() || self.before.acting;
+        let is_valid = |record: &Record| !record.stopped || self.before.acting || node.is_safe();
         let known = self.before.domain.history();
         let mut new = view.domain.history().iter().filter(|record| !known.contains(record));
-        new.rfind(|record| record.victim == self.node && is_valid)
+        new.rfind(|record| record.victim == self.node && is_valid(record))
     }
 }
 
