@@ -139,6 +139,7 @@ impl World {
                 self.watchdogs.iter_mut().for_each(|it| it.table.resume(now, host));
             }
             Program::Manager => {
+                self.ledger.resumed = Some((host, now));
                 self.services.resume(now, host);
                 self.resume_manager(host);
             }

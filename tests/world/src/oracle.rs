@@ -24,6 +24,8 @@ pub(crate) struct Ledger {
     services: BTreeMap<String, Account>,
     /// Time of the last change of the configuration.
     configured: u64,
+    /// The last manager that has resumed after a hang, and when.
+    pub(crate) resumed: Option<(u32, u64)>,
 }
 
 #[derive(Clone, Default)]
@@ -211,7 +213,9 @@ impl World {
         if lacks_leader(copy, policy, id) {
             fail("it starts on another host than the service that it runs with");
         }
-        if crowds(copy, service, id) {
+        // A start that a hang has delayed may have been decided by an earlier configuration.
+        let is_delayed = self.ledger.resumed == Some((id, self.now)) && self.ledger.configured > 0;
+        if crowds(copy, service, id) && !is_delayed {
             fail("it starts beside a service that has to run elsewhere");
         }
         // If two partitions are active, each has its own history.
