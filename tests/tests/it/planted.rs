@@ -28,7 +28,7 @@ const FIRST: [(Planted, u64); 18] = [
     (Planted::TokenLossIgnored, 102),
     (Planted::VersionsIgnored, 48),
     (Planted::TokensAgainAsBefore, 27),
-    (Planted::OneRelayPerPacket, 39),
+    (Planted::OneRelayPerPacket, 46),
     (Planted::FramesAgainAsBefore, 25),
     (Planted::PlainIntegerCompare, 21),
     (Planted::RefusalsAccepted, 17),
