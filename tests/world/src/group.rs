@@ -18,7 +18,7 @@ use common::replica::{Shared, announce};
 pub(crate) use self::manager::Manager;
 use crate::ring::Ring;
 
-/// A connection to the group. Process ids may repeat, but the number does not.
+/// A connection to the group. Its number is unique, because a host can reuse a process id.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Session {
     member: Member,
