@@ -172,6 +172,26 @@ fn a_consent_to_a_loss_waits_for_a_daemon_whose_disk_fails() {
 }
 
 #[test]
+fn a_consent_to_a_loss_keeps_waiting_while_an_embedded_voter_pauses() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let a = only_copy(cluster).await;
+        cluster.set_disk_full(1, true);
+        for id in 2..=3 {
+            cluster.join(id).await;
+        }
+        let maps = [open(cluster, 2).await, open(cluster, 3).await];
+        consent_and_wait(&maps[0]).await;
+        cluster.pause(1);
+        sleep(2 * SECOND).await;
+        cluster.resume(1);
+        sleep(4 * SECOND).await;
+        cluster.set_disk_full(1, false);
+        a.ready().await.unwrap();
+        assert_eq!(value(&maps[1], 1).await, Some(11));
+    });
+}
+
+#[test]
 fn a_consent_to_a_loss_does_not_wait_for_a_daemon_without_the_program() {
     among_daemons().run(async |cluster| {
         // The protocol stack of node 3 keeps running.

@@ -71,6 +71,23 @@ fn try_lead_on_a_new_guest_waits_for_a_renewal_or_the_expiry() {
 }
 
 #[test]
+fn try_lead_takes_no_missed_renewal_for_a_live_holder() {
+    for id in [5, 100] {
+        Simulation::new(5).run(async |cluster| {
+            let _old = cluster.node(1).lead("job", Safety::Lease(LEASE)).await.unwrap();
+            cluster.start_guest(100).await.ready().await.unwrap();
+            cluster.partition(&[id]);
+            sleep(2 * LEASE).await;
+            cluster.crash(1);
+            sleep(2 * LEASE).await;
+            cluster.heal();
+            cluster.node(id).ready().await.unwrap();
+            assert!(try_lead(cluster, id).await.unwrap().is_some(), "node {id}");
+        });
+    }
+}
+
+#[test]
 fn try_lead_names_a_long_wait_for_a_silent_holder() {
     Simulation::new(3).run(async |cluster| {
         let lease = Safety::Lease(Duration::from_secs(8));
