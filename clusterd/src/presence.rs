@@ -17,7 +17,8 @@ use crate::overview::Overview;
 /// Delay before the next attempt to join the group.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// A node that has left the group still counts for this time. Its daemon may only have restarted.
+/// A node that has left the group or the cluster still counts for this time. It may only have
+/// paused, or restarted its daemon.
 const GRACE_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Default)]
@@ -43,6 +44,11 @@ impl Presence {
     pub(crate) fn lacks(&self, node: u32, now: Duration) -> bool {
         let is_known = lock(&self.0).current.is_some();
         is_known && !self.recent(now).contains(&node)
+    }
+
+    /// Starts the grace time of the members that the cluster has lost.
+    pub(crate) fn on_departure(&self, nodes: impl Iterator<Item = u32>, now: Duration) {
+        lock(&self.0).former.extend(nodes.map(|node| (node, now + GRACE_TIME)));
     }
 
     fn set(&self, nodes: Option<Vec<u32>>, now: Duration) {

@@ -231,6 +231,9 @@ impl<M: Machine> Driver<M> {
         self.core.set_roster(view.roster(self.place.node));
         let is_proof = self.place.host.views().proves_removals(&view.voter_ids());
         self.core.keep_seats(self.place.witness.is_some() && !is_proof);
+        let lost =
+            self.view.iter().flat_map(|old| &old.members).filter(|it| !view.members.contains(it));
+        self.place.overview.presence.on_departure(lost.map(|it| it.id), self.place.host.now());
         self.view = Some(view);
         self.set_running();
     }
