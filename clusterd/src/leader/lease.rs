@@ -5,7 +5,7 @@
 //! caller receives. The next call for the name takes over a command that has lost its caller.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::{Notify, oneshot};
@@ -22,6 +22,9 @@ use crate::{Error, Replica, Wait, lock};
 /// Number of renewals per lease duration.
 const RENEWALS: u32 = 5;
 
+/// After a longer time without readiness, the next renewals in the log may be old ones.
+const MAX_GAP: Duration = Duration::from_secs(1);
+
 /// The leases of one node.
 pub(crate) struct Leases {
     shared: Arc<Shared>,
@@ -34,14 +37,27 @@ struct Shared {
     /// The `Acquire` commands without a result, by name.
     attempts: Mutex<BTreeMap<String, Attempt>>,
     attempt_ended: Notify,
-    caught_up_at: OnceLock<Duration>,
+    caught_up_at: Mutex<Option<Duration>>,
 }
 
 impl Shared {
-    /// Notes that the table is up to date, and returns the time of the first call. Renewals that
-    /// this node has applied before that time may be of any age.
+    /// Notes that the table is up to date, and returns since when it is. Renewals that this node
+    /// has applied before that time may be of any age.
     fn mark_caught_up(&self) -> Duration {
-        *self.caught_up_at.get_or_init(|| self.table.host.now())
+        *lock(&self.caught_up_at).get_or_insert_with(|| self.table.host.now())
+    }
+
+    /// Records the time of each catch-up, until the table stops.
+    async fn follow_catch_ups(&self) {
+        while self.table.ready().await.is_ok() {
+            *lock(&self.caught_up_at) = Some(self.table.host.now());
+            let mut changed = self.table.changed();
+            while timeout(MAX_GAP, self.table.ready()).await == Ok(Ok(())) {
+                changed.await;
+                changed = self.table.changed();
+            }
+            *lock(&self.caught_up_at) = None;
+        }
     }
 }
 
@@ -65,11 +81,7 @@ impl Leases {
         let (attempts, attempt_ended, caught_up_at) = Default::default();
         let shared = Arc::new(Shared { table, attempts, attempt_ended, caught_up_at });
         let leases = Self { shared: Arc::clone(&shared), is_leaving: watch::Sender::new(false) };
-        leases.spawn(async move {
-            if shared.table.ready().await.is_ok() {
-                shared.mark_caught_up();
-            }
-        });
+        leases.spawn(async move { shared.follow_catch_ups().await });
         leases
     }
 
