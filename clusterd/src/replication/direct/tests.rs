@@ -291,6 +291,37 @@ fn a_follower_defers_only_the_acknowledgement_of_its_own_requests() {
 }
 
 #[test]
+fn a_follower_acknowledges_a_large_batch_at_once() {
+    for count in [urgency::LARGE_BATCH - 1, urgency::LARGE_BATCH] {
+        let mut replica = follower();
+        for _ in 0..count {
+            replica.submit(None);
+        }
+        let requests = replica.requests.next_batch(ballot(20)).unwrap();
+        forward(&mut replica, 2, Body::Requests(Requests { requests }));
+        replica.sent();
+        let is_deferred = |it: &Output<_>| matches!(it, Output::Direct(Action::Defer(..)));
+        assert_eq!(replica.outputs.iter().any(is_deferred), count < urgency::LARGE_BATCH);
+    }
+}
+
+#[test]
+fn the_sequencer_acknowledges_a_large_batch_at_once_to_the_fastest_majority() {
+    let mut replica = connected(&[1, 3]);
+    replica.prepare_direct();
+    for node in [1, 3] {
+        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        woken_by(&mut replica, node, Body::Promise(log));
+    }
+    woken_by(&mut replica, 3, Body::Ack(Ack { id: 3, index: 3 }));
+    for count in 1..=urgency::LARGE_BATCH {
+        replica.append(|epoch| Some(epoch.on_request(Default::default())));
+        let are_urgent = [1, 3].map(|to| replica.is_urgent(Kind::Ack, 2, to));
+        assert_eq!(are_urgent, [false, count == urgency::LARGE_BATCH]);
+    }
+}
+
+#[test]
 fn a_sequencer_keeps_ordering_while_it_decodes_a_snapshot() {
     let mut replica = connected(&[1, 3]);
     replica.use_external_jobs();

@@ -9,6 +9,9 @@
 //! followers store several entries with one sync. A follower that is lost or slow costs the delay
 //! once, because another one is then ahead of it. A follower also defers the acknowledgement of its
 //! own requests. A write then takes two or three packets.
+//!
+//! The acknowledgement of a large batch is not deferred. Its receiver would otherwise apply that
+//! batch when the next one arrives, and delay the write of that one.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -18,6 +21,9 @@ use prost::Message;
 
 use super::super::epoch::Epoch;
 use super::super::{Core, State};
+
+/// Number of entries that take longer to apply than a packet takes to send.
+pub(super) const LARGE_BATCH: u64 = 16;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -80,6 +86,7 @@ impl<S: State> Core<S> {
         let request = |index| self.log.get(index)?.request.as_ref();
         let is_own = |index| request(index).is_some_and(|it| self.requests.is_own(it));
         self.followed().is_some_and(|it| it.has_stable_voters() && it.alone.is_none())
+            && index < self.acknowledged + LARGE_BATCH
             && (self.acknowledged + 1..=index).all(is_own)
     }
 
@@ -90,7 +97,14 @@ impl<S: State> Core<S> {
         let (Some(epoch), Some(connection)) = (epoch, connection) else { return true };
         match kind {
             // A follower counts its own acknowledgement by itself.
-            Kind::Ack => to != from && epoch.commit < connection.awaited.index,
+            Kind::Ack if to == from => false,
+            Kind::Ack => {
+                let is_large = epoch.head >= epoch.acknowledged(from) + LARGE_BATCH;
+                let is_fast =
+                    || self.is_in_fastest_majority(epoch, to, |it| epoch.acknowledged(it));
+                epoch.commit < connection.awaited.index
+                    || (from == self.node && is_large && is_fast())
+            }
             Kind::Confirm => {
                 let id = epoch.voters.current.get(&to).copied().unwrap_or(0);
                 epoch.confirmed(to, id) < connection.awaited.barrier
