@@ -159,11 +159,19 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
 
     fn insert(&mut self, key: Kept<K>, value: Kept<V>) {
         let revision = self.head.revision;
-        self.take(&key);
         let put = || Change::Put { key: key.value.clone(), value: value.value.clone(), revision };
         self.watches.publish(&key.value, Some(&value.value), put);
         let entry = Versioned { value, revision };
         self.hash.add(&hashed(&key, &entry));
+        // The search is the largest cost of a write, and an overwrite needs only one.
+        match self.entries.range_mut::<K, _>(&key.value..).next().filter(|it| *it.0 == key) {
+            Some((old_key, old)) if old_key.has_encoding_of(&key) => {
+                self.hash.remove(&hashed(old_key, &std::mem::replace(old, entry)));
+                return;
+            }
+            Some(_) => drop(self.take(&key)),
+            None => {}
+        }
         self.entries.insert(key, entry);
     }
 

@@ -40,12 +40,22 @@ impl<'de, T: Data> Deserialize<'de> for Kept<T> {
         let mut original = Vec::with_capacity(CAPACITY);
         rmpv::encode::write_value(&mut original, &received).map_err(de::Error::custom)?;
         let value = rmp_serde::from_slice(&original).map_err(de::Error::custom)?;
-        let is_same = {
-            let mut expected = Expected(&original);
-            rmp_serde::encode::write_named(&mut expected, &value).is_ok() && expected.0.is_empty()
-        };
+        let is_same = is_encoded_as(&value, &original);
         Ok(Self { value, original: (!is_same).then(|| original.into()) })
     }
+}
+
+impl<T: Serialize> Kept<T> {
+    /// Whether both would give the same snapshot. Keys can be equal without that.
+    pub(super) fn has_encoding_of(&self, other: &Self) -> bool {
+        let mut encoded = Vec::with_capacity(CAPACITY);
+        rmp_serde::encode::write_named(&mut encoded, other).is_ok() && is_encoded_as(self, &encoded)
+    }
+}
+
+fn is_encoded_as(value: &impl Serialize, bytes: &[u8]) -> bool {
+    let mut expected = Expected(bytes);
+    rmp_serde::encode::write_named(&mut expected, value).is_ok() && expected.0.is_empty()
 }
 
 /// A writer that accepts only these bytes.
@@ -94,6 +104,7 @@ mod tests {
     use std::ffi::CString;
     use std::net::{IpAddr, Ipv6Addr};
 
+    use super::super::Entries;
     use super::*;
 
     #[test]
@@ -110,7 +121,21 @@ mod tests {
         assert_eq!(rmp_serde::to_vec_named(&unknown).unwrap(), encoded);
     }
 
-    #[derive(Serialize, Deserialize)]
+    #[test]
+    fn a_write_replaces_an_equal_key_that_has_another_encoding() {
+        let mut map = Entries::<Unknown, usize>::default();
+        for (value, key) in ["old", "old", "new"].into_iter().enumerate() {
+            let encoded = rmp_serde::to_vec(key).unwrap();
+            map.insert(rmp_serde::from_slice(&encoded).unwrap(), value.into());
+            let (key, entry) = map.entries.first_key_value().unwrap();
+            assert_eq!((rmp_serde::to_vec(key).unwrap(), entry.value.value), (encoded, value));
+            let snapshot = rmp_serde::to_vec_named(&map).unwrap();
+            let restored: Entries<Unknown, usize> = rmp_serde::from_slice(&snapshot).unwrap();
+            assert_eq!(restored.hash(), map.hash());
+        }
+    }
+
+    #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(from = "de::IgnoredAny")]
     struct Unknown;
 
