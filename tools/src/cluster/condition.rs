@@ -100,9 +100,10 @@ impl Condition {
                 running(facts, view()?, moving)
             }
             Self::Applied => applied(facts, view()?),
-            Self::Settled(names) => settled(view()?, names),
+            Self::Settled(names) => settled(facts, view()?, names),
             Self::SecondariesReady => {
                 let view = view()?;
+                current(facts, view)?;
                 let unsettled = api::internal::unsettled(&view.services);
                 pending_if(view.acting && !unsettled.is_empty(), list(&unsettled))
             }
@@ -138,7 +139,14 @@ fn is_managed(view: &ServiceView, node: &str) -> bool {
     view.services.present().filter(has_arrived).any(|id| view.services.policies().name(id) == node)
 }
 
-fn settled(view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
+/// A quorate manager that does not act waits for another one, and its state may be outdated.
+fn current(facts: &Facts, view: &ServiceView) -> Result<(), Unmet> {
+    let waits = !view.acting && facts.picture.status.quorum.quorate;
+    pending_if(waits, "rgmanager waits for the managers of the other nodes")
+}
+
+fn settled(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
+    current(facts, view)?;
     let names: BTreeSet<&String> = names.iter().collect();
     let jobs = api::forecast::jobs(&view.services).into_iter();
     let busy = jobs.filter(|(_, name, ..)| names.is_empty() || names.contains(name));
@@ -171,6 +179,7 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     let down = all.filter(|(name, it)| is_due(view, name, it) && !is_running(view, name, it));
     let down: Vec<(&String, &ServiceRecord)> = down.collect();
     if down.is_empty() {
+        current(facts, view)?;
         let mut owners =
             names.iter().flat_map(|name| parts(view, name)).filter_map(|it| it.1.owner);
         if let Some(id) = owners.find(|id| view.services.unresponsive().contains(id)) {
@@ -186,7 +195,7 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
         // Other instances of a clone may still stop.
         let instances = names.iter().flat_map(|name| view.services.instances(name));
         let instances: Vec<String> = instances.map(|(name, _)| name.clone()).collect();
-        return if instances.is_empty() { Ok(()) } else { settled(view, &instances) };
+        return if instances.is_empty() { Ok(()) } else { settled(facts, view, &instances) };
     }
     let is_busy = is_busy(facts, view);
     let may_start = |(_, it): &(&String, &ServiceRecord)| match it.phase {
@@ -208,7 +217,7 @@ fn resumed(
     names: &[String],
     failing: &[String],
 ) -> Result<(), Unmet> {
-    settled(view, names)?;
+    settled(facts, view, names)?;
     let is_open = |name: &&String| {
         !failing.contains(name)
             || check_verdict(&view.services, name) == Some(Verdict::Pending)
@@ -239,7 +248,7 @@ fn is_busy(facts: &Facts, view: &ServiceView) -> bool {
             let is_due = node.victim.as_ref().map_or(node.is_safe(), |victim| victim.attempt == 0);
             is_due && services.awaits(*id)
         });
-    !view.acting && facts.picture.status.quorum.quorate
+    current(facts, view).is_err()
         || is_being_fenced
         || services.present().any(is_arriving)
         || view.acting && api::internal::awaits_evidence(services)

@@ -228,7 +228,7 @@ pub(super) fn await_earlier_run(facts: &Facts) -> Vec<Step> {
     let wait = |facts: &Facts| {
         Vec::from_iter(facts.services.as_ref().ok().and_then(|it| await_running(underway(it))))
     };
-    if !facts.services.as_ref().is_ok_and(|view| view.acting) {
+    if facts.services.is_err() || !facts.picture.status.quorum.quorate {
         Vec::new()
     } else if Condition::Applied.check(facts).is_ok() {
         wait(facts)

@@ -144,7 +144,8 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
     };
     let mut findings = Vec::from_iter(pacemaker::maintenance(facts).filter(|_| on));
     let scope = if findings.is_empty() { "" } else { ONLY_RGMANAGER };
-    if let Some(view) = facts.services.as_ref().ok().filter(|view| !on && view.acting) {
+    let resumes = !on && facts.picture.status.quorum.quorate;
+    if let Some(view) = facts.services.as_ref().ok().filter(|_| resumes) {
         steps.extend(await_resumed(facts, view, &mut findings));
     }
     steps.extend(gate::await_running(gate::expected(&effects)));

@@ -63,13 +63,14 @@ pub(super) fn confirm(cluster: &dyn Inspect, facts: &Facts, name: &str) -> Check
         return Err(Finding::problem([name], "it is a member, and runs", remedy).into());
     }
     let effects = gate::check(cluster, facts, &[Change::Fence(id)], true)?;
-    let when = if view.acting { "" } else { " as soon as the cluster has quorum" };
+    let is_quorate = facts.picture.status.quorum.quorate;
+    let when = if is_quorate { "" } else { " as soon as the cluster has quorum" };
     let result = format!("{name} counts as off{when}: others take over what it ran");
     let mut steps = vec![Step::Confirm(id, name.to_owned())];
     if node.is_safe() {
         steps.extend(gate::await_earlier_run(facts));
     }
-    steps.extend(gate::await_running(gate::expected(&effects)).filter(|_| view.acting));
+    steps.extend(gate::await_running(gate::expected(&effects)).filter(|_| is_quorate));
     Ok(Plan { steps, effects, result, recovery: gate::SHOW_SERVICES.to_owned(), ..Plan::default() })
 }
 

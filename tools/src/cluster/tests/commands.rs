@@ -351,3 +351,20 @@ fn a_progress_line_names_the_job_and_its_node_once() {
     assert!(lines[0].starts_with("service:only3 is stopping on n3"), "{lines:?}");
     assert!(lines.iter().any(|it| it == "service:only3 is starting on n3"), "{lines:?}");
 }
+
+#[test]
+fn a_manager_that_waits_for_a_flush_satisfies_no_wait() {
+    let model = cluster();
+    let during_flush = || {
+        let mut facts = model.facts().unwrap();
+        facts.services.as_mut().unwrap().acting = false;
+        facts
+    };
+    for wait in [Condition::Settled(Vec::new()), Condition::SecondariesReady, Condition::AllRunning]
+    {
+        assert_eq!(wait.check(&model.facts().unwrap()), Ok(()));
+        assert!(matches!(wait.check(&during_flush()), Err(Unmet::Pending(_))), "{wait}");
+    }
+    model.0.borrow_mut().request(HERE, "service:only3", Operation::Restart);
+    assert!(!gate::await_earlier_run(&during_flush()).is_empty());
+}
