@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::replica::{Standing, State};
+use common::replica::{HANG_TIMEOUT, Standing, State};
 use confdb::cluster::files;
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -23,6 +23,9 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Interval of the messages that show a client that its request is running.
 const HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// Longer than the time after which the group continues without a daemon that hangs.
+const FLUSH_TIMEOUT: Duration = HANG_TIMEOUT.saturating_add(Duration::from_secs(5));
 
 /// The command of a group that is repeated until it has had its effect; `None` after that.
 pub(super) type ProposalUpdate = (String, Option<Command>);
@@ -85,6 +88,17 @@ impl Context {
 
     pub(super) fn is_quorate(&self) -> bool {
         self.states.borrow().standing == Standing::Acting
+    }
+
+    /// Waits for the end of a flush, during which the quorum is unknown.
+    pub(super) async fn has_lost_quorum(&self) -> bool {
+        let mut states = self.states.clone();
+        if states.borrow().standing == Standing::Outside {
+            self.report("cluster-files on the other nodes".to_owned());
+            let known = states.wait_for(|it| it.standing != Standing::Outside);
+            drop(timeout(FLUSH_TIMEOUT, known).await);
+        }
+        !self.is_quorate()
     }
 
     /// Runs a request for a client that follows its progress.

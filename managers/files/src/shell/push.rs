@@ -44,7 +44,7 @@ const MIN_FOR_SUM: usize = 5000;
 pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, Reply> {
     context.report("another push on this node".to_owned());
     let _lock = Arc::clone(&context.push_lock).lock_owned().await;
-    if !context.is_quorate() {
+    if context.has_lost_quorum().await {
         return Err(Reply::Refused("this node is not in a quorate cluster".to_owned()));
     }
     let planned = plan(context, push).await.map_err(Reply::Refused)?;
@@ -234,7 +234,7 @@ async fn ready(context: &mut Context, settings: &files::Group) -> Result<(), Str
             shared.0.silent().next(),
             shared.0.group(group).and_then(|it| it.change.as_ref()),
         ) {
-            _ if !context.is_quorate() => {
+            _ if context.has_lost_quorum().await => {
                 return Err("this node is not in a quorate cluster".to_owned());
             }
             (Some(node), _) => {

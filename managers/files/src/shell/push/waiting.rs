@@ -71,7 +71,7 @@ pub(super) async fn agree(
                 format!("{}: {why}", context.name(node))
             }
             _ if context.is_cancelled() => "the user has cancelled the push".to_owned(),
-            _ if !context.is_quorate() && began.elapsed() > READY_TIMEOUT => {
+            _ if began.elapsed() > READY_TIMEOUT && context.has_lost_quorum().await => {
                 "this node has lost the quorum".to_owned()
             }
             _ if began.elapsed() > CHANGE_TIMEOUT => {
@@ -162,6 +162,7 @@ pub(super) async fn finish(
         context
             .wait(TICK, |it| working.iter().any(|node| has_ended(it, *node)).then_some(()))
             .await;
+        let is_cut_off = context.has_lost_quorum().await;
         let (shared, probed) = (context.shared(), probes.try_join_next().and_then(Result::ok));
         let is_slow = began.elapsed() > PROBE_INTERVAL;
         let blocker = blocker(&shared.0, name, number).filter(|_| is_slow);
@@ -171,7 +172,7 @@ pub(super) async fn finish(
             let problems = match (shared.0.progress(*node, name, version, me), &probed) {
                 (Progress::Done, _) => Vec::new(),
                 (Progress::Failed(problems), _) => problems,
-                _ if !context.is_quorate() && is_slow => {
+                _ if is_cut_off && is_slow => {
                     vec!["is unknown: this node has lost the quorum".to_owned()]
                 }
                 _ if !shared.0.present().any(|it| it == *node) => {

@@ -114,6 +114,19 @@ fn an_edit_during_a_push_stays_and_is_reported() {
 }
 
 #[test]
+fn a_push_waits_for_a_flush_with_a_daemon_that_hangs() {
+    let Some(mut hosts) = Hosts::start() else { return };
+    hosts.write(0, "a", "1\n");
+    hosts.signal(2, Signal::STOP);
+    hosts.daemons[1] = None;
+    hosts.lab.until_logged(0, "cluster-files.log", "on node 3, which does not respond");
+    let (_push, errors) = hosts.begin(0, "push");
+    hosts.until(0, &format!("cat {}", errors.display()), |it| !it.stdout.is_empty());
+    hosts.signal(2, Signal::CONT);
+    hosts.until(0, "cluster-files status", |_| hosts.contents("a")[2] == "1\n");
+}
+
+#[test]
 fn obstacles_refuse_the_whole_push() {
     let Some(hosts) = Hosts::start() else { return };
     ["a", "b"].iter().for_each(|name| hosts.write(0, name, &"1".repeat(100_000)));
