@@ -8,6 +8,8 @@
 
 mod call;
 mod capture;
+#[doc(hidden)]
+pub mod internal;
 mod leftovers;
 pub mod metadata;
 mod output;

@@ -20,3 +20,9 @@ pub fn unresponsive(domain: &crate::domain::Domain) -> &[u32] {
 pub fn stamp_lock_commands(agent: &Agent, commands: Vec<Command>, unix: u64) -> Vec<Command> {
     agent.stamp(commands, unix)
 }
+
+/// The process group in the record of a lock, for its fuzz target.
+#[must_use]
+pub fn recorded_group(record: &str) -> Option<i32> {
+    Some(crate::locks::record::parse_scope(record).group?.as_raw_nonzero().get())
+}

@@ -51,7 +51,9 @@ fn is_valid(result: Result<Configuration, Vec<Problem>>) -> bool {
         Ok(Configuration { tree, cluster, warnings }) => {
             check_lines(&warnings);
             let _ = fence::plan::Plan::read(&tree);
-            let _ = resources::Plan::read(&tree, &resources::Types::new());
+            for service in resources::Plan::read(&tree, &resources::Types::new()).services {
+                let _ = resources::internal::checks_of(&service);
+            }
             if let Some(section) = &cluster.files {
                 for group in &section.groups {
                     let _ = Rules::new(group, &section.prefixes, "a").includes(b"/etc/www/a1");

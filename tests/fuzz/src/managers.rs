@@ -1,6 +1,6 @@
 //! Input of the managers: the quorum disk, the record of a witness, agents and Pacemaker.
 
-use agents::Metadata;
+use agents::{Call, Metadata};
 use crc32fast::hash;
 use qdisk::format::{Header, MIN_SECTOR, State, Status};
 use witness::internal::rule::{Claim, Memory, Record};
@@ -14,6 +14,16 @@ pub(crate) const TARGETS: &[Target] = &[
     Target { name: "witness-record", run: witness_record, seeds: witness_record_seeds },
     Target { name: "agent-metadata", run: metadata, seeds: || texts(&[METADATA]) },
     Target { name: "agent-output", run: output, seeds: output_seeds },
+    Target {
+        name: "agent-secrets",
+        run: secrets,
+        seeds: || texts(&["passwd=it's\n\0-P it's it\0's"]),
+    },
+    Target {
+        name: "lock-record",
+        run: lock_record,
+        seeds: || texts(&["keeper 7\ncgroup /a\n8\n-1\n"]),
+    },
     Target { name: "dlm", run: dlm, seeds: || texts(&["action=off\nnode=2\nfail_time=100\n"]) },
     Target { name: "cib", run: fence::internal::is_usable_cib, seeds: || texts(&[CIB]) },
 ];
@@ -97,6 +107,19 @@ fn output(data: &[u8]) -> bool {
 fn output_seeds() -> Seeds {
     let outputs = OUTPUTS.split("\n=== ").filter_map(|sample| sample.splitn(3, '\n').nth(2));
     outputs.filter(|it| !it.trim().is_empty()).map(|it| it.as_bytes().to_vec()).collect()
+}
+
+/// Zero bytes separate the input of the agent, and the head and the tail of its output.
+fn secrets(data: &[u8]) -> bool {
+    let mut parts = data.splitn(3, |byte| *byte == 0);
+    let [input, output @ ..] = [(); 3].map(|()| parts.next().unwrap_or_default().to_vec());
+    let call = Call { input, ..Call::new("agent") };
+    agents::internal::hide_secrets(&call, output.clone()) != output
+}
+
+fn lock_record(data: &[u8]) -> bool {
+    let group = fence::internal::recorded_group(&String::from_utf8_lossy(data));
+    group.inspect(|id| assert!(*id > 0, "a signal would reach other processes")).is_some()
 }
 
 fn dlm(data: &[u8]) -> bool {

@@ -147,13 +147,12 @@ pub(crate) fn scope(run_dir: &Path, id: &str) -> Scope {
     parse_scope(&fs::read_to_string(path(run_dir, id)).unwrap_or_default())
 }
 
-fn parse_scope(text: &str) -> Scope {
+pub(crate) fn parse_scope(text: &str) -> Scope {
+    let pid = |text: &str| Pid::from_raw(text.parse().ok().filter(|it| *it > 0)?);
     Scope {
         cgroup: text.lines().find_map(|line| Some(Cgroup(line.strip_prefix("cgroup ")?.into()))),
-        group: text.lines().rev().find_map(|line| Pid::from_raw(line.parse().ok()?)),
-        keeper: text
-            .lines()
-            .find_map(|it| Pid::from_raw(it.strip_prefix("keeper ")?.parse().ok()?)),
+        group: text.lines().rev().find_map(pid),
+        keeper: text.lines().find_map(|it| pid(it.strip_prefix("keeper ")?)),
     }
 }
 
