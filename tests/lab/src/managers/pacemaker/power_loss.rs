@@ -15,7 +15,8 @@ const VICTIM: usize = 2;
 /// A resource on the third host. The BMC is used from the first one.
 const CONFIGURE: &str = "set -e
     crm_resource --resource bmc --meta --set-parameter trust_status --parameter-value 1
-    crm_resource --resource bmc --move --node node1
+    cibadmin --create -o constraints -X \
+        '<rsc_location id=\"bmc-at\" rsc=\"bmc\" node=\"node1\" score=\"INFINITY\"/>'
     cibadmin --create -o resources -X \
         '<primitive id=\"thing\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"/>'
     cibadmin --create -o constraints -X \
