@@ -2,6 +2,7 @@
 
 mod announcements;
 mod fenced;
+mod freshness;
 mod guard;
 mod lease;
 pub(crate) mod table;

@@ -13,6 +13,7 @@ use tokio::time::{sleep_until, timeout};
 use witness::internal::watch;
 
 use super::announcements::remove_obsolete;
+use super::freshness::Freshness;
 use super::table::{Command, Table, Version};
 use super::{Leader, Patience, Term};
 use crate::planted::{Bug, planted};
@@ -21,9 +22,6 @@ use crate::{Error, Replica, Wait, lock};
 
 /// Number of renewals per lease duration.
 const RENEWALS: u32 = 5;
-
-/// After a longer time without readiness, the next renewals in the log may be old ones.
-const MAX_GAP: Duration = Duration::from_secs(1);
 
 /// The leases of one node.
 pub(crate) struct Leases {
@@ -37,28 +35,7 @@ struct Shared {
     /// The `Acquire` commands without a result, by name.
     attempts: Mutex<BTreeMap<String, Attempt>>,
     attempt_ended: Notify,
-    caught_up_at: Mutex<Option<Duration>>,
-}
-
-impl Shared {
-    /// Notes that the table is up to date, and returns since when it is. Renewals that this node
-    /// has applied before that time may be of any age.
-    fn mark_caught_up(&self) -> Duration {
-        *lock(&self.caught_up_at).get_or_insert_with(|| self.table.host.now())
-    }
-
-    /// Records the time of each catch-up, until the table stops.
-    async fn follow_catch_ups(&self) {
-        while self.table.ready().await.is_ok() {
-            *lock(&self.caught_up_at) = Some(self.table.host.now());
-            let mut changed = self.table.changed();
-            while timeout(MAX_GAP, self.table.ready()).await == Ok(Ok(())) {
-                changed.await;
-                changed = self.table.changed();
-            }
-            *lock(&self.caught_up_at) = None;
-        }
-    }
+    freshness: Freshness,
 }
 
 struct Attempt {
@@ -78,10 +55,10 @@ enum Step {
 
 impl Leases {
     pub(crate) fn new(table: Replica<Table>) -> Self {
-        let (attempts, attempt_ended, caught_up_at) = Default::default();
-        let shared = Arc::new(Shared { table, attempts, attempt_ended, caught_up_at });
+        let (attempts, attempt_ended, freshness) = Default::default();
+        let shared = Arc::new(Shared { table, attempts, attempt_ended, freshness });
         let leases = Self { shared: Arc::clone(&shared), is_leaving: watch::Sender::new(false) };
-        leases.spawn(async move { shared.follow_catch_ups().await });
+        leases.spawn(async move { shared.freshness.follow(&shared.table).await });
         leases
     }
 
@@ -118,13 +95,14 @@ impl Leases {
         if tries && !planted(Bug::TryLeadReadsLocally) {
             table.read(|_| ()).await?;
         }
+        let fresh_since = tries.then(|| self.shared.freshness.on_read(host.now()));
         // The end of the wait for a holder that this node has not seen alive.
         let deadline = tries.then(|| host.now() + REQUEST_TIMEOUT);
         loop {
             let (changed, ended, now) = (table.changed(), attempt_ended.notified(), host.now());
             table.check()?;
             match self.next_step(name, duration)? {
-                Step::Held(_, renewed) if tries && renewed > Some(self.shared.mark_caught_up()) => {
+                Step::Held(_, renewed) if tries && renewed > fresh_since => {
                     return Err(Error::Conflict);
                 }
                 Step::Held(..) if deadline.is_some_and(|at| at <= now) => {

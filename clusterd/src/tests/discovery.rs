@@ -72,15 +72,20 @@ fn try_lead_on_a_new_guest_waits_for_a_renewal_or_the_expiry() {
 
 #[test]
 fn try_lead_takes_no_missed_renewal_for_a_live_holder() {
-    for id in [5, 100] {
+    for (id, pauses) in [(5, false), (5, true), (100, false), (100, true)] {
         Simulation::new(5).run(async |cluster| {
             let _old = cluster.node(1).lead("job", Safety::Lease(LEASE)).await.unwrap();
             cluster.start_guest(100).await.ready().await.unwrap();
-            cluster.partition(&[id]);
+            if pauses {
+                cluster.pause(id);
+            } else {
+                cluster.partition(&[id]);
+            }
             sleep(2 * LEASE).await;
             cluster.crash(1);
             sleep(2 * LEASE).await;
             cluster.heal();
+            cluster.resume(id);
             cluster.node(id).ready().await.unwrap();
             assert!(try_lead(cluster, id).await.unwrap().is_some(), "node {id}");
         });
