@@ -214,7 +214,8 @@ pub(super) fn stopped_services(cluster: &dyn Backend) -> Vec<Finding> {
         let is_pending = matches!(Condition::AllRunning.check(&facts), Err(Unmet::Pending(_)));
         if !is_pending
             || waited >= SETTLE_TIME
-            || !facts.services.as_ref().is_ok_and(|it| it.acting)
+            || facts.services.is_err()
+            || !facts.picture.status.quorum.quorate
         {
             break facts;
         }

@@ -110,6 +110,18 @@ pub(super) fn is_running(view: &ServiceView, name: &str, record: &ServiceRecord)
     record.phase == Phase::Started && view.condition(name).owner.is_some()
 }
 
+/// Like [`is_running`], but by the last state of a manager that waits for a flush. That proves
+/// nothing, and only selects the services that a plan waits for.
+pub(super) fn was_running(
+    facts: &Facts,
+    view: &ServiceView,
+    name: &str,
+    record: &ServiceRecord,
+) -> bool {
+    let shown = view.services.condition(name, &view.members, facts.picture.status.quorum.quorate);
+    record.phase == Phase::Started && shown.owner.is_some()
+}
+
 /// Whether a service should run now.
 pub(super) fn is_due(view: &ServiceView, name: &str, record: &ServiceRecord) -> bool {
     matches!(record.goal, Goal::Run | Goal::Pause)

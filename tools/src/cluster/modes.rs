@@ -165,7 +165,7 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
 /// only a warning: the command is not its cause.
 fn await_resumed(facts: &Facts, view: &ServiceView, findings: &mut Vec<Finding>) -> Option<Step> {
     let all = view.services.services().iter();
-    let running = all.filter(|(name, it)| !it.frozen && live::is_running(view, name, it));
+    let running = all.filter(|(name, it)| !it.frozen && live::was_running(facts, view, name, it));
     let names: Vec<String> = running.map(|(name, _)| name.clone()).collect();
     if names.is_empty() {
         return None;

@@ -378,7 +378,9 @@ fn await_services(
         ["clone", "service"].iter().all(|kind| after.contains_key(&format!("{kind}:{short}")))
     };
     let parts = parts.filter(|(name, it)| {
-        live::is_running(view, name, it) && live::is_due(view, name, it) && !has_roles(name)
+        live::was_running(&draft.facts, view, name, it)
+            && live::is_due(view, name, it)
+            && !has_roles(name)
     });
     steps.extend(parts.map(|(name, it)| await_resources(draft, name, it.generation)));
     steps.push(Step::Wait(Condition::Running(awaited)));

@@ -61,7 +61,7 @@ pub(in crate::cluster) fn announce_new_clones(
     old: &Configuration,
     new: &Configuration,
 ) -> Option<Step> {
-    let view = facts.services.as_ref().ok().filter(|view| view.acting)?;
+    let view = facts.services.as_ref().ok().filter(|_| facts.picture.status.quorum.quorate)?;
     let accepts = |node: u32| accepts_consent(&view.services, node);
     if !accepts(view.me) || new.cluster.nodes.iter().all(|node| accepts(node.id.get())) {
         return None;

@@ -365,6 +365,7 @@ fn a_manager_that_waits_for_a_flush_satisfies_no_wait() {
         assert_eq!(wait.check(&model.facts().unwrap()), Ok(()));
         assert!(matches!(wait.check(&during_flush()), Err(Unmet::Pending(_))), "{wait}");
     }
+    assert!(!modes::maintenance(&model, &during_flush(), false).unwrap().steps.is_empty());
     model.0.borrow_mut().request(HERE, "service:only3", Operation::Restart);
     assert!(!gate::await_earlier_run(&during_flush()).is_empty());
 }
