@@ -62,22 +62,32 @@ const METRICS: &str = "bash -c \"exec 3<>/dev/tcp/127.0.0.1/9664; \
 
 /// Builds packages with this version from a source tree and compiled programs.
 pub(super) fn packages(source: &Path, programs: &Path, version: &str, out: &Path) {
+    let build = Build { source, programs, version };
     // Every build uses the same directories below `debian`, also in other processes of the tests.
     let lock = File::create(Path::new(SOURCE).join("target/packages.lock"));
     let lock = lock.expect("the directory is writable");
     rustix::fs::flock(&lock, FlockOperation::LockExclusive).expect("a local file can be locked");
-    let made = Command::new("debian/rules")
-        .arg("binary")
-        .current_dir(source)
-        .envs([("PROGRAMS", programs), ("LIBRARIES", programs), ("OUT", out)])
-        .env("VERSION", version)
-        // Compression would take most of the time.
-        .env("DPKG_DEB_COMPRESSOR_TYPE", "none")
-        .stdin(Stdio::null())
-        .output()
-        .expect("it is a program");
-    let output = String::from_utf8_lossy(&made.stderr);
-    assert!(made.status.success(), "{output}{}", String::from_utf8_lossy(&made.stdout));
+    // A build takes half a minute, so the tests of one run of nextest share it.
+    let shared = Path::new(env!("CARGO_TARGET_TMPDIR")).join("packages").join(version);
+    let Ok(run) = std::env::var("NEXTEST_RUN_ID") else { return build.run(out) };
+    let inputs = format!("{run} {} {}", source.display(), programs.display());
+    let copy = || -> io::Result<()> {
+        let (stamp, files) = (shared.join("inputs"), shared.join("files"));
+        if !fs::read_to_string(&stamp).is_ok_and(|built| built == inputs) {
+            if shared.exists() {
+                fs::remove_dir_all(&shared)?;
+            }
+            build.run(&files);
+            fs::write(stamp, &inputs)?;
+        }
+        fs::create_dir_all(out)?;
+        for file in fs::read_dir(files)? {
+            let file = file?;
+            fs::copy(file.path(), out.join(file.file_name()))?;
+        }
+        Ok(())
+    };
+    copy().expect("the directories are writable");
 }
 
 /// Packages of a source tree with finished programs.
@@ -85,6 +95,25 @@ struct Build<'a> {
     source: &'a Path,
     programs: &'a Path,
     version: &'a str,
+}
+
+impl Build<'_> {
+    /// Writes the packages to `out`.
+    fn run(&self, out: &Path) {
+        let &Self { source, programs, version } = self;
+        let made = Command::new("debian/rules")
+            .arg("binary")
+            .current_dir(source)
+            .envs([("PROGRAMS", programs), ("LIBRARIES", programs), ("OUT", out)])
+            .env("VERSION", version)
+            // Compression would take most of the time.
+            .env("DPKG_DEB_COMPRESSOR_TYPE", "none")
+            .stdin(Stdio::null())
+            .output()
+            .expect("it is a program");
+        let output = String::from_utf8_lossy(&made.stderr);
+        assert!(made.status.success(), "{output}{}", String::from_utf8_lossy(&made.stdout));
+    }
 }
 
 /// Builds packages and copies those in `names` to `/root` of each host.
