@@ -8,7 +8,7 @@ use lab::programs;
 use lab::systemd::{Image, Machines};
 use testbed::scratch::Scratch;
 
-use super::{Build, SOURCE, with_built, with_former};
+use super::{Build, SOURCE, with_built, with_current, with_former};
 use crate::live::LISTING1;
 
 /// The packages that a Pacemaker node needs.
@@ -83,6 +83,7 @@ fn packages_never_stop_corosync_or_pacemaker() {
     let scratch = Scratch::new("cluster-beside").expect("the temporary directory is writable");
     let image = Image::default().with("/etc/corosync/corosync.conf", COROSYNC_CONF, 0o644);
     let image = image.with("/etc/systemd/system/corosync-qdevice.service.d/a.conf", DEVICE, 0o644);
+    let Some(image) = with_current(image, scratch.path(), &["cluster-witness"]) else { return };
     let Some(hosts) = host(image, scratch.path()) else { return };
     let _ = hosts.run_ok(0, "systemctl enable --now corosync corosync-qdevice pacemaker");
     hosts.until(0, WORKS);
@@ -112,7 +113,7 @@ fn packages_never_stop_corosync_or_pacemaker() {
     let _ = hosts.run(0, "systemctl start cman.target");
     unchanged("start of the other engine");
     let _ = hosts.run_ok(0, "journalctl -u clusterd | grep 'cluster engine clusterd'");
-    let _ = hosts.run_ok(0, "apt-get purge -qy clusterd libcluster1");
+    let _ = hosts.run_ok(0, "apt-get purge -qy clusterd libcluster1 cluster-witness");
     unchanged("removal");
 }
 
