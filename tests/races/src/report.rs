@@ -123,6 +123,8 @@ impl Report<'_> {
              clusterd always encrypts. The generator of `clusterd` is a program of its client \
              library, that of the others one C program over `libcpg.so.4`.\n",
         );
+        let (own, last) = (env!("CARGO_PKG_VERSION"), lab::old_release::LAST);
+        self.line(&format!("Measured with release {own}. The last release is {last}.\n"));
         let text = format!(
             "Machine: {processors} processors ({model}), Linux {}. {runs} runs, of which {failed} \
              failed. Load average at their starts: {least} to {most}.\n",
