@@ -6,7 +6,7 @@
 //!
 //! `ROOT` is the tree of another system with Corosync, as `debootstrap` creates it. `clusterd` and
 //! `install-libs` are taken from `CLUSTER_BIN`, or from the directory of this program. The exit
-//! status is 1 if a seed shows a difference that is not intended.
+//! status is 1 if a seed shows a difference that is not intended, and 2 if no seed was compared.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -24,6 +24,9 @@ const STEPS: usize = 8;
 
 /// Label of the results that fail the campaign.
 const DIFFERENT: &str = "different";
+
+/// Label of the seeds that compare nothing.
+const NOT_RUN: &str = "not run by Corosync";
 
 fn main() -> ExitCode {
     match campaign() {
@@ -51,7 +54,7 @@ fn campaign() -> Result<BTreeMap<String, u64>, String> {
     let report = |seed: u64, verdict: Verdict| {
         let (label, details) = match verdict {
             Verdict::Same => ("same".to_owned(), String::new()),
-            Verdict::NotRun(why) => ("not run by Corosync".to_owned(), why),
+            Verdict::NotRun(why) => (NOT_RUN.to_owned(), why),
             Verdict::Intended(names) => (format!("intended: {names:?}"), String::new()),
             Verdict::NotRepeated(what) => ("different only once".to_owned(), what),
             Verdict::Different(what) => (DIFFERENT.to_owned(), what),
@@ -75,5 +78,9 @@ fn campaign() -> Result<BTreeMap<String, u64>, String> {
         }),
         _ => return Err(USAGE.to_owned()),
     }
-    Ok(counts.into_inner().unwrap_or_else(PoisonError::into_inner))
+    let counts = counts.into_inner().unwrap_or_else(PoisonError::into_inner);
+    if counts.keys().all(|label| label == NOT_RUN) {
+        return Err("nothing was compared: Corosync ran with none of these seeds".to_owned());
+    }
+    Ok(counts)
 }
