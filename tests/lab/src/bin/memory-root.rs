@@ -65,8 +65,10 @@ fn main() -> ExitCode {
 fn test(dir: PathBuf, names: &[&str]) -> io::Result<()> {
     let machines = Machines::new(dir)?;
     both(|node| machines.boot(node))?;
+    both(|node| machines.run(node, "systemctl start cman.target"))?;
     // As in docs/memory-root.md.
     machines.run("node1", "systemctl enable --now cluster-memory-root")?;
+    machines.run("node1", "systemctl restart clusterd")?;
     both(|node| machines.run(node, "systemctl start cman.target && systemctl enable --now dlm"))?;
     println!("{}", machines.run("node1", "cluster memory-root")?);
     let mut failed = 0;
