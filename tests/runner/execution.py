@@ -20,6 +20,7 @@ from .table import Suite
 SWITCHES = re.compile(
     r"SEEDS|PLANTED|REGENERATE|FILES|FILES_BUG|HOSTS|TAKEOVERS|TRANSPORT_NODES|PROPTEST_.*"
     r"|NEXTEST_.*|CARGO_TARGET_DIR|CLUSTER_(?!SYSTEM$).*"
+    r"|PROGRAM|WITNESS_PROGRAM|CARGO_BUILD_TARGET_DIR"
 )
 
 #: Seconds for a build, and for a command in addition to three times the minutes of its suite.
@@ -167,7 +168,16 @@ class Runner:
             return "SEEDS is set"
         if Inputs(self.checkout).hash(suite) != inputs:
             return "its inputs have changed during the run"
+        last = record.read(self.root).get(suite.name)
+        if last and not last.has_passed and self._is_older_than(last.commit):
+            return f"it has failed on the later commit {last.commit}"
         return None
+
+    def _is_older_than(self, commit: str) -> bool:
+        """Whether the tested commit is an ancestor of that one, as in a search for a regression."""
+        # A rebase may have removed that commit.
+        ancestors = git(self.root, "rev-list", "--ignore-missing", "--skip=1", commit, "--")
+        return git(self.checkout, "rev-parse", "HEAD") in ancestors.split()
 
     def _campaign(self, suite: Suite, job: Job, is_built: bool) -> tuple[bool, str]:
         """Runs batches of seeds for the minutes of the suite. Returns the seeds for the record."""

@@ -15,10 +15,19 @@ from typing import Any
 from .table import TABLE, Refused, Suite
 
 #: Inputs of every suite.
-COMMON = (".cargo/config.toml", "Cargo.lock", "Cargo.toml", "rust-toolchain.toml")
+COMMON = (
+    ".cargo/config.toml",
+    ".config/nextest.toml",
+    "Cargo.lock",
+    "Cargo.toml",
+    "rust-toolchain.toml",
+    "tests/Cargo.toml",
+    "tests/build",
+    "tests/nextest",
+)
 
 #: Files that are inputs only for a suite that names them. The row of a suite is hashed separately.
-NAMED_ONLY = (TABLE, "tests/passed.tsv", "tests/runner")
+NAMED_ONLY = (TABLE, "tests/mutants", "tests/mutants.txt", "tests/passed.tsv", "tests/runner")
 
 
 def git(root: Path, *words: str) -> str:

@@ -15,9 +15,12 @@ def missing(suites: list[Suite]) -> list[str]:
     wanted = {package for suite in suites for package in suite.packages}
     if not wanted or not shutil.which("dpkg-query"):
         return []
-    query = ["dpkg-query", "--show", "--showformat=${db:Status-Status} ${Package}\n"]
+    query = ["dpkg-query", "--show", "--showformat=${db:Status-Status} ${Package},${Provides}\n"]
     lines = subprocess.run(query, capture_output=True, text=True, check=True).stdout.splitlines()
-    return sorted(wanted - {line.removeprefix("installed ") for line in lines})
+    installed = [line.removeprefix("installed ") for line in lines if line.startswith("installed ")]
+    # The `nodejs` of its makers provides `npm`, and conflicts with Debian's.
+    names = {name.strip().partition(" ")[0] for line in installed for name in line.split(",")}
+    return sorted(wanted - names)
 
 
 class Installation:
@@ -32,7 +35,7 @@ class Installation:
         packages = missing(suites)
         if not packages:
             return
-        command = ["apt-get", "install", "-qy", "--no-install-recommends", *packages]
+        command = ["apt-get", "install", "-qyf", "--no-install-recommends", *packages]
         if "CLUSTER_SYSTEM" not in os.environ:
             system = str(root / "tests/system")
             if os.geteuid() == 0 and subprocess.run([system, "true"]).returncode == 0:
@@ -42,7 +45,8 @@ class Installation:
             return
         self._output = tempfile.TemporaryFile()
         self._process = subprocess.Popen(
-            ["sh", "-c", 'apt-get update -q && exec "$@"', "sh", *command],
+            # The last run may have been stopped during an installation.
+            ["sh", "-c", 'dpkg --configure -a; apt-get update -q && exec "$@"', "sh", *command],
             env=os.environ | {"DEBIAN_FRONTEND": "noninteractive"},
             stdin=subprocess.DEVNULL,
             stdout=self._output,

@@ -118,6 +118,18 @@ class Runs(unittest.TestCase):
         self.assertEqual(self.expect(1, "a"), ["a 10..15"])
         self.assertEqual(self.expect(1, "--all"), ["a 10..15"])
 
+    def test_a_pass_on_an_earlier_commit_does_not_hide_failed_seeds(self) -> None:
+        self.commit(row("a", "test ! -s low/lib.rs -o $SEEDS != 0..5", "batch = 5"))
+        self.write("low/lib.rs", "broken")
+        self.commit()
+        for revision in ["HEAD", "HEAD~", "HEAD"]:
+            self.assertEqual(self.expect(1, "--all", revision), ["a 0..5"])
+
+    def test_a_failure_on_a_removed_commit_can_be_repaired(self) -> None:
+        self.commit(row("a"))
+        record.add(self.root, record.Result("a", "failed", "-", "0badc0de", "-", "1", "-"))
+        self.expect(0, "--all")
+
     def test_switches_of_the_caller_do_not_reach_a_suite(self) -> None:
         self.commit(row("a", 'test -z "${CLUSTER_BIN:-}"'))
         self.assertEqual(self.expect(0, "a", SEEDS="1", CLUSTER_BIN="/old"), ["a"])
