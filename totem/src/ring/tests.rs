@@ -15,9 +15,12 @@ use crate::ids::Seq;
 use crate::output::{Destination, Event, Message};
 use crate::wire::KIND_TOKEN;
 
+mod agreement;
+mod forming;
 mod large;
 mod latency;
 mod relays;
+mod rotation;
 mod timeouts;
 
 fn node(id: u32) -> NodeId {
@@ -36,6 +39,14 @@ struct Net {
     refusals: bool,
     /// Time and destination of the tokens that node 1 sent.
     tokens: Vec<(Instant, Destination)>,
+    /// Packets that node 1 sent.
+    sent: Vec<Bytes>,
+    /// Selects packets that are lost on all links.
+    loses: Option<fn(&[u8]) -> bool>,
+    /// Nodes whose disk completes no write.
+    hung_disks: NodeSet,
+    /// Why nodes were left out of the last configuration that was delivered.
+    evidence: BTreeMap<NodeId, Evidence>,
 }
 
 impl Net {
@@ -44,6 +55,14 @@ impl Net {
         for &id in ids {
             net.start(id, 1);
         }
+        net
+    }
+
+    /// Nodes that have formed their first ring.
+    fn formed(ids: &[u32]) -> Self {
+        let mut net = Self::with(ids);
+        net.until_one_ring(milliseconds(400));
+        net.delivered.clear();
         net
     }
 
@@ -57,6 +76,27 @@ impl Net {
         self.drain(node(id));
     }
 
+    fn ring(&mut self, id: u32) -> &mut Ring {
+        self.rings.get_mut(&node(id)).expect("known")
+    }
+
+    /// Makes a request of the application, such as [`Ring::leave`].
+    fn request(&mut self, id: u32, request: fn(&mut Ring, Instant)) {
+        let now = self.now;
+        request(self.ring(id), now);
+        self.drain(node(id));
+    }
+
+    fn inject(&mut self, from: u32, to: u32, packet: &Packet) {
+        self.input(node(to), Input::Packet { from: node(from), bytes: packet.encode() });
+    }
+
+    /// The last packet of this kind that node 1 sent.
+    fn last_sent(&self, kind: u8) -> Option<Packet> {
+        let bytes = self.sent.iter().rfind(|bytes| bytes[0] == kind)?;
+        Some(Packet::decode(bytes).expect("valid"))
+    }
+
     fn kill(&mut self, id: u32) {
         self.left.insert(node(id));
     }
@@ -66,6 +106,7 @@ impl Net {
             let ring = self.rings.get_mut(&id).expect("known");
             match ring.poll() {
                 Output::Send { to, packet } => self.send(id, to, &packet),
+                Output::Store(_) if self.hung_disks.contains(&id) => {}
                 Output::Store(seq) => {
                     self.network.schedule(self.now + 10 * LATENCY, id, Input::Stored(seq));
                 }
@@ -78,6 +119,12 @@ impl Net {
     fn send(&mut self, from: NodeId, to: Destination, packet: &Bytes) {
         if from == node(1) && packet.first() == Some(&KIND_TOKEN) {
             self.tokens.push((self.now, to));
+        }
+        if from == node(1) {
+            self.sent.push(packet.clone());
+        }
+        if self.loses.is_some_and(|loses| loses(packet)) {
+            return;
         }
         let receives = |id| to.node().map_or(!self.unheard.contains(&(from, id)), |it| it == id);
         for to in self.rings.keys().copied().filter(|&id| id != from && receives(id)) {
@@ -97,6 +144,7 @@ impl Net {
                     let now = self.now;
                     self.rings.get_mut(&id).expect("known").open_data_lane(now);
                 }
+                self.evidence.clone_from(&configuration.change.evidence);
                 let members: Vec<u32> = configuration.members.iter().map(|id| id.get()).collect();
                 format!("{:?} {members:?}", configuration.kind)
             }
@@ -120,16 +168,30 @@ impl Net {
         self.drain(id);
     }
 
+    /// Processes the next event. Returns `false` if there is none up to `end`.
+    fn step(&mut self, end: Instant) -> bool {
+        let timer = self.rings.iter().filter(|(id, _)| !self.left.contains(id));
+        let timer = timer.filter_map(|(&id, ring)| Some((ring.local.timers.next()?.at, id)));
+        let timer = timer.min();
+        let Some((id, input)) = self.network.step(&mut self.now, end, timer) else { return false };
+        self.input(id, input.unwrap_or(Input::Timeout));
+        true
+    }
+
     fn run(&mut self, span: Duration) {
         let end = self.now + span;
-        loop {
-            let timer = self.rings.iter().filter(|(id, _)| !self.left.contains(id));
-            let timer = timer.filter_map(|(&id, ring)| Some((ring.local.timers.next()?.at, id)));
-            let timer = timer.min();
-            let Some((id, input)) = self.network.step(&mut self.now, end, timer) else { break };
-            self.input(id, input.unwrap_or(Input::Timeout));
-        }
+        while self.step(end) {}
         self.now = end;
+    }
+
+    /// Runs until the ring of this node meets the condition, at most for 1 s. Returns the duration.
+    #[track_caller]
+    fn until(&mut self, id: u32, condition: impl Fn(&Ring) -> bool) -> Duration {
+        let began = self.now;
+        while !condition(self.ring(id)) {
+            assert!(self.step(began + milliseconds(1_000)), "{:?}", self.ring(id).status());
+        }
+        self.now.since(began)
     }
 
     fn input(&mut self, id: NodeId, input: Input) {

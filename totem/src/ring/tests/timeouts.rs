@@ -1,6 +1,7 @@
 //! How long a ring waits for silent, paused and partly connected nodes.
 
 use super::*;
+use crate::wire::KIND_SIGNAL;
 
 /// Rings with a pause grace of 3 s.
 fn graceful(ids: &[u32]) -> Net {
@@ -167,4 +168,55 @@ fn a_node_that_dies_after_the_agreement_delays_it_by_one_token_timeout() {
     net.kill(2);
     let took = net.until_one_ring(milliseconds(1_000));
     assert!(took > milliseconds(500), "{took:?}: they had not agreed");
+}
+
+/// A pause grace has no effect unless it is longer than the token timeout.
+#[test]
+fn an_unresponsive_member_is_removed_one_join_interval_after_the_token_timeout() {
+    for grace in [0, 500] {
+        let mut net = graceful(&[1, 2, 3]);
+        (1..=3).for_each(|id| net.retune(id, |tuning| tuning.timing.grace = milliseconds(grace)));
+        net.multicast(1, Guarantee::Safe, b"last");
+        net.run(milliseconds(1));
+        net.kill(3);
+        let took = net.until_one_ring(milliseconds(1_000));
+        assert!(took > milliseconds(550) && took < milliseconds(600), "{took:?}, grace {grace}");
+    }
+}
+
+#[test]
+fn members_are_probed_only_in_the_last_quarter_of_the_token_timeout() {
+    let mut net = graceful(&[1, 2]);
+    net.kill(2);
+    net.sent.clear();
+    // Stalled delivery can make this timer expire early.
+    let now = net.now;
+    net.ring(1).local.timers.arm(Timer::TokenLoss, now);
+    net.run(milliseconds(300));
+    assert_eq!(net.last_sent(KIND_SIGNAL), None);
+}
+
+#[test]
+fn the_grace_of_a_second_silent_member_starts_with_its_last_answer() {
+    let mut net = graceful(&[1, 2, 3]);
+    net.kill(3);
+    net.run(milliseconds(2_000));
+    net.isolate(2);
+    net.run(milliseconds(2_000));
+    net.network.cuts.clear();
+    net.until_one_ring(milliseconds(1_000));
+    for id in [1, 2] {
+        assert_eq!(net.delivered(id), ["Transitional [1, 2]", "Regular [1, 2]"], "at {id}");
+    }
+}
+
+/// All gathering members must give up on a silent one at the same time.
+#[test]
+fn a_gathering_node_does_not_add_its_own_pause_to_the_grace() {
+    let mut net = graceful(&[1, 2]);
+    net.kill(2);
+    net.now = net.now + milliseconds(1_000);
+    net.run(milliseconds(1_500));
+    net.request(1, Ring::gather);
+    assert!(net.until_one_ring(milliseconds(550)) > milliseconds(400));
 }
