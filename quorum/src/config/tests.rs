@@ -72,3 +72,11 @@ fn incompatible_rules_are_refused_with_a_reason() {
     let good = config(&[1, 1], Some(1), true).expect("valid");
     assert!(good.with_rules(waiting(&Rules::default())).is_ok());
 }
+
+#[test]
+fn two_node_mode_and_a_device_are_reported_only_if_configured() {
+    let reported = |config: &Config| (config.two_node(), config.has_device());
+    let pair = |two_node| config(&[1, 1], None, two_node).expect("valid");
+    assert_eq!(reported(&pair(true)), (true, false));
+    assert_eq!(reported(&pair(false).with_device(Votes::ONE)), (false, true));
+}

@@ -145,3 +145,72 @@ proptest! {
         }
     }
 }
+
+/// Node 1 of a cluster that was complete and then split into `parts`.
+fn first_after_split(parts: &[u8], rules: &Rules) -> Quorum {
+    let mut cluster = started(parts.len(), false, None, rules);
+    quorate_after(&mut cluster, &[&alloc::vec![0; parts.len()], parts]);
+    cluster.counters.remove(0)
+}
+
+#[test]
+fn a_joining_node_has_the_votes_that_it_announces_if_it_is_configured() {
+    let mut quorum = first_after_split(&[0, 0, 2], &Rules::default());
+    let joining = [3, 9].map(node);
+    let announced = joining.map(|id| (id, State { votes: Votes::new(2), ..state(3) }));
+    quorum.on_join(NOW, &announced.into());
+    assert_eq!(joining.map(|id| quorum.voter(id).votes.get()), [2, 0]);
+}
+
+#[test]
+fn two_node_mode_needs_a_pair_beside_an_older_release() {
+    for (alone, quorate) in [(&[0, 1][..], 2), (&[0, 1, 2], 0)] {
+        let mut cluster = started(alone.len(), true, None, &Rules::default());
+        cluster.counters.iter_mut().for_each(|it| it.set_corosync_rules_supported(false));
+        cluster.divide(alone, &NodeSet::new());
+        assert_eq!(cluster.quorate_parts().len(), quorate, "{alone:?}");
+    }
+}
+
+#[test]
+fn a_pause_skips_wait_for_all_only_if_quorum_needs_a_majority() {
+    let waits = Rules { wait_for_all: true, ..Rules::default() };
+    let ties = Rules { tie_breaker: Some(TieBreaker::Highest), ..waits.clone() };
+    let lowers = Rules { allow_downscale: true, ..waits.clone() };
+    for (rules, resumes) in [(waits, true), (ties, false), (lowers, false)] {
+        let mut quorum = first_after_split(&[0, 0, 2], &rules);
+        // Node 2 leaves and returns in one membership change.
+        quorum.on_departure(NOW, &gone(&[2]));
+        join(&mut quorum, &[2], 3);
+        super::deliver(&mut quorum, 1);
+        assert_eq!(shown(&quorum), (3, 2, 2, resumes), "{rules:?}");
+    }
+}
+
+#[test]
+fn a_pause_does_not_skip_wait_for_all_if_quorum_was_lost_earlier() {
+    let waits = Rules { wait_for_all: true, ..Rules::default() };
+    let mut quorum = first_after_split(&[0, 1, 2], &waits);
+    join(&mut quorum, &[2], 3);
+    quorum.on_departure(NOW, &gone(&[2]));
+    join(&mut quorum, &[2], 3);
+    super::deliver(&mut quorum, 1);
+    assert_eq!(shown(&quorum), (3, 2, 2, false));
+}
+
+#[test]
+fn only_quorate_members_restore_lower_expected_votes() {
+    let request = |quorum: &mut Quorum, former| {
+        quorum.restore_expected(Votes::new(former));
+        quorum.poll()
+    };
+    let set = |votes| Some(Output::Multicast(Message::SetExpected(Votes::new(votes))));
+    let mut majority = first_after_split(&[0, 0, 0, 1, 1], &Rules::default());
+    assert_eq!(request(&mut majority, 4), set(4));
+    assert_eq!(request(&mut majority, 2), set(3), "the votes present are the minimum");
+    assert_eq!([5, 6].map(|former| request(&mut majority, former)), [None, None]);
+    majority.set_corosync_rules_supported(false);
+    assert_eq!(request(&mut majority, 4), None, "an older release does not have this rule");
+    let mut minority = first_after_split(&[0, 0, 1, 1, 1], &Rules::default());
+    assert_eq!(request(&mut minority, 3), None);
+}

@@ -388,3 +388,58 @@ fn leave_remove_does_not_bypass_a_witness() {
     quorum.on_departure(NOW, &removed(&[2], &[2]));
     assert_eq!(shown(&quorum), (3, 1, 2, false));
 }
+
+#[test]
+fn the_verdict_names_the_votes_of_a_live_device() {
+    let text = "quorate: 4 of 3 votes, 3 needed (majority), 1 of the quorum device";
+    assert_eq!(beyond_the_expected().verdict().to_string(), text);
+}
+
+#[test]
+fn a_loss_does_not_announce_unchanged_device_votes() {
+    let mut quorum = beyond_the_expected();
+    quorum.on_departure(NOW, &gone(&[3]));
+    let outputs: Vec<Output> = std::iter::from_fn(|| quorum.poll()).collect();
+    assert_eq!(outputs, [Output::VerdictChanged(*quorum.verdict())]);
+}
+
+#[test]
+fn a_witness_is_in_use_from_its_heartbeat_and_counts_from_its_message() {
+    let status = |quorum: &Quorum| (quorum.uses_witness(), quorum.has_witness());
+    let mut quorum = beyond_the_expected();
+    assert_eq!(status(&quorum), (false, false), "a plain device is not a witness");
+    quorum.poll_witness(NOW, true).expect("registered");
+    assert_eq!(status(&quorum), (true, false));
+    deliver(&mut quorum, 1);
+    assert_eq!(status(&quorum), (true, true));
+    quorum.lose_device();
+    assert_eq!(status(&quorum), (false, false));
+}
+
+/// Registers a witness with one vote on node 1, and delivers its vote.
+fn add_witness(quorum: &mut Quorum) {
+    quorum.register_device("Qdevice", Votes::ONE).expect("no other device");
+    quorum.poll_witness(NOW, true).expect("registered");
+    deliver(quorum, 1);
+}
+
+#[test]
+fn the_witness_is_not_awaited_if_enough_or_too_few_nodes_remain() {
+    let mut quorum = configured(&[1; 4], Some(5), false);
+    join(&mut quorum, &[1, 2, 3, 4], 5);
+    add_witness(&mut quorum);
+    let waits = |lost| !quorum.awaited_witnesses(NOW, &gone(lost)).is_empty();
+    assert_eq!([waits(&[4]), waits(&[3, 4]), waits(&[2, 3, 4])], [false, true, false]);
+}
+
+/// Two-node mode applies after the loss, so the witness could make node 1 quorate.
+#[test]
+fn members_without_quorum_do_not_wait_for_the_witness() {
+    let config = configured(&[0, 1, 1, 1], Some(9), false).config().clone();
+    let config = config.with_corosync_rules(true, Rules::default(), Rules::default());
+    let mut quorum = Quorum::new(&config);
+    join(&mut quorum, &[1, 2, 3, 4], 9);
+    add_witness(&mut quorum);
+    assert_eq!(shown(&quorum), (9, 4, 5, false));
+    assert_eq!(quorum.awaited_witnesses(NOW, &gone(&[2, 3, 4])), NodeSet::new());
+}

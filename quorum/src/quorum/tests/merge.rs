@@ -1,5 +1,6 @@
 //! Merging members from different partitions.
 
+use super::cluster::Cluster;
 use super::*;
 
 /// The state that a member of this partition would announce.
@@ -207,4 +208,50 @@ fn votes_set_before_losing_quorum_count_the_same_on_all_nodes() {
     assert_eq!(shown(&other), (5, 3, 3, true), "node 1 announces two votes");
     let absent = |quorum: &Quorum| quorum.voter(node(4)).votes;
     assert_eq!((absent(&left), absent(&other)), (Votes::ONE, Votes::ONE));
+}
+
+#[test]
+fn a_joining_node_with_other_rules_is_reported_and_does_not_apply_them() {
+    let mut members = configured(&[1; 4], None, false);
+    join(&mut members, &[1, 2, 3], 4);
+    let rules = Rules { tie_breaker: Some(TieBreaker::Highest), ..Rules::default() };
+    let mut other = Cluster::new(&[1; 4], &[], &rules).counters.remove(3);
+    let outputs = merge(&mut members, &[1, 2, 3], &mut other, 4);
+    assert_eq!(outputs, [Output::ConfigDiffers { node: node(4), difference: Difference::Rules }]);
+    other.on_departure(NOW, &gone(&[1, 2]));
+    assert_eq!(shown(&other), (4, 2, 3, false));
+}
+
+#[test]
+fn a_difference_names_both_values_and_the_setting_to_correct() {
+    let difference = Difference::Expected { theirs: Votes::new(9), ours: Votes::new(5) };
+    let text = "it expects 9 votes, the cluster 5: correct expected_votes in its cluster.conf";
+    assert_eq!(difference.to_string(), text);
+}
+
+/// Four nodes after an even split. Node 2 is first in the list of tie-breakers.
+fn split_evenly() -> Cluster {
+    let tie_breaker = Some(TieBreaker::List([2, 3].map(node).into()));
+    let mut cluster = Cluster::new(&[1; 4], &[], &Rules { tie_breaker, ..Rules::default() });
+    cluster.divide(&[0, 0, 0, 0], &NodeSet::new());
+    cluster.divide(&[0, 0, 1, 1], &NodeSet::new());
+    cluster
+}
+
+#[test]
+fn a_listed_tie_breaker_still_applies_after_the_exchange_of_states() {
+    assert_eq!(split_evenly().quorate_parts(), [0].into());
+}
+
+#[test]
+fn a_replaying_node_follows_a_partition_whose_tie_it_cannot_decide() {
+    let winners = (1..=2).map(node).zip(split_evenly().counters);
+    let votes = [3, 4].map(|id| (node(id), Votes::ONE)).into();
+    let mut replaying = Quorum::new(&Config::new(node(3), votes, None, true).expect("valid"));
+    let announced = replaying.state();
+    replaying.on_states(NOW, &winners.map(|(id, winner)| (id, winner.state())).collect());
+    assert_eq!(shown(&replaying), (4, 2, 3, false), "node 3 is not a member yet");
+    replaying.on_join(NOW, &[(node(3), announced)].into());
+    assert_eq!(shown(&replaying), (4, 3, 3, true));
+    assert!(!replaying.two_node(), "the mode of the partition stays in force");
 }

@@ -272,3 +272,35 @@ fn nodes_that_are_not_quorate_cannot_exclude_that_others_are() {
     let lowers = Rules { allow_downscale: true, ..waits };
     assert_eq!(rivals(3, &[1, 2], lowers), Some((1, 1)), "it may expect only itself");
 }
+
+#[test]
+fn a_replayed_reconfiguration_discards_votes_set_at_runtime() {
+    let mut quorum = three();
+    quorum.set_votes(node(2), Votes::new(3)).expect("the request can be met");
+    deliver(&mut quorum, 1);
+    assert_eq!(shown(&quorum), (3, 5, 3, true));
+    quorum.replay_reconfiguration(&NodeSet::new());
+    assert_eq!(shown(&quorum), (3, 3, 2, true));
+}
+
+#[test]
+fn a_file_with_the_same_votes_replaces_the_deferred_or_else_the_active_one() {
+    let seconds = core::time::Duration::from_secs;
+    let version = |timeout| file(&ones(1..=3), None, false).with_sync_timeout(seconds(timeout));
+    let mut quorum = survivor(&Rules::default());
+    quorum.reconfigure_with(&version(1), &nodes(&[3]));
+    quorum.keep_votes(&version(2));
+    assert_eq!(quorum.sync_timeout(), seconds(30), "the default of the old file still applies");
+    quorum.on_join(NOW, &[(node(3), state(3))].into());
+    assert_eq!(quorum.sync_timeout(), seconds(2));
+    quorum.keep_votes(&version(3));
+    assert_eq!(quorum.sync_timeout(), seconds(3));
+}
+
+#[test]
+fn the_vote_of_a_new_witness_is_expected_without_a_message() {
+    let mut quorum = three();
+    let url = "http://nas:5406/web".to_string();
+    quorum.reconfigure(&file(&ones(1..=3), None, false).with_witness(url, None));
+    assert_eq!(shown(&quorum), (4, 3, 3, true));
+}

@@ -232,3 +232,11 @@ fn cancel_wait_for_all_takes_effect_once_the_votes_suffice() {
     deliver(&mut quorum, 1);
     assert_eq!((quorum.wait_for_all_status(), quorum.verdict().quorate), (Some(false), true));
 }
+
+#[test]
+fn a_join_that_brings_only_a_majority_does_not_end_wait_for_all() {
+    let mut quorum = with_rules(&[1; 3], waiting());
+    quorum.on_join(NOW, &[(node(2), quorum.state())].into());
+    deliver(&mut quorum, 1);
+    assert_eq!(shown(&quorum), (3, 2, 2, false));
+}

@@ -116,3 +116,42 @@ fn fault_tolerance_matches_exhaustive_search() {
         }
     }
 }
+
+/// Node 1 of four nodes with these rules, before any of them has joined.
+fn one_of_four(rules: Rules) -> Quorum {
+    let config = configured(&[1; 4], None, false).config().clone();
+    Quorum::new(&config.with_rules(rules).expect("valid"))
+}
+
+#[test]
+fn allow_downscale_applies_to_a_simulated_leave_but_not_to_a_failure() {
+    let rules = Rules { wait_for_all: true, allow_downscale: true, ..Rules::default() };
+    let mut quorum = one_of_four(rules);
+    join(&mut quorum, &[1, 2, 3, 4], 4);
+    assert_eq!(outcome(&quorum, &[WhatIfStep::Leave(nodes(&[3, 4]))]), [(2, 2, true)]);
+    assert_eq!(outcome(&quorum, &[WhatIfStep::Fail(nodes(&[3, 4]))]), [(2, 3, false)]);
+}
+
+#[test]
+fn members_keep_their_own_settings_in_a_simulated_join() {
+    let mut quorum = configured(&[1, 2, 1], None, false);
+    join(&mut quorum, &[1], 4);
+    join(&mut quorum, &[2], 9);
+    assert_eq!(quorum.on_message(node(2), &Message::DeviceStatus(Votes::ONE)), Ok(()));
+    assert_eq!(shown(&quorum), (9, 4, 5, false));
+    let predicted = quorum.what_if(&[WhatIfStep::Join(nodes(&[3]))]);
+    join(&mut quorum, &[3], 4);
+    assert_eq!(shown(&quorum), (9, 5, 5, true));
+    assert_eq!(predicted, Ok(std::vec![*quorum.verdict()]));
+}
+
+#[test]
+fn simulated_nodes_join_with_the_configuration_of_this_node() {
+    let joined = |quorum: Quorum, ids| outcome(&quorum, &[WhatIfStep::Join(nodes(ids))]);
+    assert_eq!(joined(configured(&[1, 2, 2], None, false), &[2]), [(2, 3, false)]);
+    assert_eq!(joined(configured(&[1, 1], None, true), &[2]), [(1, 1, true)]);
+    let waits = Rules { wait_for_all: true, ..Rules::default() };
+    assert_eq!(joined(one_of_four(waits), &[1, 2, 3]), [(3, 3, false)]);
+    let ties = Rules { tie_breaker: Some(TieBreaker::Lowest), ..Rules::default() };
+    assert_eq!(joined(one_of_four(ties), &[1, 2]), [(2, 2, true)]);
+}
