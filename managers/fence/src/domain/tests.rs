@@ -294,3 +294,51 @@ fn a_manually_fenced_node_is_not_fenced_again() {
     assert!(domain.is_safe(3, 1) && domain.victims().next().is_none());
     assert_eq!(domain.nodes()[&3].how().0, "external");
 }
+
+/// Node 3 is lost, and node 1 has begun to fence it.
+fn fencing_in_progress(rules: u32) -> (Domain, FenceAttempt) {
+    let mut domain = three();
+    domain.on_rules(rules);
+    domain.on_view([(1, 1), (2, 1)]);
+    report(&mut domain, 1, 12, 3, &[1, 2]);
+    let attempt = shooters(&domain)[0].1.shooting;
+    domain.on_command(1, Command::Begin(call(attempt)));
+    (domain, attempt)
+}
+
+#[test]
+fn only_the_announced_agent_call_is_allowed() {
+    let (mut domain, attempt) = fencing_in_progress(super::RULES);
+    let next = Call { number: 1, ..call(attempt) };
+    assert!(!domain.allows(1, &next));
+    domain.on_command(1, Command::Begin(next));
+    assert!(domain.allows(1, &next) && !domain.allows(2, &next));
+}
+
+#[test]
+fn an_attempt_ends_when_the_fencing_node_is_proven_to_have_stopped() {
+    let ends_under = |rules| {
+        let (mut domain, attempt) = fencing_in_progress(rules);
+        domain.on_view([(2, 1)]);
+        report(&mut domain, 2, 16, 3, &[2]);
+        assert!(domain.work(1, attempt).is_some(), "its agent may still run");
+        let how = Proof::Acknowledged;
+        domain.on_command(2, Command::Confirm { node: 1, how, at: 7, incarnation: None });
+        domain.work(1, attempt).is_none()
+    };
+    assert!(ends_under(super::RULES));
+    assert!(!ends_under(0), "replicas with the old rules keep the attempt");
+}
+
+#[test]
+fn the_first_join_is_not_a_reboot() {
+    assert_eq!(three().nodes()[&3].how().0, "none");
+}
+
+#[test]
+fn a_daemon_still_participates_after_its_node_has_left_the_domain() {
+    let mut domain = three();
+    domain.on_command(3, Command::Leave { at: 50 });
+    assert_eq!(domain.present().collect::<Vec<_>>(), [1, 2, 3]);
+    assert_eq!(domain.members().collect::<Vec<_>>(), [1, 2]);
+}

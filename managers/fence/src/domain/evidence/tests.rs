@@ -218,3 +218,118 @@ fn an_old_daemon_restores_the_old_rules_on_all_nodes() {
     domain.on_command(1, Command::Guard { node: 2, boot: "third".into() });
     assert_eq!(domain.victims().count(), 0, "an old daemon would not fence it");
 }
+
+/// Like [`two`], after a switch to these rules.
+fn two_under(rules: u32) -> Domain {
+    let mut domain = two();
+    domain.on_rules(rules);
+    domain.on_view([(1, 1), (2, 1)]);
+    domain
+}
+
+/// Fence domain that starts with these cluster members. Node 2 has never joined it.
+fn one_under(rules: u32, members: &[u32]) -> Domain {
+    let mut domain = Domain::default();
+    domain.on_rules(rules);
+    domain.on_view([(1, 1)]);
+    join(&mut domain, 1, "one");
+    report(&mut domain, members, false);
+    domain
+}
+
+#[test]
+fn a_switch_between_new_rules_keeps_the_evidence() {
+    let mut domain = two_under(1);
+    weigh(&mut domain, 0, true);
+    domain.on_rules(RULES);
+    assert_eq!(proof(&domain, ""), Some(Evidence::Idle));
+}
+
+#[test]
+fn only_an_upgrade_from_the_old_rules_drops_a_pending_success_of_fence_node() {
+    let proof_after_switch = |from, to| {
+        let mut domain = two_under(from);
+        confirm(&mut domain, Proof::External, None);
+        domain.on_rules(to);
+        report(&mut domain, &[1], false);
+        proof(&domain, "first")
+    };
+    assert_eq!(proof_after_switch(0, RULES), None, "the success may be outdated");
+    assert_eq!(proof_after_switch(RULES, 0), Some(Evidence::Fenced(1)));
+}
+
+#[test]
+fn a_join_proves_a_reboot_only_if_the_previous_boot_is_known() {
+    for (previous, is_safe) in [("first", true), ("", false)] {
+        let mut domain = one_under(RULES, &[1, 2]);
+        domain.on_command(1, Command::Guard { node: 2, boot: previous.into() });
+        join(&mut domain, 2, "second");
+        assert_eq!(domain.is_safe(2, 1), is_safe, "{previous:?}");
+    }
+}
+
+#[test]
+fn a_fence_daemon_that_reports_from_another_boot_proves_a_reboot() {
+    let mut domain = two();
+    assert_eq!(proof(&domain, "other"), None, "the daemon has not reported yet");
+    weigh(&mut domain, 3, true);
+    assert_eq!(proof(&domain, "other"), Some(Evidence::Rebooted));
+    assert_eq!(proof(&domain, "first"), None, "the node runs in this boot");
+    assert_eq!(domain.evidence(2, "other", false), None, "the membership has just changed");
+    domain.on_view([(1, 1)]);
+    assert_eq!(proof(&domain, "other"), None, "the other boot may be the newer one");
+}
+
+#[test]
+fn a_reboot_is_attributed_to_a_stop_unless_services_ran_in_between() {
+    let mut domain = two();
+    report(&mut domain, &[1], false);
+    confirm(&mut domain, Proof::Acknowledged, None);
+    report(&mut domain, &[1, 2], false);
+    let mut guarded = domain.clone();
+    join(&mut domain, 2, "second");
+    assert_eq!(domain.nodes()[&2].how().0, "override");
+
+    guarded.on_command(1, Command::Guard { node: 2, boot: "second".into() });
+    report(&mut guarded, &[1], true);
+    join(&mut guarded, 2, "third");
+    assert_eq!(guarded.nodes()[&2].how().0, "member");
+}
+
+#[test]
+fn an_idle_node_is_not_away_while_it_has_to_be_fenced() {
+    for rules in [0, RULES] {
+        let mut lost = two_under(rules);
+        weigh(&mut lost, 0, true);
+        report(&mut lost, &[1], false);
+        assert_eq!((proof(&lost, ""), lost.victims().count()), (None, 1), "rules {rules}");
+        let mut absent = one_under(rules, &[1]);
+        report(&mut absent, &[1], true);
+        assert_eq!((proof(&absent, ""), absent.victims().count()), (None, 1), "rules {rules}");
+    }
+}
+
+#[test]
+fn under_the_old_rules_a_settled_domain_member_without_services_is_idle() {
+    let mut domain = two_under(0);
+    assert_eq!(proof(&domain, ""), Some(Evidence::Idle));
+    assert_eq!(proof(&domain, "first"), None, "a manager was seen in this boot");
+    assert_eq!(domain.evidence(2, "", false), None, "a manager may be about to start");
+    weigh(&mut domain, 3, true);
+    assert_eq!(proof(&domain, ""), None);
+    assert_eq!(proof(&one_under(0, &[1, 2]), ""), None, "the node has not joined");
+}
+
+#[test]
+fn under_the_old_rules_a_node_that_left_without_services_is_away() {
+    for (weight, evidence) in [(0, Some(Evidence::Away)), (3, None)] {
+        let mut domain = two_under(0);
+        weigh(&mut domain, weight, true);
+        domain.on_command(2, Command::Leave { at: 4 });
+        report(&mut domain, &[1], true);
+        assert_eq!(proof(&domain, ""), evidence);
+    }
+    let mut never_joined = one_under(0, &[1, 2]);
+    report(&mut never_joined, &[1], true);
+    assert_eq!(proof(&never_joined, ""), Some(Evidence::Away));
+}

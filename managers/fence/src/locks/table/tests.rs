@@ -103,3 +103,67 @@ fn a_repeated_report_raises_the_number_only_if_all_replicas_do_that() {
         assert_eq!(lock(&mut table, 1, "x", false), expected);
     }
 }
+
+#[test]
+fn numbers_continue_after_the_one_that_a_node_has_stored() {
+    let mut table = table(1);
+    let restarted = Report { instance: 2, number: 9000, ..Report::default() };
+    table.on_command(1, Command::Report(restarted));
+    assert_eq!(lock(&mut table, 1, "x", false), 9001);
+}
+
+#[test]
+fn no_lock_is_granted_until_a_restarted_daemon_has_reported() {
+    let mut table = table(2);
+    table.on_view([(1, 1), (2, 2)].into_iter());
+    assert_eq!(lock(&mut table, 1, "x", false), 0);
+    table.on_command(2, report("first", 2, Vec::new()));
+    assert_eq!(number(&table, 1, "x"), 1);
+}
+
+#[test]
+fn a_restarted_daemon_keeps_only_the_locks_that_it_reports() {
+    let mut table = table(1);
+    assert_eq!([lock(&mut table, 1, "running", true), lock(&mut table, 1, "ended", true)], [1, 2]);
+    table.on_command(1, report("first", 2, vec![(request("running", true), 1)]));
+    assert_eq!((number(&table, 1, "running"), table.entries().len()), (1, 1));
+}
+
+#[test]
+fn a_node_that_was_wrongly_confirmed_as_off_regains_only_locks_without_a_conflict() {
+    let regains = |shared, successor| {
+        let mut table = table(2);
+        let held = vec![(request("x", shared), lock(&mut table, 2, "x", shared))];
+        table.on_view([(1, 1)].into_iter());
+        table.on_command(1, Command::Stopped { node: 2, boot: "first".to_owned() });
+        table.on_command(1, Command::Request(successor));
+        table.on_view([(1, 1), (2, 1)].into_iter());
+        table.on_command(2, report("first", 1, held));
+        assert_eq!(number(&table, 1, "y"), 2, "the successor keeps its lock");
+        table.entry(2, "x").is_some()
+    };
+    assert!(!regains(false, request("y", false)));
+    assert!(!regains(false, request("y", true)));
+    assert!(!regains(true, request("y", false)));
+    assert!(regains(true, request("y", true)));
+    assert!(regains(false, Request { lock: "b".to_owned(), ..request("y", false) }));
+}
+
+#[test]
+fn a_node_that_is_added_to_the_configuration_has_to_be_listed() {
+    let mut table = table(2);
+    assert!(table.lists(&names(2)) && !table.lists(&names(3)));
+    table.on_command(1, Command::Nodes(names(3)));
+    assert!(table.lists(&names(3)));
+}
+
+#[test]
+fn a_removed_node_is_dropped_unless_it_participates_or_holds_a_lock() {
+    let mut table = table(4);
+    assert_eq!(lock(&mut table, 3, "x", false), 1);
+    table.on_view([(1, 1), (2, 1)].into_iter());
+    assert!(!table.lists(&names(1)), "node 4 has to be dropped");
+    table.on_command(1, Command::Nodes(names(1)));
+    assert_eq!(table.nodes().keys().copied().collect::<Vec<_>>(), [1, 2, 3]);
+    assert!(table.lists(&names(1)), "repeating the command would change nothing");
+}
