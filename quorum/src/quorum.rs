@@ -257,7 +257,10 @@ impl Quorum {
         if counted && !states.is_empty() {
             let (vote_table, two_node) = (self.electorate.vote_table(), self.mode.two_node);
             let own = State { vote_table, two_node, ..self.state() };
+            // That state has the rules of this node, which may differ from those of its partition.
+            let same_rules = self.mode.same_rules;
             self.merge(states, Some(&own));
+            self.mode.same_rules = same_rules;
             self.recount(Lowering::Forbidden);
             self.review_last_man_window(now);
         } else {

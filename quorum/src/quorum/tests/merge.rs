@@ -255,3 +255,25 @@ fn a_replaying_node_follows_a_partition_whose_tie_it_cannot_decide() {
     assert_eq!(shown(&replaying), (4, 3, 3, true));
     assert!(!replaying.two_node(), "the mode of the partition stays in force");
 }
+
+#[test]
+fn a_join_does_not_turn_on_a_tie_breaker_that_the_partition_lacks() {
+    let counter = |id, tie_breaker| {
+        let votes = (1..=4).map(|id| (node(id), Votes::ONE)).collect();
+        let config = Config::new(node(id), votes, None, false).expect("valid");
+        let rules = Rules { tie_breaker: Some(tie_breaker), ..Rules::default() };
+        Quorum::new(&config.with_rules(rules).expect("valid"))
+    };
+    let (mut first, mut last) = (counter(1, TieBreaker::Lowest), counter(4, TieBreaker::Highest));
+    let starting = first.state();
+    first.on_states(NOW, &[1, 2, 3].map(|id| (node(id), starting.clone())).into());
+    let running = [1, 2, 3].map(|id| (node(id), first.state()));
+    let states = running.into_iter().chain([(node(4), last.state())]).collect();
+    for (quorum, other_half) in [(&mut first, [3, 4]), (&mut last, [1, 2])] {
+        quorum.on_states(NOW, &states);
+        quorum.on_departure(NOW, &gone(&[3]));
+        quorum.on_join(NOW, &[(node(3), starting.clone())].into());
+        quorum.on_departure(NOW, &gone(&other_half));
+    }
+    assert_eq!([first, last].map(|it| it.verdict().quorate), [true, false]);
+}
