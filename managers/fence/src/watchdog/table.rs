@@ -139,4 +139,11 @@ mod tests {
             assert!(outage + 2 * interval(timeout) < timeout, "{token:?} {grace:?}");
         }
     }
+
+    #[test]
+    fn a_query_is_confirmed_only_for_its_sender() {
+        let mut table = Table::default();
+        table.on_command(1, Command::Query { number: 7 });
+        assert_eq!([table.query(1), table.query(2)], [7, 0]);
+    }
 }
