@@ -132,6 +132,8 @@ fn one_command_repairs_a_node_that_was_off_while_the_key_changed() {
     let remedy = found.lines().nth(1).expect("it has a remedy").trim();
     let _ = hosts.run_ok(0, remedy.strip_prefix("on iscsi1: ").unwrap_or(remedy));
     hosts.until(1, "systemctl is-active cman.target && cman_tool status | grep '^Nodes: 2'");
-    let _ = hosts.run_ok(1, "grep 'config_version=\"7\"' /etc/cluster/cluster.conf");
+    // The key has changed in version 7. The next one adds the ssh keys to the access list.
+    let confs = [0, 1].map(|host| hosts.run_ok(host, "cat /etc/cluster/cluster.conf"));
+    assert!(confs[1].contains("config_version=\"8\"") && confs[0] == confs[1], "{confs:#?}");
     let _ = hosts.run_ok(0, "cluster check | grep ' 0 problems'");
 }
