@@ -53,7 +53,8 @@ fn restarts_of_units_keep_services_and_locks() {
     let other = (owner + 1) % 3;
     let _ = hosts.run_ok(owner, "systemctl start job");
     let is_held = "cluster-lock -n job true 2>&1 | grep 'holds it: sleep'";
-    hosts.until(owner, "pgrep -x sleep -P $(systemctl show job -P MainPID)");
+    // The command is a child of `lock-keeper`.
+    hosts.until(owner, "pgrep -x sleep -P $(pgrep -d, -P $(systemctl show job -P MainPID))");
     let processes = "systemctl show page job -P MainPID";
     let before = hosts.run_ok(owner, processes);
 
