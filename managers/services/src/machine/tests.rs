@@ -1,12 +1,16 @@
+mod changes;
 mod clones;
 mod colocation;
 mod cost;
 mod forbidden;
 mod modes;
 mod names;
+mod placement;
+mod proofs;
 mod reasons;
 mod recovery;
 mod release_0_3;
+mod versions;
 
 use std::collections::BTreeMap;
 

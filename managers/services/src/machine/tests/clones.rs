@@ -6,7 +6,8 @@ use crate::clones::ClonePolicy;
 use crate::forecast::{Change, forecast};
 use crate::machine::promotion::{CONSENT, Message};
 use crate::machine::{
-    Command, Done, Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Task, Ticket,
+    Code, Command, Done, Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Task,
+    Ticket,
 };
 use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
 use crate::promotion::Report;
@@ -416,4 +417,26 @@ fn random_faults_never_cause_two_primaries_and_end_with_one() {
         let (instances, primaries) = cluster.placed();
         assert_eq!((instances, primaries.len()), (vec![1, 2, 3], 1), "seed {seed}");
     }
+}
+
+#[test]
+fn the_refusal_of_a_move_is_temporary_while_the_instance_starts() {
+    let move_primary = |cluster: &mut Cluster| {
+        cluster.ask(PRIMARY, Operation::Relocate { target: Some(2) });
+        cluster.services.reply(Ticket { node: 1, number: cluster.count }).map(|reply| reply.code)
+    };
+    let mut cluster = Cluster::started();
+    cluster.ask(&instance(2), Operation::Disable);
+    cluster.work();
+    assert_eq!(move_primary(&mut cluster), Some(Code::Depend));
+    cluster.ask(&instance(2), Operation::Enable { target: None, only: false });
+    assert_eq!(move_primary(&mut cluster), Some(Code::Again));
+}
+
+#[test]
+fn the_stop_of_a_secondary_does_not_wait_for_the_primary() {
+    let mut cluster = Cluster::started();
+    cluster.ask(PRIMARY, Operation::Disable);
+    cluster.ask(&instance(1), Operation::Disable);
+    assert_eq!(cluster.jobs(), [(1, instance(1), Job::Stop), (3, PRIMARY.to_owned(), Job::Stop)]);
 }

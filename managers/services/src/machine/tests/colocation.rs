@@ -10,7 +10,7 @@ use crate::policy::{Domain, Policy};
 const APP: &str = "service:app";
 const OTHER: &str = "service:other";
 
-fn report(services: &mut Services, id: u32, name: &str, result: Outcome) {
+pub(super) fn report(services: &mut Services, id: u32, name: &str, result: Outcome) {
     let (service, generation) = (name.to_owned(), services.services()[name].generation);
     services.on_command(id, Command::Done(Done { service, generation, result, at: 5 }));
 }

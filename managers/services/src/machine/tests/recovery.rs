@@ -1,10 +1,10 @@
 //! Failed health checks, and the count of restarts.
 
 use super::modes::{configure, maintain, new};
-use super::{WWW, ask, done, job};
+use super::{WWW, ask, done, job, words};
 use crate::machine::promotion::Message;
 use crate::machine::recovery::{CheckStatus, HealthReport, Verdict};
-use crate::machine::{Job, Operation, Outcome, Phase, RULES, RULES_3, Services};
+use crate::machine::{Job, Operation, Outcome, Phase, RULES, RULES_3, RULES_4, Services};
 use crate::policy::Recovery;
 
 fn with_recovery(recovery: Recovery) -> Services {
@@ -118,4 +118,42 @@ fn three_restarts_are_a_crash_loop_until_they_are_old_or_reset() {
     assert_eq!((seen(&services, 902), seen(&services, 86_402)), (Some((100, false)), None));
     ask(&mut services, 1, Operation::Restart);
     assert_eq!(seen(&services, 3), None);
+}
+
+#[test]
+fn a_restart_drops_the_records_that_are_a_day_old() {
+    let mut services = new();
+    for at in [10, 11, 86_410] {
+        let report = HealthReport::Repaired(words());
+        services.on_message(1, Message::Health(WWW.to_owned(), report, at));
+    }
+    // The clock of the client is behind, so it would count the first restart.
+    assert_eq!(services.recent_restarts(WWW, 86_400).unwrap().count, 2);
+}
+
+#[test]
+fn a_broken_service_is_shown_as_recovering() {
+    let mut services = new();
+    done(&mut services, 1, Outcome::Broken(words()));
+    assert_eq!(services.condition(WWW, BOTH, true).state, "recovering");
+}
+
+#[test]
+fn check_results_expire_when_their_manager_restarts() {
+    let mut services = new();
+    run(&mut services, BOTH, BOTH, BOTH);
+    services.on_view([(1, 10), (2, 21)]);
+    assert_eq!([1, 2].map(|id| services.checks_on(id).count()), [1, 0]);
+}
+
+#[test]
+fn checks_are_shown_as_suspended_beside_an_old_manager() {
+    let shown = |rules| {
+        let mut services = new();
+        services.on_rules(rules);
+        services.show_suspended_checks([WWW.to_owned()].iter());
+        services.check_verdict(WWW)
+    };
+    let suspended = Verdict::Unknown("a node runs an older rgmanager".to_owned());
+    assert_eq!((shown(RULES_3), shown(RULES_4)), (Some(suspended), None));
 }
