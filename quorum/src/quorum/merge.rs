@@ -66,8 +66,12 @@ impl Quorum {
         let last_quorate = self.last_quorate_digest();
         let has_votes = |node: NodeId| self.electorate.voter(node).votes > Votes::ZERO;
         let mut voting = states.iter().filter(|&(&node, _)| has_votes(node));
-        self.mode.last_quorate_shared =
-            last_quorate != 0 && voting.all(|(_, state)| state.last_quorate == last_quorate);
+        // A join has no states of the earlier members, so the result for them still counts.
+        let others_agree = self.mode.last_quorate_shared
+            || self.electorate.voting_members().iter().all(|node| states.contains_key(node));
+        self.mode.last_quorate_shared = others_agree
+            && last_quorate != 0
+            && voting.all(|(_, state)| state.last_quorate == last_quorate);
     }
 
     /// Adopts the count of the leader.

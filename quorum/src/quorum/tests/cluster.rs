@@ -62,10 +62,16 @@ impl Cluster {
         }
     }
 
+    /// The partitions after this node has got one of its own.
+    fn isolating(&self, at: usize) -> Vec<u8> {
+        let mut parts = self.parts.clone();
+        parts[at] = (100..u8::MAX).find(|part| !parts.contains(part)).expect("there are few nodes");
+        parts
+    }
+
     /// Restarts a node in a partition of its own.
     pub(super) fn restart(&mut self, at: usize) {
-        let mut parts = self.parts.clone();
-        parts[at] = u8::try_from(100 + at).expect("a small number");
+        let parts = self.isolating(at);
         self.divide(&parts, &NodeSet::new());
         self.counters[at] = Quorum::new(&self.configs[at]);
         self.divide(&parts, &NodeSet::new());
@@ -73,11 +79,28 @@ impl Cluster {
 
     /// Shuts a node down cleanly and restarts it in a partition of its own.
     pub(super) fn leave(&mut self, at: usize) {
-        let mut parts = self.parts.clone();
-        parts[at] = u8::try_from(100 + at).expect("a small number");
+        let parts = self.isolating(at);
         self.divide(&parts, &[id(at)].into());
         self.counters[at] = Quorum::new(&self.configs[at]);
         self.divide(&parts, &NodeSet::new());
+    }
+
+    /// Moves a node to the partition of another one. Like a node that has to fetch the
+    /// configuration, it replays the exchange of states, and joins afterwards.
+    fn join_late(&mut self, at: usize, other: usize) {
+        let parts = self.isolating(at);
+        self.divide(&parts, &NodeSet::new());
+        let members = self.members(parts[other]);
+        let states = members.iter().map(|&it| (id(it), self.counters[it].state())).collect();
+        self.divide(&parts, &NodeSet::new());
+        let late = &mut self.counters[at];
+        late.on_departure(NOW, &Departure { all: [id(at)].into(), ..Departure::default() });
+        let announced = [(id(at), late.state())].into();
+        late.on_join(NOW, &states);
+        self.parts[at] = parts[other];
+        for member in self.members(parts[other]) {
+            self.counters[member].on_join(NOW, &announced);
+        }
     }
 
     /// Lets all timers expire, and delivers the resulting messages within each partition.
@@ -114,6 +137,7 @@ enum Event {
     Divide(Vec<u8>),
     Restart(usize),
     Leave(usize),
+    JoinLate(usize, usize),
     Wait,
 }
 
@@ -122,6 +146,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
         4 => prop::collection::vec(0_u8..4, 8).prop_map(Event::Divide),
         2 => (0_usize..8).prop_map(Event::Restart),
         1 => (0_usize..8).prop_map(Event::Leave),
+        6 => (0_usize..8, 0_usize..8).prop_map(|(at, other)| Event::JoinLate(at, other)),
         2 => Just(Event::Wait),
     ];
     prop::collection::vec(event, 1..24)
@@ -133,6 +158,8 @@ fn happens(cluster: &mut Cluster, event: &Event) {
         Event::Divide(parts) => cluster.divide(&parts[..count], &NodeSet::new()),
         Event::Restart(at) => cluster.restart(at % count),
         Event::Leave(at) => cluster.leave(at % count),
+        Event::JoinLate(at, other) if at % count == other % count => {}
+        Event::JoinLate(at, other) => cluster.join_late(at % count, other % count),
         Event::Wait => cluster.wait(),
     }
 }
