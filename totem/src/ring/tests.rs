@@ -19,8 +19,12 @@ mod agreement;
 mod forming;
 mod large;
 mod latency;
+mod reachability;
+mod recovery;
 mod relays;
 mod rotation;
+mod script;
+mod stalls;
 mod timeouts;
 
 fn node(id: u32) -> NodeId {

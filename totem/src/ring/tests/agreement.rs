@@ -1,31 +1,18 @@
 //! The gather phase with candidates that do not agree, and with disks that hang.
 
+use super::script::{answer, nodes};
 use super::*;
 use crate::wire::{Join, KIND_JOIN};
 
-fn nodes(ids: &[u32]) -> NodeSet {
-    ids.iter().copied().map(node).collect()
-}
-
 /// A join that proposes all candidates. Its sender receives packets from nodes 1 and 2.
 fn join(candidates: &[u32]) -> Join {
-    Join {
-        boot: 1,
-        serial: 1,
-        highest: RingSeq::new(0),
-        weight: 1,
-        leaving: false,
-        candidates: nodes(candidates),
-        failed: NodeSet::new(),
-        heard: nodes(&[1, 2]),
-        departures: BTreeMap::new(),
-    }
+    script::join(candidates, &[1, 2])
 }
 
 /// Passes node 1 the join of a scripted peer, and the answer that makes this peer reachable.
 fn receive(net: &mut Net, from: u32, join: Join) {
     net.inject(from, 1, &Packet::Join(join));
-    net.inject(from, 1, &Packet::Signal(Signal::Answer(Software::OWN.answer_nonce())));
+    net.inject(from, 1, &answer());
 }
 
 /// Node 1 gives up on the silent node 3 after one settle time of 240 ms, but node 2 never does.
