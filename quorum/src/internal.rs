@@ -2,3 +2,8 @@
 //! other projects.
 
 pub mod witness;
+
+/// Confirmations of a new tie-breaker node, which keep it from deciding beside the old one.
+pub mod handover {
+    pub use crate::quorum::handover::{begin, on_selection, selection};
+}

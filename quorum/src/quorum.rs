@@ -8,6 +8,7 @@ mod change;
 mod corosync;
 mod deferred;
 mod device;
+pub(crate) mod handover;
 mod last_man;
 mod merge;
 mod verdict;
@@ -32,6 +33,7 @@ use crate::votes::Votes;
 pub use self::change::Rivals;
 use self::corosync::Votequorum;
 use self::deferred::Deferred;
+use self::handover::Handover;
 pub use self::verdict::{Difference, Output, Verdict};
 
 /// Whether a change may lower the quorum.
@@ -97,6 +99,7 @@ pub struct Quorum {
     /// Vote settings that apply when waiting nodes have joined.
     deferred: Option<Deferred>,
     votequorum: Votequorum,
+    handover: Handover,
     outputs: VecDeque<Output>,
 }
 
@@ -125,6 +128,7 @@ impl Quorum {
             lost_by_reconfiguration: false,
             deferred: None,
             votequorum: Votequorum::default(),
+            handover: Handover::default(),
             outputs: VecDeque::new(),
             config: config.clone(),
         };
@@ -242,8 +246,7 @@ impl Quorum {
         if !all_states.is_empty() {
             self.merge(&all_states, None);
         }
-        self.recount(Lowering::Forbidden);
-        self.review_last_man_window(now);
+        self.count_merged(now, &all_states);
         self.end_wait_for_all();
     }
 
@@ -261,8 +264,7 @@ impl Quorum {
             let same_rules = self.mode.same_rules;
             self.merge(states, Some(&own));
             self.mode.same_rules = same_rules;
-            self.recount(Lowering::Forbidden);
-            self.review_last_man_window(now);
+            self.count_merged(now, states);
         } else {
             self.on_states(now, states);
         }
@@ -277,6 +279,7 @@ impl Quorum {
     /// to be removed. Members without quorum do not lower their expected votes: if five nodes split
     /// into two and three, the two must not become quorate by shutting one of them down.
     pub fn on_departure(&mut self, now: Instant, gone: &Departure) {
+        let has_resigned = self.interrupt_handover(&gone.left);
         if self.verdict.quorate {
             self.lower_expected(gone);
         }
@@ -290,6 +293,9 @@ impl Quorum {
         self.review_tie();
         let needed = self.floor;
         self.recount(Lowering::Forbidden);
+        if has_resigned {
+            self.complete_handover();
+        }
         // Corosync starts no window for members that only two-node mode keeps quorate.
         if !self.follows_corosync() || self.electorate.votes_present() >= needed {
             self.start_last_man_window(now);
@@ -559,6 +565,9 @@ impl Quorum {
         invariants::check(&count, decision.needed, &verdict);
         self.floor = decision.floor;
         if verdict.quorate {
+            if !self.verdict.quorate {
+                self.restart_handover(verdict.why);
+            }
             self.lost_by_reconfiguration = false;
             self.mode.last_quorate = self.electorate.voting_members();
             self.mode.last_quorate_shared = true;

@@ -176,7 +176,7 @@ impl Members {
             vec![(ServiceId::Nodes, hello), (ServiceId::Database, self.database.state())];
         let claim = self.database.arbitration.pieces(self.nodes.configured());
         states.extend(claim.into_iter().map(|piece| (ServiceId::Database, piece)));
-        states.extend(self.voting.release_state().map(|state| (ServiceId::Voting, state)));
+        states.extend(self.voting.release_state().into_iter().map(|it| (ServiceId::Voting, it)));
         states
     }
 

@@ -5,6 +5,7 @@
 //! `quorum` crate. A request that changes the vote settings of all members is answered when its
 //! message has come back through the ring, applied or refused, and not before.
 
+mod handover;
 mod releases;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use std::collections::BTreeMap;
 use quorum::{Departure, DeviceRefused, Message, Output, Quorum, State, Votes};
 use totem::{Instant, Lane, NodeId, NodeSet, RingId};
 
+use self::handover::Confirmations;
 use self::releases::OlderNodes;
 use super::command::{DeviceCommand, NodeEntry, RequestId, SessionId, VoteCommand};
 use super::effect::{Node, NodeState, Notice, Refusal, Reply, Report};
@@ -38,6 +40,8 @@ pub(crate) struct Voting {
     /// Ring that the members use.
     ring: Option<RingId>,
     older: OlderNodes,
+    /// `None` until the states of the ring are exchanged.
+    confirmations: Option<Confirmations>,
 }
 
 /// A client request, with the node table.
@@ -76,6 +80,7 @@ impl Voting {
             muted: false,
             ring: None,
             older: OlderNodes::default(),
+            confirmations: None,
         }
     }
 
@@ -111,6 +116,7 @@ impl Voting {
     /// so they are refused.
     pub(crate) fn on_ring(&mut self, ring: RingId, outbox: &mut Outbox) {
         self.ring = Some(ring);
+        self.confirmations = None;
         for request in self.pending.give_up_if(needs_feature) {
             outbox.reply(request, Reply::Refused(Refusal::TryAgain));
         }
@@ -118,9 +124,13 @@ impl Voting {
         self.publish(outbox);
     }
 
-    /// State for the exchange on a new ring; only with a `corosync.conf`.
-    pub(crate) fn release_state(&self) -> Option<Vec<u8>> {
-        self.quorum.config().is_corosync().then(|| self.older.encode())
+    /// Pieces of the state for the exchange on a new ring, for rules that older releases lack.
+    pub(crate) fn release_state(&self) -> Vec<Vec<u8>> {
+        if self.quorum.config().is_corosync() || self.quorum.rules().tie_breaker.is_some() {
+            vec![self.older.encode(), handover::SUPPORT.to_vec()]
+        } else {
+            Vec::new()
+        }
     }
 
     /// Selects the rules that all nodes support. Call this before the votes of a ring are counted.
@@ -128,6 +138,8 @@ impl Voting {
         let config = self.quorum.config();
         let is_supported = self.older.merge(states, |node| config.has(node));
         self.quorum.set_corosync_rules_supported(is_supported);
+        self.confirmations =
+            self.ring.map(|ring| Confirmations::begin(&mut self.quorum, ring, states));
     }
 
     /// Holds back all outputs until [`Voting::unmute`], which publishes them together.
@@ -145,6 +157,7 @@ impl Voting {
                 self.pass_on(output, outbox);
             }
         }
+        self.publish(outbox);
     }
 
     /// Applies a new configuration. Votes set by operators are kept if the vote settings are
@@ -268,6 +281,11 @@ impl Voting {
         self.publish(outbox);
     }
 
+    /// Whether a message to the vote counter can change votes.
+    pub(crate) fn may_change_votes(body: &[u8]) -> bool {
+        handover::decode(body).is_none()
+    }
+
     /// Handles a message from a member to the vote counter.
     pub(crate) fn on_message(
         &mut self,
@@ -276,6 +294,10 @@ impl Voting {
         body: &[u8],
         outbox: &mut Outbox,
     ) -> Result<(), MessageError> {
+        if let Some(node) = handover::decode(body) {
+            quorum::internal::handover::on_selection(&mut self.quorum, from, node);
+            return Ok(());
+        }
         let message = Message::decode(body)?;
         let judged = self.quorum.on_message(from, &message);
         match message {
@@ -503,10 +525,14 @@ impl Voting {
     }
 
     fn publish(&mut self, outbox: &mut Outbox) {
-        while !self.muted
-            && let Some(output) = self.quorum.poll()
-        {
+        if self.muted {
+            return;
+        }
+        while let Some(output) = self.quorum.poll() {
             self.pass_on(output, outbox);
+        }
+        if let Some(confirmations) = &mut self.confirmations {
+            confirmations.send(&self.quorum, outbox);
         }
     }
 

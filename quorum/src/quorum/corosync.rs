@@ -31,8 +31,8 @@ use crate::votes::Votes;
 pub(super) struct Votequorum {
     /// A node runs a release without these rules.
     is_suspended: bool,
-    /// Members and their votes at the last exchange of states. All of them have installed that
-    /// membership, so they select the same tie-breaker node.
+    /// Members and their votes at the last exchange of states. The tie-breaker node is selected
+    /// among them.
     synced: (NodeSet, u64),
     /// Votes present and expected votes for which this partition may keep its quorum by a tie.
     tie: Option<(u64, u64)>,
@@ -76,6 +76,11 @@ impl Quorum {
         }
     }
 
+    /// Members at the last exchange of states.
+    pub(super) const fn synced_members(&self) -> &NodeSet {
+        &self.votequorum.synced.0
+    }
+
     /// Determines whether the members that remain after a departure have the tie-breaker node.
     pub(super) fn review_tie(&mut self) {
         let (synced, synced_votes) = &self.votequorum.synced;
@@ -84,6 +89,7 @@ impl Quorum {
         let members = self.electorate.members();
         let has_node = |rule| is_on_this_side(rule, synced, &members, Some(synced));
         let keeps = self.verdict.quorate
+            && self.is_handed_over()
             && self.config.rules.tie_breaker.as_ref().is_some_and(has_node)
             && synced_votes.saturating_sub(count.total) < majority(expected, 0)
             && (expected.is_multiple_of(2) || self.mode.wait_for_all);

@@ -22,9 +22,9 @@
 use alloc::collections::BTreeMap;
 use core::cmp::Reverse;
 
-use totem::NodeId;
+use totem::{Instant, NodeId, NodeSet};
 
-use super::{Output, Quorum};
+use super::{Lowering, Output, Quorum};
 use crate::digest::Digest;
 use crate::message::State;
 use crate::planted::planted;
@@ -50,6 +50,10 @@ impl Quorum {
     /// a running partition.
     pub(super) fn merge(&mut self, states: &BTreeMap<NodeId, State>, running: Option<&State>) {
         for (&node, state) in states {
+            if node == self.config.me && !self.electorate.voter(node).present {
+                // The members have ignored what this node announced while it was none of them.
+                self.announced = (state.device, state.is_witness);
+            }
             self.electorate.enter(node, state.expected);
             let lost_since = node == self.config.me && !self.device.is_alive();
             let device = if lost_since { Votes::ZERO } else { state.device };
@@ -63,15 +67,34 @@ impl Quorum {
             None => self.start_fresh(states),
         }
         self.merge_votequorum(leader, states);
-        let last_quorate = self.last_quorate_digest();
-        let has_votes = |node: NodeId| self.electorate.voter(node).votes > Votes::ZERO;
-        let mut voting = states.iter().filter(|&(&node, _)| has_votes(node));
+        self.compare_last_quorate(states);
+    }
+
+    /// Counts the votes after a merge of these states.
+    pub(super) fn count_merged(&mut self, now: Instant, states: &BTreeMap<NodeId, State>) {
+        self.recount(Lowering::Forbidden);
+        self.review_handover(states);
+        self.review_last_man_window(now);
+        if states.contains_key(&self.config.me) {
+            self.announce();
+        }
+    }
+
+    /// Determines whether all voting members have the same last quorate membership.
+    fn compare_last_quorate(&mut self, states: &BTreeMap<NodeId, State>) {
+        let voters = self.electorate.voting_members();
         // A join has no states of the earlier members, so the result for them still counts.
-        let others_agree = self.mode.last_quorate_shared
-            || self.electorate.voting_members().iter().all(|node| states.contains_key(node));
-        self.mode.last_quorate_shared = others_agree
-            && last_quorate != 0
-            && voting.all(|(_, state)| state.last_quorate == last_quorate);
+        let all_have = |digest: u64, earlier: bool| {
+            let has = |node| states.get(node).map_or(earlier, |it| it.last_quorate == digest);
+            digest != 0 && voters.iter().all(has)
+        };
+        if !self.follows_corosync() && all_have(digest_of(&voters), false) {
+            // A node that has no vote, or replays this exchange, may have missed that membership.
+            self.mode.last_quorate.clone_from(&voters);
+            self.complete_handover();
+        }
+        self.mode.last_quorate_shared =
+            all_have(self.last_quorate_digest(), self.mode.last_quorate_shared);
     }
 
     /// Adopts the count of the leader.
@@ -177,11 +200,16 @@ impl Quorum {
 
     /// Digest of the last quorate membership; 0 if there was none.
     pub(super) fn last_quorate_digest(&self) -> u64 {
-        if self.mode.last_quorate.is_empty() {
-            return 0;
-        }
-        let mut digest = Digest::default();
-        self.mode.last_quorate.iter().for_each(|node| digest.add(node.get().into()));
-        digest.value()
+        if self.is_handed_over() { digest_of(&self.mode.last_quorate) } else { 0 }
     }
+}
+
+/// Digest of a membership; 0 if it is empty.
+fn digest_of(members: &NodeSet) -> u64 {
+    if members.is_empty() {
+        return 0;
+    }
+    let mut digest = Digest::default();
+    members.iter().for_each(|node| digest.add(node.get().into()));
+    digest.value()
 }

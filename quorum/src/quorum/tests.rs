@@ -9,6 +9,7 @@ use crate::config::Rules;
 mod cluster;
 mod corosync;
 mod device;
+mod handover;
 mod merge;
 mod reconfigure;
 mod rules;

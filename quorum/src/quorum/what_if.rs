@@ -53,7 +53,7 @@ impl Quorum {
     /// The index of the first impossible step, and why it is impossible: it names an unknown node,
     /// or a number that would be refused.
     pub fn what_if(&self, steps: &[WhatIfStep]) -> Result<Vec<Verdict>, (usize, Refused)> {
-        let mut copy = self.clone();
+        let mut copy = self.for_prediction();
         let mut after = |(index, step)| {
             copy.apply_step(step).map_err(|refused| (index, refused))?;
             Ok(copy.verdict)
@@ -104,7 +104,7 @@ impl Quorum {
 
     /// The vote counter of the remaining members after these nodes failed.
     fn after_failure(&self, failed: &NodeSet) -> Self {
-        let mut copy = self.clone();
+        let mut copy = self.for_prediction();
         copy.remove_members(failed, NodeSet::new());
         copy
     }

@@ -29,13 +29,22 @@ pub(crate) fn is_on_this_side(
     members: &NodeSet,
     last_quorate: Option<&NodeSet>,
 ) -> bool {
+    select(tie_breaker, voters, last_quorate).is_some_and(|node| members.contains(&node))
+}
+
+/// The tie-breaker node. The arguments are those of [`is_on_this_side`].
+pub(crate) fn select(
+    tie_breaker: &TieBreaker,
+    voters: &NodeSet,
+    last_quorate: Option<&NodeSet>,
+) -> Option<NodeId> {
     let node = match tie_breaker {
         TieBreaker::Lowest => voters.first(),
         TieBreaker::Highest => voters.last(),
         TieBreaker::List(list) => last_quorate
             .and_then(|last_quorate| list.iter().find(|node| last_quorate.contains(node))),
     };
-    node.is_some_and(|node| members.contains(node))
+    node.copied()
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use super::super::nodes::Candidates;
 use super::super::nodes::hello::Hello;
 use super::super::outbox::Outbox;
 use super::super::sync::States;
-use super::super::voting::Lost;
+use super::super::voting::{Lost, Voting};
 use super::super::wire::MessageError;
 use super::Members;
 
@@ -206,7 +206,9 @@ impl Members {
         outbox: &mut Outbox,
     ) -> Result<(), MessageError> {
         let me = self.nodes.me();
-        self.database.on_votes(from);
+        if Voting::may_change_votes(&body) {
+            self.database.on_votes(from);
+        }
         if self.nodes.is_admitted(from) {
             self.voting.on_message(me, from, &body, outbox)?;
             self.judge(outbox);
