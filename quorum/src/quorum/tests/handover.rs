@@ -132,7 +132,7 @@ proptest! {
         let steps = [Progress::Installed, Progress::Exchanged, Progress::Confirmed];
         let mut all = Nodes::new(is_corosync);
         for (ids, progress) in rings {
-            all.form(&ids, |id| steps[progress[id as usize - 1]]);
+            all.form(&ids, |id| steps[progress[usize::try_from(id - 1).expect("it is small")]]);
             for partner in 2..=4 {
                 prop_assert!(all.clone().split([1, partner]).len() <= 2);
             }
