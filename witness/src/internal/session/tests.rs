@@ -361,6 +361,8 @@ async fn rotate(order: usize, late: usize, restart: usize) {
     let mut keys = [("old", None); 2];
     for step in 0..6 {
         if step == late {
+            // A write of node 1 that is still due would overtake the late one, and so void it.
+            seconds(1).await;
             nodes[0].host.store().delays = Some(2);
             nodes[1].session.probe();
             seconds(1).await;
