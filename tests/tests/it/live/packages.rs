@@ -83,7 +83,10 @@ pub(super) fn packages(source: &Path, programs: &Path, version: &str, out: &Path
         fs::create_dir_all(out)?;
         for file in fs::read_dir(files)? {
             let file = file?;
-            fs::copy(file.path(), out.join(file.file_name()))?;
+            // Release 0.2.0 also leaves a directory there.
+            if file.file_type()?.is_file() {
+                fs::copy(file.path(), out.join(file.file_name()))?;
+            }
         }
         Ok(())
     };
