@@ -74,7 +74,7 @@ impl Quorum {
     }
 
     /// Ends the confirmations before members depart. Returns whether the node with the role is
-    /// among those that `left` cleanly: no other half can have it, so its successor decides at once.
+    /// among those that `left` cleanly: no half can have it, so its successor decides at once.
     pub(super) fn interrupt_handover(&mut self, left: &NodeSet) -> bool {
         self.handover.selections = None;
         self.mode.last_quorate_shared &= self.is_handed_over();

@@ -125,7 +125,10 @@ proptest! {
     fn interrupted_changes_never_leave_both_halves_quorate(
         is_corosync: bool,
         rings in prop::collection::vec(
-            (prop::sample::subsequence(std::vec![1, 2, 3, 4], 1..=4), [0_usize..3, 0..3, 0..3, 0..3]),
+            (
+                prop::sample::subsequence(std::vec![1, 2, 3, 4], 1..=4),
+                [0_usize..3, 0..3, 0..3, 0..3],
+            ),
             1..8,
         ),
     ) {
