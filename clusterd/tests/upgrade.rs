@@ -148,6 +148,8 @@ async fn a_voter_with_a_port_is_refused_beside_an_old_node() {
         loop {
             match node.add_voter(3, &format!("{}:7001", hosts[2])).await {
                 Err(Error::Unavailable(_)) => {}
+                // The old node refuses the port too, and its reply can come first.
+                Err(why) if why.to_string().starts_with("node 2 refuses") => {}
                 result => return result,
             }
         }
