@@ -74,3 +74,13 @@ fn a_configuration_reports_why_each_member_is_missing() {
     net.until_one_ring(milliseconds(1_000));
     assert_eq!(net.evidence, [(node(2), Evidence::Left), (node(3), Evidence::Silent)].into());
 }
+
+#[test]
+fn a_goodbye_has_the_sequence_of_the_ring_that_the_node_leaves() {
+    let mut net = Net::formed(&[1, 2, 3]);
+    let ring = net.ring(1).in_use().expect("a ring");
+    net.request(1, Ring::leave);
+    net.until(1, |ring| ring.in_use().is_none());
+    let Some(Packet::Join(join)) = net.last_sent(KIND_JOIN) else { panic!("no join") };
+    assert_eq!((join.leaving, join.highest), (true, ring.seq));
+}

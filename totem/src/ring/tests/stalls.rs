@@ -2,7 +2,7 @@
 //!
 //! The token timeout is 2 s, and the join interval is 60 ms.
 
-use super::script::Script;
+use super::script::{Script, beacon, nodes};
 use super::*;
 use crate::wire::{Body, Range};
 
@@ -107,4 +107,20 @@ fn a_member_that_receives_its_frame_just_in_time_does_not_declare_itself_deaf() 
     assert_eq!(script.rotate_until(1_980), None);
     script.inject_frame(2, Body::Data(Bytes::new()));
     assert_eq!(script.rotate_until(2_000), None);
+}
+
+#[test]
+fn the_unicast_join_of_an_unheard_node_claims_to_receive_nobody() {
+    let mut script = stalled_recovery();
+    assert_eq!(script.rotate_until(1_980), None);
+    script.net.run(milliseconds(20));
+    script.net.sent.clear();
+    script.net.inject(2, 1, &beacon(2));
+    script.visit();
+    let heard = script.net.sent.iter().filter_map(|bytes| {
+        let Ok(Packet::Join(join)) = Packet::decode(bytes) else { return None };
+        Some(join.heard)
+    });
+    // One join for each of the other members, and then the multicast.
+    assert_eq!(heard.collect::<Vec<_>>(), [nodes(&[1]), nodes(&[1]), nodes(&[1, 2])]);
 }
