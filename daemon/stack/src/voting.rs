@@ -5,6 +5,7 @@
 //! `quorum` crate. A request that changes the vote settings of all members is answered when its
 //! message has come back through the ring, applied or refused, and not before.
 
+mod device;
 mod handover;
 mod releases;
 
@@ -15,7 +16,7 @@ use totem::{Instant, Lane, NodeId, NodeSet, RingId};
 
 use self::handover::Confirmations;
 use self::releases::OlderNodes;
-use super::command::{DeviceCommand, NodeEntry, RequestId, SessionId, VoteCommand};
+use super::command::{NodeEntry, RequestId, SessionId, VoteCommand};
 use super::effect::{Node, NodeState, Notice, Refusal, Reply, Report};
 use super::nodes::Departed;
 use super::outbox::Outbox;
@@ -453,75 +454,6 @@ impl Voting {
             }
             Err(why) => Some(Reply::Refused(Refusal::Votes(why))),
         }
-    }
-
-    fn on_device(
-        &mut self,
-        now: Instant,
-        session: SessionId,
-        command: DeviceCommand,
-        nodes: &[Node],
-    ) -> Result<(), DeviceRefused> {
-        let is_owner = self.device == Some(session);
-        if is_owner && matches!(command, DeviceCommand::Poll(_) | DeviceCommand::Vouch(_)) {
-            self.is_leased = false;
-        }
-        match command {
-            DeviceCommand::Register { name, .. } | DeviceCommand::Update { name, .. }
-                if nodes.iter().any(|node| node.name == name) =>
-            {
-                Err(DeviceRefused::NameOfNode)
-            }
-            // The session that registers a device controls it. A live device already has such a
-            // session.
-            DeviceCommand::Register { .. }
-                if self.device.is_some() && !is_owner && self.is_alive() =>
-            {
-                Err(DeviceRefused::InUse)
-            }
-            DeviceCommand::Register { name, votes } => {
-                if self.device.is_none() {
-                    // A new program knows nothing about a vote that has outlived its session.
-                    self.quorum.lose_device();
-                }
-                self.quorum.register_device(&name, votes)?;
-                self.device = Some(session);
-                Ok(())
-            }
-            // The successor of a program takes such a vote over.
-            DeviceCommand::Update { name, votes } if self.device.is_none() && self.is_alive() => {
-                self.quorum.update_device(&name, votes)?;
-                self.device = Some(session);
-                Ok(())
-            }
-            DeviceCommand::Poll(_)
-            | DeviceCommand::Vouch(_)
-            | DeviceCommand::VouchUntil(_)
-            | DeviceCommand::Update { .. }
-            | DeviceCommand::Win(_)
-            | DeviceCommand::Unregister
-                if !is_owner =>
-            {
-                Err(DeviceRefused::None)
-            }
-            DeviceCommand::Poll(alive) => self.quorum.poll_device(now, alive),
-            DeviceCommand::Vouch(alive) => self.quorum.poll_witness(now, alive),
-            DeviceCommand::VouchUntil(until) => {
-                self.is_leased = true;
-                self.quorum.poll_witness_until(now, until)
-            }
-            DeviceCommand::Update { name, votes } => self.quorum.update_device(&name, votes),
-            DeviceCommand::Win(wins) => self.quorum.set_master_wins(wins),
-            DeviceCommand::Unregister => {
-                self.quorum.unregister_device()?;
-                self.device = None;
-                Ok(())
-            }
-        }
-    }
-
-    fn is_alive(&self) -> bool {
-        self.quorum.device().is_some_and(|device| device.alive_since.is_some())
     }
 
     fn publish(&mut self, outbox: &mut Outbox) {

@@ -3,7 +3,7 @@ use std::time::Duration;
 use quorum::{DecidingRule, Refused, Verdict, Votes, WhatIfStep};
 use totem::NodeSet;
 
-use super::super::command::SessionId;
+use super::super::command::{DeviceCommand, SessionId};
 use super::super::effect::Effect;
 use super::*;
 
