@@ -27,7 +27,22 @@ COMMON = (
 )
 
 #: Files that are inputs only for a suite that names them. The row of a suite is hashed separately.
-NAMED_ONLY = (TABLE, "tests/mutants", "tests/mutants.txt", "tests/passed.tsv", "tests/runner")
+NAMED_ONLY = (
+    TABLE,
+    "tests/arm64",
+    "tests/commit",
+    "tests/debian-13",
+    "tests/macos",
+    "tests/mutants",
+    "tests/mutants.txt",
+    "tests/new-project",
+    "tests/passed.tsv",
+    "tests/race",
+    "tests/runner",
+    "tests/scale",
+    "tests/semver",
+    "tests/surface",
+)
 
 
 def git(root: Path, *words: str) -> str:
@@ -57,6 +72,7 @@ class Inputs:
         manifests = {member: self._manifest(member) for member in members}
         self._crates = {it["package"]["name"]: it for it in manifests.values()}
         names = {member: it["package"]["name"] for member, it in manifests.items()}
+        self._shipped = {name for member, name in names.items() if Path(member).parts[0] != "tests"}
         named_only = {path for prefix in NAMED_ONLY for path in self._below(prefix)}
         self._owners = {
             path: owner(path, names)
@@ -81,11 +97,13 @@ class Inputs:
         """The crates of a suite, with everything that they and their tests depend on."""
         if suite.crates == ["*"]:
             return set(self._crates)
-        if unknown := set(suite.crates) - self._crates.keys():
+        found = set(suite.crates) - {"shipped"}
+        if unknown := found - self._crates.keys():
             raise Refused(f"{TABLE}: {suite.name}: there is no crate {min(unknown)}")
-        found = set(suite.crates)
-        for crate in suite.crates:
+        for crate in list(found):
             found |= self._dependencies(crate, ["dev-dependencies"])
+        if "shipped" in suite.crates:
+            found |= self._shipped
         waiting = list(found)
         while waiting:
             new = self._dependencies(waiting.pop(), ["dependencies", "build-dependencies"]) - found

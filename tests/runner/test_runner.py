@@ -183,3 +183,15 @@ class Project(unittest.TestCase):
         inputs = Inputs(ROOT)
         for suite in table.read(ROOT):
             self.assertTrue(any(it.endswith(".rs") for it in inputs.files(suite)), suite.name)
+
+    def test_the_script_of_a_suite_is_among_its_inputs(self) -> None:
+        inputs = Inputs(ROOT)
+        for suite in table.read(ROOT):
+            scripts = re.findall(r"\b(?:packaging|tests)/[\w-]+", suite.command)
+            self.assertEqual(set(scripts) - set(inputs.files(suite)), set(), suite.name)
+
+    def test_shipped_crates_leave_out_the_simulators(self) -> None:
+        storage = next(suite for suite in table.read(ROOT) if suite.name == "storage")
+        files = Inputs(ROOT).files(storage)
+        self.assertIn("managers/fence/src/lib.rs", files)
+        self.assertNotIn("tests/simulator/src/lib.rs", files)
