@@ -3,6 +3,9 @@
 //! The ring never waits for a program: every queue is bounded, and a program that does not read is
 //! disconnected. Until a program is identified, the daemon only reads its frames.
 //!
+//! Shared memory would save about 15 % of the processor time. But it needs a way to wake the
+//! daemon, and protection from programs that write invalid data.
+//!
 //! The listener accepts connections. One task per session reads and writes frames, and all tasks
 //! report to the shell through one bounded queue, which [`Ipc::next`] empties. In the other
 //! direction, each session has a bounded queue. The shell needs these calls:

@@ -4,6 +4,9 @@
 //! The shell decides nothing about the cluster. The loop waits only for the next event: blocking
 //! work runs on helper threads, and its result returns as a [`event::LoopEvent`]. Effects of the
 //! stack are executed in their order.
+//!
+//! Encryption has no thread of its own: where three daemons share two processors, none of them uses
+//! more than 55 % of one. This was not measured with more processors.
 
 mod addresses;
 pub mod alarm;
@@ -60,7 +63,8 @@ const OWN: SessionId = SessionId(u64::MAX - 1);
 /// Maximum number of packet batches per wake-up.
 const BATCHES: usize = 4;
 
-/// Longest delay of client requests while the ring waits for the token.
+/// Longest delay of client requests while the ring waits for the token. They are then read in
+/// batches. A shorter delay gains nothing.
 const MAX_IDLE_WAIT: Duration = Duration::from_millis(1);
 
 /// Maximum number of client requests served after each look at the network.

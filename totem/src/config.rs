@@ -114,10 +114,13 @@ impl Limits {
     pub const fn for_packet(packet: usize) -> Self {
         Self {
             packet,
+            // Larger values gain nothing. With 128 for `per_turn` or for `accelerated`, messages of
+            // 8 KiB are a tenth slower.
             window: 512,
             per_turn: 256,
             accelerated: 64,
             span: 8192,
+            // The latency at full speed grows in proportion to this.
             backlog: 2 << 20,
             message: 4 << 20,
             members: 128,

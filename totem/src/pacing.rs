@@ -21,6 +21,10 @@ const STEPS: [u32; 6] = [0, 1, 2, 4, 8, 16];
 const PARTS: u32 = 20;
 
 /// Highest index that is kept at equal throughput. Longer rotation times must improve it.
+///
+/// On three nodes, a token without a delay costs a third of the throughput. One step less halves
+/// the latency, but needs more processor time and carries 17 % fewer small messages. Two steps more
+/// gain 15 %, but every message waits longer.
 const MAX_FREE_STEP: usize = 3;
 
 /// On large rings a longer delay is allowed: up to this many rotations without a delay.

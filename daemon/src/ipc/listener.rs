@@ -31,7 +31,8 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// Requested size in bytes of the send buffer (`SO_SNDBUF`) for a program that may send messages:
 /// it holds the notices of a whole rotation. With more, a busy program never sleeps, and starves
-/// others with the same real-time priority.
+/// others with the same real-time priority. The buffer of other programs grows to 512 KiB; more
+/// gains nothing.
 const SEND_BUFFER: usize = 208 << 10;
 
 /// Why the socket could not be opened.

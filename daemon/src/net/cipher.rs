@@ -1,5 +1,5 @@
 //! AES-256-GCM of the crate `ring`, which TLS needs anyway. It takes half the time of the portable
-//! implementation in `totem`.
+//! implementation in `totem`, whose wide-vector backends are slower still for single packets.
 
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use totem::seal::cipher::{Cipher, TAG};
