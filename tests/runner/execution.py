@@ -20,7 +20,7 @@ from .table import Suite
 SWITCHES = re.compile(
     r"SEEDS|PLANTED|REGENERATE|FILES|FILES_BUG|HOSTS|TAKEOVERS|TRANSPORT_NODES|PROPTEST_.*"
     r"|NEXTEST_.*|CARGO_TARGET_DIR|CLUSTER_(?!SYSTEM$).*"
-    r"|PROGRAM|WITNESS_PROGRAM|CARGO_BUILD_TARGET_DIR"
+    r"|PROGRAM|WITNESS_PROGRAM|CARGO_BUILD_TARGET_DIR|RUSTUP_TOOLCHAIN|(CARGO_.*_)?RUSTFLAGS"
 )
 
 #: Seconds for a build, and for a command in addition to three times the minutes of its suite.

@@ -38,6 +38,7 @@ NAMED_ONLY = (
     "tests/new-project",
     "tests/passed.tsv",
     "tests/race",
+    "tests/races/src/steady/known.txt",
     "tests/runner",
     "tests/scale",
     "tests/semver",
