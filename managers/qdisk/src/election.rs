@@ -17,13 +17,19 @@
 //!    Members of that ring vote as well while they read its claim. If the master is lost while such
 //!    a vote is valid, the cluster daemon waits for the decision of the next master.
 //! 5. Members of a lost master's ring may still count its votes until they notice the loss. So a
-//!    node that was not in that ring waits longer, see [`Election::is_vacant`].
+//!    node that was not in that ring waits longer, see [`Election::is_vacant`]. So does a node that
+//!    has not read the disk for so long that it may have missed a master.
+//! 6. The vote of a member outlasts a claim that the master releases, and a node that hangs or
+//!    starts can miss that claim. So a member also writes its ring before it votes, and until the
+//!    vote has ended. No node outside that ring becomes the master meanwhile, nor for the time of
+//!    rule 5 afterwards.
 //!
 //! The first three rules are a lease. The order of write and read is that of Lamport's bakery
 //! algorithm, which needs no atomic operation of the disk except the write of a sector.
 //!
 //! [`Connection::poll_device_until`]: client::Connection::poll_device_until
 
+mod follower;
 mod peer;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -132,10 +138,16 @@ pub struct Election {
     lease: Option<Lease>,
     /// End of the last vote as the master, unless it was withdrawn.
     voted_until: Duration,
+    /// End of the last vote with another master, unless it was withdrawn.
+    #[serde(default)]
+    followed_until: Duration,
     /// The cluster daemon may have a vote of this node.
     has_voted: bool,
     /// End of the last successful access.
     last_access: Duration,
+    /// End of the wait for the ring of a master that this node may have missed.
+    #[serde(default)]
+    unsure_until: Duration,
     /// The vote is being withdrawn.
     withdrawing: bool,
     /// Time of the first vote that the cluster daemon has not answered.
@@ -168,8 +180,10 @@ impl Election {
             last_duration: Duration::ZERO,
             lease: None,
             voted_until: Duration::ZERO,
+            followed_until: Duration::ZERO,
             has_voted: false,
             last_access: Duration::ZERO,
+            unsure_until: Duration::ZERO,
             withdrawing: false,
             unanswered: None,
             master: None,
@@ -300,9 +314,9 @@ impl Election {
     pub fn on_withdrawn(&mut self, now: Duration) {
         if self.withdrawing {
             self.withdrawing = false;
-            let was_master = !self.voted_until.is_zero();
-            self.voted_until = Duration::ZERO;
-            if was_master {
+            let was_written = !self.voted_until.max(self.followed_until).is_zero();
+            (self.voted_until, self.followed_until) = (Duration::ZERO, Duration::ZERO);
+            if was_written {
                 self.next_access = self.next_access.min(now);
             }
         }
@@ -331,30 +345,50 @@ impl Election {
             self.log("the disk has lost a heartbeat, or another node has the same id");
             return;
         }
-        self.last_access = access.read_finished;
-        if self.stopping && status.state == State::None {
+        self.note_access(access.read_finished);
+        if self.stopping && status.state == State::None && status.members == NodeMask::default() {
             self.next_access = Duration::MAX;
             return;
         }
         // No other node can have become the master since the last access.
         let has_lease = self.lease.is_some_and(|lease| access.read_finished < lease.until);
         let here = self.mask();
-        let may_vote = |node: &u32| self.peer(*node).may_vote(access.read_started, *node, here);
-        let rival = (1..=16).find(may_vote).filter(|_| !has_lease && !planted!(RivalIgnored));
-        self.elect(now, access, rival);
-        if self.role == Role::Master && status.state == State::Master && rival.is_none() {
+        let timeout = time.timeout + self.settings.ring_timeout;
+        let counted = AccessTime { now: access.read_started, timeout, ..time };
+        let may_vote = |node: u32| {
+            self.peer(node).may_vote(access.read_started, node, here)
+                || self.peer(node).may_have_followed(counted, node, here)
+                    && !planted!(FollowerIgnored)
+        };
+        let is_unsure = access.read_started < self.unsure_until && !planted!(GapIgnored);
+        let has_rival =
+            (is_unsure || (1..=16).any(may_vote)) && !has_lease && !planted!(RivalIgnored);
+        self.elect(now, access, has_rival);
+        if self.role == Role::Master && status.state == State::Master && !has_rival {
             let start =
                 if planted!(LeaseFromTheEnd) { access.read_finished } else { access.write_started };
             self.lease = Some(Lease { members: status.members, until: start + self.timeout() });
             self.vote(now);
         }
-        self.follow(now, access);
+        self.follow(now, access, status.members);
         self.report_lost(access.read_finished);
     }
 
-    /// Changes the role after a successful access. `rival` is another node that may have votes.
-    fn elect(&mut self, now: Duration, access: &Access, rival: Option<u32>) {
-        self.vacant = if rival.is_some() { 0 } else { self.vacant + 1 };
+    /// Records the end of a successful access, and a gap before it.
+    fn note_access(&mut self, end: Duration) {
+        let before = std::mem::replace(&mut self.last_access, end);
+        let here = self.mask();
+        // A master and a member that still counts its votes are two nodes.
+        if self.settings.nodes.iter().filter(|node| !here.contains(**node)).count() < 2 {
+            self.unsure_until = Duration::ZERO;
+        } else if !before.is_zero() && end > before + self.timeout() {
+            self.unsure_until = end + self.settings.ring_timeout;
+        }
+    }
+
+    /// Changes the role after a successful access. With `has_rival`, another node may have votes.
+    fn elect(&mut self, now: Duration, access: &Access, has_rival: bool) {
+        self.vacant = if has_rival { 0 } else { self.vacant + 1 };
         let time = self.access_time(access.read_started);
         let lower = (1..self.settings.me).filter(|node| {
             let peer = self.peer(*node);
@@ -370,7 +404,7 @@ impl Election {
                 self.log("Initialization complete");
                 Role::Running(0)
             }
-            Role::Running(_) | Role::Candidate(_) if rival.is_some() => Role::Running(upgrade_wait),
+            Role::Running(_) | Role::Candidate(_) if has_rival => Role::Running(upgrade_wait),
             Role::Running(_) | Role::Candidate(_) if !candidates.is_empty() => {
                 Role::Running(upgrade_wait)
             }
@@ -388,7 +422,7 @@ impl Election {
                 self.next_access = now;
                 Role::Master
             }
-            Role::Master if rival.is_some() => {
+            Role::Master if has_rival => {
                 self.log("Master conflict: abdicating");
                 self.lease = None;
                 self.withdraw();
@@ -419,39 +453,6 @@ impl Election {
         }
         self.voted_until = lease.until;
         self.send_vote(now, lease.until);
-    }
-
-    /// Votes like another node that is the master, if it votes for the ring of this node. If it
-    /// votes for others, withdraws the vote.
-    ///
-    /// Blocks are read one after the other. So a new master must be the only one in two accesses.
-    fn follow(&mut self, now: Duration, access: &Access) {
-        let claims = |node: &u32| self.peer(*node).claims(access.read_started);
-        let claimants: Vec<u32> = (1..=16).filter(claims).collect();
-        let before = self.leader.filter(|(node, _)| claimants.contains(node));
-        // It still had votes at the end of this access, so no other node is the master.
-        let same = before.filter(|(_, until)| access.read_finished < *until);
-        let only = claimants.first().filter(|_| claimants.len() == 1).copied();
-        let leader = same.map(|(node, _)| node).or(only);
-        self.leader = leader.map(|node| (node, Duration::ZERO));
-        self.note_master(leader);
-        let Some(node) = leader.filter(|_| matches!(self.role, Role::Running(_))) else { return };
-        let (Some(claim), Some(status)) = (self.peer(node).claim, self.peer(node).status) else {
-            return;
-        };
-        if status.members != self.mask() || !status.members.contains(node) {
-            if self.has_voted && !status.members.contains(self.settings.me) {
-                self.withdraw();
-            }
-            return;
-        }
-        // Other nodes have read the claim later than that, and wait longer.
-        let until = claim.after + self.timeout();
-        let is_vacant = self.ring.as_ref().is_some_and(|ring| self.is_vacant(now, ring));
-        if before.is_some() && is_vacant && now < until && !claim.after.is_zero() {
-            self.leader = Some((node, until));
-            self.send_vote(now, until);
-        }
     }
 
     fn send_vote(&mut self, now: Duration, until: Duration) {
@@ -544,7 +545,11 @@ impl Election {
             counter: self.counter,
             is_candidate: matches!(self.role, Role::Candidate(_)),
             visible: self.visible(now),
-            members: if state == State::Master { self.mask() } else { NodeMask::default() },
+            members: if state == State::Master || self.may_follow(now) {
+                self.mask()
+            } else {
+                NodeMask::default()
+            },
         }
     }
 

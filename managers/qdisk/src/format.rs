@@ -88,7 +88,7 @@ pub struct Status {
     pub is_candidate: bool,
     /// Nodes whose heartbeats this node sees.
     pub visible: NodeMask,
-    /// Members of the cluster partition that the master votes for.
+    /// Members of the cluster partition that the node votes for, as the master or with it.
     pub members: NodeMask,
 }
 

@@ -33,6 +33,9 @@ pub(super) struct Peer {
     /// Number of changes since the first access.
     changes: u32,
     pub(super) claim: Option<Claim>,
+    /// The last ring without this node for which it voted with a master, and when that was read.
+    #[serde(default)]
+    other_ring: Option<(NodeMask, Duration)>,
 }
 
 /// A node that is or was the master.
@@ -89,6 +92,11 @@ impl Peer {
             Some(_) | None => Some(claim(self.claim.and_then(|before| before.members))),
         };
         if let Some(status) = status.filter(|status| self.follows(status)) {
+            let is_follower =
+                status.state != State::Master && status.members != NodeMask::default();
+            if is_follower && !status.members.contains(me) {
+                self.other_ring = Some((status.members, time.now));
+            }
             self.status = Some(status);
         }
     }
@@ -112,6 +120,15 @@ impl Peer {
     /// Whether the node, or a member of its partition that is not among `members`, may have votes.
     pub(super) fn may_vote(&self, now: Duration, node: u32, members: NodeMask) -> bool {
         self.claim.is_some_and(|it| now < it.until && !it.is_free_for(node, members))
+    }
+
+    /// Whether a ring without this node may count a vote that `node` has cast with another master.
+    /// After the end of that vote, only its members outside `members` can.
+    pub(super) fn may_have_followed(&self, time: AccessTime, node: u32, members: NodeMask) -> bool {
+        self.other_ring.is_some_and(|(ring, read)| {
+            let has_ended = self.status.is_some_and(|it| it.members != ring);
+            time.now < read + time.timeout && (!has_ended || ring.has_more_than(members, node))
+        })
     }
 
     /// Whether the node writes heartbeats.

@@ -52,22 +52,24 @@ fn only_one_partition_has_the_votes() {
 
 #[test]
 fn the_simulation_finds_planted_bugs() {
-    // With the first seed that finds each of them.
-    const BUGS: [(&str, u64); 8] = [
-        ("DamagedBlockIsFree", 32),
-        ("ImpatientNode", 25),
-        ("LeaseFromTheEnd", 287),
-        ("MembersNotWritten", 55),
-        ("NoReadBack", 7),
-        ("OldRingForgotten", 92),
-        ("RivalIgnored", 24),
-        ("VoteOutlivesClaim", 287),
+    // With a seed that finds each of them.
+    const BUGS: [(&str, u64); 9] = [
+        ("DamagedBlockIsFree", 293),
+        ("GapIgnored", 25_265),
+        ("ImpatientNode", 189),
+        ("LeaseFromTheEnd", 40),
+        ("MembersNotWritten", 2_227),
+        ("NoReadBack", 25),
+        ("OldRingForgotten", 179),
+        ("RivalIgnored", 22),
+        ("VoteOutlivesClaim", 466),
     ];
     for (bug, first) in BUGS {
         plant(Some(bug));
-        let is_found = (first..first + 500).any(|seed| run(seed).is_err());
+        let found = (first..first + 500).find(|&seed| run(seed).is_err());
         plant(None);
-        assert!(is_found, "{bug} is not found");
+        let seed = found.unwrap_or_else(|| panic!("{bug} is not found"));
+        assert_eq!(run(seed), Ok(()), "seed {seed} also fails without {bug}");
     }
 }
 
@@ -82,5 +84,37 @@ fn the_last_node_takes_over_before_the_token_timeout() {
         world.inject(Fault::Crash(master));
         world.run_until(30 * SECOND + cluster::TOKEN).expect("no violation");
         assert_eq!(world.master(), Some(1 - master), "{}", world.report("too late"));
+    }
+}
+/// The master gives its votes back, and still counts the vote of a member that is paused.
+#[test]
+fn a_node_that_starts_waits_for_the_members_of_a_master_that_it_has_missed() {
+    let run = |seed: u64| {
+        let mut world = World::of(seed, 3);
+        world.run_until(30 * SECOND)?;
+        let master = world.master().expect("a node has the votes");
+        let (member, other) = ((master + 1) % 3, (master + 2) % 3);
+        world.inject(Fault::Move(other));
+        world.run_until(60 * SECOND)?;
+        world.inject(Fault::Pause(member, 60 * SECOND));
+        world.inject(Fault::Score(master, false));
+        world.inject(Fault::Restart(other));
+        world.run_until(90 * SECOND).map(|()| world.master() == Some(other))
+    };
+    (0..20).for_each(|seed| assert_eq!(run(seed), Ok(true), "seed {seed}"));
+    plant(Some("FollowerIgnored"));
+    assert!((0..20).any(|seed| run(seed).is_err()));
+    plant(None);
+}
+
+/// A ring in its block would delay the election of each node that starts later.
+#[test]
+fn a_member_that_stops_leaves_no_ring_on_the_disk() {
+    for seed in 0..20 {
+        let mut world = World::of(seed, 2);
+        world.run_until(30 * SECOND).expect("no violation");
+        let master = world.master().expect("a node has the votes");
+        let block = world.stop(1 - master).expect("it has stopped");
+        assert_eq!(block.members.iter().count(), 0, "seed {seed}");
     }
 }

@@ -85,8 +85,8 @@ impl Cluster {
 
     /// Two nodes that count the votes in different rings, and could act at the same time.
     ///
-    /// A node may still be in a ring that another one has left: all members notice a loss within
-    /// the same time, and no vote of the old ring is valid in a new one.
+    /// A node may still be in a ring that a member has left for the other one. The old ring then
+    /// delivers nothing, and none of its votes is valid in the new one.
     pub(super) fn conflict(&self, now: Duration, hosts: &Hosts) -> Option<(usize, usize)> {
         let acts = |node: &usize| {
             let has_ring = self.daemons[*node].broken.is_none_or(|since| now < since + TOKEN);
@@ -95,7 +95,8 @@ impl Cluster {
         let voters: Vec<usize> = hosts.running.iter().copied().filter(acts).collect();
         let ring = |node: usize| &self.daemons[node].ring;
         let is_behind = |one: usize, other: usize| {
-            ring(one).members.contains(&other) && self.daemons[one].broken.is_some()
+            let has_moved = |member: &usize| ring(*member) == ring(other);
+            ring(one).members.iter().any(has_moved) && self.daemons[one].broken.is_some()
         };
         let mut pairs = voters.iter().flat_map(|one| voters.iter().map(move |it| (*one, *it)));
         pairs.find(|&(one, other)| {

@@ -43,6 +43,8 @@ pub(super) enum Path {
 pub(super) enum Fault {
     Path(usize, Path),
     Pause(usize, Duration),
+    /// Only `qdiskd` stops for this time. The cluster daemon continues.
+    Hang(usize, Duration),
     /// The host is off for some time.
     Crash(usize),
     /// `qdiskd` is killed, and starts again.
@@ -80,6 +82,7 @@ struct Host {
     start: u32,
     is_off: bool,
     paused_until: Duration,
+    hangs_until: Duration,
     path: Path,
     access: Access,
     /// The latest timer, and its time.
@@ -101,7 +104,7 @@ pub(super) struct World {
 impl Fault {
     pub(super) fn random(world: &mut World) -> Self {
         let host = world.index(world.hosts.len());
-        match world.random(16) {
+        match world.random(18) {
             0..=6 => {
                 let paths = [
                     Path::Fast,
@@ -117,6 +120,7 @@ impl Fault {
             10 => Self::Crash(host),
             11 => Self::Restart(host),
             12..=14 => Self::Move(host),
+            15..=16 => Self::Hang(host, Duration::from_millis(world.random(25_000))),
             _ => Self::Score(host, world.random(2) == 0),
         }
     }
@@ -141,6 +145,7 @@ impl World {
             start: 0,
             is_off: false,
             paused_until: Duration::ZERO,
+            hangs_until: Duration::ZERO,
             path: Path::Fast,
             access: access.clone(),
             timer: (0, Duration::ZERO),
@@ -243,12 +248,14 @@ impl World {
             self.cluster.restart(host);
             return self.schedule(host, Duration::from_secs(2), Event::Start);
         }
-        let Host { start: current, is_off, paused_until, .. } = self.hosts[host];
+        let Host { start: current, is_off, paused_until, hangs_until, .. } = self.hosts[host];
         if start != current || is_off {
             return;
         }
-        if paused_until > self.now {
-            return self.schedule(host, paused_until - self.now, event);
+        let needs_program = !matches!(event, Event::Read(_) | Event::Vote { .. } | Event::Withdraw);
+        let resumes = if needs_program { paused_until.max(hangs_until) } else { paused_until };
+        if resumes > self.now {
+            return self.schedule(host, resumes - self.now, event);
         }
         if let Event::Read(of) = event {
             if let Ok(sectors) = &mut self.hosts[host].access.sectors {
@@ -392,6 +399,7 @@ impl World {
         match fault {
             Fault::Path(host, path) => self.hosts[host].path = path,
             Fault::Pause(host, span) => self.hosts[host].paused_until = self.now + span,
+            Fault::Hang(host, span) => self.hosts[host].hangs_until = self.now + span,
             Fault::Crash(host) if self.hosts[host].is_off => {}
             Fault::Crash(host) => {
                 self.hosts[host].is_off = true;
@@ -431,6 +439,7 @@ impl World {
         for host in 0..self.hosts.len() {
             self.hosts[host].path = Path::Fast;
             self.hosts[host].paused_until = self.now;
+            self.hosts[host].hangs_until = self.now;
             self.inject(Fault::Score(host, true));
         }
     }
@@ -450,6 +459,15 @@ impl World {
             role == Some(Role::Master) && self.cluster.daemons[*host].vote.is_some()
         };
         (0..self.hosts.len()).find(is_master)
+    }
+
+    /// Stops `qdiskd` cleanly. Returns its last block, if it has finished after half an interval.
+    pub(super) fn stop(&mut self, host: usize) -> Option<Status> {
+        self.hosts[host].election.as_mut()?.stop(self.now);
+        self.act(host);
+        self.run_until(self.now + INTERVAL / 2).expect("no violation");
+        self.hosts[host].election.take().filter(Election::is_stopped)?;
+        Status::decode(&self.disk[host])
     }
 
     fn note(&mut self, host: usize, what: &str) {
