@@ -6,8 +6,8 @@ pub use fence::internal::{FENCING_LOG, LogEntry, SERVICE_LOG, read_events};
 pub use fence::tools::HostPaths;
 use health::internal::CodedProblem;
 pub use services::internal::{
-    CONSENT, Verdict, accepts_consent, addresses, awaits_evidence, check_verdict, is_primary,
-    log_entry, may_change, primary_of, recent_restarts, unsettled,
+    CONSENT, Verdict, accepts_consent, addresses, after_all_jobs, awaits_evidence, check_verdict,
+    is_primary, log_entry, may_change, primary_of, recent_restarts, unsettled,
 };
 pub use services::machine::Job;
 

@@ -144,6 +144,13 @@ pub fn forecast(view: &ServiceView, changes: &[Change]) -> Forecast {
     Forecast { effects, refusal, after }
 }
 
+/// The state when all jobs have succeeded, including the probes that are pending.
+pub(crate) fn after_all_jobs(services: &Services) -> Services {
+    let mut after = services.clone();
+    complete_jobs(&mut after, &BTreeSet::new(), &services.absent_secondaries());
+    after
+}
+
 /// The service that a change stops.
 const fn stopped(change: &Change) -> Option<&String> {
     if let Change::Operate(name, Operation::Stop) = change { Some(name) } else { None }

@@ -26,6 +26,12 @@ pub fn accepts_consent(services: &Services, node: u32) -> bool {
     services.presence(node) == Presence::Present
 }
 
+/// The state that a wait can expect. Unlike a forecast, it assumes that pending probes end.
+#[must_use]
+pub fn after_all_jobs(services: &Services) -> Services {
+    crate::forecast::after_all_jobs(services)
+}
+
 /// Whether the managers are about to report evidence on which a primary waits.
 #[must_use]
 pub fn awaits_evidence(services: &Services) -> bool {

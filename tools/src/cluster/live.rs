@@ -1,6 +1,6 @@
 //! Finds nodes and services in the facts of the running cluster, and describes them.
 
-use api::forecast::forecast;
+use api::internal::after_all_jobs;
 use api::{Facts, Goal, Phase, ServiceRecord, ServiceView};
 use client::{Node, NodeState};
 use health::Remedy;
@@ -131,7 +131,7 @@ pub(super) fn is_due(view: &ServiceView, name: &str, record: &ServiceRecord) -> 
 
 /// The services that do not run yet, and will when the jobs of `rgmanager` are done.
 pub(super) fn underway(view: &ServiceView) -> Vec<String> {
-    let after = forecast(view, &[]).after.services;
+    let after = after_all_jobs(&view.services);
     let starts =
         |name: &str| after.services().get(name).is_some_and(|it| it.phase == Phase::Started);
     let found =

@@ -71,7 +71,14 @@ impl Model {
     fn plan(&self, typed: Typed) -> Checked<Plan> {
         let host = |name: &str| {
             let daemon = self.0.borrow().daemons.contains(&id(name)).then(Daemon::default);
-            let report = HostReport { systemd: true, daemon, ..HostReport::default() };
+            let rgmanager = self.0.borrow().managers.contains(&id(name));
+            let report = HostReport {
+                systemd: true,
+                daemon,
+                rgmanager,
+                rgmanager_installed: Some(true),
+                ..HostReport::default()
+            };
             Host { name: name.to_owned(), clock_offset: 0, report }
         };
         match typed {
@@ -223,6 +230,28 @@ fn commands_tell_the_truth_whatever_happens() {
 }
 
 #[test]
+fn a_repeated_end_of_maintenance_waits_for_all_moves() {
+    let start = cluster();
+    for typed in [
+        Typed::Standby("n1", true),
+        Typed::StopAll,
+        Typed::StartAll,
+        Typed::Maintenance(true),
+        Typed::Standby("n2", true),
+    ] {
+        assert_eq!(start.command(typed, u32::MAX).0.status, 0);
+    }
+    for seconds in 0..4 {
+        let model = Model(RefCell::new(start.world()));
+        model.command_within(Typed::Maintenance(false), 1, seconds);
+        let (second, _) = model.command(Typed::Maintenance(false), u32::MAX);
+        let running = model.world().running;
+        let have_moved = SERVICES.iter().all(|it| running.get(*it) == Some(&3));
+        assert!(second.status == 0 && have_moved, "after {seconds} s: {running:?}\n{second:?}");
+    }
+}
+
+#[test]
 fn a_start_undoes_an_interrupted_stop_of_all_nodes() {
     for budget in 1..7 {
         let model = cluster();
@@ -257,6 +286,10 @@ fn a_frozen_service_does_not_run_after_its_node_has_crashed() {
     model.0.borrow_mut().crash(3);
     model.command(Typed::StartAll, u32::MAX);
     assert!(!model.is_ok());
+    for verb in [Verb::Enable, Verb::Move(Some("n3"))] {
+        let (outcome, _) = model.command(Typed::Service("service:only3", verb), 9);
+        assert!(outcome.status == 3 && outcome.findings[0].what.contains("frozen"), "{outcome:?}");
+    }
 }
 
 #[test]
