@@ -63,8 +63,11 @@ use self::versions::{Admin, HelperResult};
 use self::witness::{Witness, Word};
 pub use verdict::Stage;
 
-/// Limit of processed events. No plan needs as many, so a run that reaches it would not end.
-const MAX_EVENTS: u64 = 4_000_000;
+/// Limit of processed events. No plan needs as many, so a run that reaches it would not end. Above
+/// 40 nodes, both the events per second and the time for the final checks grow with their number.
+fn max_events(nodes: usize) -> u64 {
+    2_500 * u64::try_from(nodes).expect("plans have few nodes").max(40).pow(2)
+}
 
 /// A scheduled event.
 #[derive(Debug)]
@@ -332,7 +335,7 @@ impl World {
         self.now = self.now.max(at);
         self.figures.nanos = self.now.as_nanos();
         self.figures.happenings += 1;
-        if self.figures.happenings > MAX_EVENTS {
+        if self.figures.happenings > max_events(self.nodes.len()) {
             self.fail("bounded work", &Breach::default(), "the run does not end");
         }
         match event {
