@@ -32,6 +32,20 @@ pub(in crate::cluster) enum Verb<'a> {
     Unfreeze,
 }
 
+impl Verb<'_> {
+    /// The request to `rgmanager`. `target` is the id of the node of a move.
+    const fn operation(self, target: Option<u32>) -> Operation {
+        match self {
+            Self::Move(_) => Operation::Relocate { target },
+            Self::Enable => Operation::Enable { target: None, only: false },
+            Self::Disable => Operation::Disable,
+            Self::Restart => Operation::Restart,
+            Self::Freeze => Operation::Freeze,
+            Self::Unfreeze => Operation::Thaw,
+        }
+    }
+}
+
 pub(in crate::cluster) fn plan(
     cluster: &dyn Inspect,
     facts: &Facts,
@@ -47,18 +61,11 @@ pub(in crate::cluster) fn plan(
     }
     let target = if let Verb::Move(node) = verb { node } else { None };
     let target = target.map(|node| live::node(facts, Some(node))).transpose()?;
-    let operation = match verb {
-        Verb::Move(_) if name.starts_with("clone:") => {
-            let what = "a clone has one instance for each node, and none of them moves";
-            return Err(problem(what, gate::show_command(&name)).into());
-        }
-        Verb::Move(_) => Operation::Relocate { target: target.map(|node| node.id) },
-        Verb::Enable => Operation::Enable { target: None, only: false },
-        Verb::Disable => Operation::Disable,
-        Verb::Restart => Operation::Restart,
-        Verb::Freeze => Operation::Freeze,
-        Verb::Unfreeze => Operation::Thaw,
-    };
+    if matches!(verb, Verb::Move(_)) && name.starts_with("clone:") {
+        let what = "a clone has one instance for each node, and none of them moves";
+        return Err(problem(what, gate::show_command(&name)).into());
+    }
+    let operation = verb.operation(target.map(|node| node.id));
     let is_clone = !view.services.services().contains_key(&name);
     let is_needed = |(part, it): &(&String, &ServiceRecord)| match verb {
         // Its record does not prove that it runs. The manager refuses, and names the reason.
