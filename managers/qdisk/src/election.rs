@@ -21,7 +21,7 @@
 //!    has not read the disk for so long that it may have missed a master.
 //! 6. The vote of a member outlasts a claim that the master releases, and a node that hangs or
 //!    starts can miss that claim. So a member also writes its ring before it votes, and until the
-//!    vote has ended. No node outside that ring becomes the master meanwhile, nor for the time of
+//!    vote has ended. No node outside that ring becomes the master then, nor for the time of
 //!    rule 5 afterwards.
 //!
 //! The first three rules are a lease. The order of write and read is that of Lamport's bakery
