@@ -364,6 +364,8 @@ impl World {
         self.nodes[host].may_act |= !matches!(step, Next::Prepare { .. } | Next::Discard);
         if matches!(step, Next::Update { .. }) {
             self.excuse_unchanged(host);
+        } else if matches!(step, Next::Commit) {
+            self.excuse_prepared(host);
         }
         let fault = if has_faults { self.random.u8(..10) } else { u8::MAX };
         if fault == 0 {

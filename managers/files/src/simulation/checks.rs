@@ -23,6 +23,16 @@ impl World {
         }
     }
 
+    /// The same holds for a node that has prepared the same files for an earlier push.
+    pub(super) fn excuse_prepared(&self, host: usize) {
+        let prepared = self.nodes[host].member.as_ref().unwrap().store.prepared();
+        let users = &mut *self.users.borrow_mut();
+        let Some((push, prepared)) = users.running.as_mut().zip(prepared) else { return };
+        if prepared.id != push.id && prepared.version.has_same_files(&push.version) {
+            push.arrived.extend(users.touched[host].iter().map(|name| (host, (*name).to_owned())));
+        }
+    }
+
     /// No edit is lost, and nothing outside of the group changes, in a step of a host.
     pub(super) fn check_step(&self, host: usize, is_forced: bool) {
         let users = &mut *self.users.borrow_mut();
