@@ -90,6 +90,10 @@ impl<'e> Bench<'e> {
         if adds_former_links(&read, &theirs, &ours) && differing.remove("sockets") {
             intended.insert("former-links");
         }
+        if applies("tie-is-only-kept", file.as_bytes()) && theirs.wins_tie_unlike(&ours) {
+            differing.retain(|it| !["Flags", "Quorate", "Quorum", "status"].contains(it));
+            intended.insert("tie-is-only-kept");
+        }
         for (name, values) in EFFECTS.iter().filter(|(name, _)| applies(name, file.as_bytes())) {
             let before = differing.len();
             // An empty list stands for all ids and votes.

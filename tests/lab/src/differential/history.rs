@@ -193,10 +193,7 @@ fn intended(
             || one.is_quorate()
                 && (expects_more((one, other)) || needs_more(one, other, [theirs, ours]))
     };
-    let wins_tie = |(theirs, ours): (&View, &View)| {
-        let is_tie = theirs.number("Total votes") == theirs.number("Expected votes") / 2;
-        is_tie && theirs.is_quorate() && !ours.is_quorate()
-    };
+    let wins_tie = |(theirs, ours): (&View, &View)| theirs.wins_tie_unlike(ours);
     let waits = |(theirs, ours): (&View, &View)| {
         theirs.is_quorate() && !ours.is_quorate() && ours.get("Flags").contains("WaitForAll")
     };

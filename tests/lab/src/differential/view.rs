@@ -121,6 +121,12 @@ impl View {
         self.get("Quorate") == "Yes"
     }
 
+    /// Whether half of the votes are quorate in this view, and not in the other one.
+    pub(super) fn wins_tie_unlike(&self, other: &Self) -> bool {
+        let is_tie = self.number("Total votes") == self.number("Expected votes") / 2;
+        is_tie && self.is_quorate() && !other.is_quorate()
+    }
+
     /// Names of the values that differ.
     pub(super) fn differing<'v>(&'v self, other: &'v Self) -> BTreeSet<&'v str> {
         let names = self.0.keys().chain(other.0.keys()).map(String::as_str);
