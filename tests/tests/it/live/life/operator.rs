@@ -200,7 +200,8 @@ impl Operator {
     fn edit(&mut self, host: Host) -> Result<(), String> {
         let (step, mut files) = (self.oracle.step.to_string(), self.oracle.files.clone());
         let (mut line, mut written) = ("cd /srv/site".to_owned(), vec![step.clone()]);
-        if oracle::files(&self.site, host) == files {
+        let is_current = oracle::files(&self.site, host) == files;
+        if is_current {
             line.extend(files.pop_first().map(|(oldest, _)| format!(" && rm {oldest}")));
             written.push("latest".to_owned());
         }
@@ -208,7 +209,14 @@ impl Operator {
             line += &format!(" && echo {step} >{file}");
             files.insert(file.clone(), step.clone());
         }
-        self.run(host, &format!("{line} && cluster files push"))?;
+        let consent = "cluster files push --force --group site";
+        match self.run(host, &format!("{line} && cluster files push")) {
+            // A current node needs no consent, unless the witness was emptied.
+            Err(why) if why.contains(consent) && (!is_current || why.contains("has no record")) => {
+                self.run(host, consent)?;
+            }
+            result => result?,
+        }
         self.oracle.files = files;
         for node in self.model.running() {
             if !oracle::files(&self.site, node).contains_key(&step) {
