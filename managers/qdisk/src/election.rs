@@ -141,6 +141,9 @@ pub struct Election {
     /// End of the last vote with another master, unless it was withdrawn.
     #[serde(default)]
     followed_until: Duration,
+    /// The ring of that vote, with the members that have joined since.
+    #[serde(default)]
+    followed: NodeMask,
     /// The cluster daemon may have a vote of this node.
     has_voted: bool,
     /// End of the last successful access.
@@ -181,6 +184,7 @@ impl Election {
             lease: None,
             voted_until: Duration::ZERO,
             followed_until: Duration::ZERO,
+            followed: NodeMask::default(),
             has_voted: false,
             last_access: Duration::ZERO,
             unsure_until: Duration::ZERO,
@@ -285,6 +289,9 @@ impl Election {
     pub fn on_ring(&mut self, now: Duration, ring: Ring) {
         self.lost.retain(|node| ring.members.contains(node));
         self.ring = Some(ring);
+        if !self.followed.has_more_than(self.mask(), self.settings.me) {
+            self.followed = self.mask();
+        }
         // The cluster daemon waits for a decision. The master has to write the members first, and
         // the others have to read them.
         self.next_access = now;
@@ -545,11 +552,7 @@ impl Election {
             counter: self.counter,
             is_candidate: matches!(self.role, Role::Candidate(_)),
             visible: self.visible(now),
-            members: if state == State::Master || self.may_follow(now) {
-                self.mask()
-            } else {
-                NodeMask::default()
-            },
+            members: if state == State::Master { self.mask() } else { self.ring_of_vote(now) },
         }
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Access, Election, Role};
-use crate::format::NodeMask;
+use crate::format::{NodeMask, State};
 
 impl Election {
     /// Votes like another node that is the master, if it votes for the ring of this node. If it
@@ -35,16 +35,29 @@ impl Election {
         let until = claim.after + self.timeout();
         let is_vacant = self.ring.as_ref().is_some_and(|ring| self.is_vacant(now, ring));
         let is_announced = before.is_some() && written == status.members;
-        if is_announced && is_vacant && now < until && !claim.after.is_zero() {
+        // The damaged block of a member also counts as a claim.
+        let is_master = status.state == State::Master && !claim.after.is_zero();
+        if is_master && is_announced && is_vacant && now < until {
             self.leader = Some((node, until));
             self.followed_until = self.followed_until.max(until);
+            self.followed = written;
             self.send_vote(now, until);
         }
     }
 
-    /// Whether this node has a vote with another master, or may get one by its next access.
-    pub(super) fn may_follow(&self, now: Duration) -> bool {
+    /// The ring in which this node may get a vote with another master by its next access, or else
+    /// the one in which it has cast a vote. Empty without either.
+    pub(super) fn ring_of_vote(&self, now: Duration) -> NodeMask {
         let shares_ring = self.leader.is_some_and(|(node, _)| self.mask().contains(node));
-        now < self.followed_until || shares_ring && matches!(self.role, Role::Running(_))
+        if shares_ring && matches!(self.role, Role::Running(_)) {
+            self.mask()
+        } else if now < self.followed_until {
+            self.followed
+        } else {
+            NodeMask::default()
+        }
     }
 }
+
+#[cfg(test)]
+mod tests;

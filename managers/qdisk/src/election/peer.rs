@@ -94,7 +94,10 @@ impl Peer {
         if let Some(status) = status.filter(|status| self.follows(status)) {
             let is_follower =
                 status.state != State::Master && status.members != NodeMask::default();
-            if is_follower && !status.members.contains(me) {
+            if status.members.contains(me) {
+                // That ring has ended if all of its members have joined this node.
+                self.other_ring.take_if(|(ring, _)| !ring.has_more_than(status.members, me));
+            } else if is_follower {
                 self.other_ring = Some((status.members, time.now));
             }
             self.status = Some(status);

@@ -86,6 +86,7 @@ fn the_last_node_takes_over_before_the_token_timeout() {
         assert_eq!(world.master(), Some(1 - master), "{}", world.report("too late"));
     }
 }
+
 /// The master gives its votes back, and still counts the vote of a member that is paused.
 #[test]
 fn a_node_that_starts_waits_for_the_members_of_a_master_that_it_has_missed() {
