@@ -9,7 +9,7 @@ pub use services::internal::{
     CONSENT, Verdict, accepts_consent, addresses, after_all_jobs, awaits_evidence, check_verdict,
     is_primary, log_entry, may_change, primary_of, recent_restarts, unsettled,
 };
-pub use services::machine::Job;
+pub use services::machine::{Job, LocalState};
 
 pub use crate::failures::{checks_text, restarts_text};
 pub use crate::power::ignored_trust;

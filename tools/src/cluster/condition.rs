@@ -176,7 +176,8 @@ fn moved(view: &ServiceView, node: &str, leaves: bool) -> Result<(), Unmet> {
 
 fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
     let all = names.iter().flat_map(|name| parts(view, name));
-    let down = all.filter(|(name, it)| is_due(view, name, it) && !is_running(view, name, it));
+    let down = all
+        .filter(|(name, it)| is_due(view, name, it) && (it.stopped || !is_running(view, name, it)));
     let down: Vec<(&String, &ServiceRecord)> = down.collect();
     if down.is_empty() {
         current(facts, view)?;
@@ -200,7 +201,8 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     let is_busy = is_busy(facts, view);
     let may_start = |(_, it): &(&String, &ServiceRecord)| match it.phase {
         Phase::New | Phase::Starting | Phase::Stopping => true,
-        Phase::Idle | Phase::Started => it.goal == Goal::Run && is_busy,
+        // The next check clears `stopped`, or begins a recovery.
+        Phase::Idle | Phase::Started => it.goal == Goal::Run && (is_busy || it.stopped),
         Phase::Failed => false,
     };
     if down.iter().any(may_start) {

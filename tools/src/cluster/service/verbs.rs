@@ -68,8 +68,8 @@ pub(in crate::cluster) fn plan(
     let operation = verb.operation(target.map(|node| node.id));
     let is_clone = !view.services.services().contains_key(&name);
     let is_needed = |(part, it): &(&String, &ServiceRecord)| match verb {
-        // Its record does not prove that it runs. The manager refuses, and names the reason.
-        Verb::Move(_) | Verb::Enable if it.frozen || it.stopped => true,
+        // The manager refuses, and names the reason.
+        Verb::Move(_) | Verb::Enable if live::is_held_in_doubt(view, part, it) => true,
         Verb::Move(_) => it.phase != Phase::Started || it.owner != target.map(|node| node.id),
         Verb::Enable => it.phase != Phase::Started && !view.services.is_due_later(part),
         Verb::Disable => (it.phase, it.goal) != (Phase::Idle, Goal::Off),

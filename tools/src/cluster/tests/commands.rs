@@ -293,6 +293,46 @@ fn a_frozen_service_does_not_run_after_its_node_has_crashed() {
 }
 
 #[test]
+fn enable_accepts_a_held_service_only_while_its_manager_confirms_it() {
+    for hold in [Typed::Maintenance(true), Typed::Service("service:only3", Verb::Freeze)] {
+        let model = cluster();
+        let enable = || {
+            let copy = Model(RefCell::new(model.world()));
+            copy.command(Typed::Service("service:only3", Verb::Enable), 9).0.status
+        };
+        model.command(hold, 9);
+        assert_eq!(enable(), 0, "{hold:?}");
+        model.0.borrow_mut().managers.remove(&3);
+        model.0.borrow_mut().change_view();
+        assert_eq!(enable(), 3, "{hold:?}: without its manager");
+        model.0.borrow_mut().crash(3);
+        assert_eq!(enable(), 3, "{hold:?}: after a crash");
+        model.0.borrow_mut().daemons.insert(3);
+        model.0.borrow_mut().start_manager(3);
+        assert_eq!(enable(), 3, "{hold:?}: during the probe");
+        model.0.borrow_mut().settle();
+        assert_eq!(enable(), 3, "{hold:?}: after the probe");
+    }
+}
+
+#[test]
+fn enable_waits_for_a_service_that_has_stopped_in_maintenance_mode() {
+    let (model, name) = (cluster(), "service:only3");
+    model.command(Typed::Maintenance(true), 9);
+    {
+        let mut world = model.0.borrow_mut();
+        world.running.remove(name);
+        let generation = world.state.services()[name].generation;
+        let (service, words) = (name.to_owned(), "it has ended".to_owned());
+        let report = Command::Unanswered { service, generation, words, stopped: true, at: 0 };
+        world.state.on_command(3, report);
+    }
+    model.command_within(Typed::Maintenance(false), 1, 0);
+    let (outcome, _) = model.command(Typed::Service(name, Verb::Enable), 9);
+    assert!(outcome.status == 0 && model.world().running.contains_key(name), "{outcome:?}");
+}
+
+#[test]
 fn remedies_can_be_pasted_into_a_shell() {
     let model = cluster();
     model.command(Typed::Service(HOSTILE, Verb::Freeze), 9);
