@@ -10,8 +10,8 @@ use simulator::campaign::run;
 use simulator::check::group::NodeIndexSet;
 use simulator::faults::Fault;
 use simulator::network::{ALL, Cable, Port};
-use simulator::plan::Plan;
 use simulator::plan::draw::large::{healthy, with_nodes};
+use simulator::plan::{DurationRange, Plan};
 use simulator::rng::Rng;
 use simulator::trace::Detail;
 use simulator::world::World;
@@ -170,6 +170,20 @@ fn two_links_send_few_extra_packets_and_a_lossy_one_is_avoided() {
     println!("one link {one:?}, two {two:?}; with loss {lossy_one:?}, {lossy_two:?}");
     assert!(two.1 < one.1 * 13 / 10);
     assert!(lossy_two.0 < lossy_one.0 && lossy_two.1 < one.1 * 16 / 10);
+}
+
+/// Each daemon handles 3,300 packets a second, and packets take longer than a path check.
+#[test]
+fn daemons_that_lack_processor_time_form_a_ring() {
+    for seed in 0..3 {
+        let packet_cost = Duration::from_micros(300);
+        let mut plan = Plan { links: 2, packet_cost, ..healthy(seed, 5) };
+        plan.calm.latency = DurationRange::micros(50_000, 100_000);
+        plan.rough = plan.calm;
+        let mut world = World::new(plan, Detail::Nothing);
+        world.advance(ms(8_000)).unwrap_or_else(|violation| panic!("{violation}"));
+        assert!(world.is_operational(), "seed {seed}: no ring");
+    }
 }
 
 /// Sends 20 messages in two seconds. Returns the longest delivery time and the number of packets.

@@ -16,6 +16,7 @@
 //! neighbours. A relay forwards each packet once, and only between members or joining nodes.
 
 mod check;
+mod congestion;
 mod envelope;
 mod flood;
 mod forward;

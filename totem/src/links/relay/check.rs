@@ -9,6 +9,7 @@
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 
+use super::congestion::Congestion;
 use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::node_set::NodeSet;
@@ -26,6 +27,9 @@ const CORRECTION_DELAY: Duration = Duration::from_millis(5);
 /// Interval between two checks. While losses continue and checks find no reason, it doubles.
 const MIN_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Minimum interval during [`Congestion`].
+const CONGESTED_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Losses have ended if they requested no check for this long. The next one starts immediately.
 const QUIET: Duration = Duration::from_millis(200);
@@ -85,6 +89,7 @@ pub(super) struct PathCheck {
     interval: Duration,
     /// When losses last requested a check.
     requested: Option<Instant>,
+    congestion: Congestion,
 }
 
 impl PathCheck {
@@ -108,6 +113,7 @@ impl PathCheck {
             last_urgent: None,
             interval: MIN_INTERVAL,
             requested: None,
+            congestion: Congestion::new(),
         }
     }
 
@@ -137,6 +143,11 @@ impl PathCheck {
         self.changed.is_some_and(|changed| now.since(changed) < MIN_INTERVAL + DURATION)
     }
 
+    /// Whether packets take longer than a check.
+    pub(super) fn is_congested(&self, now: Instant) -> bool {
+        self.congestion.is_present(now)
+    }
+
     /// Whether the node took part in the last check.
     pub(super) fn has_list(&self, node: NodeId) -> bool {
         self.graph.contains_key(&node)
@@ -144,7 +155,8 @@ impl PathCheck {
 
     /// Starts a check `after` this time.
     pub(super) fn request(&mut self, now: Instant, after: Duration) {
-        let earliest = self.started.map_or(now, |started| started + MIN_INTERVAL);
+        let interval = if self.is_congested(now) { CONGESTED_INTERVAL } else { MIN_INTERVAL };
+        let earliest = self.started.map_or(now, |started| started + interval);
         let at = earliest.max(now + after);
         self.next = Some(self.next.map_or(at, |next| next.min(at)));
     }
@@ -243,7 +255,9 @@ impl PathCheck {
     /// whose number is outdated.
     pub(super) fn greeted(&mut self, now: Instant, from: NodeId, number: u64) -> Option<Greeting> {
         if number < self.number {
-            return Some(Greeting::One);
+            self.congestion.note_late(now, from, number, self.number);
+            // The reply would be late as well, and be answered in turn.
+            return (!self.is_congested(now)).then_some(Greeting::One);
         }
         let is_new = number > self.number;
         if is_new {

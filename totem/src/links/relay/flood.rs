@@ -41,7 +41,8 @@ impl Relay {
     ///
     /// After losses to a node, its route is in doubt until the next check ends. With few
     /// neighbours, floods are cheap enough for the packets that stall the ring: lost ones, and
-    /// tokens until a second check has confirmed new routes.
+    /// tokens until a second check has confirmed new routes. During congestion, packets are late
+    /// and not lost.
     pub(super) fn must_flood(
         &self,
         now: Instant,
@@ -49,6 +50,9 @@ impl Relay {
         packet: &[u8],
         is_lost: bool,
     ) -> bool {
+        if self.check.is_congested(now) {
+            return false;
+        }
         if is_lost {
             return self.has_few_neighbours();
         }
@@ -64,6 +68,9 @@ impl Relay {
 
     /// Whether the rate limit lets a packet of this kind be flooded to a node without a route.
     pub(super) fn may_search(&mut self, now: Instant, node: NodeId, kind: u8) -> bool {
+        if self.check.is_congested(now) {
+            return false;
+        }
         // The only path to the node has been repaired.
         let is_repaired = self.broken.get(&node).is_some_and(|broken| broken.repaired.is_some());
         let last = self.flooded.get(&(kind, node));

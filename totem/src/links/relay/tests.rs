@@ -193,6 +193,24 @@ fn a_loss_after_a_quiet_time_is_checked_immediately() {
     assert_eq!(check.tick(at(1_900)), Some(Step::Hello));
 }
 
+#[test]
+fn only_repeated_late_hellos_of_two_nodes_show_congestion() {
+    let after = |senders: &[u32], checks: u64, behind: u64| {
+        let mut check = PathCheck::new(node(1));
+        for number in 10..10 + checks {
+            check.greeted(at(0), node(4), number);
+            for &from in senders {
+                check.greeted(at(0), node(from), number - behind);
+            }
+        }
+        [1_999, 2_000].map(|now| check.is_congested(at(now)))
+    };
+    assert_eq!(after(&[2, 3], 2, 4), [true, false]);
+    assert_eq!(after(&[2, 2], 9, 1), [false; 2], "a deaf node");
+    assert_eq!(after(&[2, 3, 2, 3], 1, 1), [false; 2], "the end of a partition");
+    assert_eq!(after(&[2, 3], 9, 5), [false; 2], "nodes with checks of their own");
+}
+
 /// Node 1 after 1.6 s of losses for which the checks found no reason.
 fn after_false_alarms() -> Relay {
     let mut relays = cluster(3);
