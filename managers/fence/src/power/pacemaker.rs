@@ -16,7 +16,7 @@ use super::cib::{self, Devices, Unusable};
 use super::trust::Trust;
 use super::{Trusted, passed};
 use crate::plan::{NodePlan, Plan};
-use crate::shell::checks::{CHECK_INTERVAL, RECHECK_INTERVAL};
+use crate::shell::checks::Failures;
 use crate::tools::HostPaths;
 use crate::tools::check::{check, trouble};
 
@@ -37,7 +37,8 @@ struct Subject {
 struct LastCheck {
     subject: Subject,
     passed: Option<NodePlan>,
-    next: Instant,
+    failures: Failures,
+    ended: Instant,
 }
 
 /// Runs until the cluster daemon ends, and logs to standard error.
@@ -79,8 +80,10 @@ async fn follow(paths: &HostPaths, trusted: &watch::Sender<Trusted>) -> Result<I
         checks.retain(|_, last| subjects.contains(&last.subject));
         publish(&checks, trusted);
         for subject in subjects {
-            if checks.get(&subject.node.id).is_none_or(|last| last.next <= Instant::now()) {
-                checks.insert(subject.node.id, check_node(&plan, subject).await);
+            let last = checks.get(&subject.node.id);
+            if last.is_none_or(|last| last.ended.elapsed() >= last.failures.interval()) {
+                let failures = last.map(|last| last.failures).unwrap_or_default();
+                checks.insert(subject.node.id, check_node(&plan, subject, failures).await);
                 publish(&checks, trusted);
             }
         }
@@ -108,12 +111,17 @@ fn duty(daemon: &mut Connection) -> Result<Vec<(u32, u64)>, Error> {
     Ok(mine.map(|node| (node.id, node.incarnation)).collect())
 }
 
-async fn check_node(plan: &Plan, subject: Subject) -> LastCheck {
+async fn check_node(plan: &Plan, subject: Subject, failures: Failures) -> LastCheck {
     let NodePlan { id, name, .. } = &subject.node;
     let trust = Trust::ask(&subject.node).await;
     trust.warnings(name).for_each(|warning| warn!("{warning}"));
     if trust.methods.is_empty() {
-        return LastCheck { subject, passed: None, next: Instant::now() + CHECK_INTERVAL };
+        return LastCheck {
+            subject,
+            passed: None,
+            failures: Failures::default(),
+            ended: Instant::now(),
+        };
     }
     // Other devices get no request, because their arguments may be incomplete.
     let mut plan = plan.clone();
@@ -125,8 +133,7 @@ async fn check_node(plan: &Plan, subject: Subject) -> LastCheck {
     if !trouble.is_empty() {
         info!("the power state of {name} is not trusted: {trouble}");
     }
-    let next = Instant::now() + if trouble.is_empty() { CHECK_INTERVAL } else { RECHECK_INTERVAL };
-    LastCheck { subject, passed, next }
+    LastCheck { subject, passed, failures: failures.after(&trouble), ended: Instant::now() }
 }
 
 fn publish(checks: &BTreeMap<u32, LastCheck>, trusted: &watch::Sender<Trusted>) {
@@ -137,7 +144,7 @@ fn publish(checks: &BTreeMap<u32, LastCheck>, trusted: &watch::Sender<Trusted>) 
 
 #[cfg(test)]
 mod tests {
-    use super::{Plan, Subject, check_node};
+    use super::{Failures, Plan, Subject, check_node};
 
     /// Both agents report that the node has power.
     #[tokio::test]
@@ -154,7 +161,8 @@ mod tests {
             );
             let plan = Plan::read(&confdb::load::xml::load("cluster.conf", text.as_bytes()).tree);
             let subject = Subject { node: plan.nodes[0].clone(), incarnation: 1 };
-            assert_eq!(check_node(&plan, subject).await.passed.is_some(), is_watched, "{name}");
+            let checked = check_node(&plan, subject, Failures::default()).await;
+            assert_eq!(checked.passed.is_some(), is_watched, "{name}");
         }
     }
 }

@@ -15,16 +15,46 @@ use tokio::task::AbortHandle;
 use crate::domain::{Domain, shorten};
 
 /// Interval between checks of working devices.
-pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
+const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// Interval between checks of failed devices.
-pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
+/// Interval between checks of devices that keep failing.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
+
+/// The number of consecutive checks of a node's devices that have failed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Failures(u8);
+
+impl Failures {
+    /// Counts a check. `trouble` is empty if it has passed.
+    pub(crate) const fn after(self, trouble: &str) -> Self {
+        Self(if trouble.is_empty() { 0 } else { self.0.saturating_add(1) })
+    }
+
+    /// The time until the next check. A device may only have been busy with the check of another
+    /// member, so the first intervals are short. Many failed logins could lock the account.
+    pub(crate) const fn interval(self) -> Duration {
+        match self.0 {
+            0 => CHECK_INTERVAL,
+            1 => Duration::from_secs(10),
+            2 => Duration::from_secs(60),
+            _ => RECHECK_INTERVAL,
+        }
+    }
+}
+
+/// The last check of a node.
+#[derive(Debug)]
+struct Done {
+    incarnation: u64,
+    failures: Failures,
+    /// Time of the next check.
+    again: Duration,
+}
 
 /// Schedule of the health checks, and their last results.
 #[derive(Debug, Default)]
 pub(super) struct Checks {
-    /// Incarnation of the node at its last check, and the time of the next one.
-    done: BTreeMap<u32, (u64, Duration)>,
+    done: BTreeMap<u32, Done>,
     /// Results of the last checks by this daemon.
     found: BTreeMap<u32, String>,
     /// Node whose devices are being checked, and the task that does it.
@@ -35,15 +65,18 @@ impl Checks {
     /// Returns the node to check now, or else the time of the next check.
     pub(super) fn next(&self, domain: &Domain, me: u32, now: Duration) -> Result<u32, Duration> {
         const NEVER: Duration = Duration::MAX;
-        if self.busy.is_some() || domain.victims().next().is_some() {
+        // A member that is fenced on request is no victim.
+        let mut attempts = domain.nodes().values().filter_map(|node| node.work);
+        let is_fencing = attempts.any(|work| domain.members().any(|id| id == work.by));
+        if self.busy.is_some() || is_fencing || domain.victims().next().is_some() {
             return Err(NEVER);
         }
         let mut next = NEVER;
         for node in domain.duty(me).checks {
             let incarnation = domain.nodes().get(&node).map(|node| node.incarnation);
             match self.done.get(&node) {
-                Some((then, again)) if Some(*then) == incarnation && *again > now => {
-                    next = next.min(*again);
+                Some(done) if Some(done.incarnation) == incarnation && done.again > now => {
+                    next = next.min(done.again);
                 }
                 Some(_) | None => return Ok(node),
             }
@@ -61,8 +94,9 @@ impl Checks {
     pub(super) fn end(&mut self, domain: &Domain, node: u32, trouble: &str, now: Duration) {
         self.busy = None;
         let incarnation = domain.nodes().get(&node).map_or(0, |node| node.incarnation);
-        let again = if trouble.is_empty() { CHECK_INTERVAL } else { RECHECK_INTERVAL };
-        self.done.insert(node, (incarnation, now + again));
+        let last = self.done.get(&node).filter(|it| it.incarnation == incarnation);
+        let failures = last.map(|it| it.failures).unwrap_or_default().after(trouble);
+        self.done.insert(node, Done { incarnation, failures, again: now + failures.interval() });
         self.found.insert(node, shorten(trouble.to_owned()));
     }
 

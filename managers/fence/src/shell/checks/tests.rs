@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::{CHECK_INTERVAL, Checks, RECHECK_INTERVAL};
-use crate::domain::{Command, Domain, Host, Report, Seen};
+use crate::domain::{Call, Command, Domain, FenceAttempt, Host, Report, Seen};
 
 const NEVER: Result<u32, Duration> = Err(Duration::MAX);
 
@@ -27,8 +27,10 @@ fn the_fencing_node_checks_devices_periodically() {
     assert_eq!(checks.next(&domain, 3, now), NEVER);
     checks.end(&domain, 2, "", now);
     assert_eq!(checks.next(&domain, 1, now), Ok(3));
-    checks.end(&domain, 3, "broken", now);
-    assert_eq!(checks.next(&domain, 1, now), Err(now + RECHECK_INTERVAL));
+    for interval in [10, 60, 300, 300].map(Duration::from_secs) {
+        checks.end(&domain, 3, "broken", now);
+        assert_eq!(checks.next(&domain, 1, now), Err(now + interval));
+    }
     assert_eq!(checks.next(&domain, 1, now + RECHECK_INTERVAL), Ok(3));
     checks.end(&domain, 3, "", now + RECHECK_INTERVAL);
     assert_eq!(checks.next(&domain, 1, now + RECHECK_INTERVAL), Err(now + CHECK_INTERVAL));
@@ -50,6 +52,16 @@ fn no_checks_run_during_a_fencing() {
 }
 
 #[test]
+fn no_checks_run_while_a_member_is_fenced_on_request() {
+    let mut domain = three();
+    let incarnation = domain.nodes()[&3].incarnation;
+    let shooting = FenceAttempt { victim: 3, incarnation, attempt: 0 };
+    domain.on_command(2, Command::Begin(Call { shooting, number: 0, gives: true }));
+    assert!(domain.victims().next().is_none());
+    assert_eq!(Checks::default().next(&domain, 1, Duration::ZERO), NEVER);
+}
+
+#[test]
 fn a_different_result_triggers_a_new_check() {
     let mut domain = three();
     let mut checks = Checks::default();
@@ -63,7 +75,7 @@ fn a_different_result_triggers_a_new_check() {
     checks.end(&domain, 3, "broken", now);
     let before = report(&mut domain, "broken");
     assert_eq!(checks.compare(&before, &domain, 1), [0; 0], "the result equals its own");
-    assert_eq!(checks.next(&domain, 1, now), Err(now + RECHECK_INTERVAL));
+    assert_eq!(checks.next(&domain, 1, now), Err(now + Duration::from_secs(10)));
     let before = report(&mut domain, "");
     assert_eq!(checks.compare(&before, &domain, 2), [0; 0], "another node is responsible");
     assert_eq!(checks.compare(&before, &domain, 1), [3]);

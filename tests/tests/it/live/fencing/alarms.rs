@@ -1,6 +1,7 @@
 //! Warnings about fence devices that would fail.
 
 use std::fs;
+use std::time::{Duration, Instant};
 
 use lab::power::Rack;
 
@@ -19,7 +20,9 @@ fn an_alarm_ends_when_a_check_succeeds() {
     let agents = lab.scratch().join("rack");
     let checked = lab.run(0, &format!("PATH={}:$PATH fence_tool check", agents.display()));
     assert_eq!(checked.code, Some(0), "{checked:?}");
-    let _ = until(&lab, 1, "the alarm ends", |domain| domain.warnings().is_empty());
+    let reported = Instant::now();
+    let (_, ended) = until(&lab, 1, "the alarm ends", |domain| domain.warnings().is_empty());
+    assert!(ended - reported < Duration::from_secs(6), "only the next check of fenced ended it");
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::time::{Duration, Instant};
 
 use client::map::{Map, Track, Value};
+use fence::domain::Domain;
 use fence::power::TRUSTED_KEY;
 use lab::power::{Rack, has};
 use lab::{Lab, TIMEOUT};
@@ -90,6 +91,21 @@ fn a_host_with_power_keeps_its_timeout_and_the_device_stays_usable() {
     let before = rack.crash(2);
     let (_, proven) = until(&lab, 0, "iscsi3 is proven to have stopped", is_safe(2));
     assert!(proven - before > Duration::from_millis(3500), "{}", log(&lab, 0));
+}
+
+/// Members that start together may check the same device at the same time.
+#[test]
+fn a_device_that_was_busy_during_its_check_is_soon_checked_again() {
+    let Some(lab) = cluster(3, &SWITCH.replace("fence_lab", "fence_slow"), NEVER) else { return };
+    let (rack, login) = (Rack::new(&lab), lab.scratch().join("rack/login.iscsi2"));
+    install(&lab, "fence_slow", SLOW);
+    fs::create_dir(&login).expect("it is ours");
+    rack.on(&[0, 1, 2]);
+    let fails = |domain: &Domain| domain.nodes().get(&2).is_some_and(|it| !it.trouble.is_empty());
+    let _ = until(&lab, 0, "the check fails", fails);
+    fs::remove_dir(&login).expect("it is ours");
+    until_trusted(&lab, 0, "2 3");
+    let _ = until(&lab, 0, "the alarm ends", |domain| !fails(domain));
 }
 
 /// Stands in for the login to a hypervisor.
