@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use api::forecast::jobs;
 use api::internal::{Job, Verdict, check_verdict, may_change};
 use api::{Facts, Goal, Phase, ServiceRecord, ServiceView, Unknown};
 use client::NodeState;
@@ -148,7 +149,7 @@ fn current(facts: &Facts, view: &ServiceView) -> Result<(), Unmet> {
 fn settled(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
     current(facts, view)?;
     let names: BTreeSet<&String> = names.iter().collect();
-    let jobs = api::forecast::jobs(&view.services).into_iter();
+    let jobs = jobs(&view.services).into_iter();
     let busy = jobs.filter(|(_, name, ..)| names.is_empty() || names.contains(name));
     let lines = busy.map(|(node, name, job, _)| match job {
         Job::Look => format!("{} probes {name}", view.services.policies().name(node)),
@@ -191,6 +192,7 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
         if let Some((name, _)) = all.find(|(name, _)| may_change(&view.services, name)) {
             return Err(Unmet::Pending(format!("the resources of {name} are being changed")));
         }
+        probed(view, names)?;
         let mut all = names.iter().flat_map(|name| parts(view, name));
         all.try_for_each(|(name, it)| passes_checks(view, name, it))?;
         // Other instances of a clone may still stop.
@@ -211,6 +213,15 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     }
     let lines = down.iter().map(|(name, _)| format!("{name} does not run: {}", reason(view, name)));
     Err(Unmet::Failed(lines.collect::<Vec<_>>().join("; ")))
+}
+
+/// The record of a service proves nothing while its owner probes it, as after a maintenance.
+fn probed(view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
+    let probes = jobs(&view.services).into_iter().filter(|(_, _, job, _)| *job == Job::Look);
+    let probes: BTreeSet<_> = probes.map(|(node, name, ..)| (Some(node), name)).collect();
+    let mut all = names.iter().flat_map(|name| parts(view, name));
+    all.find(|&(name, it)| is_due(view, name, it) && probes.contains(&(it.owner, name.clone())))
+        .map_or(Ok(()), |(name, _)| Err(Unmet::Pending(format!("the probe of {name}"))))
 }
 
 fn resumed(
@@ -254,7 +265,7 @@ fn is_busy(facts: &Facts, view: &ServiceView) -> bool {
         || is_being_fenced
         || services.present().any(is_arriving)
         || view.acting && api::internal::awaits_evidence(services)
-        || view.acting && !api::forecast::jobs(services).is_empty()
+        || view.acting && !jobs(services).is_empty()
 }
 
 fn runs_on(facts: &Facts, view: &ServiceView, service: &str, node: &str) -> Result<(), Unmet> {

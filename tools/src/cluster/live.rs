@@ -137,7 +137,7 @@ pub(super) fn is_held_in_doubt(view: &ServiceView, name: &str, record: &ServiceR
     };
     services.is_held(name)
         && record.phase == Phase::Started
-        && (record.stopped || !record.owner.is_some_and(confirms))
+        && (record.stopped || !record.unanswered.is_empty() || !record.owner.is_some_and(confirms))
 }
 
 /// Whether a service should run now.

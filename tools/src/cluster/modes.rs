@@ -148,6 +148,12 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
     if let Some(view) = facts.services.as_ref().ok().filter(|_| resumes) {
         steps.extend(await_resumed(facts, view, &mut findings));
     }
+    let is_known = || matches!(gate::known_services(cluster, facts, None), Ok(Some(_)));
+    if !on && facts.required.rgmanager && !is_known() {
+        let what = "the state of the services is unknown, because rgmanager does not act here";
+        let remedy = "to wait for them, run this again on a node with quorum and rgmanager";
+        findings.push(Finding::warning([facts.here()], what, remedy));
+    }
     steps.extend(gate::await_running(gate::expected(&effects)));
     Ok(Plan {
         steps,

@@ -8,7 +8,7 @@ use api::internal::{
     checks_text, is_primary, primary_of, recent_restarts, resource_lists, restarts_text,
 };
 use api::{Facts, Goal, Operation, Phase, ServiceRecord, ServiceView};
-use health::duration;
+use health::{Remedy, duration};
 use jiff::Timestamp;
 use serde_json::json;
 
@@ -82,6 +82,9 @@ pub(in crate::cluster) fn plan(
     let changes = Vec::from_iter(names.iter().map(|it| Change::Operate(it.clone(), operation)));
     let effects = gate::check(cluster, facts, &changes, force)?;
     let mut plan = Plan { effects, ..Plan::default() };
+    if verb == Verb::Enable || matches!(verb, Verb::Move(_)) && names.is_empty() {
+        plan.findings.extend(unchecked(facts, view, &name));
+    }
     if matches!(verb, Verb::Enable | Verb::Disable) {
         make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan)?;
     }
@@ -105,6 +108,19 @@ pub(in crate::cluster) fn plan(
         gate::SHOW_SERVICES.to_owned()
     };
     Ok(Plan { recovery, ..with_closing(plan, name, verb) })
+}
+
+/// A warning if no check confirms that a service runs, for a command that leaves it as it is.
+fn unchecked(facts: &Facts, view: &ServiceView, name: &str) -> Option<Finding> {
+    let started = || parts(view, name).map(|(_, it)| it).filter(|it| it.phase == Phase::Started);
+    let (why, remedy) = if started().any(|it| it.frozen) {
+        ("it is frozen, and not checked", Remedy::Unfreeze(name.to_owned()).to_string())
+    } else if started().any(|it| !it.unanswered.is_empty()) {
+        ("its last check has not passed", gate::show_command(name))
+    } else {
+        return None;
+    };
+    Some(Finding::warning([facts.here()], format!("{name} may have stopped: {why}"), remedy))
 }
 
 /// The names of the parts. The instance with the `primary` is last, so that this moves only once.

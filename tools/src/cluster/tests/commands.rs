@@ -319,17 +319,62 @@ fn enable_accepts_a_held_service_only_while_its_manager_confirms_it() {
 fn enable_waits_for_a_service_that_has_stopped_in_maintenance_mode() {
     let (model, name) = (cluster(), "service:only3");
     model.command(Typed::Maintenance(true), 9);
-    {
-        let mut world = model.0.borrow_mut();
-        world.running.remove(name);
+    model.0.borrow_mut().running.remove(name);
+    // An agent that hangs or fails does not tell whether the service has stopped.
+    for stopped in [true, false] {
+        let mut world = model.world();
         let generation = world.state.services()[name].generation;
-        let (service, words) = (name.to_owned(), "it has ended".to_owned());
-        let report = Command::Unanswered { service, generation, words, stopped: true, at: 0 };
+        let (service, words) = (name.to_owned(), "its check has failed".to_owned());
+        let report = Command::Unanswered { service, generation, words, stopped, at: 0 };
         world.state.on_command(3, report);
+        let model = Model(RefCell::new(world));
+        let enable = || model.command(Typed::Service(name, Verb::Enable), 9).0.status;
+        let during = enable();
+        model.command_within(Typed::Maintenance(false), 1, 0);
+        let after = enable();
+        let runs = model.world().running.contains_key(name);
+        assert_eq!((during, after, runs), (EXIT_REFUSED, 0, true), "stopped: {stopped}");
     }
-    model.command_within(Typed::Maintenance(false), 1, 0);
+}
+
+#[test]
+fn enable_and_move_warn_that_a_frozen_service_is_not_checked() {
+    let (model, name) = (cluster(), "service:only3");
+    model.command(Typed::Service(name, Verb::Freeze), 9);
+    for verb in [Verb::Enable, Verb::Move(Some("n3"))] {
+        let (outcome, _) = model.command(Typed::Service(name, verb), 9);
+        let remedies = Vec::from_iter(outcome.findings.iter().map(|it| &*it.remedy));
+        assert_eq!(remedies, ["cluster service unfreeze service:only3"]);
+    }
+    assert_eq!(model.command(Typed::Service(name, Verb::Unfreeze), 9).0.status, 0);
+    assert!(model.command(Typed::Service(name, Verb::Enable), 9).0.findings.is_empty());
+}
+
+#[test]
+fn enable_warns_of_a_check_without_an_answer() {
+    let (model, name) = (cluster(), "service:only3");
+    let generation = model.world().state.services()[name].generation;
+    let (service, words) = (name.to_owned(), "its agent hangs".to_owned());
+    let report = Command::Unanswered { service, generation, words, stopped: false, at: 0 };
+    model.0.borrow_mut().state.on_command(3, report);
     let (outcome, _) = model.command(Typed::Service(name, Verb::Enable), 9);
-    assert!(outcome.status == 0 && model.world().running.contains_key(name), "{outcome:?}");
+    assert!(outcome.findings.iter().any(|it| it.what.contains("may have stopped")), "{outcome:?}");
+}
+
+#[test]
+fn the_end_of_a_maintenance_warns_if_it_cannot_wait_for_the_services() {
+    for remaining in [vec![2, 3], vec![]] {
+        let model = cluster();
+        model.command(Typed::Maintenance(true), 9);
+        model.0.borrow_mut().managers.retain(|node| remaining.contains(node));
+        model.0.borrow_mut().change_view();
+        let (outcome, _) = model.command(Typed::Maintenance(false), 9);
+        assert!(!policy(&model.world().parsed()).maintenance);
+        assert!(outcome.findings.iter().any(|it| it.what.contains("is unknown")), "{outcome:?}");
+        (1..=3).for_each(|node| model.0.borrow_mut().start_manager(node));
+        let (outcome, _) = model.command(Typed::Maintenance(false), 9);
+        assert!(outcome.status == 0 && outcome.findings.is_empty(), "{outcome:?}");
+    }
 }
 
 #[test]
