@@ -63,6 +63,9 @@ pub use self::watch::{Watch, id};
 /// Timeout for a single step of a test.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Timeout for a command on a host with an init system. Some commands wait for several hosts.
+pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
+
 /// How long the daemons may take to agree before the set of running ones is determined again.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 

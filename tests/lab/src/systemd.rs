@@ -26,7 +26,7 @@ use testbed::scratch::Scratch;
 use self::disk::Disk;
 pub use self::disk::Frozen;
 use self::tree::{Trees, script};
-use super::{Ran, TIMEOUT};
+use super::{COMMAND_TIMEOUT, Ran, TIMEOUT};
 use crate::file_watch::FileWatch;
 use crate::host::{HOSTS_FILE, Host, Mounts, append_output};
 use crate::managers::place::Remover;
@@ -300,7 +300,7 @@ impl Machines {
     /// If the host is off.
     #[must_use]
     pub fn run(&self, host: usize, line: &str) -> Ran {
-        self.run_within(host, line, TIMEOUT)
+        self.run_within(host, line, COMMAND_TIMEOUT)
     }
 
     /// Like [`Machines::run`] with another time limit.
@@ -341,7 +341,7 @@ impl Machines {
         let journal = journal.join(id.trim());
         let watch = FileWatch::new([journal.as_path()].into_iter()).expect("inotify works");
         loop {
-            let ran = self.run(host, line);
+            let ran = self.run_within(host, line, TIMEOUT);
             if ran.code == Some(0) {
                 return;
             }

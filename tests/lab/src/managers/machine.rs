@@ -9,18 +9,16 @@ use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use testbed::process::Process;
 
 use super::Setup;
+use crate::COMMAND_TIMEOUT;
 use crate::host::{Host, append_output};
 
 /// Script of the host's first process.
 const BOOT: &str = include_str!("machine/boot.sh");
-
-/// Timeout of one command.
-pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Directory of libraries that are not installed like a package.
 const LIBRARIES: &str = "/run/lib";

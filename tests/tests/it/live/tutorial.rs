@@ -8,7 +8,6 @@ mod long;
 mod week;
 
 use std::path::Path;
-use std::time::Duration;
 
 use lab::systemd::{Image, Machines};
 
@@ -16,9 +15,6 @@ use super::packages::{SOURCE, with_all_packages};
 
 /// The hosts, in the order of their addresses.
 const HOSTS: [&str; 4] = ["node1", "node2", "witness", "node3"];
-
-/// Time for one command. Some of them wait for several hosts.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Stands for any number of lines of output, or for the rest of a line.
 const OMISSION: &str = "…";
@@ -137,7 +133,7 @@ fn play_with(hosts: &mut Machines, page: &str, expect: Expect) {
             let Command { line, output, .. } = &command;
             println!("[{}]# {line}", HOSTS[*host]);
             let script = format!("cd /root/1; ({}) 2>&1", typed(&command));
-            let ran = hosts.run_within(*host, &script, COMMAND_TIMEOUT);
+            let ran = hosts.run(*host, &script);
             let lines: Vec<&str> = ran.stdout.lines().collect();
             let is_shown =
                 expect == Expect::Success || output.is_empty() || matches(&lines, output);

@@ -3,11 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use lab::internal::{Hardware, Template};
 use lab::systemd::{Image, Machines};
-use lab::{Ran, TIMEOUT, old_release};
+use lab::{COMMAND_TIMEOUT, Ran, TIMEOUT, old_release};
 use testbed::lan;
 use testbed::scratch::Scratch;
 
@@ -18,9 +17,6 @@ use crate::live::packages::{SOURCE, packages};
 
 /// Runs both kinds of witness, and the client of the database.
 pub(super) const WITNESS: Host = 0;
-
-/// Time for one command, or a shutdown. Some of them wait for several hosts.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Units of the image that would only slow down each boot.
 const UNUSED: [&str; 3] = ["nginx.service", "logd.service", "e2scrub_reap.service"];
@@ -59,7 +55,7 @@ pub(super) fn installation(release: Option<&str>) -> Option<(Machines, Template)
     image.tutorial = true;
     let mut machines = Machines::new(&image, 1)?;
     machines.boot(0, &[]);
-    let installed = machines.run_within(0, "/usr/local/bin/install-host", COMMAND_TIMEOUT);
+    let installed = machines.run(0, "/usr/local/bin/install-host");
     assert_eq!(installed.code, Some(0), "{installed:?}");
     machines.power_off(0);
     let template = machines.template(0);
@@ -139,7 +135,7 @@ impl Site {
             return Ran { code: None, stdout: String::new(), stderr: "the host is off".to_owned() };
         }
         let line = format!("PATH=$PATH:/usr/local/bin; {line}");
-        self.machines.run_within(host, &line, COMMAND_TIMEOUT)
+        self.machines.run(host, &line)
     }
 
     /// Waits until the service, the primary or the lock gets an owner, but at most half a second.

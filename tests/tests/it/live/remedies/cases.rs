@@ -14,12 +14,9 @@
 //! line. Later steps refer to these commands as `{1}`, `{2}` and so on, and must run all of them.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use lab::systemd::Machines;
-
-/// Time for one command. Some of them wait for several hosts.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// File on a host with the last output of a repeated command.
 const OUTPUT: &str = "/run/case-output";
@@ -133,7 +130,7 @@ fn run(hosts: &mut Machines, step: &Step<'_>, line: &str) -> String {
 }
 
 fn run_once(hosts: &Machines, step: &Step<'_>, line: &str) -> String {
-    let ran = hosts.run_within(step.host, line, COMMAND_TIMEOUT);
+    let ran = hosts.run(step.host, line);
     let is_expected = (ran.code == Some(0)) == (step.mode == Mode::Succeeds);
     let journal = || hosts.run(step.host, "journalctl --no-pager -n 30").stdout;
     assert!(is_expected, "{step:?} ended with {:?}:\n{}\n{}", ran.code, ran.stdout, journal());

@@ -20,7 +20,7 @@ const PSQL: &str = "PGPASSWORD=secret PGCONNECT_TIMEOUT=3 timeout 20 psql -XAtq 
 fn expect_writes(hosts: &Machines) {
     let line = "n=$(wc -l </root/acknowledged); \
                 until test $(wc -l </root/acknowledged) -gt $((n + 20)); do sleep 0.2; done";
-    let ran = hosts.run_within(CLIENT, line, super::COMMAND_TIMEOUT);
+    let ran = hosts.run(CLIENT, line);
     let state = || hosts.run(0, "crm_mon -1Af; journalctl --no-pager -n 80").stdout;
     assert_eq!(ran.code, Some(0), "the database accepts no writes\n{}", state());
 }
@@ -30,7 +30,7 @@ fn expect_primary(hosts: &Machines, host: usize, standbys: usize) {
     let query = "select count(*) from pg_stat_replication where state = 'streaming'";
     let count = format!("runuser -u postgres -- psql -XAtc \"{query}\" 2>/dev/null");
     let line = format!("until test \"$({count})\" = {standbys}; do sleep 0.5; done");
-    let ran = hosts.run_within(host, &line, super::COMMAND_TIMEOUT);
+    let ran = hosts.run(host, &line);
     assert_eq!(ran.code, Some(0), "{}", hosts.run(0, "crm_mon -1Af; journalctl -n 80").stdout);
 }
 
