@@ -139,6 +139,7 @@ impl Fenced {
 
     /// Starts the next check of fence devices if it is due.
     pub(super) fn check(&mut self) {
+        self.check_at = Duration::MAX;
         let Some(part) = self.part.as_ref().filter(|part| part.acts()) else { return };
         let domain = &part.state.shared;
         match self.checks.next(domain, self.me, self.began.elapsed()) {
@@ -155,7 +156,6 @@ impl Fenced {
                     Finished::Checked(node, plan, found, trust)
                 });
                 self.checks.begin(node, task);
-                self.check_at = Duration::MAX;
             }
         }
     }
