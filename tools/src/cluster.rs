@@ -28,6 +28,7 @@ mod command;
 mod condition;
 mod config;
 mod diagnosis;
+mod doubt;
 mod draft;
 mod drain;
 mod edit;

@@ -10,6 +10,7 @@ use api::internal::{Job, Verdict, check_verdict, may_change};
 use api::{Facts, Goal, Phase, ServiceRecord, ServiceView, Unknown};
 use client::NodeState;
 
+use super::doubt::{Doubt, Doubts};
 use super::finding::list;
 use super::live::{describe, is_due, is_running, parts, progress, reason};
 
@@ -215,13 +216,16 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     Err(Unmet::Failed(lines.collect::<Vec<_>>().join("; ")))
 }
 
-/// The record of a service proves nothing while its owner probes it, as after a maintenance.
+/// The record of a service proves nothing until its owner has probed it, as after a maintenance.
 fn probed(view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
-    let probes = jobs(&view.services).into_iter().filter(|(_, _, job, _)| *job == Job::Look);
-    let probes: BTreeSet<_> = probes.map(|(node, name, ..)| (Some(node), name)).collect();
-    let mut all = names.iter().flat_map(|name| parts(view, name));
-    all.find(|&(name, it)| is_due(view, name, it) && probes.contains(&(it.owner, name.clone())))
-        .map_or(Ok(()), |(name, _)| Err(Unmet::Pending(format!("the probe of {name}"))))
+    let doubts = Doubts::new(view);
+    let all = names.iter().flat_map(|name| parts(view, name));
+    for (name, record) in all.filter(|(name, it)| is_due(view, name, it)) {
+        if let Some(doubt @ (Doubt::NoManager | Doubt::OpenProbe)) = doubts.about(name, record) {
+            return Err(Unmet::Pending(format!("{name}: {doubt}")));
+        }
+    }
+    Ok(())
 }
 
 fn resumed(

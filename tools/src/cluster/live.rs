@@ -1,7 +1,6 @@
 //! Finds nodes and services in the facts of the running cluster, and describes them.
 
-use api::forecast::jobs;
-use api::internal::{Job, LocalState, after_all_jobs};
+use api::internal::after_all_jobs;
 use api::{Facts, Goal, Phase, ServiceRecord, ServiceView};
 use client::{Node, NodeState};
 use health::Remedy;
@@ -121,23 +120,6 @@ pub(super) fn was_running(
 ) -> bool {
     let shown = view.services.condition(name, &view.members, facts.picture.status.quorum.quorate);
     record.phase == Phase::Started && shown.owner.is_some()
-}
-
-/// Whether a service keeps its record only because it is frozen or in maintenance mode: no manager
-/// confirms that it runs.
-pub(super) fn is_held_in_doubt(view: &ServiceView, name: &str, record: &ServiceRecord) -> bool {
-    let services = &view.services;
-    let confirms = |owner: u32| {
-        let is_probe =
-            |it: &(u32, String, Job, _)| (it.0, &*it.1, it.2) == (owner, name, Job::Look);
-        services.present().any(|node| node == owner)
-            && services.nodes().get(&owner).is_some_and(|node| node.here)
-            && record.owner_state() == Some(&LocalState::Runs)
-            && !jobs(services).iter().any(is_probe)
-    };
-    services.is_held(name)
-        && record.phase == Phase::Started
-        && (record.stopped || !record.unanswered.is_empty() || !record.owner.is_some_and(confirms))
 }
 
 /// Whether a service should run now.

@@ -15,6 +15,7 @@ use serde_json::json;
 use crate::cluster::backend::{Inspect, Source};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
+use crate::cluster::doubt::{Doubt, Doubts};
 use crate::cluster::finding::Finding;
 use crate::cluster::live::{self, parts, whole};
 use crate::cluster::mode::{Mode, ModeChange};
@@ -67,9 +68,10 @@ pub(in crate::cluster) fn plan(
     }
     let operation = verb.operation(target.map(|node| node.id));
     let is_clone = !view.services.services().contains_key(&name);
+    let doubts = Doubts::new(view);
     let is_needed = |(part, it): &(&String, &ServiceRecord)| match verb {
         // The manager refuses, and names the reason.
-        Verb::Move(_) | Verb::Enable if live::is_held_in_doubt(view, part, it) => true,
+        Verb::Move(_) | Verb::Enable if doubts.is_only_held(part, it) => true,
         Verb::Move(_) => it.phase != Phase::Started || it.owner != target.map(|node| node.id),
         Verb::Enable => it.phase != Phase::Started && !view.services.is_due_later(part),
         Verb::Disable => (it.phase, it.goal) != (Phase::Idle, Goal::Off),
@@ -81,10 +83,11 @@ pub(in crate::cluster) fn plan(
     let names = in_order(view, parts(view, &name).filter(is_needed), primary);
     let changes = Vec::from_iter(names.iter().map(|it| Change::Operate(it.clone(), operation)));
     let effects = gate::check(cluster, facts, &changes, force)?;
-    let mut plan = Plan { effects, ..Plan::default() };
-    if verb == Verb::Enable || matches!(verb, Verb::Move(_)) && names.is_empty() {
-        plan.findings.extend(unchecked(facts, view, &name));
-    }
+    let stays = verb == Verb::Enable || matches!(verb, Verb::Move(_)) && names.is_empty();
+    let doubtful =
+        parts(view, &name).filter_map(|(part, it)| Some((part, doubts.about(part, it)?)));
+    let findings = doubtful.filter(|_| stays).filter_map(|(part, it)| warning(facts, part, it));
+    let mut plan = Plan { effects, findings: findings.collect(), ..Plan::default() };
     if matches!(verb, Verb::Enable | Verb::Disable) {
         make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan)?;
     }
@@ -102,25 +105,17 @@ pub(in crate::cluster) fn plan(
     // An earlier run may have ended before the services that follow this one have started.
     expected.extend(live::underway(view).into_iter().filter(|it| live::needs(view, it, &name)));
     plan.steps.extend(gate::await_running(expected));
-    let recovery = if plan.effects.iter().all(|it| whole(&it.service) == whole(&name)) {
-        format!("{} explains its state", gate::show_command(&name))
-    } else {
-        gate::SHOW_SERVICES.to_owned()
-    };
-    Ok(Plan { recovery, ..with_closing(plan, name, verb) })
+    Ok(with_closing(plan, name, verb))
 }
 
-/// A warning if no check confirms that a service runs, for a command that leaves it as it is.
-fn unchecked(facts: &Facts, view: &ServiceView, name: &str) -> Option<Finding> {
-    let started = || parts(view, name).map(|(_, it)| it).filter(|it| it.phase == Phase::Started);
-    let (why, remedy) = if started().any(|it| it.frozen) {
-        ("it is frozen, and not checked", Remedy::Unfreeze(name.to_owned()).to_string())
-    } else if started().any(|it| !it.unanswered.is_empty()) {
-        ("its last check has not passed", gate::show_command(name))
-    } else {
-        return None;
+/// The warning for a service that stays in place. `None` if the command waits until the doubt ends.
+fn warning(facts: &Facts, name: &str, doubt: Doubt) -> Option<Finding> {
+    let remedy = match doubt {
+        Doubt::NoManager | Doubt::OpenProbe | Doubt::Stopped => return None,
+        Doubt::Frozen => Remedy::Unfreeze(name.to_owned()).to_string(),
+        Doubt::FailedCheck => gate::show_command(name),
     };
-    Some(Finding::warning([facts.here()], format!("{name} may have stopped: {why}"), remedy))
+    Some(Finding::warning([facts.here()], format!("{name} may have stopped: {doubt}"), remedy))
 }
 
 /// The names of the parts. The instance with the `primary` is last, so that this moves only once.
@@ -160,6 +155,11 @@ fn with_closing(mut plan: Plan, name: String, verb: Verb<'_>) -> Plan {
     let others = plan.effects.iter().map(|it| whole(&it.service).to_owned());
     plan.shown = others.filter(|it| it != whole(&name)).collect();
     plan.shown.dedup();
+    plan.recovery = if plan.shown.is_empty() {
+        format!("{} explains its state", gate::show_command(&name))
+    } else {
+        gate::SHOW_SERVICES.to_owned()
+    };
     match verb {
         Verb::Disable => plan.result = format!("{name} is disabled"),
         Verb::Freeze => plan.result = format!("{name} is frozen"),

@@ -351,6 +351,22 @@ fn enable_and_move_warn_that_a_frozen_service_is_not_checked() {
 }
 
 #[test]
+fn no_command_confirms_a_service_whose_manager_has_ended_in_maintenance_mode() {
+    let (model, name) = (cluster(), "service:only3");
+    model.command(Typed::Maintenance(true), 9);
+    model.0.borrow_mut().managers.remove(&3);
+    model.0.borrow_mut().running.remove(name);
+    model.0.borrow_mut().change_view();
+    let [enable, stay] = [Verb::Enable, Verb::Move(Some("n3"))].map(|it| Typed::Service(name, it));
+    for typed in [Typed::Maintenance(false), enable, stay] {
+        assert_ne!(model.command(typed, 9).0.status, 0, "{typed:?}");
+    }
+    model.0.borrow_mut().start_manager(3);
+    assert_eq!(model.command(stay, 9).0.status, 0);
+    assert!(model.world().running.contains_key(name));
+}
+
+#[test]
 fn enable_warns_of_a_check_without_an_answer() {
     let (model, name) = (cluster(), "service:only3");
     let generation = model.world().state.services()[name].generation;

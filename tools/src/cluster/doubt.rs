@@ -1,0 +1,72 @@
+//! Why a service may not run, although its record says that it has started.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use api::forecast::jobs;
+use api::internal::{Job, LocalState, Verdict, check_verdict};
+use api::{Phase, ServiceRecord, ServiceView};
+
+/// The first of these that applies to a service counts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Doubt {
+    NoManager,
+    OpenProbe,
+    Stopped,
+    Frozen,
+    FailedCheck,
+}
+
+impl fmt::Display for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NoManager => "rgmanager does not run on its node",
+            Self::OpenProbe => "its node has not probed it yet",
+            Self::Stopped => "its node has not found it running",
+            Self::Frozen => "it is frozen, and not checked",
+            Self::FailedCheck => "its last check has not passed",
+        })
+    }
+}
+
+/// Finds the doubts about the services of a view.
+pub(super) struct Doubts<'v> {
+    view: &'v ServiceView,
+    /// The node and the service of each probe without a result.
+    probes: BTreeSet<(u32, String)>,
+}
+
+impl<'v> Doubts<'v> {
+    pub(super) fn new(view: &'v ServiceView) -> Self {
+        let probes = jobs(&view.services).into_iter().filter(|(_, _, job, _)| *job == Job::Look);
+        Self { view, probes: probes.map(|(node, name, ..)| (node, name)).collect() }
+    }
+
+    /// `None` if its owner confirms that the service runs, or if it has not started.
+    pub(super) fn about(&self, name: &str, record: &ServiceRecord) -> Option<Doubt> {
+        if record.phase != Phase::Started {
+            return None;
+        }
+        let services = &self.view.services;
+        let has_arrived = |id: &u32| services.nodes().get(id).is_some_and(|node| node.here);
+        let manager = services.present().find(|id| record.owner == Some(*id)).filter(has_arrived);
+        let Some(owner) = manager else { return Some(Doubt::NoManager) };
+        if self.probes.contains(&(owner, name.to_owned())) {
+            Some(Doubt::OpenProbe)
+        } else if record.stopped || record.owner_state() != Some(&LocalState::Runs) {
+            Some(Doubt::Stopped)
+        } else if record.frozen {
+            Some(Doubt::Frozen)
+        } else {
+            let verdict = check_verdict(services, name);
+            let fails = matches!(verdict, Some(Verdict::Fails(_) | Verdict::Unknown(_)));
+            (fails || !record.unanswered.is_empty()).then_some(Doubt::FailedCheck)
+        }
+    }
+
+    /// Whether a service keeps its record only because it is frozen or in maintenance mode.
+    pub(super) fn is_only_held(&self, name: &str, record: &ServiceRecord) -> bool {
+        self.view.services.is_held(name)
+            && self.about(name, record).is_some_and(|doubt| doubt != Doubt::Frozen)
+    }
+}
