@@ -222,7 +222,8 @@ fn probed(view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
     let all = names.iter().flat_map(|name| parts(view, name));
     for (name, record) in all.filter(|(name, it)| is_due(view, name, it)) {
         if let Some(doubt @ (Doubt::NoManager | Doubt::OpenProbe)) = doubts.about(name, record) {
-            return Err(Unmet::Pending(format!("{name}: {doubt}")));
+            let node = record.owner.map(|id| view.services.policies().name(id)).unwrap_or_default();
+            return Err(Unmet::Pending(format!("{name} on {node}: {doubt}")));
         }
     }
     Ok(())

@@ -6,6 +6,11 @@ use std::fmt;
 use api::forecast::jobs;
 use api::internal::{Job, LocalState, Verdict, check_verdict};
 use api::{Phase, ServiceRecord, ServiceView};
+use health::Remedy;
+
+use super::command::Step;
+use super::finding::Finding;
+use super::gate::show_command;
 
 /// The first of these that applies to a service counts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -15,6 +20,7 @@ pub(super) enum Doubt {
     Stopped,
     Frozen,
     FailedCheck,
+    OpenCheck,
 }
 
 impl fmt::Display for Doubt {
@@ -25,6 +31,7 @@ impl fmt::Display for Doubt {
             Self::Stopped => "its node has not found it running",
             Self::Frozen => "it is frozen, and not checked",
             Self::FailedCheck => "its last check has not passed",
+            Self::OpenCheck => "its checks have no result yet",
         })
     }
 }
@@ -51,22 +58,48 @@ impl<'v> Doubts<'v> {
         let has_arrived = |id: &u32| services.nodes().get(id).is_some_and(|node| node.here);
         let manager = services.present().find(|id| record.owner == Some(*id)).filter(has_arrived);
         let Some(owner) = manager else { return Some(Doubt::NoManager) };
+        let is_missing = services.is_held(name) && record.owner_state() != Some(&LocalState::Runs);
         if self.probes.contains(&(owner, name.to_owned())) {
             Some(Doubt::OpenProbe)
-        } else if record.stopped || record.owner_state() != Some(&LocalState::Runs) {
+        } else if record.stopped || is_missing {
             Some(Doubt::Stopped)
         } else if record.frozen {
             Some(Doubt::Frozen)
+        } else if record.unanswered.is_empty() {
+            match check_verdict(services, name)? {
+                Verdict::Passes => None,
+                Verdict::Pending => Some(Doubt::OpenCheck),
+                Verdict::Fails(_) | Verdict::Unknown(_) => Some(Doubt::FailedCheck),
+            }
         } else {
-            let verdict = check_verdict(services, name);
-            let fails = matches!(verdict, Some(Verdict::Fails(_) | Verdict::Unknown(_)));
-            (fails || !record.unanswered.is_empty()).then_some(Doubt::FailedCheck)
+            Some(Doubt::FailedCheck)
         }
     }
 
     /// Whether a service keeps its record only because it is frozen or in maintenance mode.
     pub(super) fn is_only_held(&self, name: &str, record: &ServiceRecord) -> bool {
         self.view.services.is_held(name)
-            && self.about(name, record).is_some_and(|doubt| doubt != Doubt::Frozen)
+            && !matches!(self.about(name, record), None | Some(Doubt::Frozen | Doubt::OpenCheck))
     }
+}
+
+/// The last step of a command that reports running services. It warns of each doubt that the waits
+/// have left, if that `matters` for the service with this name.
+pub(super) fn warn_of_remaining(matters: impl Fn(&str, Doubt) -> bool + 'static) -> Step {
+    Step::later(move |cluster| {
+        let facts = cluster.facts()?;
+        let view = super::live::services(&facts)?;
+        let doubts = Doubts::new(view);
+        let warning = |(name, record): (&String, &ServiceRecord)| {
+            let doubt = doubts.about(name, record).filter(|doubt| matters(name, *doubt))?;
+            let remedy = if doubt == Doubt::Frozen {
+                Remedy::Unfreeze(name.clone()).to_string()
+            } else {
+                show_command(name)
+            };
+            let what = format!("{name} may have stopped: {doubt}");
+            Some(Step::Warn(Finding::warning([facts.here()], what, remedy)))
+        };
+        Ok(view.services.services().iter().filter_map(warning).collect())
+    })
 }

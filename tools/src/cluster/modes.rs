@@ -10,6 +10,7 @@ use text::quote;
 use super::backend::{Inspect, Source};
 use super::command::{Checked, Detail, Plan, Step};
 use super::condition::Condition;
+use super::doubt::{Doubt, warn_of_remaining};
 use super::finding::Finding;
 use super::mode::{Mode, ModeChange};
 use super::{gate, live, pacemaker};
@@ -148,13 +149,10 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
     if let Some(view) = facts.services.as_ref().ok().filter(|_| resumes) {
         steps.extend(await_resumed(facts, view, &mut findings));
     }
-    let is_known = || matches!(gate::known_services(cluster, facts, None), Ok(Some(_)));
-    if !on && facts.required.rgmanager && !is_known() {
-        let what = "the state of the services is unknown, because rgmanager does not act here";
-        let remedy = "to wait for them, run this again on a node with quorum and rgmanager";
-        findings.push(Finding::warning([facts.here()], what, remedy));
-    }
     steps.extend(gate::await_running(gate::expected(&effects)));
+    if !on && facts.required.rgmanager {
+        steps.extend(confirm_services(cluster, facts));
+    }
     Ok(Plan {
         steps,
         findings,
@@ -165,6 +163,21 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
         detail: Detail::Waits,
         ..Plan::default()
     })
+}
+
+/// The last steps after a maintenance, for all that the forecast cannot know.
+fn confirm_services(cluster: &dyn Inspect, facts: &Facts) -> Vec<Step> {
+    if !matches!(gate::known_services(cluster, facts, None), Ok(Some(_))) {
+        let what = "the state of the services is unknown, because rgmanager does not act here";
+        let remedy = "to wait for them, run this again on a node with quorum and rgmanager";
+        return vec![Step::Warn(Finding::warning([facts.here()], what, remedy))];
+    }
+    vec![
+        // The forecast has no start for a service that is being probed.
+        Step::later(|cluster| Ok(gate::await_earlier_run(&cluster.facts()?))),
+        // Failed checks have a warning of their own.
+        warn_of_remaining(|_, doubt| !matches!(doubt, Doubt::Frozen | Doubt::FailedCheck)),
+    ]
 }
 
 /// The wait for the running services after a maintenance. A check that does not pass already is

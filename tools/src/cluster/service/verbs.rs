@@ -8,14 +8,14 @@ use api::internal::{
     checks_text, is_primary, primary_of, recent_restarts, resource_lists, restarts_text,
 };
 use api::{Facts, Goal, Operation, Phase, ServiceRecord, ServiceView};
-use health::{Remedy, duration};
+use health::duration;
 use jiff::Timestamp;
 use serde_json::json;
 
 use crate::cluster::backend::{Inspect, Source};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
-use crate::cluster::doubt::{Doubt, Doubts};
+use crate::cluster::doubt::{Doubts, warn_of_remaining};
 use crate::cluster::finding::Finding;
 use crate::cluster::live::{self, parts, whole};
 use crate::cluster::mode::{Mode, ModeChange};
@@ -83,11 +83,7 @@ pub(in crate::cluster) fn plan(
     let names = in_order(view, parts(view, &name).filter(is_needed), primary);
     let changes = Vec::from_iter(names.iter().map(|it| Change::Operate(it.clone(), operation)));
     let effects = gate::check(cluster, facts, &changes, force)?;
-    let stays = verb == Verb::Enable || matches!(verb, Verb::Move(_)) && names.is_empty();
-    let doubtful =
-        parts(view, &name).filter_map(|(part, it)| Some((part, doubts.about(part, it)?)));
-    let findings = doubtful.filter(|_| stays).filter_map(|(part, it)| warning(facts, part, it));
-    let mut plan = Plan { effects, findings: findings.collect(), ..Plan::default() };
+    let mut plan = Plan { effects, ..Plan::default() };
     if matches!(verb, Verb::Enable | Verb::Disable) {
         make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan)?;
     }
@@ -105,17 +101,11 @@ pub(in crate::cluster) fn plan(
     // An earlier run may have ended before the services that follow this one have started.
     expected.extend(live::underway(view).into_iter().filter(|it| live::needs(view, it, &name)));
     plan.steps.extend(gate::await_running(expected));
+    if matches!(verb, Verb::Enable | Verb::Move(_)) {
+        let name = name.clone();
+        plan.steps.push(warn_of_remaining(move |part, _| part == name || whole(part) == name));
+    }
     Ok(with_closing(plan, name, verb))
-}
-
-/// The warning for a service that stays in place. `None` if the command waits until the doubt ends.
-fn warning(facts: &Facts, name: &str, doubt: Doubt) -> Option<Finding> {
-    let remedy = match doubt {
-        Doubt::NoManager | Doubt::OpenProbe | Doubt::Stopped => return None,
-        Doubt::Frozen => Remedy::Unfreeze(name.to_owned()).to_string(),
-        Doubt::FailedCheck => gate::show_command(name),
-    };
-    Some(Finding::warning([facts.here()], format!("{name} may have stopped: {doubt}"), remedy))
 }
 
 /// The names of the parts. The instance with the `primary` is last, so that this moves only once.

@@ -367,6 +367,36 @@ fn no_command_confirms_a_service_whose_manager_has_ended_in_maintenance_mode() {
 }
 
 #[test]
+fn commands_warn_of_a_service_that_they_cannot_wait_for() {
+    let warns = |model: &Model, typed, name: &str| {
+        let (outcome, _) = model.command(typed, 9);
+        let what = format!("{name} may have stopped");
+        assert!(outcome.findings.iter().any(|it| it.what.contains(&what)), "{outcome:?}");
+    };
+    let model = cluster();
+    model.0.borrow_mut().managers.remove(&3);
+    model.0.borrow_mut().change_view();
+    warns(&model, Typed::Service("clone:cache", Verb::Enable), "clone:cache@n3");
+    model.command(Typed::Maintenance(true), 9);
+    // The node is lost, and nothing fences it.
+    model.0.borrow_mut().daemons.remove(&3);
+    warns(&model, Typed::Maintenance(false), "service:only3");
+}
+
+#[test]
+fn the_end_of_a_maintenance_waits_for_a_start_that_follows_an_open_probe() {
+    let model = cluster();
+    model.0.borrow_mut().crash(3);
+    model.0.borrow_mut().settle();
+    model.command(Typed::Maintenance(true), 9);
+    model.0.borrow_mut().daemons.insert(3);
+    model.0.borrow_mut().start_manager(3);
+    let (outcome, _) = model.command(Typed::Maintenance(false), 9);
+    let runs = model.world().running.contains_key("service:only3");
+    assert!(outcome.status == 0 && runs, "{outcome:?}");
+}
+
+#[test]
 fn enable_warns_of_a_check_without_an_answer() {
     let (model, name) = (cluster(), "service:only3");
     let generation = model.world().state.services()[name].generation;
