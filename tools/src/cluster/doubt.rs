@@ -5,7 +5,7 @@ use std::fmt;
 
 use api::forecast::jobs;
 use api::internal::{Job, LocalState, Verdict, check_verdict};
-use api::{Phase, ServiceRecord, ServiceView};
+use api::{Facts, Phase, ServiceRecord, ServiceView};
 use health::Remedy;
 
 use super::command::Step;
@@ -88,7 +88,7 @@ impl<'v> Doubts<'v> {
 pub(super) fn warn_of_remaining(matters: impl Fn(&str, Doubt) -> bool + 'static) -> Step {
     Step::later(move |cluster| {
         let facts = cluster.facts()?;
-        let view = super::live::services(&facts)?;
+        let Ok(view) = &facts.services else { return Ok(vec![warn_of_unknown(&facts)]) };
         let doubts = Doubts::new(view);
         let warning = |(name, record): (&String, &ServiceRecord)| {
             let doubt = doubts.about(name, record).filter(|doubt| matters(name, *doubt))?;
@@ -102,4 +102,11 @@ pub(super) fn warn_of_remaining(matters: impl Fn(&str, Doubt) -> bool + 'static)
         };
         Ok(view.services.services().iter().filter_map(warning).collect())
     })
+}
+
+/// The warning of a command that cannot see the services.
+pub(super) fn warn_of_unknown(facts: &Facts) -> Step {
+    let what = "the state of the services is unknown, because rgmanager does not act here";
+    let remedy = "to wait for them, run this again on a node with quorum and rgmanager";
+    Step::Warn(Finding::warning([facts.here()], what, remedy))
 }

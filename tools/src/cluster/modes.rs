@@ -1,16 +1,18 @@
 //! `cluster standby`, `unstandby` and `maintenance`, and the lasting part of `cluster service
 //! disable`.
 
+use std::collections::BTreeSet;
+
 use api::forecast::Change;
 use api::internal::{Verdict, check_verdict};
-use api::{Facts, ServiceView};
+use api::{Facts, Goal, Phase, ServiceView};
 use confdb::directory::names;
 use text::quote;
 
 use super::backend::{Inspect, Source};
 use super::command::{Checked, Detail, Plan, Step};
 use super::condition::Condition;
-use super::doubt::{Doubt, warn_of_remaining};
+use super::doubt::{Doubt, warn_of_remaining, warn_of_unknown};
 use super::finding::Finding;
 use super::mode::{Mode, ModeChange};
 use super::{gate, live, pacemaker};
@@ -167,17 +169,37 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
 
 /// The last steps after a maintenance, for all that the forecast cannot know.
 fn confirm_services(cluster: &dyn Inspect, facts: &Facts) -> Vec<Step> {
-    if !matches!(gate::known_services(cluster, facts, None), Ok(Some(_))) {
-        let what = "the state of the services is unknown, because rgmanager does not act here";
-        let remedy = "to wait for them, run this again on a node with quorum and rgmanager";
-        return vec![Step::Warn(Finding::warning([facts.here()], what, remedy))];
+    let Ok(Some(view)) = gate::known_services(cluster, facts, None) else {
+        return vec![warn_of_unknown(facts)];
+    };
+    // The forecast has no start for a service that is being probed.
+    let waiting = waiting_to_start(view);
+    let await_starts = Step::later(move |cluster| {
+        let Ok(view) = cluster.facts()?.services else { return Ok(Vec::new()) };
+        let mut names = &waiting - &waiting_to_start(&view);
+        names.extend(live::underway(&view));
+        Ok(Vec::from_iter(gate::await_running(Vec::from_iter(names))))
+    });
+    // `await_resumed` warns of these.
+    let failing = view.services.services().keys().filter(|name| failed_check(view, name).is_some());
+    let failing: BTreeSet<String> = failing.cloned().collect();
+    let matters = move |name: &str, doubt| doubt != Doubt::Frozen && !failing.contains(name);
+    vec![await_starts, warn_of_remaining(matters)]
+}
+
+fn waiting_to_start(view: &ServiceView) -> BTreeSet<String> {
+    let all = view.services.services().iter();
+    let waiting =
+        all.filter(|(_, it)| it.goal == Goal::Run && matches!(it.phase, Phase::New | Phase::Idle));
+    waiting.map(|(name, _)| name.clone()).collect()
+}
+
+/// The health check that a service does not pass, with the reason.
+fn failed_check(view: &ServiceView, name: &str) -> Option<String> {
+    match check_verdict(&view.services, name)? {
+        Verdict::Unknown(why) | Verdict::Fails(why) => Some(why),
+        Verdict::Passes | Verdict::Pending => None,
     }
-    vec![
-        // The forecast has no start for a service that is being probed.
-        Step::later(|cluster| Ok(gate::await_earlier_run(&cluster.facts()?))),
-        // Failed checks have a warning of their own.
-        warn_of_remaining(|_, doubt| !matches!(doubt, Doubt::Frozen | Doubt::FailedCheck)),
-    ]
 }
 
 /// The wait for the running services after a maintenance. A check that does not pass already is
@@ -191,8 +213,7 @@ fn await_resumed(facts: &Facts, view: &ServiceView, findings: &mut Vec<Finding>)
     }
     let mut failing = Vec::new();
     for name in &names {
-        let verdict = check_verdict(&view.services, name);
-        if let Some(Verdict::Unknown(why) | Verdict::Fails(why)) = verdict {
+        if let Some(why) = failed_check(view, name) {
             let what = format!("{name} runs, but does not pass {why}");
             findings.push(Finding::warning([facts.here()], what, gate::show_command(name)));
             failing.push(name.clone());

@@ -391,6 +391,9 @@ fn the_end_of_a_maintenance_waits_for_a_start_that_follows_an_open_probe() {
     model.command(Typed::Maintenance(true), 9);
     model.0.borrow_mut().daemons.insert(3);
     model.0.borrow_mut().start_manager(3);
+    let broken = Model(RefCell::new(model.world()));
+    broken.0.borrow_mut().broken = Some(("service:only3".to_owned(), 3));
+    assert_eq!(broken.command(Typed::Maintenance(false), 9).0.status, 1);
     let (outcome, _) = model.command(Typed::Maintenance(false), 9);
     let runs = model.world().running.contains_key("service:only3");
     assert!(outcome.status == 0 && runs, "{outcome:?}");
@@ -529,7 +532,8 @@ fn a_manager_that_waits_for_a_flush_satisfies_no_wait() {
         assert_eq!(wait.check(&model.facts().unwrap()), Ok(()));
         assert!(matches!(wait.check(&during_flush()), Err(Unmet::Pending(_))), "{wait}");
     }
-    assert!(!modes::maintenance(&model, &during_flush(), false).unwrap().steps.is_empty());
+    let steps = modes::maintenance(&model, &during_flush(), false).unwrap().steps;
+    assert!(steps.iter().any(|it| matches!(it, Step::Wait(Condition::Resumed { .. }))));
     model.0.borrow_mut().request(HERE, "service:only3", Operation::Restart);
     assert!(!gate::await_earlier_run(&during_flush()).is_empty());
 }
