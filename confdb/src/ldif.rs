@@ -35,7 +35,8 @@ fn line(text: &mut String, name: &str, value: &[u8], fold: bool) {
         Ok(plain) if is_plain(plain) => format!("{name}: {plain}"),
         _ => format!("{name}:: {}", STANDARD.encode(value)),
     };
-    if !fold {
+    // A name has no encoding, and its control characters could end a folded line or a record.
+    if !fold || name.contains(char::is_control) {
         let _ = writeln!(text, "{whole}");
         return;
     }

@@ -50,6 +50,9 @@ pub struct Reader {
     number: u32,
     /// The previous line, which a continuation line may extend, and the number of its first line.
     whole: Option<(u32, Vec<u8>)>,
+    /// The previous line had only blanks. It is part of a folded value if another continuation line
+    /// follows, and otherwise separates two records.
+    follows_blanks: bool,
     kept: usize,
     overflowed: bool,
 }
@@ -69,6 +72,7 @@ impl Reader {
             line: Vec::new(),
             number: 1,
             whole: None,
+            follows_blanks: false,
             kept: 0,
             overflowed: false,
         }
@@ -142,22 +146,34 @@ impl Reader {
         self.part(last);
     }
 
-    /// Appends to the current line. In skipped entries, one byte is enough to distinguish it from
-    /// an empty line.
-    fn part(&mut self, part: &[u8]) {
+    /// Appends to the current line. In skipped entries, its first byte and one more tell whether it
+    /// is empty, or a continuation.
+    fn part(&mut self, mut part: &[u8]) {
+        if self.line.is_empty()
+            && let Some((&first, rest)) = part.split_first()
+        {
+            if self.follows_blanks && first != b' ' {
+                self.end_of_record();
+            }
+            self.line.push(first);
+            part = rest;
+        }
         let other = matches!(self.record, Record::Other);
-        let room = if other { 1 } else { MAX_BYTES.saturating_sub(self.kept) };
+        let room = if other { 2 } else { MAX_BYTES.saturating_sub(self.kept) };
         let part = if other { part.trim_ascii() } else { part };
         let part = &part[..part.len().min(room.saturating_sub(self.line.len()))];
         self.line.extend_from_slice(part);
     }
 
     fn end_of_line(&mut self) {
-        if self.line.trim_ascii().is_empty() {
+        let other = matches!(self.record, Record::Other);
+        let continues = self.line.starts_with(b" ") && (other || self.whole.is_some());
+        self.follows_blanks = self.line.trim_ascii().is_empty();
+        if self.follows_blanks && !continues {
             self.line.clear();
             return self.end_of_record();
         }
-        if matches!(self.record, Record::Other) {
+        if other {
             return self.line.clear();
         }
         let line = self.line.strip_suffix(b"\r").unwrap_or(&self.line);

@@ -31,6 +31,32 @@ fn long_lines_are_folded_on_request() {
 }
 
 #[test]
+fn folding_keeps_long_runs_of_blanks() {
+    for blank in [" ", "\t", "\x0c", "\r"] {
+        for text in (0..3 * COLUMNS).map(|count| format!("a{}b", blank.repeat(count))) {
+            let mut entry = entry(text.as_bytes());
+            entry.attributes.push(Attribute::new(format!("\x0c{}", &text[1..]), "c"));
+            let folded = write(&[entry.clone()], true);
+            let found = read("x.ldif", folded.as_bytes()).expect("can be parsed");
+            assert_eq!(write(&found, false), write(&[entry], false));
+        }
+    }
+}
+
+#[test]
+fn a_line_of_blanks_ends_a_record_unless_the_value_continues() {
+    let text = "dn: cn=other\nx: 1\ny: a\n   \n b\n  \ndn: name=cluster,dc=de\nname: a\n   \n b\n \t\n\
+                dn: cn=rm,name=cluster,dc=de\ncn: rm\n  ";
+    for (end, size) in [("\n", 1), ("\n", 999), ("\r\n", 1), ("\r\n", 999)] {
+        let mut reader = Reader::new("x.ldif", Some(&"dc=de".parse().expect("valid DN")));
+        text.replace('\n', end).as_bytes().chunks(size).for_each(|piece| reader.push(piece));
+        let found = reader.finish().expect("can be parsed");
+        let found = Vec::from_iter(found.into_iter().map(|entry| entry.attributes));
+        assert_eq!(found, [[Attribute::new("name", "a  b")], [Attribute::new("cn", "rm")]]);
+    }
+}
+
+#[test]
 fn every_error_is_reported_with_its_line() {
     let text = "version: 1\n# a comment\n  that goes on\nfoo: 1\n\ndn: cn\nx: 1\n\ndn: cn=a\nnocolon\n\
                 dn: cn=b\ny:: ###\nz:< file:///etc/passwd\nchangetype: modify\n";
