@@ -20,6 +20,9 @@ pub(super) const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Interval of the status checks while a process is exiting.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// Depth of the check that reads the device of a file system.
+const READ_DEPTH: u32 = 10;
+
 /// Error for a stop that succeeded without effect.
 pub(super) const STILL_RUNNING: &str = "its agent said that it stopped, and it still runs";
 
@@ -64,6 +67,9 @@ impl Runner {
     pub(super) async fn raise(&self, resource: &Resource) -> Answer {
         let until = Instant::now() + resource.limit("start");
         let answer = self.job(resource, JobAction::Start).run().await;
+        if answer == Answer::Done && resource.kind == "clusterfs" {
+            return self.read_disk(resource).await;
+        }
         let Answer::Failed(reason) = &answer else { return answer };
         let runs = Instant::now() < until
             && self.has_reliable_status(resource)
@@ -73,6 +79,19 @@ impl Runner {
             return Answer::Done;
         }
         answer
+    }
+
+    /// Runs the read check of a cluster file system, if it has one. Its start finds it mounted even
+    /// if the node has lost the disk, so its service would restart here for ever.
+    async fn read_disk(&self, resource: &Resource) -> Answer {
+        let mut checks = resource.actions.iter().filter(|it| it.name == "status");
+        let Some(check) = checks.find(|it| it.depth == READ_DEPTH && !it.interval.is_zero()) else {
+            return Answer::Done;
+        };
+        let read = JobAction::Status { depth: READ_DEPTH, interval: check.interval };
+        let answer = self.job(resource, read).run().await;
+        // A storage array that stalls would fail the start on all nodes. The check is repeated.
+        if matches!(answer, Answer::Unknown(_)) { Answer::Done } else { answer }
     }
 
     pub(super) fn job(&self, resource: &Resource, does: JobAction) -> Job {

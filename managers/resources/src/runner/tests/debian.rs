@@ -43,11 +43,7 @@ async fn stopping_a_file_system_kills_processes_that_use_it() {
         "<bind-mount name=\"b\" source=\"{from}\" mountpoint=\"{to}\" force_unmount=\"1\"/>"
     );
     let service = lab.service(&element).await;
-    match lab.runner.start(&service).await {
-        Outcome::Done => {}
-        Outcome::Failed { reason, .. } if reason.contains("permission denied") => return,
-        other @ (Outcome::Partial(_) | Outcome::Failed { .. }) => panic!("{other:?}"),
-    }
+    assert_eq!(lab.runner.start(&service).await, Outcome::Done);
     assert_eq!(fs::read_to_string(target.join("page")).unwrap(), "hello");
     let mut user = std::process::Command::new("sleep").arg("1000").current_dir(&target).spawn();
     assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
@@ -68,11 +64,7 @@ async fn users_of_a_busy_mount_are_reported() {
         "<bind-mount name=\"b\" source=\"{from}\" mountpoint=\"{to}\">{limit}</bind-mount>"
     );
     let service = lab.service(&element).await;
-    match lab.runner.start(&service).await {
-        Outcome::Done => {}
-        Outcome::Failed { reason, .. } if reason.contains("permission denied") => return,
-        other @ (Outcome::Partial(_) | Outcome::Failed { .. }) => panic!("{other:?}"),
-    }
+    assert_eq!(lab.runner.start(&service).await, Outcome::Done);
     let mut user = std::process::Command::new("sleep").arg("1000").current_dir(&target).spawn();
     let user = user.as_mut().unwrap();
     let Outcome::Failed { resource, reason, .. } = lab.runner.stop(&service).await else {
@@ -82,6 +74,29 @@ async fn users_of_a_busy_mount_are_reported() {
     assert!(resource == "bind-mount:b" && reason.starts_with(&expected), "{reason}");
     user.kill().and_then(|()| user.wait()).expect("it can be killed");
     assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
+}
+
+/// A loop device without blocks fails no read, so the device node is replaced by one of no disk.
+#[tokio::test]
+async fn a_mounted_cluster_file_system_does_not_start_without_its_disk() {
+    let Some(lab) = lab("lost-disk") else { return };
+    let run = |line: &str| {
+        let mut shell = std::process::Command::new("sh");
+        let output = shell.args(["-ec", line]).current_dir(&lab.dir).output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+    };
+    let dir = lab.dir.display();
+    let place = format!("name=\"d\" device=\"{dir}/disk\" mountpoint=\"{dir}/data\"");
+    let service = lab.service(&format!("<clusterfs {place} fstype=\"ext4\"/>")).await;
+    run("truncate -s 8M image; mkfs.ext4 -q image; mkdir data; loop=$(losetup -f --show image); \
+         cp -a $loop disk; mount $PWD/disk data; losetup -d $loop");
+    let with_disk = lab.runner.start(&service).await;
+    run("rm disk; mknod disk b 0 0");
+    let without = lab.runner.start(&service).await;
+    let stop = lab.runner.stop(&service).await;
+    run("umount data");
+    assert_eq!((with_disk, stop), (Outcome::Done, Outcome::Done));
+    assert!(super::failed(&without).1.contains("dd "), "{without:?}");
 }
 
 /// The script stays when the package is removed, or arrives with the files of another node.

@@ -34,6 +34,13 @@ const OPTIONS: &str = "noatime,errors=panic,commit=1,nofail,_netdev,x-systemd.re
 /// The file that both machines append to.
 const LEDGER: &str = "/srv/data/ledger";
 
+/// Writes without reading the disk first. A writer of the ledger may end with a failed read, and
+/// only a failed write stops the kernel.
+const WRITE_OWN_FILE: &str = "exec 3>/srv/data/own; while echo && echo >&3; do sleep 0.5; done";
+
+/// Prints a line when the service starts on this machine.
+const AWAIT_SERVICE: &str = "exec findmnt --poll=mount --first-only --noheadings /srv/ext4";
+
 /// Time from the proof that a host has stopped to the next write of the other one.
 const RECOVERY: Duration = Duration::from_secs(3);
 
@@ -72,12 +79,18 @@ fn test(dir: PathBuf, outages: impl Iterator<Item = io::Result<Outage>>) -> io::
     let mut failed = 0;
     for outage in outages {
         let outage = outage?;
-        if let Err(why) = round(&machines, outage) {
+        machines.set_broken(false);
+        let case = if outage == Outage::IdleDisk { idle_round } else { round };
+        if let Err(why) = case(&machines, outage) {
             println!("{}: {why}", outage.name());
             both(|node| {
                 machines.boot(node)?;
                 machines.save_log(node, &format!("{}-{node}", outage.name()))
             })?;
+            // The next outage must not begin with the damage of this one.
+            for node in NODES {
+                machines.power_off(node);
+            }
             failed += 1;
         }
     }
@@ -164,7 +177,6 @@ fn both(action: impl Fn(&str) -> io::Result<()> + Sync) -> io::Result<()> {
 /// Lets a machine fail while both write, and verifies that the other one continues in time, runs
 /// the service, and that no record is lost.
 fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
-    machines.set_broken(false);
     both(|node| ready(machines, node))?;
     if outage == Outage::Sbd {
         use_sbd(machines)?;
@@ -184,9 +196,9 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
     let holder = start(victim, "exec flock /srv/data/lock sh -c 'echo held; exec sleep infinity'")?;
     holder.wait(began, 1)?;
     let waiter = start(other, "exec flock /srv/data/lock echo granted")?;
-    let takeover = "exec findmnt --poll=mount --first-only --noheadings /srv/ext4";
-    let takeover = (host == victim).then(|| start(other, takeover)).transpose()?;
-    for writer in &writers {
+    let own = (outage == Outage::Disk).then(|| start(victim, WRITE_OWN_FILE)).transpose()?;
+    let takeover = (host == victim).then(|| start(other, AWAIT_SERVICE)).transpose()?;
+    for writer in writers.iter().chain(&own) {
         writer.wait(Instant::now(), SAMPLE)?;
     }
     let failed = outage.strike(machines, victim)?;
@@ -225,6 +237,25 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
         return Err(io::Error::other(format!("{other} continued too late")));
     }
     Ok(())
+}
+
+/// Verifies that the service leaves a machine that keeps running after the outage.
+fn idle_round(machines: &Machines, outage: Outage) -> io::Result<()> {
+    both(|node| ready(machines, node))?;
+    let (victim, began) = (outage.victim(), Instant::now());
+    machines.run(victim, "clusvcadm -d files")?;
+    let takeover = Output::of(machines, other(victim), AWAIT_SERVICE)?;
+    machines.run(victim, &format!("clusvcadm -e files -m {victim} && sync"))?;
+    let failed = outage.strike(machines, victim)?;
+    let moved = takeover.wait(began, 1)? - failed;
+    if machines.was_fenced(victim, failed) {
+        return Err(io::Error::other(format!("{victim} did not keep running")));
+    }
+    machines.run(victim, "! findmnt /srv/ext4")?;
+    println!("{:<10}{victim:<8}{:>12}{:>40.1} s", outage.name(), "never", moved.as_secs_f64());
+    // The remedy of the manual.
+    machines.run(other(victim), &format!("cluster fence node {victim}"))?;
+    outage.fenced(machines, victim, failed).map(drop)
 }
 
 /// Measures how long the same work takes without a failure: a query of the fence device, and a

@@ -24,8 +24,10 @@ pub(super) enum Outage {
     Daemons,
     /// The kernel stops with a panic.
     Panic,
-    /// The shared disk reports an error for each access.
+    /// The shared disk reports an error for each access, while the machine writes.
     Disk,
+    /// The same while nothing writes, so that the kernel continues.
+    IdleDisk,
     /// `cluster stop`, and `cluster start` afterwards.
     Stop,
     /// The machine reboots while programs use the file system.
@@ -35,12 +37,13 @@ pub(super) enum Outage {
 }
 
 impl Outage {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Power,
         Self::Network,
         Self::Daemons,
         Self::Panic,
         Self::Disk,
+        Self::IdleDisk,
         Self::Stop,
         Self::Reboot,
         Self::Sbd,
@@ -63,6 +66,7 @@ impl Outage {
             Self::Daemons => "daemons",
             Self::Panic => "panic",
             Self::Disk => "disk",
+            Self::IdleDisk => "idle-disk",
             Self::Stop => "stop",
             Self::Reboot => "reboot",
             Self::Sbd => "sbd",
@@ -77,7 +81,7 @@ impl Outage {
     /// Time until the other machine fences this one, without the fence device.
     pub(super) fn detection(self) -> Duration {
         match self {
-            Self::Stop | Self::Reboot => Duration::ZERO,
+            Self::Stop | Self::Reboot | Self::IdleDisk => Duration::ZERO,
             Self::Network => TOKEN,
             Self::Power | Self::Daemons | Self::Panic | Self::Disk => TOKEN + HEAD_START,
             Self::Sbd => TOKEN + HEAD_START + SBD_TIMEOUT,
@@ -88,9 +92,13 @@ impl Outage {
     pub(super) const fn victim(self) -> &'static str {
         match self {
             Self::Daemons | Self::Panic => "node1",
-            Self::Power | Self::Network | Self::Disk | Self::Stop | Self::Reboot | Self::Sbd => {
-                "node2"
-            }
+            Self::Power
+            | Self::Network
+            | Self::Disk
+            | Self::IdleDisk
+            | Self::Stop
+            | Self::Reboot
+            | Self::Sbd => "node2",
         }
     }
 
@@ -101,7 +109,7 @@ impl Outage {
         match self {
             Self::Power => return Ok(machines.power_off(node)),
             Self::Network => return machines.hardware(node, "set_link cluster off"),
-            Self::Disk => return machines.hardware(node, "drive_del shared"),
+            Self::Disk | Self::IdleDisk => return machines.hardware(node, "drive_del shared"),
             Self::Daemons | Self::Sbd => {
                 let line = "systemctl kill --signal=STOP clusterd fenced dlm rgmanager";
                 machines.run(node, line)?;
@@ -130,9 +138,12 @@ impl Outage {
         match self {
             Self::Stop | Self::Reboot => Ok(None),
             Self::Sbd => machines.reset(node, since).map(Some),
-            Self::Power | Self::Network | Self::Daemons | Self::Panic | Self::Disk => {
-                machines.fenced(node, since).map(Some)
-            }
+            Self::Power
+            | Self::Network
+            | Self::Daemons
+            | Self::Panic
+            | Self::Disk
+            | Self::IdleDisk => machines.fenced(node, since).map(Some),
         }
     }
 }
