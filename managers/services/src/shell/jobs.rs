@@ -12,7 +12,7 @@ use std::time::Duration;
 use resources::delta::Delta;
 use resources::internal::Shared;
 use resources::order::Layout;
-use resources::{Checked, Failure, Outcome as Came, Runner, Service};
+use resources::{Checked, Failure, Found, Outcome as Came, Runner, Service};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
 
@@ -458,7 +458,7 @@ async fn watch(
     loop {
         let only_probes = maintenance.load(Ordering::Relaxed);
         let (checked, stopped) = if only_probes {
-            probed(runner, service).await
+            probed(runner.probe(service).await)
         } else {
             (runner.check(service).await, false)
         };
@@ -495,13 +495,13 @@ async fn watch(
     }
 }
 
-/// Checks a service without repairing anything. Also returns whether a part of it has stopped.
-async fn probed(runner: &Runner, service: &Service) -> (Checked, bool) {
-    let found = runner.probe(service).await;
+/// A probe as the result of a check, and whether a part of the service has stopped.
+fn probed(found: Found) -> (Checked, bool) {
     let failure = |resource| Failure { resource, reason: "it does not run any more".to_owned() };
     let is_stopped = !found.is_up && !found.stopped.is_empty();
-    let stopped = found.stopped.into_iter().filter(|_| !found.is_up).map(failure);
-    let unanswered = stopped.chain(found.unsure).chain(found.unanswered).collect();
+    let faults = found.stopped.into_iter().map(failure).chain(found.unsure);
+    // In a service that is up, these are resources that it can run without.
+    let unanswered = faults.filter(|_| !found.is_up).chain(found.unanswered).collect();
     let checked =
         Checked { outcome: Came::Done, repaired: Vec::new(), unanswered, next: RETRY_DELAY };
     (checked, is_stopped)
@@ -518,5 +518,19 @@ fn broken(came: &Came) -> Option<String> {
     match came {
         Came::Done | Came::Partial(_) => None,
         Came::Failed { resource, reason, .. } => Some(format!("{resource}: {reason}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Failure, Found, probed, unanswered};
+
+    #[test]
+    fn only_a_failed_critical_resource_leaves_a_probed_service_in_doubt() {
+        for (is_up, expected) in [(true, ""), (false, "script:a: exit 1")] {
+            let unsure = vec![Failure { resource: "script:a".into(), reason: "exit 1".into() }];
+            let (checked, _) = probed(Found { unsure, is_up, ..Found::default() });
+            assert_eq!(unanswered(&checked), expected);
+        }
     }
 }
