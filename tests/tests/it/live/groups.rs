@@ -249,6 +249,7 @@ fn flood(mut sender: Connection) -> Error {
 fn a_member_that_does_not_read_is_disconnected_without_delaying_others() {
     const SPAN: Duration = Duration::from_secs(1);
     const ROUNDS: usize = 12;
+    const GOOD_ROUNDS: usize = 3;
     let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
     lab.start_all();
     let join = |host: usize, pid: u32| {
@@ -262,11 +263,12 @@ fn a_member_that_does_not_read_is_disconnected_without_delaying_others() {
     let mut asks = lab.connect(1).expect("the daemon runs");
     let mut subsystems = || asks.status().expect("the daemon answers").subsystems;
     reader.rate(SPAN);
-    // The runs alternate, and the best result of each kind counts, because of other load on the
-    // machine. A member that really delayed the others would do so in every round.
-    let (mut without, mut with) = (0.0_f64, 0.0_f64);
-    for round in 1..=ROUNDS {
-        without = without.max(reader.rate(SPAN));
+    // The speed of the machine changes, so only the rates of one round are compared. A member that
+    // really delayed the others would do so in every round.
+    let mut shares = Vec::new();
+    while shares.iter().filter(|share| **share >= 0.9).count() < GOOD_ROUNDS {
+        assert!(shares.len() < ROUNDS, "shares of the usual throughput: {shares:.2?}");
+        let without = reader.rate(SPAN);
         let there = subsystems();
         let mut idle = join(1, 3);
         let end = Instant::now() + TIMEOUT;
@@ -275,7 +277,7 @@ fn a_member_that_does_not_read_is_disconnected_without_delaying_others() {
             assert!(Instant::now() < end, "it is not cut off: {}", lab.log(1));
             rates.push(reader.rate(SPAN));
         }
-        with = rates.into_iter().fold(with, f64::max);
+        shares.push(rates.into_iter().fold(0.0, f64::max) / without);
         // The client learns the reason for the disconnection when it reads.
         let why = loop {
             match idle.group_event(Some(Instant::now() + TIMEOUT)) {
@@ -286,14 +288,9 @@ fn a_member_that_does_not_read_is_disconnected_without_delaying_others() {
         };
         let Error::Refused { reason: Reason::Overrun, text } = why else { panic!("{why:?}") };
         assert!(text.starts_with("it does not read: "), "{text}");
-        if round >= 4 && with >= without * 0.9 {
-            break;
-        }
     }
     assert!(!reader.thread.is_finished() && !load.is_finished(), "{}", lab.log(0) + &lab.log(1));
-    let share = format!("{:.2} of {without:.0} messages per second", with / without);
-    figure_of("throughput beside a member that does not read", &share);
-    assert!(with >= without * 0.9, "{share}");
+    figure_of("throughput beside a member that does not read", &format!("{shares:.2?}"));
     drop(lab);
     for end in [load.join(), reader.thread.join()] {
         let end = end.expect("it ends with its daemon");
