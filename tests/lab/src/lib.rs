@@ -57,7 +57,7 @@ use testbed::scratch::Scratch;
 
 use self::file_watch::FileWatch;
 use self::host::{Host, Mounts};
-pub use self::pause::Pause;
+pub use self::pause::{Pause, suspend};
 pub use self::watch::{Watch, id};
 
 /// Timeout for a single step of a test.

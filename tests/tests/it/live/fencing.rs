@@ -16,7 +16,7 @@ mod watchdog;
 use std::time::Instant;
 
 use fence::domain::{Domain, FenceReason, Record};
-use fence::shell::control::{Answer, Asker, ControlRequest};
+use fence::shell::control::{Answer, Asker, ControlRequest, View};
 use lab::power::Rack;
 use lab::{Lab, Setup, TIMEOUT, id};
 
@@ -63,6 +63,16 @@ fn until(
     what: &str,
     wanted: impl Fn(&Domain) -> bool,
 ) -> (Domain, Instant) {
+    until_view(lab, host, what, |view| wanted(&view.domain))
+}
+
+/// Like `until`, with a condition on the whole view of `fenced`.
+fn until_view(
+    lab: &Lab,
+    host: usize,
+    what: &str,
+    wanted: impl Fn(&View) -> bool,
+) -> (Domain, Instant) {
     let end = Instant::now() + TIMEOUT;
     let give_up = |why: &dyn std::fmt::Display| -> ! {
         let logs = |host: usize| {
@@ -78,7 +88,7 @@ fn until(
     let mut answer = fenced.ask(&ControlRequest::Follow);
     loop {
         match answer {
-            Ok(Answer::Domain(view)) if wanted(&view.domain) => {
+            Ok(Answer::Domain(view)) if wanted(&view) => {
                 return (view.domain, Instant::now());
             }
             Ok(_) => {}

@@ -5,12 +5,12 @@ use std::fs::{self, OpenOptions};
 use std::io::Write;
 
 use fence::domain::{Domain, Node};
-use fence::shell::control::{Answer, Asker, ControlRequest, SOCKET};
+use fence::shell::control::SOCKET;
 use lab::power::Rack;
 use rustix::process::{Signal, kill_process};
 
 use super::super::locks::server;
-use super::{QUICK, SWITCH, all_in, conf, is_safe, lab, method, until};
+use super::{QUICK, SWITCH, all_in, conf, is_safe, lab, method, until, until_view};
 
 /// Runs each line that the test writes into the pipe "do".
 const ALSO: &str = "mkfifo \"$home/do\"\nwhile read -r line; do sh -c \"$line\" & done \
@@ -94,11 +94,9 @@ fn a_request_joins_a_fencing_while_fenced_waits_for_a_peer() {
     rack.crash(3);
     let has_begun = |domain: &Domain| domain.nodes()[&4].work.is_some();
     let _ = until(&lab, 0, "the fencing begins", has_begun);
-    let mut fenced = Asker::open(lab.home(0).dir()).unwrap();
-    fenced.ask(&ControlRequest::Follow).unwrap();
-    kill_process(server(&lab, 2, SOCKET), Signal::STOP).unwrap();
+    lab::suspend(server(&lab, 2, SOCKET));
     kill_process(server(&lab, 1, SOCKET), Signal::KILL).unwrap();
-    while !matches!(fenced.next_answer().unwrap(), Answer::Domain(view) if !view.acting) {}
+    let _ = until_view(&lab, 0, "fenced waits for its peer", |view| !view.acting);
 
     let environment = lab.home(0).dir().join("environment");
     let ran = lab.run(0, &format!(". {} && fence_node iscsi4", environment.display()));

@@ -37,7 +37,12 @@ impl Hosts {
 
     pub(super) fn signal(&self, host: usize, signal: Signal) {
         let pid = self.daemons[host].as_ref().expect("it runs").pid().cast_signed();
-        kill_process(Pid::from_raw(pid).expect("it is not 0"), signal).expect("it is ours");
+        let pid = Pid::from_raw(pid).expect("it is not 0");
+        if signal == Signal::STOP {
+            lab::suspend(pid);
+        } else {
+            kill_process(pid, signal).expect("it is ours");
+        }
     }
 
     /// Starts `cluster-files`. Its standard error goes to the returned file.

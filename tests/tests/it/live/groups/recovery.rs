@@ -52,7 +52,7 @@ fn a_stopped_replica_is_left_behind_and_catches_up() {
     lab.start_all();
     let [mut one, two, mut three] = started(&lab);
     let stopped = Pid::from_raw(three.process.pid().cast_signed()).expect("it has an id");
-    kill_process(stopped, Signal::STOP).expect("the test owns it");
+    lab::suspend(stopped);
     drop(two);
     let mut two = KvReplica::start(&lab, 1);
     [&one, &two].iter().for_each(|copy| copy.view("1 2"));

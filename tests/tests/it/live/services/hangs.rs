@@ -72,7 +72,7 @@ fn managers_that_hang_are_left_behind_and_keep_their_services() {
     fs::write(scratch.path().join("on3.log"), "").unwrap();
 
     let third = server(&lab, 2, "rgmanager.sock");
-    kill_process(third, Signal::STOP).unwrap();
+    lab::suspend(third);
     until(&lab, "cluster status | grep \"the services on iscsi3 is unknown\"");
     assert_ne!(lab.run(1, "cluster status").code, Some(0));
     kill_process(third, Signal::CONT).unwrap();
@@ -80,7 +80,7 @@ fn managers_that_hang_are_left_behind_and_keep_their_services() {
 
     // The first node would report the loss, and fence.
     let managers = ["fenced", "rgmanager"].map(|name| server(&lab, 0, &format!("{name}.sock")));
-    managers.iter().for_each(|pid| kill_process(*pid, Signal::STOP).unwrap());
+    managers.iter().for_each(|pid| lab::suspend(*pid));
     let _ = rack.crash(2);
     until(&lab, &format!("grep start {dir}/on3.log"));
     let home = lab.home(1).dir().display();

@@ -20,7 +20,7 @@ fn a_service_that_was_removed_while_its_manager_was_down_stops() {
 
     // The manager hangs, and does not see the new version before it is killed.
     let manager = server(&lab, owner, "rgmanager.sock");
-    kill_process(manager, Signal::STOP).expect("the test owns it");
+    lab::suspend(manager);
     let (before, rest) = text.split_once("<service ").expect("there is a service");
     let (_, after) = rest.split_once("</service>").expect("it ends");
     let text = [before, after].concat().replace("config_version=\"1\"", "config_version=\"2\"");
