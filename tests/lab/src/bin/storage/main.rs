@@ -215,8 +215,10 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
     survivor.wait(granted.max(Instant::now()), SAMPLE)?;
     let records = check(machines, &writers, other)?;
     let pause = if outage.is_clean() { survivor.longest_pause(failed) } else { granted - failed };
-    let allowed = outage.detection() + RECOVERY + usual;
-    let seconds = |time: Duration| format!("{:.1} s", time.as_secs_f64());
+    // The checks of the service can take half of the only processor, and `usual` ran without them.
+    let checks = if host == other { usual } else { Duration::ZERO };
+    let recovery = RECOVERY + checks;
+    let allowed = outage.detection() + recovery + usual;
     println!(
         "{:<10}{victim:<8}{:>12}{:>17}{:>10}{:>15}{records:>10}",
         outage.name(),
@@ -232,11 +234,15 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
         return Err(io::Error::other(format!("{victim} left cleanly, and was fenced")));
     }
     // `sbd` proves later than the reset that the machine has stopped.
-    let slow = fenced.is_some_and(|at| outage != Outage::Sbd && granted - at > RECOVERY);
+    let slow = fenced.is_some_and(|at| outage != Outage::Sbd && granted - at > recovery);
     if slow || pause > allowed {
         return Err(io::Error::other(format!("{other} continued too late")));
     }
     Ok(())
+}
+
+fn seconds(time: Duration) -> String {
+    format!("{:.1} s", time.as_secs_f64())
 }
 
 /// Verifies that the service leaves a machine that keeps running after the outage.
@@ -252,7 +258,7 @@ fn idle_round(machines: &Machines, outage: Outage) -> io::Result<()> {
         return Err(io::Error::other(format!("{victim} did not keep running")));
     }
     machines.run(victim, "! findmnt /srv/ext4")?;
-    println!("{:<10}{victim:<8}{:>12}{:>40.1} s", outage.name(), "never", moved.as_secs_f64());
+    println!("{:<10}{victim:<8}{:>12}{:>42}", outage.name(), "never", seconds(moved));
     // The remedy of the manual.
     machines.run(other(victim), &format!("cluster fence node {victim}"))?;
     outage.fenced(machines, victim, failed).map(drop)
