@@ -59,11 +59,14 @@ impl Site<'_> {
     fn boot_old_standby(&self) {
         self.rack.on(&[0, 1, 2]);
         self.until_healthy(0);
+        // Fencing boots the secondary again. With a manager, it would be current within seconds.
+        self.ok(0, &format!("mv {0}/../also {0}/../later", self.disk(1)));
         let _ = self.rack.off(1);
         self.until(0, "clustat | grep -E 'clone:db@iscsi2 .* stopped'");
         // The standby cannot fence the primary back to life.
         self.ok(0, &format!("mv {0}/../also {0}/../later", self.disk(0)));
         self.all_off();
+        self.ok(0, &format!("mv {0}/../later {0}/../also", self.disk(1)));
         self.rack.on(&[1, 2]);
     }
 
