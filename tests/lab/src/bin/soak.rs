@@ -25,6 +25,11 @@ const SAMPLES: u32 = 30;
 /// Tolerated growth in the last third, in KiB. The allocator touches a few more pages now and then.
 const MAX_GROWTH: u64 = 96;
 
+/// One rise of up to this many KiB between two measurements does not count. Memory that was
+/// allocated at the start becomes resident with its first use, which can be at any time: the first
+/// full batch of datagrams touches a page in each of 32 buffers.
+const MAX_STEP: u64 = 160;
+
 /// Hosts whose daemons are measured, and the host that rejoins.
 const MEASURED: [usize; 2] = [0, 1];
 const REJOINING: usize = 2;
@@ -55,12 +60,22 @@ fn main() -> ExitCode {
         println!("{time:7} {rejoins:8} {round:9} {locks:7} {clients:8}  {heaps:?}");
         samples.push(heaps);
     }
-    let (before, last) = (samples[samples.len() * 2 / 3 - 1], samples[samples.len() - 1]);
-    let growth = MEASURED.map(|host| last[host].saturating_sub(before[host]));
+    let last_third = &samples[samples.len() * 2 / 3 - 1..];
+    let heaps = |host: usize| last_third.iter().map(|heaps| heaps[host]).collect::<Vec<_>>();
+    let growth = MEASURED.map(|host| growth(&heaps(host)));
     let grows = growth.iter().any(|growth| *growth > MAX_GROWTH);
     let verdict = if grows { "still grows" } else { "has stopped growing" };
     println!("the heap {verdict}: {growth:?} KiB in the last third, {MAX_GROWTH} are tolerated");
     ExitCode::from(u8::from(grows))
+}
+
+/// The growth of a heap in KiB. Its largest rise counts like the second largest one, plus what
+/// exceeds [`MAX_STEP`]. So a steady leak counts in full.
+fn growth(heaps: &[u64]) -> u64 {
+    let mut rises: Vec<_> = heaps.windows(2).map(|it| it[1].saturating_sub(it[0])).collect();
+    rises.sort_unstable_by(|a, b| b.cmp(a));
+    let step = (rises[0] - rises[1]).min(MAX_STEP);
+    heaps[heaps.len() - 1].saturating_sub(heaps[0] + step)
 }
 
 fn conf() -> String {
@@ -119,4 +134,28 @@ fn heap(lab: &Lab, host: usize) -> u64 {
     let status = status.expect("the daemon runs");
     let field = status.lines().find_map(|line| line.strip_prefix("RssAnon:"));
     field.and_then(|it| it.split_whitespace().next()?.parse().ok()).expect("Linux reports it")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Measurements of a real daemon.
+    const HEAPS: [u64; 11] = [3888, 3888, 3892, 3896, 4008, 4008, 4012, 4016, 4020, 4028, 4032];
+
+    fn growth_with(leaked: fn(u64) -> u64) -> u64 {
+        growth(&(0..).zip(HEAPS).map(|(sample, heap)| heap + leaked(sample)).collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn a_steady_leak_counts_in_full_beside_a_single_step() {
+        assert_eq!(growth(&HEAPS), 40);
+        assert_eq!(growth_with(|sample| sample * 8), 40 + 80);
+    }
+
+    #[test]
+    fn a_second_step_or_a_large_one_is_growth() {
+        assert!(growth_with(|sample| if sample >= 8 { 64 } else { 0 }) > MAX_GROWTH);
+        assert!(growth_with(|sample| if sample >= 4 { 128 } else { 0 }) > MAX_GROWTH);
+    }
 }
