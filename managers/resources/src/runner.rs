@@ -14,6 +14,7 @@ mod mount;
 mod mount_users;
 mod outcome;
 mod preview;
+mod probe;
 mod promotion;
 mod reload;
 mod repair;
@@ -185,54 +186,6 @@ impl Runner {
         for name in guest::restore(&self.host, &kept) {
             (self.log)(&format!("libvirt starts {name} at boot again"));
         }
-    }
-
-    /// Detects which resources of a service are running, without changing any. Health checks begin
-    /// if the service is up.
-    pub async fn probe(&self, service: &Service) -> Found {
-        let layout = Layout::new(&service.root);
-        let mut found = Found::default();
-        let (mut lacks, mut without) = (false, BTreeMap::new());
-        for (place, answer) in self.ask(&layout, 0, Duration::ZERO).await {
-            let resource = layout.resource(place);
-            let answer = self.with_promotion(resource, answer);
-            if answer != Answer::Done {
-                match layout.spare(place).map(|spare| layout.resource(spare).id()) {
-                    Some(spare) => drop(without.insert(spare, "it does not run".to_owned())),
-                    None => lacks = true,
-                }
-            }
-            // A shared resource may be running for another service.
-            if resource.stays() {
-                continue;
-            }
-            match answer {
-                Answer::Done => found.running.push(resource.id()),
-                // It was started here, perhaps by an earlier service manager, and may still run.
-                Answer::Absent(reason) if self.has_run(&service.name, &resource.id()) => {
-                    found.unanswered.push(Failure { resource: resource.id(), reason });
-                }
-                Answer::Stopped | Answer::Absent(_) => found.stopped.push(resource.id()),
-                Answer::Failed(reason) => {
-                    found.unsure.push(Failure { resource: resource.id(), reason });
-                }
-                Answer::Unknown(reason) => {
-                    found.unanswered.push(Failure { resource: resource.id(), reason });
-                }
-            }
-        }
-        let unsure = found.unsure.iter().chain(&found.unanswered).map(|it| &it.resource);
-        found.running.iter().chain(unsure).for_each(|id| self.set_ran(&service.name, id, true));
-        found.stopped.iter().for_each(|id| self.set_ran(&service.name, id, false));
-        found.is_up = !lacks && !found.running.is_empty();
-        if found.is_up {
-            let mut watch = Watch::new(&layout, self.now());
-            watch.without = without;
-            self.memory().watches.entry(service.name.clone()).or_insert(watch);
-            let shared = (0..layout.count()).filter(|place| layout.resource(*place).is_shared());
-            shared.for_each(|place| self.uses(&layout.resource(place).id(), &service.name));
-        }
-        found
     }
 
     /// Applies a new configuration to a running service, and restarts only the affected resources.

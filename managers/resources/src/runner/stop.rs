@@ -82,7 +82,7 @@ impl Runner {
     }
 
     /// Runs the read check of a cluster file system, if it has one. Its start finds it mounted even
-    /// if the node has lost the disk, so its service would restart here for ever.
+    /// if the node has lost the disk, so its service would stay here in a restart loop.
     async fn read_disk(&self, resource: &Resource) -> Answer {
         let mut checks = resource.actions.iter().filter(|it| it.name == "status");
         let Some(check) = checks.find(|it| it.depth == READ_DEPTH && !it.interval.is_zero()) else {

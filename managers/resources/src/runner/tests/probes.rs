@@ -1,0 +1,70 @@
+//! Probes of mounts that stay, and of non-critical resources.
+
+use std::fs;
+
+use super::{Lab, Outcome, Service};
+use crate::Checked;
+
+const MOUNT: &str = "<clusterfs name=\"d\" device=\"/dev/d\" mountpoint=\"/d\">\
+                     <action name=\"status\" depth=\"*\" timeout=\"1\"/></clusterfs>";
+
+const NON_CRITICAL: &str = "<thing name=\"web\"/><thing name=\"cache\" \
+                            __independent_subtree=\"2\"><thing name=\"feed\"/></thing>";
+
+/// Sets the shell command that answers for the status of the mount.
+fn set_status(lab: &Lab, command: &str) {
+    let agent = format!("#!/bin/sh\n[ $1 != monitor ] || {command}\n");
+    lab.program("ocf/resource.d/heartbeat/Filesystem", &agent);
+}
+
+async fn check_now(lab: &Lab, service: &Service) -> Checked {
+    lab.runner.expire_checks(&service.name);
+    lab.runner.check(service).await
+}
+
+#[tokio::test]
+async fn the_fault_of_a_mount_that_stays_counts_only_where_its_service_runs() {
+    let lab = Lab::new("mount-stays");
+    let cases = [("exit 7", [1, 0, 0]), ("exit 1", [0, 1, 0]), ("exec sleep 1000", [0, 0, 1])];
+    for rest in ["<thing name=\"web\"/>", ""] {
+        for (status, faults) in cases {
+            set_status(&lab, "true");
+            let service = lab.service(&format!("{MOUNT}{rest}")).await;
+            assert_eq!(lab.runner.start(&service).await, Outcome::Done);
+            set_status(&lab, status);
+            let found = lab.runner.probe(&service).await;
+            let counts = [found.stopped.len(), found.unsure.len(), found.unanswered.len()];
+            assert_eq!((found.is_up, counts), (false, faults), "{status} {rest}");
+            assert_eq!(lab.runner.stop(&service).await, Outcome::Done);
+            assert!(lab.runner.probe(&service).await.is_stopped(), "{status} {rest}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_rest_of_a_non_critical_part_is_stopped_after_a_probe() {
+    let lab = Lab::new("part-found");
+    let service = lab.service(NON_CRITICAL).await;
+    lab.mark("web");
+    lab.mark("cache");
+    assert!(lab.runner.probe(&service).await.is_up);
+    assert!(matches!(check_now(&lab, &service).await.outcome, Outcome::Partial(_)));
+    assert_eq!(lab.log(), ["stop feed", "stop cache"]);
+}
+
+#[tokio::test]
+async fn a_non_critical_part_is_checked_again_once_a_probe_finds_it_running() {
+    let lab = Lab::new("part-back");
+    let service = lab.service(NON_CRITICAL).await;
+    lab.mark("web");
+    for _ in 0..2 {
+        assert!(lab.runner.probe(&service).await.is_up);
+        assert_eq!(check_now(&lab, &service).await.repaired, []);
+    }
+    lab.mark("cache");
+    let feed = lab.mark("feed");
+    assert!(lab.runner.probe(&service).await.is_up);
+    assert_eq!(check_now(&lab, &service).await.outcome, Outcome::Done);
+    fs::remove_file(feed).unwrap();
+    assert_eq!(check_now(&lab, &service).await.repaired.len(), 1);
+}
