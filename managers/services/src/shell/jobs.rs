@@ -4,6 +4,8 @@
 //! A service is not reported as absent before this manager has its definition, since only that
 //! lists the resources to probe.
 
+mod steps;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,20 +14,15 @@ use std::time::Duration;
 use resources::delta::Delta;
 use resources::internal::Shared;
 use resources::order::Layout;
-use resources::{Checked, Failure, Found, Outcome as Came, Runner, Service};
+use resources::{Runner, Service};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
 
+use self::steps::{broken, demote, look, started, stop, watch};
 use super::journal::Journal;
+use super::old_configurations;
 use super::promotable::CloneLocks;
-use super::{host_name, old_configurations};
 use crate::machine::{CheckReport, Job, Outcome, Phase};
-
-/// Minimum time between two health checks.
-const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Retry delay for probes of a service whose state is unknown, because its agents do not answer.
-const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// Capacity of the queue that reports unanswered checks to the manager.
 const MAX_REPORTS: usize = 64;
@@ -380,157 +377,5 @@ impl Jobs {
             (name, outcome)
         };
         std::mem::take(&mut self.pending).into_iter().map(answer).collect()
-    }
-}
-
-/// Probes a service until its agents answer. Without an answer, the service counts neither as
-/// running nor as stopped.
-async fn look(
-    runner: &Runner,
-    service: &Service,
-    journal: &Journal,
-    reports: &mpsc::Sender<News>,
-) -> Outcome {
-    let mut reason = String::new();
-    let found = loop {
-        let found = runner.probe(service).await;
-        let Some(unanswered) = found.unanswered.first() else { break found };
-        let now = format!("{}: {}", unanswered.resource, unanswered.reason);
-        if now != reason {
-            journal.log_service(&service.name, &format!("unknown whether it runs here: {now}"));
-            // If the queue is full, the reason is still in the log.
-            let report = CheckReport { words: now.clone(), stopped: false };
-            let _ = reports.try_send(News::Unanswered(service.name.clone(), report));
-            reason = now;
-        }
-        tokio::time::sleep(RETRY_DELAY).await;
-    };
-    runner.hold_triggers(service, !found.is_stopped()).await;
-    if found.is_up {
-        return Outcome::Runs;
-    }
-    if found.is_stopped() {
-        return Outcome::Absent;
-    }
-    let unsure = found.unsure.iter().map(|it| format!("{}: {}", it.resource, it.reason));
-    let runs = found.running.iter().map(|it| format!("{it} runs"));
-    Outcome::Partly(runs.chain(unsure).collect::<Vec<_>>().join("; "))
-}
-
-fn started(came: &Came) -> Outcome {
-    broken(came).map_or(Outcome::Started, Outcome::NotStarted)
-}
-
-/// Stops the service with all definitions that it may have been started with.
-async fn stop(runner: &Runner, all: &[Arc<Service>], hang: Option<Duration>) -> Outcome {
-    for service in all {
-        if let Some(words) = broken(&resources::internal::stop(runner, service, hang).await) {
-            return Outcome::NotStopped(host_name::quote_own(&words));
-        }
-    }
-    Outcome::Stopped
-}
-
-/// Stops the primary on this node before its instance stops, and returns the reason of a failure.
-/// The replicated state orders the two, except after a loss of quorum or a change of the clone.
-async fn demote(runner: &Runner, primaries: &[Arc<Service>]) -> Option<String> {
-    for primary in primaries {
-        if !runner.probe(primary).await.is_stopped()
-            && let Some(words) = broken(&runner.stop(primary).await)
-        {
-            return Some(host_name::quote_own(&words));
-        }
-    }
-    None
-}
-
-/// Runs periodic health checks until the service fails. In maintenance mode failures are only
-/// reported.
-async fn watch(
-    runner: &Runner,
-    service: &Service,
-    maintenance: &AtomicBool,
-    journal: &Journal,
-    reports: &mpsc::Sender<News>,
-) -> Outcome {
-    // The first result is always reported, because reports of earlier probes are out of date.
-    let mut reported = None;
-    loop {
-        let only_probes = maintenance.load(Ordering::Relaxed);
-        let (checked, stopped) = if only_probes {
-            probed(runner.probe(service).await)
-        } else {
-            (runner.check(service).await, false)
-        };
-        let report = CheckReport { words: unanswered(&checked), stopped };
-        if reported.as_ref() != Some(&report) {
-            let words = &report.words;
-            if !words.is_empty() {
-                let why = if only_probes {
-                    "left as it is during the maintenance"
-                } else {
-                    "a check had no answer, it is left running"
-                };
-                journal.log_service(&service.name, &format!("{why}: {words}"));
-            } else if reported.is_some() {
-                journal.log_service(&service.name, "all checks have answers again");
-            }
-            // If the queue is full, the next check repeats the report.
-            let sent = reports.try_send(News::Unanswered(service.name.clone(), report.clone()));
-            reported = sent.is_ok().then_some(report);
-        }
-        for repaired in &checked.repaired {
-            let (resource, reason) = (&repaired.resource, &repaired.reason);
-            journal.log_service(&service.name, &format!("{resource} failed: {reason}"));
-            if checked.outcome.is_good() {
-                // If the queue is full, the failure is only in the log.
-                let words = format!("{resource}: {reason}");
-                let _ = reports.try_send(News::Repaired(service.name.clone(), words));
-            }
-        }
-        if let Some(words) = broken(&checked.outcome) {
-            return Outcome::Broken(words);
-        }
-        tokio::time::sleep(checked.next.max(MIN_CHECK_INTERVAL)).await;
-    }
-}
-
-/// A probe as the result of a check, and whether a part of the service has stopped.
-fn probed(found: Found) -> (Checked, bool) {
-    let failure = |resource| Failure { resource, reason: "it does not run any more".to_owned() };
-    let is_stopped = !found.is_up && !found.stopped.is_empty();
-    let faults = found.stopped.into_iter().map(failure).chain(found.unsure);
-    // In a service that is up, these are resources that it can run without.
-    let unanswered = faults.filter(|_| !found.is_up).chain(found.unanswered).collect();
-    let checked =
-        Checked { outcome: Came::Done, repaired: Vec::new(), unanswered, next: RETRY_DELAY };
-    (checked, is_stopped)
-}
-
-/// Lists the checks without an answer, with their reasons.
-fn unanswered(checked: &Checked) -> String {
-    let lines = checked.unanswered.iter().map(|it| format!("{}: {}", it.resource, it.reason));
-    lines.collect::<Vec<_>>().join("; ")
-}
-
-/// Returns the reason of a failure; `None` after a success.
-fn broken(came: &Came) -> Option<String> {
-    match came {
-        Came::Done | Came::Partial(_) => None,
-        Came::Failed { resource, reason, .. } => Some(format!("{resource}: {reason}")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Failure, Found, probed, unanswered};
-
-    #[test]
-    fn only_a_failed_critical_resource_leaves_a_probed_service_in_doubt() {
-        for (is_up, expected) in [(true, ""), (false, "script:a: exit 1")] {
-            let unsure = vec![Failure { resource: "script:a".into(), reason: "exit 1".into() }];
-            let (checked, _) = probed(Found { unsure, is_up, ..Found::default() });
-            assert_eq!(unanswered(&checked), expected);
-        }
     }
 }
