@@ -25,9 +25,9 @@ const SAMPLES: u32 = 30;
 /// Tolerated growth in the last third, in KiB. The allocator touches a few more pages now and then.
 const MAX_GROWTH: u64 = 96;
 
-/// One rise of up to this many KiB between two measurements does not count. Memory that was
-/// allocated at the start becomes resident with its first use, which can be at any time: the first
-/// full batch of datagrams touches a page in each of 32 buffers.
+/// One rise of up to this many KiB between two measurements does not count. Pages become resident
+/// with their first use and stay so, for example when a temporary buffer of 64 KiB gets a new place
+/// in the heap.
 const MAX_STEP: u64 = 160;
 
 /// Hosts whose daemons are measured, and the host that rejoins.
